@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use ailurus_security::sasl::{
-    Failure, Grant, KeySet, Mechanism, PasswordCheck, Proof, RequestKind, Session, SaslStep, TokenRules,
+    Failure, Grant, KeySet, Mechanism, PasswordCheck, Proof, RequestKind, SaslSession, SaslStep, TokenRules,
 };
 use ailurus_security::users::{UserChange, Credential, ScramHash, Users};
 use ailurus_security::{self as security, SecurityState};
@@ -48,7 +48,7 @@ fn verify(proof: Proof, users: &Users) -> Result<Grant, Failure> {
 }
 
 /// Passes a message to the session. Returns whether it has authenticated the client.
-fn take(session: &mut Session, message: &[u8]) -> Result<bool, Failure> {
+fn take(session: &mut SaslSession, message: &[u8]) -> Result<bool, Failure> {
     let users = STATE.users();
     match session.step(message, users, Default::default(), [0; 24])? {
         SaslStep::Verify(proof) => session.succeed(&verify(proof, users)?, None, Duration::ZERO).map(|_| true),
@@ -57,7 +57,7 @@ fn take(session: &mut Session, message: &[u8]) -> Result<bool, Failure> {
 }
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
-    let (mut session, mut is_authenticated) = (Session::default(), false);
+    let (mut session, mut is_authenticated) = (SaslSession::default(), false);
     for (action, message) in data.split(|byte| *byte == 0xff).filter_map(<[u8]>::split_first) {
         let outcome = match action % 4 {
             0 => session.handshake(&String::from_utf8_lossy(message), &Mechanism::ALL).map(|()| false),

@@ -13,7 +13,7 @@ use tokio::task::{AbortHandle, JoinSet};
 pub(crate) const CONNECTIONS_MAX: usize = 32;
 
 /// The other end of a connection.
-pub(crate) struct Peer {
+pub(crate) struct HttpPeer {
     pub(crate) address: IpAddr,
     /// Held while credentials are checked. All connections from the address share it.
     pub(crate) turn: Arc<Mutex<()>>,
@@ -21,7 +21,7 @@ pub(crate) struct Peer {
 
 /// The tasks of the open connections. There are at most [`CONNECTIONS_MAX`].
 #[derive(Default)]
-pub(crate) struct Connections {
+pub(crate) struct HttpConnections {
     tasks: JoinSet<()>,
     /// The oldest is first.
     open: Vec<(IpAddr, AbortHandle)>,
@@ -29,16 +29,16 @@ pub(crate) struct Connections {
     turns: BTreeMap<IpAddr, Weak<Mutex<()>>>,
 }
 
-impl Connections {
+impl HttpConnections {
     /// Runs `serve` for a new connection from `address`.
     pub(crate) fn add<F: Future<Output = ()> + Send + 'static>(
         &mut self,
         address: IpAddr,
-        serve: impl FnOnce(Peer) -> F,
+        serve: impl FnOnce(HttpPeer) -> F,
     ) {
         while self.tasks.try_join_next().is_some() {}
         self.open.retain(|(_, task)| !task.is_finished());
-        let peer = Peer { address, turn: self.turn_of(address) };
+        let peer = HttpPeer { address, turn: self.turn_of(address) };
         if self.open.len() >= CONNECTIONS_MAX {
             let addresses: Vec<IpAddr> = self.open.iter().map(|(address, _)| *address).collect();
             self.open.remove(to_replace(&addresses)).1.abort();
@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn a_reconnect_does_not_evade_the_check_that_is_running() {
         let (mut connections, [first, second]) =
-            (Connections::default(), [1, 2].map(|last| IpAddr::from([10, 0, 0, last])));
+            (HttpConnections::default(), [1, 2].map(|last| IpAddr::from([10, 0, 0, last])));
         let check = connections.turn_of(first).try_lock_owned().unwrap();
         assert!(connections.turn_of(first).try_lock().is_err());
         drop(check);

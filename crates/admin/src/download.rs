@@ -25,7 +25,7 @@ const TIME_MAX: Duration = Duration::from_secs(10);
 /// Maximum size of a document in bytes. A key set has a few kilobytes.
 const BYTES_MAX: usize = 1 << 20;
 
-type Failure = Box<dyn Error + Send + Sync>;
+type DownloadError = Box<dyn Error + Send + Sync>;
 
 /// Returns the JSON document at `url`. An HTTPS server needs a certificate from one of the system's
 /// certificate authorities, or from those in the file that `SSL_CERT_FILE` names.
@@ -43,12 +43,12 @@ pub async fn download(url: String) -> Result<Vec<u8>, String> {
     receiver.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
-async fn get_in_time(url: &str) -> Result<Vec<u8>, Failure> {
+async fn get_in_time(url: &str) -> Result<Vec<u8>, DownloadError> {
     let late = |_| format!("no complete answer within {} s", TIME_MAX.as_secs());
     tokio::time::timeout(TIME_MAX, get(url)).await.map_err(late)?
 }
 
-async fn get(url: &str) -> Result<Vec<u8>, Failure> {
+async fn get(url: &str) -> Result<Vec<u8>, DownloadError> {
     let url: Uri = url.parse()?;
     let host = url.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
     let is_plain = url.scheme_str() == Some("http");
@@ -65,7 +65,7 @@ fn explain(error: std::io::Error) -> TlsError {
 }
 
 /// The certificates are read for each download, so that a change needs no restart.
-fn connector() -> Result<TlsConnector, Failure> {
+fn connector() -> Result<TlsConnector, DownloadError> {
     let mut trusted = rustls_native_certs::load_native_certs().certs;
     trusted.retain(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
     if trusted.is_empty() {
@@ -81,7 +81,10 @@ fn connector() -> Result<TlsConnector, Failure> {
     Ok(client_config(&options, ailurus_rt::unix_ms)?.into())
 }
 
-async fn request(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, url: &Uri) -> Result<Vec<u8>, Failure> {
+async fn request(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    url: &Uri,
+) -> Result<Vec<u8>, DownloadError> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);
     let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()))

@@ -3,7 +3,7 @@
 
 use crate::access::Admission;
 use crate::metric::Family;
-use crate::text::{self, Format};
+use crate::text::{self, MetricsFormat};
 
 /// The parts of an HTTP request that affect the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,7 +112,7 @@ pub fn need(request: HttpRequest<'_>) -> NeededData {
 pub fn answer(request: HttpRequest<'_>, facts: Gathered) -> HttpResponse {
     match facts {
         Gathered::Metrics(Ok(families)) => {
-            let format = Format::accepted(request.accept);
+            let format = MetricsFormat::accepted(request.accept);
             HttpResponse { status: 200, content_type: format.content_type(), body: text::encode(families, format) }
         }
         Gathered::Health(Ok(shards)) => {

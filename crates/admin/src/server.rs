@@ -27,7 +27,7 @@ use tokio::sync::{Mutex, Semaphore, oneshot};
 use tokio_rustls::TlsAcceptor;
 
 use crate::access::{Admission, Anonymous, Credentials, Visit};
-use crate::connections::{Connections, Peer};
+use crate::connections::{HttpConnections, HttpPeer};
 use crate::http::{
     Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, for_stranger, known_path, need, refusal,
 };
@@ -110,7 +110,7 @@ pub enum AdminError {
 /// The running server. Dropping it stops the server without waiting for it to end.
 pub struct Admin {
     addr: SocketAddr,
-    shared: Arc<Shared>,
+    shared: Arc<HttpServerState>,
     stop: oneshot::Sender<()>,
     thread: std::thread::JoinHandle<()>,
 }
@@ -142,7 +142,8 @@ impl Admin {
         let (tell, told) = std::sync::mpsc::sync_channel(1);
         let Bound { listener, addr } = bound;
         let checks = Arc::new(Semaphore::new(CHECKS_MAX));
-        let shared = Arc::new(Shared { protection, checks, sources: OnceLock::new(), gathering: Mutex::new(()) });
+        let shared =
+            Arc::new(HttpServerState { protection, checks, sources: OnceLock::new(), gathering: Mutex::new(()) });
         let for_thread = shared.clone();
         let thread = ailurus_rt::start_thread("admin", move || serve_thread(listener, for_thread, stopped, &tell))
             .map_err(AdminError::Thread)?;
@@ -176,7 +177,12 @@ impl Admin {
 
 type Told = std::sync::mpsc::SyncSender<io::Result<()>>;
 
-fn serve_thread(listener: std::net::TcpListener, shared: Arc<Shared>, stopped: oneshot::Receiver<()>, tell: &Told) {
+fn serve_thread(
+    listener: std::net::TcpListener,
+    shared: Arc<HttpServerState>,
+    stopped: oneshot::Receiver<()>,
+    tell: &Told,
+) {
     let report = |outcome| tell.send(outcome).expect("the starter waits for this");
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
@@ -194,7 +200,7 @@ fn serve_thread(listener: std::net::TcpListener, shared: Arc<Shared>, stopped: o
 }
 
 /// State shared by all connections.
-struct Shared {
+struct HttpServerState {
     protection: AdminProtection,
     /// The places for [`CHECKS_MAX`] checks.
     checks: Arc<Semaphore>,
@@ -205,8 +211,8 @@ struct Shared {
     gathering: Mutex<()>,
 }
 
-async fn serve(listener: TcpListener, shared: Arc<Shared>, mut stopped: oneshot::Receiver<()>) {
-    let mut connections = Connections::default();
+async fn serve(listener: TcpListener, shared: Arc<HttpServerState>, mut stopped: oneshot::Receiver<()>) {
+    let mut connections = HttpConnections::default();
     loop {
         let mut accept = std::pin::pin!(listener.accept());
         let accepted = std::future::poll_fn(|cx| {
@@ -232,7 +238,7 @@ async fn serve(listener: TcpListener, shared: Arc<Shared>, mut stopped: oneshot:
 }
 
 /// Performs the TLS handshake if there is one, and serves the connection within the time limit.
-async fn converse(stream: TcpStream, peer: Peer, shared: Arc<Shared>) {
+async fn converse(stream: TcpStream, peer: HttpPeer, shared: Arc<HttpServerState>) {
     let served = async {
         let Some(tls) = &shared.protection.tls else {
             return answer_one(stream, &peer, Credentials::None, &shared).await;
@@ -256,9 +262,9 @@ async fn converse(stream: TcpStream, peer: Peer, shared: Arc<Shared>) {
 /// place of another client.
 async fn answer_one(
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    peer: &Peer,
+    peer: &HttpPeer,
     of_connection: Credentials,
-    shared: &Shared,
+    shared: &HttpServerState,
 ) -> io::Result<()> {
     let service = service_fn(|request: hyper::Request<Incoming>| {
         let header = request.headers().get(AUTHORIZATION);
@@ -271,8 +277,8 @@ async fn answer_one(
 }
 
 async fn handle(
-    shared: &Shared,
-    peer: &Peer,
+    shared: &HttpServerState,
+    peer: &HttpPeer,
     credentials: Credentials,
     request: hyper::Request<Incoming>,
 ) -> HttpResponse {
@@ -300,7 +306,7 @@ async fn handle(
 
 /// Asks the guard about a visit. A visit without credentials does not depend on the answer, and is
 /// shown to the guard only to be audited.
-async fn admit(shared: &Shared, peer: &Peer, visit: Visit) -> Result<Admission, String> {
+async fn admit(shared: &HttpServerState, peer: &HttpPeer, visit: Visit) -> Result<Admission, String> {
     let by_address = if visit.may_be_anonymous { Admission::Granted } else { Admission::Unauthenticated };
     let known = (visit.credentials == Credentials::None).then_some(by_address);
     let Some(sources) = shared.sources.get() else { return known.ok_or_else(|| "the broker is starting".to_owned()) };

@@ -11,17 +11,17 @@ use crate::metric::{Family, HistogramSample, MetricKind, Number, Sample, merge};
 
 /// A text format for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
+pub(crate) enum MetricsFormat {
     /// The Prometheus text format, version 0.0.4.
     Prometheus,
     /// OpenMetrics, version 1.0.0.
     OpenMetrics,
 }
 
-impl Format {
+impl MetricsFormat {
     /// Returns the format that an `Accept` header asks for: OpenMetrics if the header names it with
     /// at least the quality value of plain text, otherwise the Prometheus format.
-    pub(crate) fn accepted(accept: &str) -> Format {
+    pub(crate) fn accepted(accept: &str) -> MetricsFormat {
         let quality = |wanted: &str| {
             let qualities = accept.split(',').filter_map(|range| {
                 let mut parts = range.split(';').map(str::trim);
@@ -33,41 +33,41 @@ impl Format {
         };
         let open_metrics = quality("application/openmetrics-text");
         let preferred = open_metrics > 0.0 && open_metrics >= quality("text/plain");
-        if preferred { Format::OpenMetrics } else { Format::Prometheus }
+        if preferred { MetricsFormat::OpenMetrics } else { MetricsFormat::Prometheus }
     }
 
     /// Returns the content type of the text that [`encode`] returns.
     pub(crate) fn content_type(self) -> &'static str {
         match self {
-            Format::Prometheus => "text/plain; version=0.0.4; charset=utf-8",
-            Format::OpenMetrics => "application/openmetrics-text; version=1.0.0; charset=utf-8",
+            MetricsFormat::Prometheus => "text/plain; version=0.0.4; charset=utf-8",
+            MetricsFormat::OpenMetrics => "application/openmetrics-text; version=1.0.0; charset=utf-8",
         }
     }
 }
 
 /// Converts metric families to text. Families with the same name are merged.
-pub(crate) fn encode(families: Vec<Family>, format: Format) -> String {
+pub(crate) fn encode(families: Vec<Family>, format: MetricsFormat) -> String {
     let mut out = String::new();
     for family in merge(families) {
         write_family(&mut out, &family, format).expect("writing into a string does not fail");
     }
-    if format == Format::OpenMetrics {
+    if format == MetricsFormat::OpenMetrics {
         out.push_str("# EOF\n");
     }
     out
 }
 
-fn write_family(out: &mut String, family: &Family, format: Format) -> fmt::Result {
+fn write_family(out: &mut String, family: &Family, format: MetricsFormat) -> fmt::Result {
     let kind = match family.kind {
         MetricKind::Counter => "counter",
         MetricKind::Gauge => "gauge",
         MetricKind::Histogram => "histogram",
-        MetricKind::Untyped if format == Format::OpenMetrics => "unknown",
+        MetricKind::Untyped if format == MetricsFormat::OpenMetrics => "unknown",
         MetricKind::Untyped => "untyped",
     };
     let (name, quote) = match format {
-        Format::Prometheus => (&*family.name, "\""),
-        Format::OpenMetrics => {
+        MetricsFormat::Prometheus => (&*family.name, "\""),
+        MetricsFormat::OpenMetrics => {
             let of_counter = family.name.strip_suffix("_total").filter(|_| family.kind == MetricKind::Counter);
             (of_counter.unwrap_or(&family.name), "\\\"")
         }
@@ -170,30 +170,32 @@ kafka_server_replicamanager_partitioncount 12
 # TYPE process_cpu_seconds_total counter
 process_cpu_seconds_total 1.25
 ";
-        assert_eq!(encode(families.clone(), Format::Prometheus), expected);
+        assert_eq!(encode(families.clone(), MetricsFormat::Prometheus), expected);
         let open_metrics = expected
             .replace("\"flush\"", "\\\"flush\\\"")
             .replace("HELP ailurus_journal_flushes_total", "HELP ailurus_journal_flushes")
             .replace("TYPE ailurus_journal_flushes_total", "TYPE ailurus_journal_flushes")
             .replace("HELP process_cpu_seconds_total", "HELP process_cpu_seconds")
             .replace("TYPE process_cpu_seconds_total", "TYPE process_cpu_seconds");
-        assert_eq!(encode(families, Format::OpenMetrics), open_metrics + "# EOF\n");
+        assert_eq!(encode(families, MetricsFormat::OpenMetrics), open_metrics + "# EOF\n");
     }
 
     #[test]
     fn an_untyped_family_keeps_its_whole_name() {
         let family = Family { kind: MetricKind::Untyped, ..Family::gauge("x_total", "X").level(&[], 1.0) };
-        assert!(encode(vec![family.clone()], Format::Prometheus).contains("# TYPE x_total untyped\nx_total 1\n"));
-        assert!(encode(vec![family], Format::OpenMetrics).contains("# TYPE x_total unknown\nx_total 1\n"));
+        assert!(
+            encode(vec![family.clone()], MetricsFormat::Prometheus).contains("# TYPE x_total untyped\nx_total 1\n")
+        );
+        assert!(encode(vec![family], MetricsFormat::OpenMetrics).contains("# TYPE x_total unknown\nx_total 1\n"));
     }
 
     #[test]
     fn label_values_are_escaped() {
         let family = Family::counter("x_total", "X").count(&[("topic", &"a\"b\\c\nd")], 1);
-        let out = encode(vec![family], Format::Prometheus);
+        let out = encode(vec![family], MetricsFormat::Prometheus);
         assert!(out.contains(r#"x_total{topic="a\"b\\c\nd"} 1"#), "{out}");
         let family = Family::counter("x_total", "X").count(&[("group", &"\r\u{202e}\\u{d}")], 1);
-        let out = encode(vec![family], Format::Prometheus);
+        let out = encode(vec![family], MetricsFormat::Prometheus);
         assert!(out.contains(r#"x_total{group="\\u{d}\\u{202e}\\u{5c}u{d}"} 1"#), "{out}");
     }
 
@@ -201,11 +203,11 @@ process_cpu_seconds_total 1.25
     fn open_metrics_is_only_for_clients_that_request_it() {
         let prometheus_3 = "application/openmetrics-text;version=1.0.0;q=0.6,text/plain;version=0.0.4;q=0.3,*/*;q=0.2";
         for accept in [prometheus_3, "application/openmetrics-text", "text/html, Application/OpenMetrics-Text"] {
-            assert_eq!(Format::accepted(accept), Format::OpenMetrics, "{accept}");
+            assert_eq!(MetricsFormat::accepted(accept), MetricsFormat::OpenMetrics, "{accept}");
         }
         let plain = "text/plain;version=0.0.4;q=0.5, application/openmetrics-text;q=0.4";
         for accept in ["", "*/*", "text/plain", plain, "application/openmetrics-text;q=0"] {
-            assert_eq!(Format::accepted(accept), Format::Prometheus, "{accept}");
+            assert_eq!(MetricsFormat::accepted(accept), MetricsFormat::Prometheus, "{accept}");
         }
     }
 }

@@ -28,7 +28,7 @@ pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,
     #[command(subcommand)]
-    pub(crate) command: Command,
+    pub(crate) command: CliCommand,
 }
 
 impl Cli {
@@ -49,18 +49,18 @@ impl Cli {
 
 /// The commands.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
+pub(crate) enum CliCommand {
     /// Run a broker.
     Start(Box<start::Start>),
     /// Create, list, describe, change and delete topics.
     #[command(subcommand, visible_alias = "topics", arg_required_else_help = true)]
-    Topic(topic::Topic),
+    Topic(topic::TopicCommand),
     /// List, describe, move and recover partitions.
     #[command(subcommand, visible_alias = "partitions", arg_required_else_help = true)]
-    Partition(partition::Partition),
+    Partition(partition::PartitionCommand),
     /// List, describe and delete consumer groups, and reset their offsets.
     #[command(subcommand, visible_alias = "groups", arg_required_else_help = true)]
-    Group(group::Group),
+    Group(group::GroupCommand),
     /// List and describe transactions.
     #[command(subcommand, visible_alias = "transactions", arg_required_else_help = true)]
     Transaction(transaction::Transaction),
@@ -69,7 +69,7 @@ pub(crate) enum Command {
     Acl(acl::AclCommand),
     /// List and change the members of roles.
     #[command(subcommand, visible_alias = "roles", arg_required_else_help = true)]
-    Role(role::Role),
+    Role(role::RoleCommand),
     /// Write records to a topic, from standard input or a file.
     Produce(produce::Produce),
     /// Read records from topics, alone or as a member of a consumer group.
@@ -88,10 +88,10 @@ pub(crate) enum Command {
     Quota(quota::Quota),
     /// Create, list and delete users, and change their passwords.
     #[command(subcommand, visible_alias = "users", arg_required_else_help = true)]
-    User(user::User),
+    User(user::UserCommand),
     /// Create a CA, and certificates for brokers and clients.
     #[command(subcommand, arg_required_else_help = true)]
-    Security(security::Security),
+    Security(security::CertificatesCommand),
     /// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses.
     Doctor(doctor::Doctor),
     /// Print the completion script for a shell.

@@ -26,7 +26,7 @@ use std::process::ExitCode;
 use clap::CommandFactory;
 use tracing_subscriber::EnvFilter;
 
-use cli::{Cli, Command};
+use cli::{Cli, CliCommand};
 use commands::{doctor, start};
 use output::report::{self, tell};
 
@@ -37,26 +37,26 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let Cli { global, command } = Cli::from_arguments();
-    log_to_stderr(global.verbose, matches!(command, Command::Start(_)));
+    log_to_stderr(global.verbose, matches!(command, CliCommand::Start(_)));
     match command {
-        Command::Start(start) => start::run(&global, &start),
-        Command::Doctor(doctor) => doctor::run(&global, doctor),
-        Command::Topic(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Partition(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Group(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Quota(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Transaction(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Acl(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Role(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::User(verb) => session::run(global, async move |session| verb.run(&session).await),
-        Command::Security(verb) => session::finish(verb.run(report::Output::new(global.format))),
-        Command::Completions(shell) => session::finish(shell.run(Cli::command())),
-        Command::Man(pages) => session::finish(pages.run(Cli::command())),
+        CliCommand::Start(start) => start::run(&global, &start),
+        CliCommand::Doctor(doctor) => doctor::run(&global, doctor),
+        CliCommand::Topic(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Partition(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Group(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Quota(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Transaction(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Acl(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Role(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::User(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Security(verb) => session::finish(verb.run(report::Output::new(global.format))),
+        CliCommand::Completions(shell) => session::finish(shell.run(Cli::command())),
+        CliCommand::Man(pages) => session::finish(pages.run(Cli::command())),
     }
 }
 

@@ -12,7 +12,7 @@ use ailurus_kafka::{AuditLog, KafkaServer, KafkaServices};
 use ailurus_rt as rt;
 
 use crate::admin::{self, AdminServer};
-use crate::data_dir::{self, Files};
+use crate::data_dir::{self, SegmentFileAccess};
 use crate::error::{StartError, cannot_listen};
 use crate::listen::certificates::Certificates;
 use crate::options::BrokerOptions;
@@ -27,7 +27,7 @@ const REDIRECT_TIME: Duration = Duration::from_millis(500);
 
 /// The brokers that stop at the same time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Departure {
+pub(crate) enum StoppingBrokers {
     /// Other brokers may continue, so they take over the leaderships.
     Alone,
     /// All brokers stop, so none of them could take over a leadership.
@@ -43,7 +43,7 @@ pub struct Broker {
     companion: Option<rt::Task<()>>,
     admin: Option<AdminServer>,
     data_dir: PathBuf,
-    files: Files,
+    files: SegmentFileAccess,
     /// The address on which the broker listens for other brokers.
     cluster_ip: IpAddr,
     /// Reloads the certificates for as long as the broker runs.
@@ -99,15 +99,15 @@ impl Broker {
     /// Stops all parts in reverse order. Acknowledged records are flushed, and the data directory
     /// is marked as cleanly closed.
     pub async fn stop(self) {
-        self.stop_as(Departure::Alone).await;
+        self.stop_as(StoppingBrokers::Alone).await;
     }
 
-    pub(crate) async fn stop_as(self, departure: Departure) {
+    pub(crate) async fn stop_as(self, departure: StoppingBrokers) {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::flush_now(self.cluster);
         self.services.audit.flush_now().await;
-        if departure == Departure::Alone {
+        if departure == StoppingBrokers::Alone {
             self.hand_over().await;
         }
         if let Some(admin) = self.admin {
@@ -162,7 +162,7 @@ impl Broker {
     }
 
     /// Returns how segment files are read and written.
-    pub fn files(&self) -> Files {
+    pub fn files(&self) -> SegmentFileAccess {
         self.files
     }
 }

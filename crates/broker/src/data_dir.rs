@@ -11,7 +11,7 @@ use crate::error::StartError;
 
 /// How segment files are read and written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Files {
+pub enum SegmentFileAccess {
     /// With direct I/O, without the page cache.
     Direct,
     /// Through the page cache, because `io.direct` is off.
@@ -58,9 +58,9 @@ fn cannot_use(dir: &Path, error: &io::Error) -> StartError {
 
 /// Checks whether the file system of the data directory supports direct I/O, with a file that
 /// always exists.
-pub(crate) async fn files(config: &BrokerConfig, dir: &Path) -> Files {
+pub(crate) async fn files(config: &BrokerConfig, dir: &Path) -> SegmentFileAccess {
     if !config.io_direct {
-        return Files::BufferedByChoice;
+        return SegmentFileAccess::BufferedByChoice;
     }
     let options = rt::OpenOptions { direct: true, ..rt::OpenOptions::default() };
     let probed = async {
@@ -69,15 +69,15 @@ pub(crate) async fn files(config: &BrokerConfig, dir: &Path) -> Files {
         file.close().await.map(|()| direct)
     };
     match probed.await {
-        Ok(true) => Files::Direct,
+        Ok(true) => SegmentFileAccess::Direct,
         Ok(false) => {
             tracing::warn!(dir = %dir.display(), "the file system does not support O_DIRECT: files are written \
             through the page cache and flushed");
-            Files::BufferedByNeed
+            SegmentFileAccess::BufferedByNeed
         }
         Err(error) => {
             tracing::warn!(%error, "cannot test whether the file system supports O_DIRECT");
-            Files::Unknown
+            SegmentFileAccess::Unknown
         }
     }
 }

@@ -34,7 +34,7 @@ mod prepare;
 #[doc(hidden)]
 pub use self::{
     broker::Broker,
-    data_dir::{Files, disk_reserve, no_write_access},
+    data_dir::{SegmentFileAccess, disk_reserve, no_write_access},
     error::{StartError, cannot_listen},
     options::{BrokerOptions, Mode},
     prepare::{Prepared, prepare},

@@ -31,7 +31,7 @@ const TLS_ALERT: [u8; 2] = [0x15, 0x03];
 
 /// A connection on which API versions have been negotiated. Dropping it closes the socket and fails
 /// all pending calls.
-pub(crate) struct Connection {
+pub(crate) struct BrokerConnection {
     peer: String,
     /// The host name that was dialed, and the address that it resolved to.
     address: (String, SocketAddr),
@@ -41,7 +41,7 @@ pub(crate) struct Connection {
     tx: RefCell<Option<rt::ConnTx>>,
     /// Allows one write at a time.
     turn: Rc<Semaphore>,
-    waiting: Rc<Waiting>,
+    waiting: Rc<PendingCalls>,
     closer: rt::Closer,
     next_correlation: Cell<i32>,
     versions: RefCell<HashMap<i16, RangeInclusive<i16>>>,
@@ -55,7 +55,7 @@ pub(crate) struct Connection {
 
 /// The calls that wait for a response, by correlation id.
 #[derive(Default)]
-struct Waiting {
+struct PendingCalls {
     slots: RefCell<HashMap<i32, oneshot::Sender<Bytes>>>,
     /// When the last response arrived.
     heard_at: Cell<Option<rt::Instant>>,
@@ -65,7 +65,7 @@ struct Waiting {
     is_of_tls: Cell<bool>,
 }
 
-impl Waiting {
+impl PendingCalls {
     fn end(&self, why: String) {
         self.ended.borrow_mut().get_or_insert(why);
         self.slots.borrow_mut().clear();
@@ -78,13 +78,13 @@ impl Waiting {
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// Removes a call from the waiting ones if its future is dropped before the response arrives.
-struct Slot<'a> {
-    connection: &'a Connection,
+struct PendingCallGuard<'a> {
+    connection: &'a BrokerConnection,
     correlation: i32,
     sent_at: rt::Instant,
 }
 
-impl Drop for Slot<'_> {
+impl Drop for PendingCallGuard<'_> {
     fn drop(&mut self) {
         let waiting = &self.connection.waiting;
         let was_answered = waiting.slots.borrow_mut().remove(&self.correlation).is_none();
@@ -95,7 +95,7 @@ impl Drop for Slot<'_> {
     }
 }
 
-impl Connection {
+impl BrokerConnection {
     /// Connects to a broker, negotiates API versions, and authenticates. The broker's certificate
     /// must be valid for `host`. The caller limits the time.
     pub(crate) async fn open(
@@ -104,7 +104,7 @@ impl Connection {
         client_id: &str,
         frame_max: usize,
         security: &Security,
-    ) -> Result<Rc<Connection>, ClientError> {
+    ) -> Result<Rc<BrokerConnection>, ClientError> {
         let peer = addr.to_string();
         let lost = |error: io::Error| ClientError::Lost { peer: peer.clone(), why: plain(&error) };
         let mut conn = rt::Conn::connect(addr).await.map_err(lost)?;
@@ -113,9 +113,9 @@ impl Connection {
         }
         let (rx, tx) = conn.split();
         let closer = rx.closer();
-        let waiting = Rc::new(Waiting::default());
+        let waiting = Rc::new(PendingCalls::default());
         let reader = rt::spawn(rt::TaskClass::Kafka, read_answers(rx, waiting.clone(), frame_max));
-        let connection = Rc::new(Connection {
+        let connection = Rc::new(BrokerConnection {
             peer,
             address: (host.to_owned(), addr),
             client_id: Str::from(client_id),
@@ -203,7 +203,7 @@ impl Connection {
         self.waiting.slots.borrow().is_empty()
     }
 
-    /// Like [`Connection::call`], but closes the connection if there is no response within
+    /// Like [`BrokerConnection::call`], but closes the connection if there is no response within
     /// `time_max` or [`SILENCE_MAX`], whichever is longer.
     pub(crate) async fn call_within<R: Request>(
         &self,
@@ -243,7 +243,7 @@ impl Connection {
         let frame = frame.map_err(|error| unwritable(R::API, error))?;
         let (tell, told) = oneshot::channel();
         self.waiting.slots.borrow_mut().insert(correlation, tell);
-        let _slot = Slot { connection: self, correlation, sent_at: rt::now() };
+        let _slot = PendingCallGuard { connection: self, correlation, sent_at: rt::now() };
         write(frame).await?;
         told.await.map_err(|_| self.lost())
     }
@@ -316,7 +316,7 @@ impl Connection {
     }
 }
 
-impl Drop for Connection {
+impl Drop for BrokerConnection {
     fn drop(&mut self) {
         self.close("closed by this client");
     }
@@ -325,7 +325,7 @@ impl Drop for Connection {
 /// The exclusive right to write to a connection. The writer is taken out of the connection
 /// meanwhile, so that a write or a login that is dropped halfway makes the connection unusable.
 struct Turn<'a> {
-    connection: &'a Connection,
+    connection: &'a BrokerConnection,
     tx: rt::ConnTx,
     _permit: Units,
 }
@@ -381,7 +381,7 @@ fn unwritable(api: ApiKey, error: WireError) -> ClientError {
     ClientError::Malformed { what: format!("the {api} request"), error }
 }
 
-async fn read_answers(mut rx: rt::ConnRx, waiting: Rc<Waiting>, frame_max: usize) {
+async fn read_answers(mut rx: rt::ConnRx, waiting: Rc<PendingCalls>, frame_max: usize) {
     let error = loop {
         match read_frame(&mut rx, frame_max).await {
             Ok(frame) => deliver(&waiting, frame),
@@ -404,7 +404,7 @@ async fn read_frame(rx: &mut rt::ConnRx, frame_max: usize) -> io::Result<Bytes> 
     rx.read(length.ok_or_else(foreign)?).await?.ok_or_else(ended)
 }
 
-fn deliver(waiting: &Waiting, frame: Bytes) {
+fn deliver(waiting: &PendingCalls, frame: Bytes) {
     waiting.heard_at.set(Some(rt::now()));
     let Ok(correlation) = peek_correlation_id(&frame) else { return };
     // Drop a response whose caller no longer waits for it.

@@ -20,12 +20,12 @@ use crate::audit::log::AuditLog;
 use crate::audit::recorder::Recorder;
 use crate::authorization::denials::{DenialCounts, Denials};
 use crate::connection::addresses::AddressCounts;
-use crate::connection::affinity::ShardLoad;
+use crate::connection::affinity::ShardCpuLoad;
 use crate::connection::connections::Connections;
 use crate::connection::refusals::Refusals;
 use crate::listener::ClientListener;
 use crate::request::request_memory::RequestMemory;
-use crate::routing::brokers::Brokers;
+use crate::routing::brokers::BrokerDirectory;
 use crate::routing::nodes::Nodes;
 use crate::sasl::state::{SaslCounts, SaslState};
 use crate::stats::KafkaStats;
@@ -45,7 +45,7 @@ pub struct KafkaShard {
     address_counts: Rc<AddressCounts>,
     sessions: RefCell<Sessions>,
     waits: Waits,
-    load: RefCell<ShardLoad>,
+    load: RefCell<ShardCpuLoad>,
     share_partitions: SharePartitions,
     share_sessions: RefCell<SessionTable>,
     share_session_places: Rc<Semaphore>,
@@ -144,8 +144,8 @@ impl KafkaShard {
     }
 
     /// Returns the cluster's brokers, as responses describe them.
-    pub(crate) fn brokers(&self) -> Brokers<'_> {
-        Brokers::new(&self.cluster, &self.nodes)
+    pub(crate) fn brokers(&self) -> BrokerDirectory<'_> {
+        BrokerDirectory::new(&self.cluster, &self.nodes)
     }
 
     pub(crate) fn admission(&self) -> &RequestMemory {
@@ -194,7 +194,7 @@ impl KafkaShard {
     }
 
     /// Borrows the recent load of this shard. The borrow must not be held across an await.
-    pub(crate) fn load(&self) -> RefMut<'_, ShardLoad> {
+    pub(crate) fn load(&self) -> RefMut<'_, ShardCpuLoad> {
         self.load.borrow_mut()
     }
 

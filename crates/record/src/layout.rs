@@ -14,7 +14,7 @@ use crate::varint;
 
 /// The fields of one record. Positions are relative to the start of the (decompressed) records.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Layout {
+pub(crate) struct RecordLayout {
     /// The whole record, including its length field.
     pub whole: Range<usize>,
     /// The timestamp, relative to the base timestamp of the batch.
@@ -37,7 +37,7 @@ pub(crate) struct Layout {
 /// Parses one record, and checks that no field extends beyond it. Inlined, so that the compiler can
 /// remove the results that the caller does not use: every produced record is parsed here.
 #[inline]
-pub(crate) fn walk(source: &mut SliceSource<'_>) -> Result<Layout, RecordFault> {
+pub(crate) fn walk(source: &mut SliceSource<'_>) -> Result<RecordLayout, RecordFault> {
     let start = source.position();
     let length = source.varint()?;
     let body = source.position();
@@ -62,7 +62,7 @@ pub(crate) fn walk(source: &mut SliceSource<'_>) -> Result<Layout, RecordFault> 
         return Err(RecordFault::Size);
     }
     let (whole, headers) = (start..end, headers_start..end);
-    Ok(Layout { whole, timestamp_delta, offset_delta, behind_timestamp, key, value, headers_count, headers })
+    Ok(RecordLayout { whole, timestamp_delta, offset_delta, behind_timestamp, key, value, headers_count, headers })
 }
 
 /// Reads a length and a field of that length, which must end at or before `end`; `None` if the

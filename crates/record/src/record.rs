@@ -6,7 +6,7 @@ use ailurus_model::{Offset, TimestampType};
 use bytes::Bytes;
 
 use crate::header::{HEADER_LEN, NO_TIMESTAMP};
-use crate::layout::{Layout, SliceSource, walk};
+use crate::layout::{RecordLayout, SliceSource, walk};
 use crate::stream::check_delta;
 use crate::{BatchHeader, Codec, Limits, RecordError, RecordStream, Workspace};
 
@@ -114,7 +114,7 @@ impl RecordIter {
     }
 
     /// Returns the positions of the fields of the next record.
-    fn next_layout(&mut self) -> Option<Result<Layout, RecordError>> {
+    fn next_layout(&mut self) -> Option<Result<RecordLayout, RecordError>> {
         if self.index >= self.header.records_count {
             return None;
         }
@@ -124,7 +124,7 @@ impl RecordIter {
         Some(layout)
     }
 
-    fn walk_one(&mut self, index: i32) -> Result<Layout, RecordError> {
+    fn walk_one(&mut self, index: i32) -> Result<RecordLayout, RecordError> {
         let layout =
             walk(&mut SliceSource::new(&self.body, self.at)).map_err(|fault| RecordError::Record { index, fault })?;
         self.last_delta = check_delta(&self.header, self.last_delta, layout.offset_delta, index)?;
@@ -134,7 +134,7 @@ impl RecordIter {
 }
 
 /// Returns the record with this layout in `body`.
-fn record(header: &BatchHeader, body: &Bytes, layout: &Layout) -> Record {
+fn record(header: &BatchHeader, body: &Bytes, layout: &RecordLayout) -> Record {
     let slice = |range: &Range<usize>| body.slice(range.clone());
     Record {
         offset: Offset(header.base_offset + i64::from(layout.offset_delta)),

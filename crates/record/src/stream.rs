@@ -72,7 +72,7 @@ pub struct RecordStream<'a, W: Workspace> {
 }
 
 /// The fields of a record that a stream reads.
-struct Fields {
+struct StreamedFields {
     timestamp_delta: i64,
     offset_delta: i32,
     has_key: bool,
@@ -138,7 +138,7 @@ impl<'a, W: Workspace> RecordStream<'a, W> {
     }
 
     #[inline]
-    fn take(&mut self, index: i32, fields: &Fields) -> Result<RecordFacts, RecordError> {
+    fn take(&mut self, index: i32, fields: &StreamedFields) -> Result<RecordFacts, RecordError> {
         self.last_delta = check_delta(&self.header, self.last_delta, fields.offset_delta, index)?;
         self.index = index + 1;
         Ok(RecordFacts {
@@ -316,7 +316,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
 
     /// Reads one record.
     #[inline]
-    async fn fields(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Fields, StreamError> {
+    async fn fields(&mut self, key: &mut impl FnMut(&[u8])) -> Result<StreamedFields, StreamError> {
         self.pause_if_due().await;
         if let Some(fields) = self.fields_here(key)? {
             return Ok(fields);
@@ -330,7 +330,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
 
     /// Reads one record if it is completely available; `None` if more bytes must be decompressed.
     #[inline]
-    fn fields_here(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Option<Fields>, RecordFault> {
+    fn fields_here(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Option<StreamedFields>, RecordFault> {
         let here = self.here();
         let layout = match walk(&mut SliceSource::new(here, 0)) {
             Ok(layout) => layout,
@@ -341,7 +341,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
             key(&here[range.clone()]);
         }
         self.at += layout.whole.end;
-        Ok(Some(Fields {
+        Ok(Some(StreamedFields {
             timestamp_delta: layout.timestamp_delta,
             offset_delta: layout.offset_delta,
             has_key: layout.key.is_some(),
@@ -350,7 +350,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
     }
 
     /// Reads one record that is larger than the window. Makes the same checks as [`walk`].
-    async fn fields_in_pieces(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Fields, StreamError> {
+    async fn fields_in_pieces(&mut self, key: &mut impl FnMut(&[u8])) -> Result<StreamedFields, StreamError> {
         let length = self.read(|source| source.varint()).await?;
         let end = self.position() + usize::try_from(length).map_err(|_| RecordFault::Length(length))?;
         if length as u32 > self.record_bytes_max {
@@ -372,7 +372,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
             self.field(end, &mut |_| ()).await?;
         }
         match self.position() == end {
-            true => Ok(Fields { timestamp_delta, offset_delta, has_key, has_value }),
+            true => Ok(StreamedFields { timestamp_delta, offset_delta, has_key, has_value }),
             false => Err(RecordFault::Size.into()),
         }
     }

@@ -58,7 +58,7 @@ pub async fn verify_in(
         Box::pin(check_sizes(header, &bytes, limits, workspace)).await?;
     }
     let facts = check_records(RecordStream::open_with(header, &bytes, limits, workspace, 0).await?).await?;
-    let Facts { min_timestamp, max_timestamp, first_null_key } = facts;
+    let RecordsSummary { min_timestamp, max_timestamp, first_null_key } = facts;
     Ok(VerifiedBatch { header, bytes, codec, min_timestamp, max_timestamp, first_null_key })
 }
 
@@ -118,14 +118,14 @@ async fn check_sizes(
 }
 
 /// The properties of the records of a batch.
-struct Facts {
+struct RecordsSummary {
     min_timestamp: (i64, i32),
     max_timestamp: (i64, i32),
     first_null_key: Option<i32>,
 }
 
-async fn check_records(mut records: RecordStream<'_, impl Workspace>) -> Result<Facts, RecordError> {
-    let mut facts = Facts { min_timestamp: (i64::MAX, 0), max_timestamp: (i64::MIN, 0), first_null_key: None };
+async fn check_records(mut records: RecordStream<'_, impl Workspace>) -> Result<RecordsSummary, RecordError> {
+    let mut facts = RecordsSummary { min_timestamp: (i64::MAX, 0), max_timestamp: (i64::MIN, 0), first_null_key: None };
     let header = *records.header();
     let mut index = 0;
     loop {

@@ -9,7 +9,7 @@ use ailurus_model::NodeId;
 use ailurus_rt::LogLimit;
 
 use crate::config::RpcConfig;
-use crate::connection::{Connection, End, Opened};
+use crate::connection::{CloseReason, Connection, Opened};
 use crate::handlers::Handlers;
 use crate::protocol::hello::{PeerIdentity, PeerLimits, Registration};
 use crate::stats::RpcStats;
@@ -116,7 +116,7 @@ impl Core {
     pub(crate) fn add(&self, connection: &Rc<Connection>) {
         if connection.opened() != Opened::Here {
             let origin = |of: &Connection| (of.opened(), of.remote().broker.registration.directory, of.remote().shard);
-            self.end_where(End::Replaced, |older| origin(older) == origin(connection));
+            self.end_where(CloseReason::Replaced, |older| origin(older) == origin(connection));
         }
         self.open.borrow_mut().push(connection.clone());
     }
@@ -131,7 +131,7 @@ impl Core {
     }
 
     /// Ends the connections for which `condition` is true.
-    pub(crate) fn end_where(&self, reason: End, condition: impl Fn(&Connection) -> bool) {
+    pub(crate) fn end_where(&self, reason: CloseReason, condition: impl Fn(&Connection) -> bool) {
         // The end of a connection may wake tasks, but it runs none of them.
         for connection in self.open.borrow().iter().filter(|connection| condition(connection)) {
             connection.end(reason.clone());

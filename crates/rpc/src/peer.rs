@@ -11,8 +11,8 @@ use ailurus_rt::{self as rt, TaskClass};
 use crate::channel::Channel;
 use crate::connection::driver::run;
 use crate::connection::handshake::{self, OpenError};
-use crate::connection::transport::Stream;
-use crate::connection::{CallError, Connection, End, Opened, Remote, Unsent};
+use crate::connection::transport::TransportStream;
+use crate::connection::{CallError, CloseReason, Connection, Opened, Remote, Unsent};
 use crate::core::{Core, PeerAddress};
 use crate::protocol::admission;
 use crate::protocol::frame::{Content, Received};
@@ -35,11 +35,11 @@ pub(crate) enum Destination {
 /// The connection is opened when the peer is created, and again after it was lost, as soon as
 /// something is sent. Dropping the peer closes it.
 pub struct Peer {
-    state: Rc<State>,
+    state: Rc<PeerState>,
     _connecting: rt::Task<()>,
 }
 
-struct State {
+struct PeerState {
     core: Rc<Core>,
     destination: Destination,
     shard: ShardId,
@@ -55,7 +55,7 @@ struct State {
 
 impl Peer {
     pub(crate) fn new(core: Rc<Core>, destination: Destination, shard: ShardId) -> Peer {
-        let state = Rc::new(State {
+        let state = Rc::new(PeerState {
             core,
             destination,
             shard,
@@ -137,7 +137,7 @@ impl Peer {
     }
 }
 
-impl State {
+impl PeerState {
     fn connection(&self) -> Option<Rc<Connection>> {
         let connection = self.connection.borrow().clone().filter(|connection| !connection.is_ended());
         if connection.is_none() {
@@ -183,7 +183,7 @@ impl State {
     }
 
     /// Tries the addresses of the broker one after the other.
-    async fn open(&self) -> Result<(Rc<Connection>, Stream), OpenError> {
+    async fn open(&self) -> Result<(Rc<Connection>, TransportStream), OpenError> {
         let PeerAddress { host, port } = self.address()?;
         // There is no time limit for the resolver: a second request would wait for the same server,
         // and occupy one more thread of the small pool.
@@ -211,7 +211,7 @@ impl State {
 }
 
 /// Opens the connection whenever it is wanted, with a pause after each attempt.
-async fn stay_connected(state: Rc<State>) {
+async fn stay_connected(state: Rc<PeerState>) {
     let pause_max = state.core.config.pause_max;
     let mut pause = PAUSE_MIN;
     loop {
@@ -230,7 +230,9 @@ async fn stay_connected(state: Rc<State>) {
                 run(state.core.clone(), connection.clone(), stream).await;
                 state.connection.take();
                 match connection.end_reason().expect("a connection runs until it ends") {
-                    end @ (End::Closed | End::Replaced | End::Here) => *state.problem.borrow_mut() = end.to_string(),
+                    end @ (CloseReason::Closed | CloseReason::Replaced | CloseReason::Here) => {
+                        *state.problem.borrow_mut() = end.to_string()
+                    }
                     end => state.note(end.to_string()),
                 }
             }

@@ -9,7 +9,7 @@ use ailurus_rt::LocalBoxFuture;
 
 use crate::channel::Channel;
 use crate::config::RpcConfig;
-use crate::connection::{Connection, End, Opened};
+use crate::connection::{CloseReason, Connection, Opened};
 use crate::core::{Core, PeerAddress, RemoteBroker};
 use crate::peer::{Destination, Peer};
 use crate::protocol::frame::{Content, Received};
@@ -53,7 +53,7 @@ impl Rpc {
         let registration = broker.registration;
         self.core.brokers.borrow_mut().insert(node, broker);
         let Some(new) = registration else { return };
-        self.core.end_where(End::Here, |connection| {
+        self.core.end_where(CloseReason::Here, |connection| {
             let PeerIdentity { node: theirs, registration: old, .. } = connection.remote().broker;
             theirs == Some(node) && old.directory != new.directory && old.revision < new.revision
         });
@@ -67,7 +67,7 @@ impl Rpc {
         let is_unused = |(of, _): &(NodeId, ShardId), peer: &mut Rc<Peer>| *of == node && Rc::strong_count(peer) == 1;
         let dropped: Vec<Rc<Peer>> = self.peers.borrow_mut().extract_if(is_unused).map(|(_, peer)| peer).collect();
         drop(dropped);
-        self.core.end_where(End::Here, |connection| {
+        self.core.end_where(CloseReason::Here, |connection| {
             connection.remote().broker.node == Some(node) && connection.opened() == Opened::Here
         });
     }
@@ -76,7 +76,7 @@ impl Rpc {
     /// connections are closed. They are opened again with the new identity when they are used.
     pub fn set_identity(&self, identity: PeerIdentity) {
         self.core.identity.replace(identity);
-        self.core.end_where(End::Here, |_| true);
+        self.core.end_where(CloseReason::Here, |_| true);
     }
 
     /// Returns a shard of another broker. The first call begins to open the connection.
@@ -109,7 +109,7 @@ impl Rpc {
     pub async fn close(&self) {
         let peers = self.peers.take();
         drop(peers);
-        self.core.end_where(End::Here, |_| true);
+        self.core.end_where(CloseReason::Here, |_| true);
         self.core.handlers.tasks.close().await;
         self.core.handlers.clear();
     }

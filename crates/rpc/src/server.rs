@@ -12,10 +12,10 @@ use ailurus_rt::{self as rt, Conn, Gate, Lane, Listener, Sharded, StopRequest, T
 
 use crate::connection::driver::run;
 use crate::connection::handshake::{self, OpenError};
-use crate::connection::transport::{Stream, Writer};
-use crate::connection::{Connection, End, Opened, Remote};
+use crate::connection::transport::{TransportStream, TransportWriter};
+use crate::connection::{CloseReason, Connection, Opened, Remote};
 use crate::core::Core;
-use crate::protocol::admission::{Facts, judge, name};
+use crate::protocol::admission::{AcceptorFacts, judge, name};
 use crate::protocol::hello::{Hello, Welcome};
 use crate::rpc::Rpc;
 
@@ -115,13 +115,16 @@ async fn greet(shards: Sharded<Rpc>, core: &Core, conn: Conn) {
 
 /// Decides on a hello with the current knowledge of this shard.
 fn judge_here(core: &Core, hello: &Hello) -> Result<u16, String> {
-    let facts =
-        Facts { own: &core.identity.borrow(), shards: rt::shard_count(), known: core.registration(hello.from.node) };
+    let facts = AcceptorFacts {
+        own: &core.identity.borrow(),
+        shards: rt::shard_count(),
+        known: core.registration(hello.from.node),
+    };
     judge(hello, &facts)
 }
 
 /// Sends the reason why a connection is not accepted to its other end.
-async fn refuse(core: &Core, host: IpAddr, mut tx: Writer, reason: &str) {
+async fn refuse(core: &Core, host: IpAddr, mut tx: TransportWriter, reason: &str) {
     core.note_refusal(host, reason);
     let refusal = tx.write(vec![Welcome::refuse(reason)]);
     // The connection is closed in any case.
@@ -129,7 +132,7 @@ async fn refuse(core: &Core, host: IpAddr, mut tx: Writer, reason: &str) {
 }
 
 /// Accepts a connection on the shard that it is for, and runs it until it ends.
-async fn accept(core: Rc<Core>, mut stream: Stream, hello: Hello, version: u16) {
+async fn accept(core: Rc<Core>, mut stream: TransportStream, hello: Hello, version: u16) {
     let host = stream.peer().ip();
     // This shard may know of a change that has not reached the listener's shard yet.
     if let Err(reason) = judge_here(&core, &hello) {
@@ -157,7 +160,7 @@ async fn accept(core: Rc<Core>, mut stream: Stream, hello: Hello, version: u16) 
     core.stats.accepted.add(1);
     run(core.clone(), connection.clone(), stream).await;
     match connection.end_reason().expect("a connection runs until it ends") {
-        End::Closed | End::Replaced | End::Here => {}
+        CloseReason::Closed | CloseReason::Replaced | CloseReason::Here => {}
         end => core.note_problem(&name(&connection.remote().broker), &end.to_string()),
     }
 }

@@ -76,7 +76,7 @@ fn section(out: &mut String, title: &str, text: &str, rows: impl Iterator<Item =
     line(out, format_args!("\n## {title}\n\n{text}\n"));
     line(out, format_args!("| name | type | default | allowed | what it does |\n|---|---|---|---|---|"));
     for row in rows {
-        line(out, format_args!("{}", Row(row)));
+        line(out, format_args!("{}", ReferenceRow(row)));
     }
 }
 
@@ -98,9 +98,9 @@ fn line(out: &mut String, text: std::fmt::Arguments<'_>) {
 }
 
 /// One line of a table in the page.
-struct Row(&'static Setting);
+struct ReferenceRow(&'static Setting);
 
-impl std::fmt::Display for Row {
+impl std::fmt::Display for ReferenceRow {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Setting { name, kind, unit, valid, scope, example, doc, .. } = self.0;
         let live = if *scope == Scope::BrokerDynamic { " *live*" } else { "" };

@@ -117,14 +117,14 @@ pub(crate) struct SecurityFlags {
 
 /// The options from all sources, by the names of their properties. The values include secrets.
 #[derive(Default)]
-pub(crate) struct ClientOptions {
+pub(crate) struct ClientProperties {
     values: BTreeMap<String, String>,
 }
 
 impl SecurityFlags {
     /// Joins the flags with the environment and the file. `variable` returns the value of an
     /// environment variable.
-    pub(crate) fn options(&self, variable: impl Fn(&str) -> Option<String>) -> Result<ClientOptions, CommandError> {
+    pub(crate) fn options(&self, variable: impl Fn(&str) -> Option<String>) -> Result<ClientProperties, CommandError> {
         let flags = [
             (FILE, self.command_config.clone()),
             (USES_TLS, self.tls.then(|| "true".to_owned())),
@@ -142,19 +142,19 @@ impl SecurityFlags {
         let mut options = match given.get(FILE) {
             Some(file) => {
                 let properties = parse_properties(file, &read(file)?).map_err(CommandError::usage)?;
-                ClientOptions::of(properties).map_err(|why| CommandError::usage(format!("{file}: {why}")))?
+                ClientProperties::of(properties).map_err(|why| CommandError::usage(format!("{file}: {why}")))?
             }
-            None => ClientOptions::default(),
+            None => ClientProperties::default(),
         };
         options.values.extend(given);
         Ok(options)
     }
 }
 
-impl ClientOptions {
+impl ClientProperties {
     /// Takes the properties of a file. As in Kafka, `security.protocol` decides which of them
     /// apply.
-    fn of(properties: Vec<Property>) -> Result<ClientOptions, String> {
+    fn of(properties: Vec<Property>) -> Result<ClientProperties, String> {
         let mut values = BTreeMap::new();
         for property in properties {
             let alias = ALIASES.iter().find(|(alias, _)| *alias == property.name);
@@ -174,7 +174,7 @@ impl ClientOptions {
                 values.extend(entry.options.remove(option).map(|value| (name.to_owned(), value)));
             }
         }
-        Ok(ClientOptions { values })
+        Ok(ClientProperties { values })
     }
 
     /// Returns the value of a property, unless it is empty.
@@ -320,8 +320,8 @@ mod tests {
 
     const JAAS: &str = r#"sasl.jaas.config=a.ScramLoginModule required username="ann" password="p w";"#;
 
-    fn parse(text: &str) -> Result<ClientOptions, String> {
-        ClientOptions::of(parse_properties("f", text.as_bytes()).unwrap())
+    fn parse(text: &str) -> Result<ClientProperties, String> {
+        ClientProperties::of(parse_properties("f", text.as_bytes()).unwrap())
     }
 
     /// Returns the mechanism of a file's login, or the error.

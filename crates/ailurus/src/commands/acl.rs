@@ -22,7 +22,7 @@ pub(crate) enum AclCommand {
     Add(Add),
     /// List ACLs.
     #[command(visible_alias = "ls")]
-    List(List),
+    List(ListAclsArgs),
     /// Remove ACLs.
     #[command(visible_alias = "delete")]
     Remove(Remove),
@@ -49,7 +49,7 @@ struct Resources {
 
 /// The flags that describe ACLs. They stand for all combinations of their values.
 #[derive(Debug, Args)]
-struct Rules {
+struct AclArgs {
     /// A principal whose operations are allowed: User:NAME, Role:NAME or 'User:*'. May be repeated.
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     allow: Vec<String>,
@@ -79,7 +79,7 @@ struct Rules {
 #[command(group(ArgGroup::new("rights").args(["operation", "producer", "consumer"]).multiple(true).required(true)))]
 pub(crate) struct Add {
     #[command(flatten)]
-    rules: Rules,
+    rules: AclArgs,
     /// The operations of a producer: write and create on the topics, and write on the
     /// transactional ids.
     #[arg(long, requires = "topic")]
@@ -94,7 +94,7 @@ pub(crate) struct Add {
     ailurus acl list\n  \
     ailurus acl list --principal User:shop\n  \
     ailurus acl list --topic orders")]
-pub(crate) struct List {
+pub(crate) struct ListAclsArgs {
     /// Only the ACLs that name this principal.
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     principal: Option<String>,
@@ -109,7 +109,7 @@ pub(crate) struct List {
     A flag that is not given selects all of its values.")]
 pub(crate) struct Remove {
     #[command(flatten)]
-    rules: Rules,
+    rules: AclArgs,
     #[command(flatten)]
     consent: Consent,
 }
@@ -175,7 +175,7 @@ impl Resources {
     }
 }
 
-impl Rules {
+impl AclArgs {
     /// Returns each principal, with whether its ACLs allow.
     fn principals(&self) -> Vec<(&str, bool)> {
         // Denials come first, so that they are never stored later than the permissions they limit.
@@ -275,7 +275,7 @@ impl Add {
     }
 }
 
-impl List {
+impl ListAclsArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let filter = AclFilter { principal: self.principal.as_deref(), ..AclFilter::default() };
         let mut acls = session.client.describe_acls(filter).await?;

@@ -16,10 +16,10 @@ use crate::session::Session;
 pub(crate) enum Config {
     /// Show the settings of a topic, broker or group.
     #[command(visible_alias = "get")]
-    Describe(Describe),
+    Describe(DescribeConfigArgs),
     /// Change the settings of a topic, broker or group while it is in use.
     #[command(visible_alias = "set")]
-    Alter(Alter),
+    Alter(AlterConfigArgs),
     /// Print an explanation of every setting, as Markdown; needs no broker.
     #[command(args(hidden_connection()), after_help = "Examples:\n  ailurus config reference | less")]
     Reference,
@@ -27,7 +27,7 @@ pub(crate) enum Config {
 
 /// The type of a resource that has settings.
 #[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum Kind {
+pub(crate) enum ConfigResourceKind {
     /// A topic, by name.
     #[value(alias = "topics")]
     Topic,
@@ -39,12 +39,12 @@ pub(crate) enum Kind {
     Group,
 }
 
-impl Kind {
+impl ConfigResourceKind {
     fn word(self) -> &'static str {
         match self {
-            Kind::Topic => "topic",
-            Kind::Broker => "broker",
-            Kind::Group => "group",
+            ConfigResourceKind::Topic => "topic",
+            ConfigResourceKind::Broker => "broker",
+            ConfigResourceKind::Group => "group",
         }
     }
 }
@@ -54,9 +54,9 @@ impl Kind {
     ailurus config describe topic orders\n  \
     ailurus config describe broker 1 retention --docs\n  \
     ailurus config describe broker all")]
-pub(crate) struct Describe {
+pub(crate) struct DescribeConfigArgs {
     /// Type of the resource.
-    kind: Kind,
+    kind: ConfigResourceKind,
     /// Name of the topic or group, or id of the broker [default: the controller].
     name: Option<String>,
     /// Only settings whose name contains this text.
@@ -77,19 +77,19 @@ pub(crate) struct Describe {
     ailurus config alter broker all --set message.max.bytes=8MiB\n  \
     ailurus config alter group jobs --set share.record.lock.duration.ms=1m\n  \
     ailurus config alter topic orders --delete retention.ms")]
-pub(crate) struct Alter {
+pub(crate) struct AlterConfigArgs {
     /// Type of the resource.
-    kind: Kind,
+    kind: ConfigResourceKind,
     /// Name of the topic or group, or id of the broker; `all` for all brokers.
     name: String,
     #[command(flatten)]
-    change: Change,
+    change: ConfigEdits,
 }
 
 /// The changes of settings that a command line asks for.
 #[derive(Clone, Debug, Args)]
 #[command(group(clap::ArgGroup::new("changes").required(true).multiple(true).args(["set", "delete", "append", "subtract"])))]
-pub(crate) struct Change {
+pub(crate) struct ConfigEdits {
     /// Set a value; can be repeated. Times and sizes may have a unit: 7d, 64MiB.
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_pair)]
     set: Vec<(String, String)>,
@@ -107,7 +107,7 @@ pub(crate) struct Change {
     dry_run: bool,
 }
 
-impl Change {
+impl ConfigEdits {
     fn changes(&self, lookup: Lookup) -> Result<Vec<ConfigUpdate>, CommandError> {
         let pairs = |pairs: &[(String, String)], make: fn(String, String) -> ConfigUpdate| {
             pairs.iter().map(|(name, value)| make(name.clone(), value.clone())).collect::<Vec<_>>()
@@ -157,12 +157,12 @@ impl Config {
     }
 }
 
-fn resource(kind: Kind, name: &str) -> Result<Resource, CommandError> {
+fn resource(kind: ConfigResourceKind, name: &str) -> Result<Resource, CommandError> {
     Ok(match (kind, name) {
-        (Kind::Topic, name) => Resource::Topic(name.to_owned()),
-        (Kind::Group, name) => Resource::Group(name.to_owned()),
-        (Kind::Broker, "all") => Resource::Brokers,
-        (Kind::Broker, id) => {
+        (ConfigResourceKind::Topic, name) => Resource::Topic(name.to_owned()),
+        (ConfigResourceKind::Group, name) => Resource::Group(name.to_owned()),
+        (ConfigResourceKind::Broker, "all") => Resource::Brokers,
+        (ConfigResourceKind::Broker, id) => {
             let bad = |_| {
                 let sentence = format!("`{id}` is not a broker id: write a number, or all");
                 CommandError::usage(sentence).hint("`ailurus cluster info` shows the ids of the brokers")
@@ -173,7 +173,7 @@ fn resource(kind: Kind, name: &str) -> Result<Resource, CommandError> {
 }
 
 /// Changes the settings of each resource. If one change fails, the others are still made.
-pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &Change) -> Result<(), CommandError> {
+pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &ConfigEdits) -> Result<(), CommandError> {
     let verb = if change.dry_run { "could change" } else { "changed" };
     let (mut outcomes, mut warnings) = (Vec::new(), Vec::new());
     for resource in of {
@@ -226,11 +226,11 @@ fn show_change(change: &ConfigUpdate) -> String {
     }
 }
 
-impl Describe {
+impl DescribeConfigArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let name = match (self.kind, self.name) {
             (_, Some(name)) => name,
-            (Kind::Broker, None) => {
+            (ConfigResourceKind::Broker, None) => {
                 let metadata = session.client.metadata(Some(&[]), false).await?;
                 metadata.broker(metadata.controller).or(metadata.brokers.first()).map_or(-1, |it| it.id).to_string()
             }
@@ -253,7 +253,7 @@ impl Describe {
     }
 }
 
-fn missing_name(kind: Kind) -> CommandError {
+fn missing_name(kind: ConfigResourceKind) -> CommandError {
     CommandError::usage(format!("missing name: `ailurus config describe {} NAME`", kind.word()))
 }
 
@@ -358,14 +358,17 @@ ssl.key         (hidden)  default              at once
 
     #[test]
     fn resources() {
-        assert_eq!(resource(Kind::Broker, "7").unwrap(), Resource::Broker(7));
-        assert_eq!(resource(Kind::Broker, "all").unwrap(), Resource::Brokers);
-        assert!(resource(Kind::Broker, "x").is_err());
+        assert_eq!(resource(ConfigResourceKind::Broker, "7").unwrap(), Resource::Broker(7));
+        assert_eq!(resource(ConfigResourceKind::Broker, "all").unwrap(), Resource::Brokers);
+        assert!(resource(ConfigResourceKind::Broker, "x").is_err());
     }
 
     #[test]
     fn a_missing_name_shows_the_whole_command() {
-        assert_eq!(missing_name(Kind::Topic).sentence(), "missing name: `ailurus config describe topic NAME`");
+        assert_eq!(
+            missing_name(ConfigResourceKind::Topic).sentence(),
+            "missing name: `ailurus config describe topic NAME`"
+        );
     }
 
     #[test]

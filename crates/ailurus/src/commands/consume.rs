@@ -22,8 +22,8 @@ use crate::args::position::{Position, Range};
 use crate::args::resolve::{Offsets, TopicPartition, bounds, partitions_of, resolve, tell_replaced};
 use crate::args::units::show_time_beside;
 use crate::output::error::CommandError;
-use crate::output::message::{Message, to_json};
-use crate::output::report::{Output, Progress, tell};
+use crate::output::message::{ConsumedRecord, to_json};
+use crate::output::report::{Output, ProgressUnit, tell};
 use crate::output::template::Template;
 use crate::session::Session;
 
@@ -120,7 +120,8 @@ impl Consume {
         let fetcher = Fetcher::new(session.client.clone(), config);
         let (printed, done) = (Offsets::new(), Offsets::new());
         let notices = Notices::new(session);
-        let mut reading = Reading { session, fetcher, printer, notices, left: self.count, printed, done, stops: None };
+        let mut reading =
+            ConsumeState { session, fetcher, printer, notices, left: self.count, printed, done, stops: None };
         if reading.left == Some(0) {
             return Ok(());
         }
@@ -142,7 +143,7 @@ impl Consume {
         }
     }
 
-    async fn alone(&self, reading: &mut Reading<'_>, range: Range) -> Result<(), CommandError> {
+    async fn alone(&self, reading: &mut ConsumeState<'_>, range: Range) -> Result<(), CommandError> {
         if range.from == Position::Committed || range.until == Some(Position::Committed) {
             return Err(CommandError::usage("only a consumer group has committed offsets")
                 .hint("specify the group with --group"));
@@ -177,7 +178,7 @@ impl Consume {
         Ok(())
     }
 
-    async fn in_group(&self, reading: &mut Reading<'_>, range: Range, group: &str) -> Result<(), CommandError> {
+    async fn in_group(&self, reading: &mut ConsumeState<'_>, range: Range, group: &str) -> Result<(), CommandError> {
         if range.until.is_some() {
             return Err(CommandError::usage("a member of a group cannot stop at a position")
                 .hint("use --exit-at-end or --count"));
@@ -204,7 +205,7 @@ impl Consume {
     /// Reads the partitions that the group assigns, until the command is done.
     async fn follow(
         &self,
-        reading: &mut Reading<'_>,
+        reading: &mut ConsumeState<'_>,
         otherwise: Position,
         member: &mut Member,
         mut stop: std::pin::Pin<&mut impl Future<Output = rt::Signal>>,
@@ -250,7 +251,7 @@ impl Consume {
     /// there are none.
     async fn take_over(
         &self,
-        reading: &mut Reading<'_>,
+        reading: &mut ConsumeState<'_>,
         otherwise: Position,
         member: &Member,
     ) -> Result<(), CommandError> {
@@ -272,7 +273,7 @@ impl Consume {
         Ok(())
     }
 
-    async fn commit(&self, reading: &mut Reading<'_>, member: &Member) -> Result<(), CommandError> {
+    async fn commit(&self, reading: &mut ConsumeState<'_>, member: &Member) -> Result<(), CommandError> {
         Ok(self.try_commit(reading, member).await??)
     }
 
@@ -280,7 +281,7 @@ impl Consume {
     /// removed this member, that is not an error but a reason to join again.
     async fn commit_between(
         &self,
-        reading: &mut Reading<'_>,
+        reading: &mut ConsumeState<'_>,
         member: &Member,
         sign: Sign,
     ) -> Result<Sign, CommandError> {
@@ -296,7 +297,7 @@ impl Consume {
     /// the group's answer.
     async fn try_commit(
         &self,
-        reading: &mut Reading<'_>,
+        reading: &mut ConsumeState<'_>,
         member: &Member,
     ) -> Result<Result<(), ClientError>, CommandError> {
         reading.flush()?;
@@ -309,7 +310,7 @@ impl Consume {
 }
 
 /// The state of reading.
-struct Reading<'a> {
+struct ConsumeState<'a> {
     session: &'a Session,
     fetcher: Fetcher,
     printer: Printer,
@@ -325,7 +326,7 @@ struct Reading<'a> {
     stops: Option<Offsets>,
 }
 
-impl Reading<'_> {
+impl ConsumeState<'_> {
     fn begin(&mut self, from: Offsets, stops: Option<Offsets>) {
         self.fetcher.clear();
         self.printed.clear();
@@ -394,9 +395,9 @@ impl Reading<'_> {
     }
 }
 
-fn message(place: &TopicPartition, record: ailurus_record::Record) -> Message {
+fn message(place: &TopicPartition, record: ailurus_record::Record) -> ConsumedRecord {
     let headers = record.headers.iter().map(|(name, value)| (String::from_utf8_lossy(&name).into_owned(), value));
-    Message {
+    ConsumedRecord {
         topic: place.0.clone(),
         partition: place.1,
         offset: record.offset.0,
@@ -443,7 +444,7 @@ impl Notices {
 
 /// Writes records to standard output.
 struct Printer {
-    shape: Shape,
+    shape: RecordFormat,
     null: String,
     out: BufWriter<io::Stdout>,
     line: Vec<u8>,
@@ -455,7 +456,7 @@ struct Printer {
     unread: bool,
 }
 
-enum Shape {
+enum RecordFormat {
     Json,
     Template(Template),
     /// A format whose output goes to a terminal.
@@ -465,18 +466,22 @@ enum Shape {
 impl Printer {
     fn new(args: &Consume, session: &Session) -> Result<Printer, CommandError> {
         let shape = match args.print.as_deref() {
-            Some("json") => Shape::Json,
-            None if session.output.is_json() => Shape::Json,
+            Some("json") => RecordFormat::Json,
+            None if session.output.is_json() => RecordFormat::Json,
             format => {
                 let bad = |why| CommandError::usage(format!("the format is wrong: {why}"));
                 let template = Template::parse(format.unwrap_or("%s\\n")).map_err(bad)?;
-                if io::stdout().is_terminal() { Shape::Escaped(template) } else { Shape::Template(template) }
+                if io::stdout().is_terminal() {
+                    RecordFormat::Escaped(template)
+                } else {
+                    RecordFormat::Template(template)
+                }
             }
         };
         // On a terminal, the records themselves show the progress.
         let bar = match io::stdout().is_terminal() {
             true => ProgressBar::hidden(),
-            false => session.output.progress(Progress::Steps { total: args.count, unit: "records" }),
+            false => session.output.progress(ProgressUnit::Steps { total: args.count, unit: "records" }),
         };
         let (null, out) = (args.null.clone(), BufWriter::new(io::stdout()));
         let (output, count) = (session.output, args.count);
@@ -488,16 +493,16 @@ impl Printer {
         let total = Some(records.min(self.count.unwrap_or(u64::MAX)));
         if !self.bar.is_hidden() {
             self.bar.finish_and_clear();
-            self.bar = self.output.progress(Progress::Steps { total, unit: "records" });
+            self.bar = self.output.progress(ProgressUnit::Steps { total, unit: "records" });
         }
     }
 
-    fn print(&mut self, message: &Message) -> Result<(), CommandError> {
+    fn print(&mut self, message: &ConsumedRecord) -> Result<(), CommandError> {
         self.line.clear();
         match &self.shape {
-            Shape::Template(template) => template.render(message, &self.null, &mut self.line),
-            Shape::Escaped(template) => template.render_escaped(message, &self.null, &mut self.line),
-            Shape::Json => {
+            RecordFormat::Template(template) => template.render(message, &self.null, &mut self.line),
+            RecordFormat::Escaped(template) => template.render_escaped(message, &self.null, &mut self.line),
+            RecordFormat::Json => {
                 self.line.extend_from_slice(escaped_json(&to_json(message).to_string()).as_bytes());
                 self.line.push(b'\n');
             }

@@ -19,7 +19,7 @@ use serde_json::json;
 use crate::args::flags::{Global, hidden_connection};
 use crate::args::units::{show_bytes, show_time};
 use crate::output::error::CommandError;
-use crate::output::report::{Output, Progress, Section};
+use crate::output::report::{Output, ProgressUnit, Section};
 use crate::session::{client_config, finish, on_one_shard};
 use ailurus_broker::listen::is_nowhere;
 use ailurus_broker::memory;
@@ -78,14 +78,14 @@ impl Verdict {
 
 /// The result of one test.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Finding {
+struct DoctorFinding {
     name: &'static str,
     verdict: Verdict,
     seen: String,
 }
 
-fn finding(name: &'static str, verdict: Verdict, seen: impl Into<String>) -> Finding {
-    Finding { name, verdict, seen: seen.into() }
+fn finding(name: &'static str, verdict: Verdict, seen: impl Into<String>) -> DoctorFinding {
+    DoctorFinding { name, verdict, seen: seen.into() }
 }
 
 pub(crate) fn run(global: &Global, doctor: Doctor) -> ExitCode {
@@ -98,9 +98,9 @@ pub(crate) fn run(global: &Global, doctor: Doctor) -> ExitCode {
     }))
 }
 
-fn show(output: Output, findings: &[Finding]) -> Result<(), CommandError> {
-    let value = |f: &Finding| json!({ "name": f.name, "verdict": f.verdict.word(), "seen": f.seen });
-    let row = |f: &Finding| vec![f.name.to_owned(), f.verdict.word().to_owned(), f.seen.clone()];
+fn show(output: Output, findings: &[DoctorFinding]) -> Result<(), CommandError> {
+    let value = |f: &DoctorFinding| json!({ "name": f.name, "verdict": f.verdict.word(), "seen": f.seen });
+    let row = |f: &DoctorFinding| vec![f.name.to_owned(), f.verdict.word().to_owned(), f.seen.clone()];
     let json = findings.iter().map(value).collect();
     let table =
         Section::Table { headings: vec!["TEST", "RESULT", "DETAILS"], rows: findings.iter().map(row).collect() };
@@ -113,7 +113,7 @@ fn show(output: Output, findings: &[Finding]) -> Result<(), CommandError> {
 }
 
 impl Doctor {
-    async fn look(&self, output: Output, client: &ClientConfig) -> Vec<Finding> {
+    async fn look(&self, output: Output, client: &ClientConfig) -> Vec<DoctorFinding> {
         let mut findings = vec![backend(), cpus(), clock(rt::unix_ms(), clock_source().await)];
         findings.extend(limits(&text("/proc/self/limits").await));
         findings.push(memory(memory::available(), &text("/proc/meminfo").await, cpus_usable()));
@@ -126,7 +126,7 @@ impl Doctor {
         findings
     }
 
-    async fn disk(&self, output: Output) -> Vec<Finding> {
+    async fn disk(&self, output: Output) -> Vec<DoctorFinding> {
         let dir = &self.data_dir;
         let was_there = rt::fs::exists(dir).await.unwrap_or(true);
         if let Err(error) = rt::fs::create_dir_all(dir).await {
@@ -141,7 +141,7 @@ impl Doctor {
         }
         let mut findings = vec![file_system(FileSystem::of(dir).await), free_space(dir, rt::fs::free_space(dir).await)];
         let path = dir.join("doctor.tmp");
-        let bar = output.progress(Progress::Steps {
+        let bar = output.progress(ProgressUnit::Steps {
             total: Some(TEST_BYTES / PIECE_BYTES as u64 + FLUSHES as u64),
             unit: "steps of the disk test",
         });
@@ -183,7 +183,7 @@ async fn tidy(dir: &Path, test_file: &Path, was_there: bool) -> std::io::Result<
     }
 }
 
-fn backend() -> Finding {
+fn backend() -> DoctorFinding {
     let report = rt::backend();
     let verdict = if report.rung.is_uring() { Verdict::Good } else { Verdict::Warn };
     let mut seen = report.to_string();
@@ -193,7 +193,7 @@ fn backend() -> Finding {
     finding("I/O backend", verdict, seen)
 }
 
-fn cpus() -> Finding {
+fn cpus() -> DoctorFinding {
     finding("CPUs", Verdict::Good, format!("{} usable; a broker runs one shard on each", cpus_usable()))
 }
 
@@ -206,7 +206,7 @@ async fn clock_source() -> String {
     text(path).await.trim().to_owned()
 }
 
-fn clock(now: i64, source: String) -> Finding {
+fn clock(now: i64, source: String) -> DoctorFinding {
     let shown = show_time(now);
     if now < CLOCK_EARLIEST {
         return finding(
@@ -230,7 +230,7 @@ fn clock(now: i64, source: String) -> Finding {
 
 /// Checks the limits in the text of `/proc/self/limits`, where each name is followed by the soft
 /// and the hard limit.
-fn limits(text: &str) -> Vec<Finding> {
+fn limits(text: &str) -> Vec<DoctorFinding> {
     let limit = |name: &str| {
         let line = text.lines().find_map(|line| line.strip_prefix(name))?;
         let mut words = line.split_whitespace();
@@ -258,7 +258,7 @@ fn limits(text: &str) -> Vec<Finding> {
 }
 
 /// Shows how a broker with default settings would divide the available memory.
-fn memory(available: Option<u64>, meminfo: &str, cpus: u64) -> Finding {
+fn memory(available: Option<u64>, meminfo: &str, cpus: u64) -> DoctorFinding {
     const NAME: &str = "memory";
     let Some(found) = available else { return finding(NAME, Verdict::Warn, "unknown: there is no /proc/meminfo") };
     let free = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
@@ -278,7 +278,7 @@ fn memory(available: Option<u64>, meminfo: &str, cpus: u64) -> Finding {
     }
 }
 
-fn file_system(found: std::io::Result<FileSystem>) -> Finding {
+fn file_system(found: std::io::Result<FileSystem>) -> DoctorFinding {
     const NAME: &str = "file system";
     let found = match found {
         Ok(found) => found,
@@ -296,7 +296,7 @@ fn file_system(found: std::io::Result<FileSystem>) -> Finding {
     finding(NAME, verdict, format!("{found}, on which segments are flushed {flushes}{remark}"))
 }
 
-fn free_space(dir: &Path, free: std::io::Result<u64>) -> Finding {
+fn free_space(dir: &Path, free: std::io::Result<u64>) -> DoctorFinding {
     match free {
         Ok(free) => {
             let verdict = if free < FREE_WANTED { Verdict::Warn } else { Verdict::Good };
@@ -357,7 +357,7 @@ async fn time_flush(file: &rt::File, offset: u64) -> std::io::Result<Duration> {
     Ok(rt::now() - start)
 }
 
-fn disk_findings(disk: &Disk) -> Vec<Finding> {
+fn disk_findings(disk: &Disk) -> Vec<DoctorFinding> {
     let direct = match disk.direct {
         true => finding("direct I/O", Verdict::Good, format!("yes, in blocks of {} bytes", disk.alignment)),
         false => finding(
@@ -380,7 +380,7 @@ fn disk_findings(disk: &Disk) -> Vec<Finding> {
 
 /// Connects to the advertised address as clients would. If no broker listens there, opens a
 /// listener for the test.
-async fn dial(advertised: &str, client: &ClientConfig) -> Finding {
+async fn dial(advertised: &str, client: &ClientConfig) -> DoctorFinding {
     const NAME: &str = "advertised address";
     let (timeout, bootstrap) = (client.timeout, vec![advertised.to_owned()]);
     let (host, port) = match address::parse(advertised) {

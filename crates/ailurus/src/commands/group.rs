@@ -20,15 +20,15 @@ use crate::session::Session;
 
 /// Commands for consumer groups.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Group {
+pub(crate) enum GroupCommand {
     /// List groups.
     #[command(visible_alias = "ls")]
-    List(List),
+    List(ListGroupsArgs),
     /// Show the members, offsets and lag of groups.
-    Describe(Describe),
+    Describe(DescribeGroupArgs),
     /// Delete groups that have no members, with their offsets.
     #[command(visible_alias = "rm")]
-    Delete(Names),
+    Delete(GroupNamesArgs),
     /// Move the committed offsets of a group that has no members.
     #[command(visible_alias = "seek", visible_alias = "reset-offsets")]
     Reset(Reset),
@@ -39,7 +39,7 @@ pub(crate) enum Group {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus group list\n  ailurus group list --state empty")]
-pub(crate) struct List {
+pub(crate) struct ListGroupsArgs {
     /// Only groups in these states, separated by commas: stable, empty, preparingrebalance,
     /// completingrebalance, assigning, reconciling, dead.
     #[arg(long, value_name = "STATE", value_delimiter = ',', value_parser = parse_state)]
@@ -60,7 +60,7 @@ fn parse_state(text: &str) -> Result<String, String> {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus group delete billing\n  ailurus group delete billing --yes")]
-pub(crate) struct Names {
+pub(crate) struct GroupNamesArgs {
     /// Names of the groups.
     #[arg(required = true, value_name = "GROUP")]
     groups: Vec<String>,
@@ -70,7 +70,7 @@ pub(crate) struct Names {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus group describe billing\n  ailurus group describe billing --members")]
-pub(crate) struct Describe {
+pub(crate) struct DescribeGroupArgs {
     /// Names of the groups.
     #[arg(required = true, value_name = "GROUP")]
     groups: Vec<String>,
@@ -132,26 +132,26 @@ pub(crate) struct DeleteOffsets {
     consent: Consent,
 }
 
-impl Group {
+impl GroupCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
-        if let Group::Delete(Names { consent, .. })
-        | Group::Reset(Reset { consent, .. })
-        | Group::DeleteOffsets(DeleteOffsets { consent, .. }) = &self
+        if let GroupCommand::Delete(GroupNamesArgs { consent, .. })
+        | GroupCommand::Reset(Reset { consent, .. })
+        | GroupCommand::DeleteOffsets(DeleteOffsets { consent, .. }) = &self
             && consent.dry_run
         {
             session.client.create_nothing();
         }
         match self {
-            Group::List(list) => list.run(session).await,
-            Group::Describe(describe) => describe.run(session).await,
-            Group::Delete(names) => names.delete(session).await,
-            Group::Reset(reset) => reset.run(session).await,
-            Group::DeleteOffsets(delete) => delete.run(session).await,
+            GroupCommand::List(list) => list.run(session).await,
+            GroupCommand::Describe(describe) => describe.run(session).await,
+            GroupCommand::Delete(names) => names.delete(session).await,
+            GroupCommand::Reset(reset) => reset.run(session).await,
+            GroupCommand::DeleteOffsets(delete) => delete.run(session).await,
         }
     }
 }
 
-impl List {
+impl ListGroupsArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let mut groups = session.client.list_groups().await?;
         let wanted = |state: &str| self.state.contains(&state.to_ascii_lowercase());
@@ -181,7 +181,7 @@ fn list_report(groups: &[GroupListing]) -> (Value, Vec<Section>) {
     (json.collect(), sections)
 }
 
-impl Describe {
+impl DescribeGroupArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let mut values = Vec::new();
         let mut sections = Vec::new();
@@ -360,7 +360,7 @@ fn member_row(member: &GroupMember) -> Vec<String> {
     ]
 }
 
-impl Names {
+impl GroupNamesArgs {
     async fn delete(mut self, session: &Session) -> Result<(), CommandError> {
         let mut seen = std::collections::BTreeSet::new();
         self.groups.retain(|name| seen.insert(name.clone()));

@@ -23,21 +23,21 @@ use crate::session::Session;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A topic, with the numbers of some partitions or `None` for all.
-type Choice = (String, Option<Vec<i32>>);
+type PartitionSelection = (String, Option<Vec<i32>>);
 /// A partition with the name of its topic.
 type Named = (String, PartitionMetadata);
 
 /// Commands for partitions.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Partition {
+pub(crate) enum PartitionCommand {
     /// List partitions with their leaders and replicas.
-    List(List),
+    List(ListPartitionsArgs),
     /// Show the condition and the offsets of each replica.
-    Describe(Describe),
+    Describe(DescribePartitionArgs),
     /// Make another replica the leader, and pin the partition.
     TransferLeadership(Transfer),
     /// Move partitions to other brokers, and pin them there.
-    Move(Move),
+    Move(MovePartitionArgs),
     /// Let the cluster move pinned partitions by itself again.
     Release(Release),
     /// Let partitions that have lost most of their replicas for good continue with one.
@@ -46,10 +46,10 @@ pub(crate) enum Partition {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus partition list orders\n  ailurus partition list --unhealthy")]
-pub(crate) struct List {
+pub(crate) struct ListPartitionsArgs {
     /// A topic, or some of its partitions like orders:0,2 [default: all topics].
     #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
-    choice: Option<Choice>,
+    choice: Option<PartitionSelection>,
     /// Only partitions without a leader or with a replica that is not in sync.
     #[arg(short, long)]
     unhealthy: bool,
@@ -60,10 +60,10 @@ pub(crate) struct List {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus partition describe orders:3")]
-pub(crate) struct Describe {
+pub(crate) struct DescribePartitionArgs {
     /// A topic, or some of its partitions like orders:0,2.
     #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
-    choice: Choice,
+    choice: PartitionSelection,
 }
 
 #[derive(Debug, Args)]
@@ -71,7 +71,7 @@ pub(crate) struct Describe {
 pub(crate) struct Transfer {
     /// A topic, or some of its partitions like orders:0,2.
     #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
-    choice: Choice,
+    choice: PartitionSelection,
     /// The new leader: one of the in-sync replicas that `partition list` shows.
     #[arg(long, value_name = "ID")]
     to: i32,
@@ -83,7 +83,7 @@ pub(crate) struct Transfer {
 pub(crate) struct Recover {
     /// A topic, or some of its partitions like orders:0,2 [default: all without a leader].
     #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
-    choice: Option<Choice>,
+    choice: Option<PartitionSelection>,
     #[command(flatten)]
     consent: Consent,
 }
@@ -92,10 +92,10 @@ pub(crate) struct Recover {
 #[command(
     after_help = "Examples:\n  ailurus partition move orders:3 --to 4,2,3\n  ailurus partition move orders:3 --cancel"
 )]
-pub(crate) struct Move {
+pub(crate) struct MovePartitionArgs {
     /// A topic, or some of its partitions like orders:0,2.
     #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
-    choice: Choice,
+    choice: PartitionSelection,
     /// All brokers that hold a replica afterwards, beginning with the preferred leader.
     #[arg(long, value_name = "ID,...", value_delimiter = ',', required_unless_present = "cancel")]
     to: Option<Vec<i32>>,
@@ -109,24 +109,28 @@ pub(crate) struct Move {
 pub(crate) struct Release {
     /// A topic, or some of its partitions like orders:0,2.
     #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
-    choice: Choice,
+    choice: PartitionSelection,
 }
 
-impl Partition {
+impl PartitionCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
-            Partition::List(list) => list.run(session).await,
-            Partition::Describe(describe) => describe.run(session).await,
-            Partition::TransferLeadership(transfer) => transfer.run(session).await,
-            Partition::Move(wish) => wish.run(session).await,
-            Partition::Release(release) => release.run(session).await,
-            Partition::Recover(recover) => recover.run(session).await,
+            PartitionCommand::List(list) => list.run(session).await,
+            PartitionCommand::Describe(describe) => describe.run(session).await,
+            PartitionCommand::TransferLeadership(transfer) => transfer.run(session).await,
+            PartitionCommand::Move(wish) => wish.run(session).await,
+            PartitionCommand::Release(release) => release.run(session).await,
+            PartitionCommand::Recover(recover) => recover.run(session).await,
         }
     }
 }
 
 /// Returns the current metadata of the chosen partitions, or of those of all topics.
-async fn chosen(client: &Client, choice: Option<&Choice>, internal: bool) -> Result<Vec<Named>, ClientError> {
+async fn chosen(
+    client: &Client,
+    choice: Option<&PartitionSelection>,
+    internal: bool,
+) -> Result<Vec<Named>, ClientError> {
     let numbers = choice.and_then(|(_, numbers)| numbers.as_ref());
     let metadata = client.metadata(choice.map(|(topic, _)| std::slice::from_ref(topic)), false).await?;
     let mut all = Vec::new();
@@ -190,7 +194,7 @@ fn show_list(session: &Session, partitions: &[Named]) -> Result<(), CommandError
     session.output.show(&partitions.iter().map(value).collect(), &[section])
 }
 
-impl List {
+impl ListPartitionsArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let internal = self.internal || self.unhealthy || self.choice.is_some();
         let mut partitions = chosen(&session.client, self.choice.as_ref(), internal).await?;
@@ -199,7 +203,7 @@ impl List {
     }
 }
 
-impl Describe {
+impl DescribePartitionArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         // Reports a topic or a partition that does not exist.
         chosen(&session.client, Some(&self.choice), true).await?;
@@ -268,7 +272,7 @@ impl Transfer {
     }
 }
 
-impl Move {
+impl MovePartitionArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         for (topic, p) in chosen(&session.client, Some(&self.choice), true).await? {
             match session.client.reassign(&topic, p.partition, self.to.as_deref()).await {

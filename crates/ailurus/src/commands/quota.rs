@@ -27,7 +27,7 @@ pub(crate) enum Quota {
         visible_alias = "rm",
         override_usage = "ailurus quota delete <--user|--client-id|--ip|--default-...> [KEY]..."
     )]
-    Delete(Delete),
+    Delete(DeleteQuotaArgs),
     /// List all quotas.
     #[command(visible_alias = "ls", after_help = "Examples:\n  ailurus quota list")]
     List,
@@ -39,7 +39,7 @@ pub(crate) enum Quota {
 /// The clients to which a quota applies.
 #[derive(Debug, Args)]
 #[group(required = true, multiple = true)]
-pub(crate) struct Entity {
+pub(crate) struct QuotaEntityArgs {
     /// The user, without `User:`. Clients that do not authenticate are the user ANONYMOUS.
     #[arg(long, value_name = "NAME", conflicts_with = "default_user")]
     user: Option<String>,
@@ -67,7 +67,7 @@ pub(crate) struct Entity {
     ailurus quota set --default-ip connection_creation_rate=20")]
 pub(crate) struct Set {
     #[command(flatten)]
-    entity: Entity,
+    entity: QuotaEntityArgs,
     /// Limits for each broker: producer_byte_rate, consumer_byte_rate, request_percentage,
     /// controller_mutation_rate or connection_creation_rate. Rates are per second.
     #[arg(required = true, value_name = "KEY=VALUE", value_parser = parse_quota)]
@@ -78,9 +78,9 @@ pub(crate) struct Set {
 #[command(after_help = "Examples:\n  \
     ailurus quota delete --user alice\n  \
     ailurus quota delete --default-user request_percentage")]
-pub(crate) struct Delete {
+pub(crate) struct DeleteQuotaArgs {
     #[command(flatten)]
-    entity: Entity,
+    entity: QuotaEntityArgs,
     /// The quotas to remove. Without any, all quotas of the entity are removed.
     #[arg(value_name = "KEY", value_parser = parse_key)]
     keys: Vec<Key>,
@@ -103,7 +103,7 @@ fn is_in_bytes(quota: &str) -> bool {
     quota.contains("byte")
 }
 
-impl Entity {
+impl QuotaEntityArgs {
     fn components(self) -> QuotaEntity {
         let all = [
             (USER, self.user, self.default_user),
@@ -136,7 +136,7 @@ impl Quota {
     }
 }
 
-impl Delete {
+impl DeleteQuotaArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let entity = self.entity.components();
         let existing = session.client.describe_quotas().await?.remove(&entity).unwrap_or_default();

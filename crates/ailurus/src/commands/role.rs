@@ -12,7 +12,7 @@ use crate::session::Session;
 
 /// Commands for roles.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Role {
+pub(crate) enum RoleCommand {
     /// Add members to a new or an existing role.
     #[command(after_help = "Examples:\n  ailurus role add billing User:alice User:bob\n\n\
         The members have the rights of all ACLs for the principal Role:billing.")]
@@ -45,17 +45,17 @@ pub(crate) struct Members {
     members: Vec<String>,
 }
 
-impl Role {
+impl RoleCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
-            Role::Add(Members { role, members }) => {
+            RoleCommand::Add(Members { role, members }) => {
                 remarks::warn(members.iter().filter_map(|member| remarks::on_principal(member)));
                 session.client.alter_role(&role, &members, true).await?;
                 list(session, Some(&role)).await
             }
-            Role::Remove(Members { role, members }) => remove(session, &role, &members).await,
-            Role::List { role } => list(session, role.as_deref()).await,
-            Role::Delete { role, consent } => delete(session, &role, consent).await,
+            RoleCommand::Remove(Members { role, members }) => remove(session, &role, &members).await,
+            RoleCommand::List { role } => list(session, role.as_deref()).await,
+            RoleCommand::Delete { role, consent } => delete(session, &role, consent).await,
         }
     }
 }

@@ -29,16 +29,16 @@ const STATES: [&str; 8] = [
 pub(crate) enum Transaction {
     /// List transactional ids with the state of their latest transaction.
     #[command(visible_alias = "ls")]
-    List(List),
+    List(ListTransactionsArgs),
     /// Show the producer, the start and the partitions of transactions.
-    Describe(Describe),
+    Describe(DescribeTransactionArgs),
 }
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     ailurus transaction list\n  \
     ailurus transaction list --state ongoing --older-than 1m")]
-pub(crate) struct List {
+pub(crate) struct ListTransactionsArgs {
     /// Only transactions in these states, separated by commas: empty, ongoing, preparecommit,
     /// prepareabort, completecommit, completeabort.
     #[arg(long, value_name = "STATE", value_delimiter = ',', value_parser = parse_state)]
@@ -50,7 +50,7 @@ pub(crate) struct List {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus transaction describe billing-0")]
-pub(crate) struct Describe {
+pub(crate) struct DescribeTransactionArgs {
     /// Transactional ids.
     #[arg(required = true, value_name = "ID")]
     ids: Vec<String>,
@@ -73,7 +73,7 @@ impl Transaction {
     }
 }
 
-impl List {
+impl ListTransactionsArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let mut listed = session.client.list_transactions(self.older_than).await?;
         listed.retain(|found| self.state.is_empty() || self.state.contains(&found.state.to_ascii_lowercase()));
@@ -99,7 +99,7 @@ fn list_section(listed: &[TransactionListing]) -> Section {
     }
 }
 
-impl Describe {
+impl DescribeTransactionArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (mut values, mut sections) = (Vec::new(), Vec::new());
         for id in &self.ids {

@@ -23,9 +23,9 @@ pub(crate) const PASSWORD_VARIABLE: &str = "AILURUS_NEW_PASSWORD";
 
 /// Commands for users.
 #[derive(Debug, Subcommand)]
-pub(crate) enum User {
+pub(crate) enum UserCommand {
     /// Create a user with a password.
-    Create(Create),
+    Create(CreateUserArgs),
     /// List the users with their mechanisms.
     #[command(visible_alias = "ls", after_help = "Examples:\n  ailurus user list")]
     List,
@@ -33,14 +33,14 @@ pub(crate) enum User {
     Password(Password),
     /// Delete a user; its open connections last until they must authenticate again.
     #[command(visible_alias = "rm")]
-    Delete(Delete),
+    Delete(DeleteUserArgs),
 }
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     ailurus user create alice\n  \
     ailurus user create billing --password-stdin < password.txt")]
-pub(crate) struct Create {
+pub(crate) struct CreateUserArgs {
     /// Name of the user.
     name: String,
     /// Mechanisms with which the user can authenticate, in addition to PLAIN.
@@ -65,7 +65,7 @@ pub(crate) struct Password {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus user delete alice --yes")]
-pub(crate) struct Delete {
+pub(crate) struct DeleteUserArgs {
     /// Name of the user.
     name: String,
     #[command(flatten)]
@@ -84,21 +84,21 @@ fn parse_hash(name: &str) -> Result<ScramHash, &'static str> {
     Mechanism::from_name(name).and_then(Mechanism::scram_hash).ok_or("write SCRAM-SHA-256 or SCRAM-SHA-512")
 }
 
-impl User {
+impl UserCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
-            User::Create(create) => create.run(session).await,
-            User::List => list(session).await,
-            User::Password(Password { name, source }) => {
+            UserCommand::Create(create) => create.run(session).await,
+            UserCommand::List => list(session).await,
+            UserCommand::Password(Password { name, source }) => {
                 set_password(session, &name, &existing(session, &name).await?.credentials, source).await?;
                 done(session, &name, "changed the password of")
             }
-            User::Delete(delete) => delete.run(session).await,
+            UserCommand::Delete(delete) => delete.run(session).await,
         }
     }
 }
 
-impl Create {
+impl CreateUserArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let name = &self.name;
         if !session.client.users(Some(name)).await?.is_empty() {
@@ -126,7 +126,7 @@ fn doubt(name: &str) -> Option<String> {
     }
 }
 
-impl Delete {
+impl DeleteUserArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let Stored { name, credentials } = existing(session, &self.name).await?;
         if self.consent.dry_run {

@@ -14,7 +14,7 @@ pub(crate) type Header = (String, Option<Bytes>);
 
 /// A record that was read, with its topic, partition and offset.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Message {
+pub(crate) struct ConsumedRecord {
     pub(crate) topic: String,
     pub(crate) partition: i32,
     pub(crate) offset: i64,
@@ -28,7 +28,7 @@ pub(crate) struct Message {
 /// A record to be written. Fields that are `None` are filled in from flags or defaults, except key
 /// and value, where `None` means null.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Draft {
+pub(crate) struct InputRecord {
     pub(crate) topic: Option<String>,
     pub(crate) partition: Option<i32>,
     pub(crate) timestamp: Option<i64>,
@@ -39,7 +39,7 @@ pub(crate) struct Draft {
 
 /// Converts a record to a JSON object. A key or value that is not UTF-8 appears as `key_base64` or
 /// `value_base64`.
-pub(crate) fn to_json(message: &Message) -> Value {
+pub(crate) fn to_json(message: &ConsumedRecord) -> Value {
     let mut object = Map::new();
     object.insert("topic".into(), message.topic.clone().into());
     object.insert("partition".into(), message.partition.into());
@@ -72,7 +72,7 @@ fn put_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&Bytes>)
 /// # Errors
 /// The line is an object of another form. Without this check, a line that is itself the value would
 /// be written as a null value, which deletes the key on a compacted topic.
-pub(crate) fn from_json(line: &str) -> Result<Draft, String> {
+pub(crate) fn from_json(line: &str) -> Result<InputRecord, String> {
     const AS_TEXT: &str = "to write whole lines as values, leave out -f json";
     let object: Object =
         serde_json::from_str(line).map_err(|error| format!("this is not a JSON object on one line: {error}"))?;
@@ -90,7 +90,7 @@ pub(crate) fn from_json(line: &str) -> Result<Draft, String> {
         let name = name.and_then(|name| serde_json::from_str(name.get()).ok()).ok_or("a header has no name")?;
         headers.push((name, take_bytes(&header, "value")?));
     }
-    Ok(Draft {
+    Ok(InputRecord {
         topic: take(&object, "topic", "a text", serde_json::from_str)?,
         partition: take(&object, "partition", "a number that fits", serde_json::from_str)?,
         timestamp: take(&object, "timestamp", "a number that fits", serde_json::from_str)?,
@@ -147,7 +147,7 @@ mod tests {
 
     #[test]
     fn json_is_parsed_unchanged() {
-        let message = Message {
+        let message = ConsumedRecord {
             topic: "t".into(),
             partition: 3,
             offset: 9,

@@ -21,21 +21,21 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 
 use crate::args::units::{parse_time, show_time};
-use crate::output::message::{Draft, Header, Message};
+use crate::output::message::{ConsumedRecord, Header, InputRecord};
 
 /// A parsed format.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Template(Vec<Piece>);
+pub(crate) struct Template(Vec<TemplatePiece>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Piece {
+enum TemplatePiece {
     Text(Vec<u8>),
-    Part(Part, Form),
+    Part(RecordPart, PartEncoding),
 }
 
 /// The representation of a part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum PartEncoding {
     Plain,
     Hex,
     Base64,
@@ -43,7 +43,7 @@ enum Form {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
+enum RecordPart {
     Topic,
     Partition,
     Offset,
@@ -69,7 +69,7 @@ impl Template {
                     Some(letter) => {
                         let part = part(letter).ok_or_else(|| unknown_part(letter))?;
                         flush(&mut literal, &mut pieces);
-                        pieces.push(Piece::Part(part, form(part, &mut chars)?));
+                        pieces.push(TemplatePiece::Part(part, form(part, &mut chars)?));
                     }
                     None => return Err("the format ends in a single %: write %% for a per cent sign".to_owned()),
                 },
@@ -82,25 +82,25 @@ impl Template {
 
     /// Appends a record in this format. A key or value that is null is written as `null`, which is
     /// empty by default.
-    pub(crate) fn render(&self, message: &Message, null: &str, out: &mut Vec<u8>) {
+    pub(crate) fn render(&self, message: &ConsumedRecord, null: &str, out: &mut Vec<u8>) {
         for piece in &self.0 {
             match piece {
-                Piece::Text(text) => out.extend_from_slice(text),
-                Piece::Part(part, form) => part.render(*form, message, null, out),
+                TemplatePiece::Text(text) => out.extend_from_slice(text),
+                TemplatePiece::Part(part, form) => part.render(*form, message, null, out),
             }
         }
     }
 
     /// Like [`Template::render`], for a terminal: the control characters of the record are escaped,
     /// and so are bytes that are not UTF-8. A value keeps its line breaks and tabs.
-    pub(crate) fn render_escaped(&self, message: &Message, null: &str, out: &mut Vec<u8>) {
+    pub(crate) fn render_escaped(&self, message: &ConsumedRecord, null: &str, out: &mut Vec<u8>) {
         for piece in &self.0 {
             match piece {
-                Piece::Text(text) => out.extend_from_slice(text),
-                Piece::Part(part, form) => {
+                TemplatePiece::Text(text) => out.extend_from_slice(text),
+                TemplatePiece::Part(part, form) => {
                     let mut raw = Vec::new();
                     part.render(*form, message, null, &mut raw);
-                    let kept: &[char] = if *part == Part::Value { &['\n', '\t'] } else { &[] };
+                    let kept: &[char] = if *part == RecordPart::Value { &['\n', '\t'] } else { &[] };
                     for chunk in raw.utf8_chunks() {
                         out.extend_from_slice(escaped_except(chunk.valid(), kept).as_bytes());
                         out.extend(chunk.invalid().escape_ascii());
@@ -111,38 +111,38 @@ impl Template {
     }
 }
 
-fn flush(literal: &mut Vec<u8>, pieces: &mut Vec<Piece>) {
+fn flush(literal: &mut Vec<u8>, pieces: &mut Vec<TemplatePiece>) {
     if !literal.is_empty() {
-        pieces.push(Piece::Text(std::mem::take(literal)));
+        pieces.push(TemplatePiece::Text(std::mem::take(literal)));
     }
 }
 
-fn part(letter: char) -> Option<Part> {
+fn part(letter: char) -> Option<RecordPart> {
     Some(match letter {
-        't' => Part::Topic,
-        'p' => Part::Partition,
-        'o' => Part::Offset,
-        'T' | 'd' => Part::Timestamp,
-        'k' => Part::Key,
-        'K' => Part::KeyLength,
-        's' | 'v' => Part::Value,
-        'S' | 'V' => Part::ValueLength,
-        'R' => Part::ValueLengthBinary,
-        'h' => Part::Headers,
+        't' => RecordPart::Topic,
+        'p' => RecordPart::Partition,
+        'o' => RecordPart::Offset,
+        'T' | 'd' => RecordPart::Timestamp,
+        'k' => RecordPart::Key,
+        'K' => RecordPart::KeyLength,
+        's' | 'v' => RecordPart::Value,
+        'S' | 'V' => RecordPart::ValueLength,
+        'R' => RecordPart::ValueLengthBinary,
+        'h' => RecordPart::Headers,
         _ => return None,
     })
 }
 
 /// Parses the `{...}` after a part, if there is one.
-fn form(part: Part, chars: &mut Peekable<Chars<'_>>) -> Result<Form, String> {
+fn form(part: RecordPart, chars: &mut Peekable<Chars<'_>>) -> Result<PartEncoding, String> {
     if chars.next_if_eq(&'{').is_none() {
-        return Ok(Form::Plain);
+        return Ok(PartEncoding::Plain);
     }
     let name: String = chars.by_ref().take_while(|c| *c != '}').collect();
     match (part, &name[..]) {
-        (Part::Key | Part::Value, "hex") => Ok(Form::Hex),
-        (Part::Key | Part::Value, "base64") => Ok(Form::Base64),
-        (Part::Timestamp, "iso") => Ok(Form::Iso),
+        (RecordPart::Key | RecordPart::Value, "hex") => Ok(PartEncoding::Hex),
+        (RecordPart::Key | RecordPart::Value, "base64") => Ok(PartEncoding::Base64),
+        (RecordPart::Timestamp, "iso") => Ok(PartEncoding::Iso),
         _ => Err(format!(
             "{{{name}}} is unknown; supported are %T{{iso}}, %k{{hex}}, %k{{base64}}, %s{{hex}} and %s{{base64}}; \
              write \\x7b \
@@ -189,44 +189,44 @@ pub(crate) fn unescape(text: &str) -> Result<Vec<u8>, String> {
     Ok(bytes)
 }
 
-impl Part {
-    fn render(self, form: Form, message: &Message, null: &str, out: &mut Vec<u8>) {
+impl RecordPart {
+    fn render(self, form: PartEncoding, message: &ConsumedRecord, null: &str, out: &mut Vec<u8>) {
         match self {
-            Part::Topic => out.extend_from_slice(message.topic.as_bytes()),
-            Part::Partition => out.extend_from_slice(message.partition.to_string().as_bytes()),
-            Part::Offset => out.extend_from_slice(message.offset.to_string().as_bytes()),
+            RecordPart::Topic => out.extend_from_slice(message.topic.as_bytes()),
+            RecordPart::Partition => out.extend_from_slice(message.partition.to_string().as_bytes()),
+            RecordPart::Offset => out.extend_from_slice(message.offset.to_string().as_bytes()),
             // A record without a timestamp has -1.
-            Part::Timestamp if form == Form::Iso && message.timestamp >= 0 => {
+            RecordPart::Timestamp if form == PartEncoding::Iso && message.timestamp >= 0 => {
                 out.extend_from_slice(show_time(message.timestamp).as_bytes())
             }
-            Part::Timestamp => out.extend_from_slice(message.timestamp.to_string().as_bytes()),
-            Part::Key => render_bytes(form, message.key.as_ref(), null, out),
-            Part::Value => render_bytes(form, message.value.as_ref(), null, out),
-            Part::KeyLength => out.extend_from_slice(length(message.key.as_ref()).to_string().as_bytes()),
-            Part::ValueLength => out.extend_from_slice(length(message.value.as_ref()).to_string().as_bytes()),
-            Part::ValueLengthBinary => out.extend_from_slice(&length(message.value.as_ref()).to_be_bytes()),
-            Part::Headers => render_headers(&message.headers, out),
+            RecordPart::Timestamp => out.extend_from_slice(message.timestamp.to_string().as_bytes()),
+            RecordPart::Key => render_bytes(form, message.key.as_ref(), null, out),
+            RecordPart::Value => render_bytes(form, message.value.as_ref(), null, out),
+            RecordPart::KeyLength => out.extend_from_slice(length(message.key.as_ref()).to_string().as_bytes()),
+            RecordPart::ValueLength => out.extend_from_slice(length(message.value.as_ref()).to_string().as_bytes()),
+            RecordPart::ValueLengthBinary => out.extend_from_slice(&length(message.value.as_ref()).to_be_bytes()),
+            RecordPart::Headers => render_headers(&message.headers, out),
         }
     }
 }
 
-fn render_bytes(form: Form, bytes: Option<&Bytes>, null: &str, out: &mut Vec<u8>) {
+fn render_bytes(form: PartEncoding, bytes: Option<&Bytes>, null: &str, out: &mut Vec<u8>) {
     match (form, bytes) {
         (_, None) => out.extend_from_slice(null.as_bytes()),
-        (Form::Hex, Some(bytes)) => {
+        (PartEncoding::Hex, Some(bytes)) => {
             let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
             out.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
         }
-        (Form::Base64, Some(bytes)) => out.extend_from_slice(BASE64.encode(bytes).as_bytes()),
+        (PartEncoding::Base64, Some(bytes)) => out.extend_from_slice(BASE64.encode(bytes).as_bytes()),
         (_, Some(bytes)) => out.extend_from_slice(bytes),
     }
 }
 
 /// Converts text in this form to bytes.
-fn read_bytes(form: Form, text: Vec<u8>) -> Result<Bytes, ReadError> {
+fn read_bytes(form: PartEncoding, text: Vec<u8>) -> Result<Bytes, ReadError> {
     let shown = || String::from_utf8_lossy(&text).into_owned();
     match form {
-        Form::Hex => {
+        PartEncoding::Hex => {
             let pair = |pair: &[u8]| match (pair, std::str::from_utf8(pair)) {
                 ([a, b], Ok(digits)) if a.is_ascii_hexdigit() && b.is_ascii_hexdigit() => {
                     u8::from_str_radix(digits, 16).ok()
@@ -236,10 +236,10 @@ fn read_bytes(form: Form, text: Vec<u8>) -> Result<Bytes, ReadError> {
             let bytes: Option<Vec<u8>> = text.chunks(2).map(pair).collect();
             bytes.map(Bytes::from).ok_or_else(|| malformed(format!("`{}` is not hexadecimal", shown())))
         }
-        Form::Base64 => {
+        PartEncoding::Base64 => {
             BASE64.decode(&text).map(Bytes::from).map_err(|_| malformed(format!("`{}` is not base64", shown())))
         }
-        Form::Plain | Form::Iso => Ok(text.into()),
+        PartEncoding::Plain | PartEncoding::Iso => Ok(text.into()),
     }
 }
 
@@ -260,56 +260,63 @@ fn render_headers(headers: &[Header], out: &mut Vec<u8>) {
 
 /// A format for input. Invariant: parts and texts alternate, and the last piece is a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct InputTemplate(Vec<Piece>);
+pub(crate) struct InputTemplate(Vec<TemplatePiece>);
 
 impl InputTemplate {
     pub(crate) fn parse(text: &str) -> Result<InputTemplate, String> {
         let Template(pieces) = Template::parse(text)?;
         for pair in pieces.windows(2) {
-            if let [Piece::Part(..), Piece::Part(..)] = pair {
+            if let [TemplatePiece::Part(..), TemplatePiece::Part(..)] = pair {
                 return Err("two parts need text between them, as in %k:%s\\n".to_owned());
             }
         }
         for piece in &pieces {
-            let Piece::Part(part, _) = piece else { continue };
-            if matches!(part, Part::Offset | Part::KeyLength | Part::ValueLength | Part::ValueLengthBinary) {
+            let TemplatePiece::Part(part, _) = piece else { continue };
+            if matches!(
+                part,
+                RecordPart::Offset | RecordPart::KeyLength | RecordPart::ValueLength | RecordPart::ValueLengthBinary
+            ) {
                 return Err("offsets and lengths cannot be set; supported are %k, %s, %h, %p, %T and %t".to_owned());
             }
         }
         match pieces.last() {
-            Some(Piece::Text(_)) if pieces.len() > 1 => Ok(InputTemplate(pieces)),
+            Some(TemplatePiece::Text(_)) if pieces.len() > 1 => Ok(InputTemplate(pieces)),
             _ => Err("it needs a part like %s, followed by the text that ends a record: %s\\n".to_owned()),
         }
     }
 
     /// Returns the bytes of all texts between the parts.
     pub(crate) fn delimiters(&self) -> Vec<u8> {
-        self.0.iter().flat_map(|piece| if let Piece::Text(text) = piece { &text[..] } else { &[] }).copied().collect()
+        self.0
+            .iter()
+            .flat_map(|piece| if let TemplatePiece::Text(text) = piece { &text[..] } else { &[] })
+            .copied()
+            .collect()
     }
 
     /// Returns whether the records name their partitions.
     pub(crate) fn has_partition(&self) -> bool {
-        self.0.iter().any(|piece| matches!(piece, Piece::Part(Part::Partition, _)))
+        self.0.iter().any(|piece| matches!(piece, TemplatePiece::Part(RecordPart::Partition, _)))
     }
 
     /// Reads the next record, or returns `None` at the end of the input. The text that ends the
     /// last record may be missing. Errors name what was expected. After an error, the position in
     /// the input is undefined and reading must stop.
-    pub(crate) fn read(&self, input: &mut dyn BufRead) -> Result<Option<Draft>, ReadError> {
+    pub(crate) fn read(&self, input: &mut dyn BufRead) -> Result<Option<InputRecord>, ReadError> {
         if input.fill_buf()?.is_empty() {
             return Ok(None);
         }
-        let mut draft = Draft::default();
+        let mut draft = InputRecord::default();
         let mut pieces = self.0.iter().peekable();
         while let Some(piece) = pieces.next() {
             match (piece, pieces.peek()) {
-                (Piece::Part(part, form), Some(Piece::Text(end))) => {
+                (TemplatePiece::Part(part, form), Some(TemplatePiece::Text(end))) => {
                     let bytes = read_until(input, end, pieces.len() == 1)?;
                     set_part(*part, *form, bytes, &mut draft)?;
                     pieces.next();
                 }
-                (Piece::Text(start), _) => expect_text(input, start)?,
-                (Piece::Part(..), _) => unreachable!("checked when parsed: a text follows each part"),
+                (TemplatePiece::Text(start), _) => expect_text(input, start)?,
+                (TemplatePiece::Part(..), _) => unreachable!("checked when parsed: a text follows each part"),
             }
         }
         Ok(Some(draft))
@@ -360,19 +367,19 @@ fn expect_text(input: &mut dyn BufRead, text: &[u8]) -> Result<(), ReadError> {
     Err(malformed(format!("expected {text:?} but found {found:?}")))
 }
 
-fn set_part(part: Part, form: Form, bytes: Vec<u8>, draft: &mut Draft) -> Result<(), ReadError> {
+fn set_part(part: RecordPart, form: PartEncoding, bytes: Vec<u8>, draft: &mut InputRecord) -> Result<(), ReadError> {
     match part {
-        Part::Key => draft.key = Some(read_bytes(form, bytes)?),
-        Part::Value => draft.value = Some(read_bytes(form, bytes)?),
-        Part::Headers => draft.headers = read_headers(&bytes)?,
-        Part::Topic => draft.topic = Some(String::from_utf8_lossy(&bytes).into_owned()),
-        Part::Partition => draft.partition = Some(read_number(&bytes, "a partition")?),
-        Part::Timestamp if form == Form::Iso => {
+        RecordPart::Key => draft.key = Some(read_bytes(form, bytes)?),
+        RecordPart::Value => draft.value = Some(read_bytes(form, bytes)?),
+        RecordPart::Headers => draft.headers = read_headers(&bytes)?,
+        RecordPart::Topic => draft.topic = Some(String::from_utf8_lossy(&bytes).into_owned()),
+        RecordPart::Partition => draft.partition = Some(read_number(&bytes, "a partition")?),
+        RecordPart::Timestamp if form == PartEncoding::Iso => {
             let time = parse_time(&String::from_utf8_lossy(&bytes), ailurus_rt::unix_ms());
             draft.timestamp = Some(time.map_err(malformed)?);
         }
-        Part::Timestamp => draft.timestamp = Some(read_number(&bytes, "a timestamp")?),
-        Part::Offset | Part::KeyLength | Part::ValueLength | Part::ValueLengthBinary => {
+        RecordPart::Timestamp => draft.timestamp = Some(read_number(&bytes, "a timestamp")?),
+        RecordPart::Offset | RecordPart::KeyLength | RecordPart::ValueLength | RecordPart::ValueLengthBinary => {
             unreachable!("refused when parsed")
         }
     }
@@ -400,8 +407,8 @@ pub(crate) fn parse_header(pair: &str) -> Result<Header, String> {
 mod tests {
     use super::*;
 
-    fn message() -> Message {
-        Message {
+    fn message() -> ConsumedRecord {
+        ConsumedRecord {
             topic: "orders".into(),
             partition: 2,
             offset: 41,
@@ -412,7 +419,7 @@ mod tests {
         }
     }
 
-    fn render(format: &str, message: &Message) -> String {
+    fn render(format: &str, message: &ConsumedRecord) -> String {
         let mut out = Vec::new();
         Template::parse(format).unwrap().render(message, "", &mut out);
         String::from_utf8_lossy(&out).into_owned()
@@ -437,7 +444,7 @@ mod tests {
 
     #[test]
     fn null_is_empty_and_its_length_is_minus_one() {
-        let message = Message { key: None, value: None, ..message() };
+        let message = ConsumedRecord { key: None, value: None, ..message() };
         assert_eq!(render("[%k|%s|%K|%S]", &message), "[||-1|-1]");
         let mut out = Vec::new();
         Template::parse("%k").unwrap().render(&message, "NULL", &mut out);
@@ -448,7 +455,7 @@ mod tests {
     fn a_terminal_gets_no_control_characters_of_a_record() {
         let headers = vec![("\u{202e}".into(), Some("\r".into()))];
         let message =
-            Message { key: Some("k\n".into()), value: Some(b"\x1b\x9b\t\n"[..].into()), headers, ..message() };
+            ConsumedRecord { key: Some("k\n".into()), value: Some(b"\x1b\x9b\t\n"[..].into()), headers, ..message() };
         let mut out = Vec::new();
         Template::parse("\\x1b%k %h %S %s{hex} %s").unwrap().render_escaped(&message, "", &mut out);
         assert_eq!(String::from_utf8(out).unwrap(), "\x1bk\\n \\u{202e}=\\r 4 1b9b090a \\u{1b}\\x9b\t\n");
@@ -470,7 +477,7 @@ mod tests {
         }
     }
 
-    fn read_all(format: &str, mut input: &[u8]) -> Result<Vec<Draft>, String> {
+    fn read_all(format: &str, mut input: &[u8]) -> Result<Vec<InputRecord>, String> {
         let template = InputTemplate::parse(format)?;
         let mut drafts = Vec::new();
         loop {
@@ -483,8 +490,8 @@ mod tests {
         }
     }
 
-    fn draft(key: Option<&'static str>, value: &'static str) -> Draft {
-        Draft { key: key.map(Bytes::from), value: Some(value.into()), ..Draft::default() }
+    fn draft(key: Option<&'static str>, value: &'static str) -> InputRecord {
+        InputRecord { key: key.map(Bytes::from), value: Some(value.into()), ..InputRecord::default() }
     }
 
     #[test]

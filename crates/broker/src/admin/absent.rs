@@ -13,10 +13,10 @@ use crate::listen::certificates::Certificates;
 const NO_HTTP: &str = "HTTP needs the feature `admin` of the crate ailurus-broker";
 
 /// A server that cannot exist.
-pub(crate) enum AdminServer {}
+pub(crate) enum NoAdminServer {}
 
-impl AdminServer {
-    pub(crate) async fn start(_: &str, _: &BrokerSettings, _: &Certificates) -> Result<AdminServer, StartError> {
+impl NoAdminServer {
+    pub(crate) async fn start(_: &str, _: &BrokerSettings, _: &Certificates) -> Result<NoAdminServer, StartError> {
         Err(StartError::settings(format!("admin.listener: {NO_HTTP}")))
     }
 

@@ -16,6 +16,6 @@ pub(crate) mod probes;
 mod server;
 
 #[cfg(not(feature = "admin"))]
-pub(crate) use absent::{AdminServer, download};
+pub(crate) use absent::{NoAdminServer as AdminServer, download};
 #[cfg(feature = "admin")]
 pub(crate) use server::{AdminServer, download};

@@ -9,7 +9,7 @@ use super::directory::TemporaryDirectory;
 use super::error::{EmbeddedError, EmbeddedErrorKind};
 use super::settings::{self, BrokerSetup};
 use super::thread::BrokerThread;
-use crate::broker::Departure;
+use crate::broker::StoppingBrokers;
 
 /// The possible numbers of brokers, as for `ailurus start --brokers`.
 const BROKERS: RangeInclusive<usize> = 1..=9;
@@ -121,7 +121,7 @@ impl EmbeddedCluster {
     /// There is no such broker, or it has failed since its start. It is stopped in either case.
     pub fn stop_broker(&mut self, id: i32) -> Result<(), EmbeddedError> {
         let slot = self.slot(id)?;
-        let stopped = slot.thread.take().map_or(Ok(()), |thread| thread.stop(Departure::Alone));
+        let stopped = slot.thread.take().map_or(Ok(()), |thread| thread.stop(StoppingBrokers::Alone));
         stopped.inspect_err(|error| slot.has_left |= error.kind() == EmbeddedErrorKind::Decommissioned)
     }
 
@@ -199,8 +199,8 @@ impl EmbeddedCluster {
     fn stop_together(&mut self, is_wanted: impl Fn(i32) -> bool) -> Result<(), EmbeddedError> {
         let wanted = self.slots().filter(|(id, _)| is_wanted(*id));
         let mut threads: Vec<BrokerThread> = wanted.filter_map(|(_, slot)| slot.thread.take()).collect();
-        threads.iter_mut().for_each(|thread| thread.request_stop(Departure::WithCluster));
-        let outcomes: Vec<_> = threads.into_iter().map(|thread| thread.stop(Departure::WithCluster)).collect();
+        threads.iter_mut().for_each(|thread| thread.request_stop(StoppingBrokers::WithCluster));
+        let outcomes: Vec<_> = threads.into_iter().map(|thread| thread.stop(StoppingBrokers::WithCluster)).collect();
         outcomes.into_iter().collect()
     }
 }

@@ -12,18 +12,18 @@ use ailurus_model::NodeId;
 use ailurus_rt as rt;
 
 use super::error::{EmbeddedError, EmbeddedErrorKind};
-use crate::broker::{Broker, Departure};
+use crate::broker::{Broker, StoppingBrokers};
 use crate::error::StartError;
 use crate::options::BrokerOptions;
 
 /// Receives the id of a broker when it is ready, and its error when it has failed.
-pub(super) type Progress = mpsc::Sender<Result<i32, EmbeddedError>>;
+pub(super) type StartObserver = mpsc::Sender<Result<i32, EmbeddedError>>;
 
 /// The thread that owns the runtime of one broker.
 pub(super) struct BrokerThread {
     id: i32,
     thread: JoinHandle<()>,
-    stop: Option<oneshot::Sender<Departure>>,
+    stop: Option<oneshot::Sender<StoppingBrokers>>,
     failure: Arc<OnceLock<EmbeddedError>>,
 }
 
@@ -33,7 +33,7 @@ impl BrokerThread {
         id: i32,
         options: BrokerOptions,
         brokers: Vec<i32>,
-        progress: Progress,
+        progress: StartObserver,
     ) -> Result<Self, EmbeddedError> {
         let (stop, stopped) = oneshot::channel();
         let failure = Arc::<OnceLock<EmbeddedError>>::default();
@@ -63,7 +63,7 @@ impl BrokerThread {
     }
 
     /// Asks the broker to stop, also if it is still starting.
-    pub(super) fn request_stop(&mut self, departure: Departure) {
+    pub(super) fn request_stop(&mut self, departure: StoppingBrokers) {
         if let Some(stop) = self.stop.take() {
             // The send fails if the broker has ended by itself.
             _ = stop.send(departure);
@@ -71,7 +71,7 @@ impl BrokerThread {
     }
 
     /// Stops the broker, and waits until all of its threads have ended.
-    pub(super) fn stop(mut self, departure: Departure) -> Result<(), EmbeddedError> {
+    pub(super) fn stop(mut self, departure: StoppingBrokers) -> Result<(), EmbeddedError> {
         self.request_stop(departure);
         let lost = |_| EmbeddedError::new(EmbeddedErrorKind::Panicked, "its thread has panicked").of_broker(self.id);
         self.thread.join().map_err(lost)?;
@@ -82,14 +82,14 @@ impl BrokerThread {
 async fn serve(
     options: BrokerOptions,
     announce: impl AsyncFnOnce(Rc<ClusterShard>) + 'static,
-    stopped: oneshot::Receiver<Departure>,
+    stopped: oneshot::Receiver<StoppingBrokers>,
 ) -> Result<(), StartError> {
     let mut stopped = pin!(stopped.into_future());
     // A start can end at any point, as in a crash, because nothing was acknowledged yet.
     let Some(broker) = race(Broker::start(options), stopped.as_mut()).await.transpose()? else { return Ok(()) };
     let cluster = broker.cluster().local();
     let announcement = rt::spawn(rt::TaskClass::Admin, async move { announce(cluster).await });
-    let departure = stopped.await.unwrap_or(Departure::WithCluster);
+    let departure = stopped.await.unwrap_or(StoppingBrokers::WithCluster);
     announcement.cancel().await;
     broker.stop_as(departure).await;
     Ok(())

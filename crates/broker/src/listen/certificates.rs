@@ -16,7 +16,7 @@ use ailurus_rt as rt;
 use ailurus_security::tls::{Context, ServerOptions, Tls, show_time};
 use ailurus_settings::BrokerConfig;
 
-use crate::listen::keystore::{Keystore, Texts, broker_options, client_options};
+use crate::listen::keystore::{Keystore, KeystoreTexts, broker_options, client_options};
 
 /// The interval at which the files are read. A change counts once two reads agree: a list of
 /// certificates that is being written may be valid and incomplete.
@@ -85,9 +85,9 @@ struct Watcher {
     status: Status,
     options: ServerOptions,
     /// The texts of the configuration in use.
-    loaded: Texts,
+    loaded: KeystoreTexts,
     /// The result of the last read, if it differs from `loaded`.
-    pending: Option<Result<Texts, String>>,
+    pending: Option<Result<KeystoreTexts, String>>,
     /// The reason why the files cannot be used. It is logged once.
     failure: Option<String>,
 }
@@ -106,7 +106,7 @@ impl Watcher {
 
     /// Takes the result of one read. Files that have failed are tried again each time, because a
     /// certificate may have become valid.
-    fn observe(&mut self, read: Result<Texts, String>) {
+    fn observe(&mut self, read: Result<KeystoreTexts, String>) {
         if read.as_ref() == Ok(&self.loaded) {
             self.pending = None;
             self.set_failure(None);
@@ -118,7 +118,7 @@ impl Watcher {
         }
     }
 
-    fn load(&mut self, texts: Texts) -> Result<(), String> {
+    fn load(&mut self, texts: KeystoreTexts) -> Result<(), String> {
         let context = texts.context(&self.options).map_err(|error| error.to_string())?;
         let listener = &self.status.listener;
         tracing::info!(listener, expires = show_time(context.expiry.at), "certificates reloaded");

@@ -11,21 +11,21 @@ use ailurus_settings::{BrokerConfig, BrokerSettings, Secret};
 
 /// The place of a PEM text, with the setting that names it.
 #[derive(Clone)]
-enum Place {
+enum PemLocation {
     File { setting: &'static str, path: String },
     Inline { setting: &'static str, text: Secret },
 }
 
 /// The places of a listener's key, its chain and its trusted CAs.
 pub(crate) struct Keystore {
-    key: Place,
-    chain: Place,
-    trusted: Option<Place>,
+    key: PemLocation,
+    chain: PemLocation,
+    trusted: Option<PemLocation>,
 }
 
 /// The texts of a [`Keystore`] at one moment.
 #[derive(PartialEq, Eq)]
-pub(crate) struct Texts {
+pub(crate) struct KeystoreTexts {
     key: Pem,
     chain: Pem,
     trusted: Option<Pem>,
@@ -57,17 +57,17 @@ impl Keystore {
     }
 
     /// Reads all texts. Symbolic links are followed anew each time.
-    pub(crate) async fn read(&self) -> Result<Texts, String> {
+    pub(crate) async fn read(&self) -> Result<KeystoreTexts, String> {
         let (chain, key) = (self.chain.read().await?, self.key.read().await?);
         let trusted = match &self.trusted {
             Some(place) => Some(place.read().await?),
             None => None,
         };
-        Ok(Texts { key, chain, trusted })
+        Ok(KeystoreTexts { key, chain, trusted })
     }
 }
 
-impl Texts {
+impl KeystoreTexts {
     /// Checks the texts, and returns the configuration of a listener with them.
     pub(crate) fn context(&self, options: &ServerOptions) -> Result<Context, tls::TlsConfigError> {
         let identity = TlsIdentity::parse(&self.chain, &self.key)?;
@@ -79,15 +79,15 @@ impl Texts {
     }
 }
 
-impl Place {
+impl PemLocation {
     async fn read(&self) -> Result<Pem, String> {
         match self {
-            Place::Inline { setting, text } => Ok(Pem::new(*setting, text.expose().into())),
+            PemLocation::Inline { setting, text } => Ok(Pem::new(*setting, text.expose().into())),
             // The path may be a key by mistake, which must not be part of the message.
-            Place::File { setting, path } if path.contains("-----") => {
+            PemLocation::File { setting, path } if path.contains("-----") => {
                 Err(format!("{setting} must be the path of a file, not its content"))
             }
-            Place::File { setting, path } => match rt::fs::read(Path::new(path)).await {
+            PemLocation::File { setting, path } => match rt::fs::read(Path::new(path)).await {
                 Ok(bytes) => Ok(Pem::new(path, bytes)),
                 Err(error) => Err(format!(
                     "{setting}: cannot read {path}: {}; the file must exist and be readable for the user {}",
@@ -141,7 +141,7 @@ pub(crate) fn broker_options(config: &BrokerConfig) -> ServerOptions {
     ServerOptions { peers, protocols: vec!["TLSv1.3".into()], cipher_suites: Vec::new() }
 }
 
-fn key_and_chain(config: &BrokerConfig) -> Result<(Place, Place), String> {
+fn key_and_chain(config: &BrokerConfig) -> Result<(PemLocation, PemLocation), String> {
     let store = file("ssl.keystore.location", &config.ssl_keystore_location);
     check_type("ssl.keystore.type", &config.ssl_keystore_type, &config.ssl_keystore_location)?;
     let chain = either(store, inline("ssl.keystore.certificate.chain", &config.ssl_keystore_certificate_chain))?
@@ -152,12 +152,12 @@ fn key_and_chain(config: &BrokerConfig) -> Result<(Place, Place), String> {
     let key_file = file("ssl.keystore.key.location", &config.ssl_keystore_key_location);
     match (either(key_file, inline("ssl.keystore.key", &config.ssl_keystore_key))?, &chain) {
         (Some(key), _) => Ok((key, chain)),
-        (None, Place::File { .. }) => Ok((chain.clone(), chain)),
-        (None, Place::Inline { .. }) => Err("ssl.keystore.certificate.chain needs ssl.keystore.key".into()),
+        (None, PemLocation::File { .. }) => Ok((chain.clone(), chain)),
+        (None, PemLocation::Inline { .. }) => Err("ssl.keystore.certificate.chain needs ssl.keystore.key".into()),
     }
 }
 
-fn truststore(config: &BrokerConfig) -> Result<Option<Place>, String> {
+fn truststore(config: &BrokerConfig) -> Result<Option<PemLocation>, String> {
     check_type("ssl.truststore.type", &config.ssl_truststore_type, &config.ssl_truststore_location)?;
     let store = file("ssl.truststore.location", &config.ssl_truststore_location);
     either(store, inline("ssl.truststore.certificates", &config.ssl_truststore_certificates))
@@ -174,17 +174,17 @@ fn check_type(setting: &str, kind: &str, location: &Option<String>) -> Result<()
     Err(format!("{setting} must be PEM, not {kind}: {error}"))
 }
 
-fn file(setting: &'static str, path: &Option<String>) -> Option<Place> {
-    path.clone().map(|path| Place::File { setting, path })
+fn file(setting: &'static str, path: &Option<String>) -> Option<PemLocation> {
+    path.clone().map(|path| PemLocation::File { setting, path })
 }
 
-fn inline(setting: &'static str, text: &Option<Secret>) -> Option<Place> {
-    text.clone().map(|text| Place::Inline { setting, text })
+fn inline(setting: &'static str, text: &Option<Secret>) -> Option<PemLocation> {
+    text.clone().map(|text| PemLocation::Inline { setting, text })
 }
 
-fn either(file: Option<Place>, inline: Option<Place>) -> Result<Option<Place>, String> {
+fn either(file: Option<PemLocation>, inline: Option<PemLocation>) -> Result<Option<PemLocation>, String> {
     match (file, inline) {
-        (Some(Place::File { setting: one, .. }), Some(Place::Inline { setting: other, .. })) => {
+        (Some(PemLocation::File { setting: one, .. }), Some(PemLocation::Inline { setting: other, .. })) => {
             Err(format!("set either {one} or {other}, not both"))
         }
         (file, inline) => Ok(file.or(inline)),

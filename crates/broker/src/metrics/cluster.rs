@@ -13,9 +13,9 @@ use crate::admin::gather::{ask_first, gather};
 use crate::admin::probes::stopping;
 
 /// A counter that each shard has: its name, its description, and the function that reads it.
-type Counter = (&'static str, &'static str, fn(&ClusterShard) -> u64);
+type CounterDefinition = (&'static str, &'static str, fn(&ClusterShard) -> u64);
 
-const COUNTERS: [Counter; 10] = [
+const COUNTERS: [CounterDefinition; 10] = [
     ("ailurus_replication_copied_bytes_total", "Bytes copied from the segments of other brokers.", |c| {
         c.host().copied_bytes()
     }),
@@ -57,7 +57,7 @@ pub(crate) fn gather_all(outside: Outside, cluster: Sharded<ClusterShard>) -> Ga
 }
 
 pub(crate) fn counter_families(shards: Vec<[u64; COUNTERS.len()]>) -> Vec<Family> {
-    let family = |(place, (name, help, _)): (usize, Counter)| {
+    let family = |(place, (name, help, _)): (usize, CounterDefinition)| {
         Family::counter(name, help).count(&[], shards.iter().map(|counts| counts[place]).sum())
     };
     COUNTERS.into_iter().enumerate().map(family).collect()

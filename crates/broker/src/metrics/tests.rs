@@ -40,7 +40,7 @@ fn all_families() -> Vec<Family> {
     let mut families = process_families(stat, "VmRSS: 1 kB");
     families.extend(kafka_families(vec![metrics]));
     families.extend(acls::families(Vec::new()));
-    let audited = audit::Shard { outputs: vec![("topic", Default::default())], refused: 0 };
+    let audited = audit::ShardAuditMetrics { outputs: vec![("topic", Default::default())], refused: 0 };
     families.extend(audit::families(vec![Some(audited)]));
     let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
     families.extend(listeners::families(vec![listeners::Handshakes { in_progress: 0, ended }]));

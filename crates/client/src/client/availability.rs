@@ -11,7 +11,7 @@ use ailurus_rt as rt;
 use ailurus_wire::describe_cluster::{DescribeClusterBroker, DescribeClusterResponse};
 use ailurus_wire::describe_health::{BrokerHealth, DescribeHealthResponse};
 
-use crate::connection::Connection;
+use crate::connection::BrokerConnection;
 use crate::metadata::BrokerMetadata;
 
 /// With `shard.direct`, a node id divided by this number is the id of its broker.
@@ -79,7 +79,7 @@ fn too_few_voters(health: &DescribeHealthResponse) -> Option<String> {
 }
 
 /// The memory of a client that watches its cluster.
-pub(crate) struct Watch {
+pub(crate) struct AvailabilityWatch {
     /// The latest report, and when it was received.
     pub(crate) latest: RefCell<Option<(rt::Instant, Rc<Availability>)>>,
     /// The nodes that all reports so far have called unreachable.
@@ -99,16 +99,16 @@ pub(crate) struct Watch {
     /// Whether a broker has closed the connection in response to DescribeHealth.
     pub(crate) lacks_health: Cell<bool>,
     /// The connection for further reports. On another one, they would wait for earlier requests.
-    pub(crate) connection: RefCell<Option<Rc<Connection>>>,
+    pub(crate) connection: RefCell<Option<Rc<BrokerConnection>>>,
     /// Held while a further report is requested.
     pub(crate) turn: Rc<Semaphore>,
     /// Notified after each report.
     pub(crate) changed: Notify,
 }
 
-impl Watch {
-    pub(crate) fn new() -> Watch {
-        Watch {
+impl AvailabilityWatch {
+    pub(crate) fn new() -> AvailabilityWatch {
+        AvailabilityWatch {
             latest: RefCell::default(),
             never_reached: RefCell::default(),
             abandoned: RefCell::default(),

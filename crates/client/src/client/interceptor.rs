@@ -11,7 +11,7 @@ use ailurus_wire::ApiKey;
 use bytes::Bytes;
 
 use crate::ClientError;
-use crate::connection::Connection;
+use crate::connection::BrokerConnection;
 
 /// Time for which the connection of a delivered request stays open, so that the broker handles it.
 const LINGER: Duration = Duration::from_secs(5);
@@ -28,7 +28,7 @@ pub trait Interceptor {
 /// A request that was not sent, with its connection. The client sends nothing more on this
 /// connection. Dropping the value loses the request.
 pub struct HeldRequest {
-    pub(crate) connection: Rc<Connection>,
+    pub(crate) connection: Rc<BrokerConnection>,
     pub(crate) frame: Vec<Bytes>,
 }
 

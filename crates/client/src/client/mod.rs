@@ -25,10 +25,10 @@ use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::{ApiKey, ErrorCode, Request};
 
-use crate::client::availability::Watch;
+use crate::client::availability::AvailabilityWatch;
 use crate::client::interceptor::{HeldRequest, Interceptor};
 use crate::client::obstacle::unless;
-use crate::connection::Connection;
+use crate::connection::BrokerConnection;
 use crate::error::check;
 use crate::metadata::{Cache, Metadata, TopicMetadata};
 use crate::{ClientError, Security, address};
@@ -138,12 +138,12 @@ enum KeyType {
 /// A client of one cluster. Clones are cheap and share connections and cached metadata. A client
 /// stays on one shard.
 #[derive(Clone)]
-pub struct Client(Rc<Inner>);
+pub struct Client(Rc<ClientShared>);
 
-struct Inner {
+struct ClientShared {
     config: ClientConfig,
-    bootstrapped: RefCell<Option<Rc<Connection>>>,
-    nodes: RefCell<HashMap<i32, Rc<Connection>>>,
+    bootstrapped: RefCell<Option<Rc<BrokerConnection>>>,
+    nodes: RefCell<HashMap<i32, Rc<BrokerConnection>>>,
     /// Allows one bootstrap connection attempt at a time, so that concurrent requests share the new
     /// connection.
     dialling: Rc<Semaphore>,
@@ -158,13 +158,13 @@ struct Inner {
     was_served: Cell<bool>,
     /// See [`Client::create_nothing`].
     creates_nothing: Cell<bool>,
-    watch: Watch,
+    watch: AvailabilityWatch,
 }
 
 impl Client {
     /// Creates a client. The first request opens the first connection.
     pub fn new(config: ClientConfig) -> Client {
-        Client(Rc::new(Inner {
+        Client(Rc::new(ClientShared {
             config,
             bootstrapped: RefCell::default(),
             nodes: RefCell::default(),
@@ -177,7 +177,7 @@ impl Client {
             is_lost: Cell::new(false),
             was_served: Cell::new(false),
             creates_nothing: Cell::new(false),
-            watch: Watch::new(),
+            watch: AvailabilityWatch::new(),
         }))
     }
 
@@ -347,7 +347,11 @@ impl Client {
 
     /// Replaces the loss of a connection by its cause, if that is a missing login. The broker logs
     /// the probe as an attempt to use SASL, so a listener that has served this client gets none.
-    async fn explained<T>(&self, connection: &Connection, outcome: Result<T, ClientError>) -> Result<T, ClientError> {
+    async fn explained<T>(
+        &self,
+        connection: &BrokerConnection,
+        outcome: Result<T, ClientError>,
+    ) -> Result<T, ClientError> {
         let config = &self.0.config;
         self.0.was_served.update(|was| was || outcome.is_ok());
         let is_suspect = config.probes_for_sasl && config.security.login.is_none() && !self.0.was_served.get();
@@ -461,7 +465,7 @@ impl Client {
     }
 
     /// Stops using a connection without closing it.
-    fn forget(&self, connection: &Rc<Connection>) {
+    fn forget(&self, connection: &Rc<BrokerConnection>) {
         self.0.nodes.borrow_mut().retain(|_, open| !Rc::ptr_eq(open, connection));
         self.0.bootstrapped.borrow_mut().take_if(|open| Rc::ptr_eq(open, connection));
     }
@@ -491,7 +495,7 @@ impl Client {
     }
 
     /// Returns the connection to `target`, once a request may be sent on it.
-    async fn connection(&self, target: Target<'_>) -> Result<Rc<Connection>, ClientError> {
+    async fn connection(&self, target: Target<'_>) -> Result<Rc<BrokerConnection>, ClientError> {
         let connection = self.route(target).await?;
         if self.0.config.honors_throttle {
             connection.until_unthrottled().await;
@@ -499,7 +503,7 @@ impl Client {
         Ok(connection)
     }
 
-    async fn route(&self, target: Target<'_>) -> Result<Rc<Connection>, ClientError> {
+    async fn route(&self, target: Target<'_>) -> Result<Rc<BrokerConnection>, ClientError> {
         match target {
             Target::Any => self.any().await,
             Target::Node(id) => self.node(id).await,
@@ -556,8 +560,8 @@ impl Client {
     }
 
     /// Returns a connection to any broker: an open one if possible, otherwise a new one.
-    async fn any(&self) -> Result<Rc<Connection>, ClientError> {
-        let alive = |connection: &&Rc<Connection>| !connection.is_closed();
+    async fn any(&self) -> Result<Rc<BrokerConnection>, ClientError> {
+        let alive = |connection: &&Rc<BrokerConnection>| !connection.is_closed();
         if let Some(open) = self.0.bootstrapped.borrow().as_ref().filter(alive) {
             return Ok(open.clone());
         }
@@ -577,7 +581,7 @@ impl Client {
     }
 
     /// Opens a connection to one of the bootstrap addresses, or to another known broker.
-    async fn dial_any(&self) -> Result<Rc<Connection>, ClientError> {
+    async fn dial_any(&self) -> Result<Rc<BrokerConnection>, ClientError> {
         let mut candidates = Vec::new();
         for text in &self.0.config.bootstrap {
             candidates.push(address::parse(text)?);
@@ -623,8 +627,9 @@ impl Client {
         Err(if met { ClientError::Lost { peer: addresses.join(", "), why: error.to_string() } } else { error })
     }
 
-    async fn node(&self, id: i32) -> Result<Rc<Connection>, ClientError> {
-        let open = |nodes: &HashMap<i32, Rc<Connection>>| nodes.get(&id).filter(|open| !open.is_closed()).cloned();
+    async fn node(&self, id: i32) -> Result<Rc<BrokerConnection>, ClientError> {
+        let open =
+            |nodes: &HashMap<i32, Rc<BrokerConnection>>| nodes.get(&id).filter(|open| !open.is_closed()).cloned();
         if let Some(open) = open(&self.0.nodes.borrow()) {
             return Ok(open);
         }
@@ -650,7 +655,7 @@ impl Client {
         Ok(connection)
     }
 
-    async fn dial(&self, host: &str, port: u16) -> Result<Rc<Connection>, ClientError> {
+    async fn dial(&self, host: &str, port: u16) -> Result<Rc<BrokerConnection>, ClientError> {
         let mut last = ClientError::Address(format!("host `{host}` has no address"));
         for addr in address::resolve(host, port).await? {
             let config = &self.0.config;
@@ -667,9 +672,9 @@ impl Client {
         Err(last)
     }
 
-    async fn open(&self, host: &str, addr: SocketAddr) -> Result<Rc<Connection>, ClientError> {
+    async fn open(&self, host: &str, addr: SocketAddr) -> Result<Rc<BrokerConnection>, ClientError> {
         let config = &self.0.config;
-        Connection::open(host, addr, &config.client_id, config.frame_max, &config.security).await
+        BrokerConnection::open(host, addr, &config.client_id, config.frame_max, &config.security).await
     }
 }
 

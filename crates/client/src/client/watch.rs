@@ -22,7 +22,7 @@ use super::{Client, ConnectionChange, Target};
 use crate::ClientError;
 use crate::client::availability::Availability;
 use crate::client::obstacle::Obstacle;
-use crate::connection::Connection;
+use crate::connection::BrokerConnection;
 use crate::metadata::{BrokerMetadata, Metadata, PartitionMetadata};
 
 /// The interval of reports while an operation is under way.
@@ -191,7 +191,7 @@ impl Client {
 
     /// Requests a report through `connection`. Returns this connection, or one to a broker that has
     /// the majority which the first one lacks.
-    pub(super) async fn assess(&self, connection: Rc<Connection>) -> Rc<Connection> {
+    pub(super) async fn assess(&self, connection: Rc<BrokerConnection>) -> Rc<BrokerConnection> {
         let Ok(Some(report)) = rt::timeout(REPORT_AGE_MAX, self.report_of(&connection)).await else {
             return connection;
         };
@@ -213,7 +213,7 @@ impl Client {
     }
 
     /// Returns `None` if the broker does not support the requests, or wants a login first.
-    async fn report_of(&self, connection: &Connection) -> Option<Availability> {
+    async fn report_of(&self, connection: &BrokerConnection) -> Option<Availability> {
         let version = connection.version(ApiKey::DescribeCluster, &(0..=2)).ok()?;
         let request = DescribeClusterRequest {
             include_cluster_authorized_operations: true,
@@ -235,7 +235,7 @@ impl Client {
         Some(Availability::new(connection.peer(), &cluster, health.as_ref()))
     }
 
-    async fn find_majority(&self, report: &Availability) -> Option<(Rc<Connection>, Availability)> {
+    async fn find_majority(&self, report: &Availability) -> Option<(Rc<BrokerConnection>, Availability)> {
         let ask = |node: &BrokerMetadata| {
             let (client, node) = (self.clone(), node.clone());
             let ask = async move {

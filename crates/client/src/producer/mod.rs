@@ -90,15 +90,15 @@ pub struct Delivered {
 /// A producer of one client. Batches are sent when they are full, and on [`Producer::flush`] and
 /// [`Producer::kick`].
 pub struct Producer {
-    shared: Rc<Shared>,
+    shared: Rc<ProducerShared>,
     sticky: BTreeMap<String, Sticky>,
 }
 
-struct Shared {
+struct ProducerShared {
     client: Client,
     config: ProducerConfig,
     identity: Cell<Option<(i64, i16)>>,
-    lanes: RefCell<BTreeMap<TopicPartition, Lane>>,
+    lanes: RefCell<BTreeMap<TopicPartition, PartitionQueue>>,
     space: Rc<Semaphore>,
     answered: Notify,
     failure: RefCell<Option<ClientError>>,
@@ -107,9 +107,9 @@ struct Shared {
 
 /// The records and batches that wait to be sent to one partition.
 #[derive(Default)]
-struct Lane {
-    open: Option<Open>,
-    closed: VecDeque<Closed>,
+struct PartitionQueue {
+    open: Option<OpenBatch>,
+    closed: VecDeque<ClosedBatch>,
     next_sequence: i32,
     /// The open batch is to be sent as soon as the batch in flight is answered.
     kicked: bool,
@@ -117,12 +117,12 @@ struct Lane {
     sender: Option<rt::Task<()>>,
 }
 
-struct Open {
+struct OpenBatch {
     builder: BatchBuilder,
     space: Vec<Units>,
 }
 
-struct Closed {
+struct ClosedBatch {
     builder: BatchBuilder,
     _space: Vec<Units>,
 }
@@ -138,7 +138,7 @@ impl Producer {
         let identity = if config.acks == Acks::All { Some(client.init_producer_id().await?) } else { None };
         let space = Semaphore::new(config.buffer_bytes);
         Ok(Producer {
-            shared: Rc::new(Shared {
+            shared: Rc::new(ProducerShared {
                 client,
                 config,
                 identity: Cell::new(identity),
@@ -218,7 +218,7 @@ fn record_size(record: &ProducerRecord) -> u64 {
     (record.key.as_ref().map_or(0, Bytes::len) + record.value.as_ref().map_or(0, Bytes::len) + headers + 32) as u64
 }
 
-impl Shared {
+impl ProducerShared {
     fn check(&self) -> Result<(), ClientError> {
         self.failure.borrow().clone().map_or(Ok(()), Err)
     }
@@ -232,7 +232,7 @@ impl Shared {
         let mut lanes = self.lanes.borrow_mut();
         let lane = lanes.entry((topic.to_owned(), partition)).or_default();
         let codec = self.config.codec;
-        let fresh = || Open { builder: BatchBuilder::new().codec(codec), space: Vec::new() };
+        let fresh = || OpenBatch { builder: BatchBuilder::new().codec(codec), space: Vec::new() };
         let open = lane.open.get_or_insert_with(fresh);
         let headers: Vec<(&[u8], Option<&[u8]>)> =
             record.headers.iter().map(|(name, value)| (name.as_bytes(), value.as_deref())).collect();
@@ -262,7 +262,7 @@ impl Shared {
     }
 
     /// Returns the next batch to send to a partition, if there is one.
-    fn next(self: &Rc<Self>, lane: &TopicPartition) -> Option<Closed> {
+    fn next(self: &Rc<Self>, lane: &TopicPartition) -> Option<ClosedBatch> {
         let mut lanes = self.lanes.borrow_mut();
         let (topic, partition) = lane;
         let lane = lanes.get_mut(lane)?;
@@ -272,14 +272,14 @@ impl Shared {
         lane.closed.pop_front()
     }
 
-    fn close(self: &Rc<Self>, topic: &str, partition: i32, lane: &mut Lane) {
+    fn close(self: &Rc<Self>, topic: &str, partition: i32, lane: &mut PartitionQueue) {
         lane.kicked = false;
-        let Some(Open { mut builder, space }) = lane.open.take() else { return };
+        let Some(OpenBatch { mut builder, space }) = lane.open.take() else { return };
         if let Some((id, epoch)) = self.identity.get() {
             builder = builder.producer(id, epoch, lane.next_sequence);
             lane.next_sequence = sequence_plus(lane.next_sequence, builder.len() as i32);
         }
-        lane.closed.push_back(Closed { builder, _space: space });
+        lane.closed.push_back(ClosedBatch { builder, _space: space });
         if lane.sender.is_none() {
             let sender = self.clone().send_lane(topic.to_owned(), partition);
             lane.sender = Some(rt::spawn(rt::TaskClass::Kafka, sender));
@@ -297,7 +297,7 @@ impl Shared {
     async fn send_lane(self: Rc<Self>, topic: String, partition: i32) {
         let lane = (topic.clone(), partition);
         loop {
-            let Some(Closed { builder, _space }) = self.next(&lane) else { break };
+            let Some(ClosedBatch { builder, _space }) = self.next(&lane) else { break };
             let records = builder.len();
             match self.client.produce(&topic, partition, builder.build(), self.config.acks).await {
                 Ok(base) => (self.tell)(Delivered { topic: topic.clone(), partition, records, base }),

@@ -108,8 +108,8 @@ pub struct QuorumView {
 pub struct Controller {
     log: Rc<Partition>,
     /// The part of the log that every shard has applied.
-    applied: RefCell<History>,
-    head: RefCell<Option<Head>>,
+    applied: RefCell<LogPrefix>,
+    head: RefCell<Option<UncommittedState>>,
     /// Notified when `applied` has grown or can no longer grow.
     progress: Notify,
     publisher: Cell<Option<rt::Task<()>>>,
@@ -119,7 +119,7 @@ pub struct Controller {
 
 /// The log up to some position, and the state to which it leads.
 #[derive(Clone, Default)]
-struct History {
+struct LogPrefix {
     state: ClusterState,
     /// Offset of the first record that is not part of this history.
     end: Offset,
@@ -133,16 +133,16 @@ struct History {
 }
 
 /// The whole log of a leader, including entries that are not committed.
-struct Head {
+struct UncommittedState {
     /// The term and the log's number of truncations. The head is valid only as long as both are
     /// current.
     valid_in: (Term, u32),
-    history: History,
+    history: LogPrefix,
     /// The last entry that was enqueued.
     last: Option<Receipt>,
 }
 
-impl History {
+impl LogPrefix {
     /// Skips the records before the log start, and returns the offset of the next record.
     fn skip_to(&mut self, log_start: Offset) -> Offset {
         self.has_gap |= log_start > self.end;
@@ -151,7 +151,7 @@ impl History {
     }
 
     /// Adds a record.
-    fn push(&mut self, record: &Record) {
+    fn push(&mut self, record: &ControllerRecord) {
         if self.is_changed_by(&record.delta) {
             self.emptied.note(&self.state, &record.delta, record.time_ms);
             self.state.apply(&record.delta);
@@ -317,7 +317,7 @@ impl Controller {
             }
             let (history, end) = (self.applied.borrow().clone(), replica.next_offset());
             if history.end >= end {
-                *self.head.borrow_mut() = Some(Head { valid_in, history, last: None });
+                *self.head.borrow_mut() = Some(UncommittedState { valid_in, history, last: None });
                 return Ok(());
             }
             let last = Offset(end.0 - 1);
@@ -379,7 +379,7 @@ impl Controller {
 
     /// Appends a snapshot of the head if one is due. If the log refuses it, the next command tries
     /// again.
-    fn append_snapshot(&self, head: &mut Head) {
+    fn append_snapshot(&self, head: &mut UncommittedState) {
         let history = &mut head.history;
         if history.delta_bytes < self.delta_bytes_min.max(SNAPSHOT_FACTOR * history.snapshot_bytes) {
             return;
@@ -435,7 +435,7 @@ fn new_topic_id() -> TopicId {
 }
 
 /// A record of the log.
-struct Record {
+struct ControllerRecord {
     offset: Offset,
     /// The time of the decision, in milliseconds since 1970.
     time_ms: i64,
@@ -444,7 +444,7 @@ struct Record {
 }
 
 /// Reads some records at `from`, at least one, and none from `below` on.
-async fn read(log: &Rc<Log>, from: Offset, below: Offset) -> Result<Vec<Record>, ReplayError> {
+async fn read(log: &Rc<Log>, from: Offset, below: Offset) -> Result<Vec<ControllerRecord>, ReplayError> {
     let read = log.reader().read(from, below, READ_BYTES, true).await;
     let mut found = Vec::new();
     for batch in read.map_err(|_| ReplayError::Unreadable(from))?.batches {
@@ -452,7 +452,12 @@ async fn read(log: &Rc<Log>, from: Offset, below: Offset) -> Result<Vec<Record>,
             let record = record?;
             let value = record.value.unwrap_or_default();
             let delta = Arc::new(Delta::decode(&value)?);
-            found.push(Record { offset: record.offset, time_ms: record.timestamp, bytes: value.len() as u64, delta });
+            found.push(ControllerRecord {
+                offset: record.offset,
+                time_ms: record.timestamp,
+                bytes: value.len() as u64,
+                delta,
+            });
         }
     }
     Ok(found)
@@ -461,7 +466,7 @@ async fn read(log: &Rc<Log>, from: Offset, below: Offset) -> Result<Vec<Record>,
 /// Returns the state to which all records of the log lead, whether they are committed or not. Only
 /// the state is kept in memory, because the deltas may be several times as large.
 pub(crate) async fn latest_state(log: &Rc<Log>) -> Result<ClusterState, ReplayError> {
-    let mut history = History::default();
+    let mut history = LogPrefix::default();
     while history.skip_to(log.log_start().offset) < log.end_offset() {
         read(log, history.end, log.end_offset()).await?.iter().for_each(|record| history.push(record));
     }
@@ -677,7 +682,7 @@ mod tests {
                     let mut replayed = ClusterState::default();
                     replayed.apply(&history);
                     assert_eq!(replayed, *state.borrow());
-                    let History { snapshot_bytes, delta_bytes, .. } = controller.applied.borrow().clone();
+                    let LogPrefix { snapshot_bytes, delta_bytes, .. } = controller.applied.borrow().clone();
                     assert!(delta_bytes < history_bytes_min.max(SNAPSHOT_FACTOR * snapshot_bytes) + DELTA_BYTES_MAX);
                     let register = submitted(&controller, register(1));
                     controller.start(move |delta| {

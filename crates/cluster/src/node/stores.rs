@@ -26,14 +26,14 @@ pub(super) struct FoundLog {
 type Scan = RefCell<Option<ScannedJournal>>;
 
 /// The storage of one shard, once it is open.
-pub(super) type Slot = RefCell<Option<Rc<Storage>>>;
+pub(super) type StorageSlot = RefCell<Option<Rc<Storage>>>;
 
 /// The storage of all shards, from its opening until the cluster service takes it over. If the
 /// start fails later, the storage runs until the process ends.
 pub(super) struct Stores {
     /// The lock on the data directory.
     pub(super) data_dir: Rc<DataDir>,
-    pub(super) shards: Sharded<Slot>,
+    pub(super) shards: Sharded<StorageSlot>,
     pub(super) logs: Vec<FoundLog>,
 }
 
@@ -41,7 +41,8 @@ impl Stores {
     /// Opens the storage of all shards. After an error, no storage runs.
     pub(super) async fn open(config: &StorageConfig) -> Result<Stores, StorageError> {
         let data_dir = Rc::new(DataDir::open(config, rt::shard_count()).await?);
-        let (shards, scans) = (Sharded::start(|_| Slot::default()).await, Sharded::start(|_| Scan::default()).await);
+        let (shards, scans) =
+            (Sharded::start(|_| StorageSlot::default()).await, Sharded::start(|_| Scan::default()).await);
         let found = open_shards(shards, scans, config.clone()).await;
         scans.stop().await;
         match found {
@@ -109,7 +110,7 @@ impl Stores {
 
 /// Reads the journals of all shards, and opens each log on the shard that owned it last.
 async fn open_shards(
-    shards: Sharded<Slot>,
+    shards: Sharded<StorageSlot>,
     scans: Sharded<Scan>,
     config: StorageConfig,
 ) -> Result<Vec<Vec<FoundLog>>, StorageError> {
@@ -128,7 +129,7 @@ async fn scan_shard(scan: Rc<Scan>, config: StorageConfig) -> Result<Vec<(Replic
 }
 
 async fn open_shard(
-    slot: Rc<Slot>,
+    slot: Rc<StorageSlot>,
     scanned: ScannedJournal,
     outdated: Vec<(ReplicaId, OwnerEpoch)>,
 ) -> Result<Vec<FoundLog>, StorageError> {

@@ -7,7 +7,7 @@
 
 use ailurus_model::NodeId;
 
-use super::messages::{Profile, Standing};
+use super::messages::{ProbeResponse, Standing};
 use crate::metadata::brokers::{Address, Candidate, Founder};
 
 /// The result of a look at the seeds.
@@ -23,23 +23,23 @@ pub(super) enum FoundingDecision {
 
 /// Decides for the broker `process`. `seeds` are in ascending order, and `answers` has the profile
 /// of each, or the reason why there is none.
-pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<Profile, String>]) -> FoundingDecision {
+pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<ProbeResponse, String>]) -> FoundingDecision {
     let mut candidates: Vec<(u64, &Candidate)> = Vec::new();
     for (seed, answer) in seeds.iter().zip(answers) {
         match answer {
             Err(problem) => return FoundingDecision::Wait(format!("the seed {seed} does not answer: {problem}")),
-            Ok(Profile { standing: Standing::Member(_), .. }) => {
+            Ok(ProbeResponse { standing: Standing::Member(_), .. }) => {
                 let hint = "if the data of its voters is lost for good, see `ailurus start --rescue`";
                 return FoundingDecision::Wait(format!("the cluster of the seed {seed} has no controller; {hint}"));
             }
-            Ok(Profile { standing: Standing::Seeking { seeds: theirs, .. }, .. }) if theirs != seeds => {
+            Ok(ProbeResponse { standing: Standing::Seeking { seeds: theirs, .. }, .. }) if theirs != seeds => {
                 return FoundingDecision::Wait(format!(
                     "the seed {seed} has other seeds; brokers that found a cluster need the same"
                 ));
             }
             // Two addresses may lead to the same broker.
             Ok(profile) if candidates.iter().any(|(process, _)| *process == profile.process) => {}
-            Ok(Profile { process, standing: Standing::Seeking { candidate, .. } }) => {
+            Ok(ProbeResponse { process, standing: Standing::Seeking { candidate, .. } }) => {
                 candidates.push((*process, candidate))
             }
         }
@@ -91,11 +91,11 @@ mod tests {
     }
 
     /// Returns the answers of the processes 0, 1 and 2, which want these ids.
-    fn answers(wanted: [Option<i32>; 3]) -> Vec<Result<Profile, String>> {
+    fn answers(wanted: [Option<i32>; 3]) -> Vec<Result<ProbeResponse, String>> {
         let answer = |(address, wanted): (Address, Option<i32>)| {
             let process = u64::from(address.port);
             let candidate = Candidate { wanted: wanted.map(NodeId), directory: DirectoryId(process.into()), address };
-            Ok(Profile { process, standing: Standing::Seeking { candidate, seeds: seeds() } })
+            Ok(ProbeResponse { process, standing: Standing::Seeking { candidate, seeds: seeds() } })
         };
         seeds().into_iter().zip(wanted).map(answer).collect()
     }

@@ -15,7 +15,7 @@ use ailurus_settings::BrokerSettings;
 
 use super::addresses::{Addresses, anonymous, to_rpc};
 use super::gossip;
-use super::messages::{Member, Outcome, Profile, Request, Standing, call, encode};
+use super::messages::{MemberBroker, Outcome, ProbeResponse, Request, Standing, call, encode};
 use crate::controller::command::{Command, Reply};
 use crate::controller::membership;
 use crate::controller::{Controller, Unavailable};
@@ -38,7 +38,7 @@ pub(crate) type ReplicaService = Rc<dyn Fn(Request) -> LocalBoxFuture<Option<Con
 
 /// The gateway of a broker, on shard 0.
 pub(crate) struct Gateway {
-    /// See [`Profile::process`].
+    /// See [`ProbeResponse::process`].
     pub(crate) process: u64,
     pub(crate) addresses: Rc<Addresses>,
     /// The pause between two attempts of a start.
@@ -161,11 +161,11 @@ impl Gateway {
         })
     }
 
-    fn profile(&self) -> Option<Profile> {
+    fn profile(&self) -> Option<ProbeResponse> {
         let standing = match self.stage.borrow().clone() {
             Stage::Closed => return None,
             Stage::Seeking(candidate, seeds) => Standing::Seeking { candidate, seeds },
-            Stage::Member(services) => Standing::Member(Member {
+            Stage::Member(services) => Standing::Member(MemberBroker {
                 cluster_id: services.identity.cluster_id.clone(),
                 broker: services.identity.node,
                 founders: services.identity.founders.clone(),
@@ -174,7 +174,7 @@ impl Gateway {
                 removed: services.controller.state().plan().removed.keys().copied().collect(),
             }),
         };
-        Some(Profile { process: self.process, standing })
+        Some(ProbeResponse { process: self.process, standing })
     }
 
     /// Sends `command` to the controller and returns its reply. By then, all shards of this broker
@@ -260,7 +260,7 @@ impl Gateway {
 
     /// Returns the id and the process of the broker of this cluster that answers at `address`.
     async fn member_at(&self, address: &Address) -> Option<(NodeId, u64)> {
-        let profile: Profile = call(&self.visit(address), &Request::Probe, PROBE_TIME_MAX).await.ok()?;
+        let profile: ProbeResponse = call(&self.visit(address), &Request::Probe, PROBE_TIME_MAX).await.ok()?;
         let Standing::Member(member) = profile.standing else { return None };
         (member.cluster_id == self.services()?.identity.cluster_id).then_some((member.broker, profile.process))
     }

@@ -15,7 +15,7 @@ use ailurus_rt::{self as rt, Lane, Sharded, TaskClass};
 
 use super::addresses::Addresses;
 use super::messages::{ITEMS_MAX, Request, StatusMark, StatusUpdate, call};
-use crate::shard::status::{Presence, Report};
+use crate::shard::status::{OwnerReport, Presence};
 use crate::shard::view::View;
 
 /// Time after which a request is answered although there is no news.
@@ -90,7 +90,7 @@ async fn poll(views: Sharded<View>, broker: NodeId, addresses: Rc<Addresses>) {
         let is_outdated = known.is_some_and(|known| mark.is_none_or(|mark| mark.process != known.process));
         if told != Some(presence) || is_outdated || !reports.is_empty() {
             log_change(broker, told, presence);
-            let reports: Arc<[Report]> = reports.into();
+            let reports: Arc<[OwnerReport]> = reports.into();
             views.map(Lane::Cluster, move |view| view.note_broker(broker, presence, is_outdated, &reports)).await;
         }
         (known, told) = (mark, Some(presence));

@@ -12,7 +12,7 @@ use ailurus_model::NodeId;
 use ailurus_rt::{self as rt, TaskClass};
 
 use super::gateway::{CONNECT_PAUSE_MAX, Gateway, PROBE_TIME_MAX};
-use super::messages::{Profile, Request, Standing, call};
+use super::messages::{ProbeResponse, Request, Standing, call};
 use crate::metadata::brokers::Address;
 use crate::node::identity::Identity;
 use crate::shard::view::View;
@@ -69,7 +69,7 @@ async fn invite(gateway: Rc<Gateway>, broker: NodeId, address: Address) {
 
 /// Exits if this broker was replaced or decommissioned. Otherwise it would serve an old state, and
 /// acknowledge writes to unreplicated partitions that the cluster no longer reads.
-fn exit_if_replaced(own: &Identity, profile: &Profile) {
+fn exit_if_replaced(own: &Identity, profile: &ProbeResponse) {
     if let Standing::Member(member) = &profile.standing
         && let Some(reason) = member.objection(own)
     {

@@ -14,7 +14,7 @@ use ailurus_rt::{self as rt, TaskClass};
 
 use super::founding::{self, FoundingDecision};
 use super::gateway::{Gateway, PROBE_TIME_MAX, Services, Stage, send_command};
-use super::messages::{Member, Outcome, Profile, Request, Standing, call};
+use super::messages::{MemberBroker, Outcome, ProbeResponse, Request, Standing, call};
 use crate::controller::command::{Command, Reply};
 use crate::metadata::brokers::{Address, Candidate, Founder};
 use crate::node::identity::{Identity, new_cluster_id};
@@ -37,7 +37,7 @@ pub(crate) struct Contacts {
 struct Contact {
     peer: Peer,
     /// The result of the latest probe. `None` until the first one has ended.
-    answer: RefCell<Option<Result<Profile, String>>>,
+    answer: RefCell<Option<Result<ProbeResponse, String>>>,
 }
 
 impl Contact {
@@ -64,15 +64,15 @@ impl Contacts {
     }
 
     /// Returns the latest answers in the order of the addresses, once each address was probed.
-    fn answers(&self) -> Option<Vec<Result<Profile, String>>> {
+    fn answers(&self) -> Option<Vec<Result<ProbeResponse, String>>> {
         self.contacts.values().map(|(contact, _)| contact.answer.borrow().clone()).collect()
     }
 
     /// Returns the brokers that belong to a cluster, other than the process `own`.
-    fn members(&self, own: u64) -> Vec<(&Address, &Peer, Member)> {
+    fn members(&self, own: u64) -> Vec<(&Address, &Peer, MemberBroker)> {
         let members =
             self.contacts.iter().filter_map(|(address, (contact, _))| match contact.answer.borrow().clone()?.ok()? {
-                Profile { process, standing: Standing::Member(member) } if process != own => {
+                ProbeResponse { process, standing: Standing::Member(member) } if process != own => {
                     Some((address, &contact.peer, member))
                 }
                 _ => None,
@@ -92,7 +92,7 @@ impl Contacts {
     /// Waits until a broker of the cluster says that a broker other than `own` is the controller.
     pub(crate) async fn until_other_controller(&self, cluster_id: &str, own: NodeId) {
         let confirms =
-            |member: &Member| member.cluster_id == cluster_id && member.controller.is_some_and(|id| id != own);
+            |member: &MemberBroker| member.cluster_id == cluster_id && member.controller.is_some_and(|id| id != own);
         while !self.members(0).iter().any(|(_, _, member)| confirms(member)) {
             rt::sleep(self.retry_pause).await;
         }
@@ -131,14 +131,17 @@ pub(crate) async fn found_or_join(
 }
 
 /// Asks the brokers of a cluster to admit `candidate`. Returns `None` if none of them can decide.
-async fn join(members: &[(&Address, &Peer, Member)], candidate: &Candidate) -> Result<Option<Identity>, JoinRefused> {
+async fn join(
+    members: &[(&Address, &Peer, MemberBroker)],
+    candidate: &Candidate,
+) -> Result<Option<Identity>, JoinRefused> {
     if let Some([(one, ..), (other, ..)]) = members.windows(2).find(|pair| pair[0].2.cluster_id != pair[1].2.cluster_id)
     {
         return Err(JoinRefused(format!(
             "the seeds {one} and {other} belong to different clusters: remove one of them"
         )));
     }
-    for (_, peer, Member { cluster_id, founders, .. }) in members {
+    for (_, peer, MemberBroker { cluster_id, founders, .. }) in members {
         if let Some(identity) = as_founder(cluster_id, founders, candidate) {
             return Ok(Some(identity));
         }

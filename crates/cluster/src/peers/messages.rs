@@ -12,7 +12,7 @@ use crate::controller::command::{Command, Reply};
 use crate::controller::membership;
 use crate::metadata::brokers::{Address, Candidate, Founder, KnownBroker};
 use crate::node::identity::Identity;
-use crate::shard::status::{Presence, Report};
+use crate::shard::status::{OwnerReport, Presence};
 
 /// Maximum size of a response in bytes. Several requests fit into the limit of one connection.
 const RESPONSE_BYTES_MAX: u32 = 512 << 10;
@@ -23,7 +23,7 @@ pub(crate) const ITEMS_MAX: usize = RESPONSE_BYTES_MAX as usize / 128;
 /// A request to another broker. An empty response says that the broker cannot answer yet.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Asks who the broker is. The response is a [`Profile`].
+    /// Asks who the broker is. The response is a [`ProbeResponse`].
     Probe,
     /// A command, which the broker decides if it is the controller. With `forward`, it otherwise
     /// forwards the command to the controller. The response is an [`Outcome`].
@@ -63,7 +63,7 @@ impl Request {
 
 /// A broker's response to a probe.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Profile {
+pub(crate) struct ProbeResponse {
     /// A random number that identifies the running process.
     pub(crate) process: u64,
     pub(crate) standing: Standing,
@@ -75,12 +75,12 @@ pub(crate) enum Standing {
     /// The broker has an empty data directory, and looks for a cluster at these seeds.
     Seeking { candidate: Candidate, seeds: Vec<Address> },
     /// The broker belongs to a cluster.
-    Member(Member),
+    Member(MemberBroker),
 }
 
 /// A broker that belongs to a cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Member {
+pub(crate) struct MemberBroker {
     pub(crate) cluster_id: String,
     pub(crate) broker: NodeId,
     /// The brokers that founded the cluster together, if this broker is one of them.
@@ -92,7 +92,7 @@ pub(crate) struct Member {
     pub(crate) removed: Vec<DirectoryId>,
 }
 
-impl Member {
+impl MemberBroker {
     /// Returns the reason why the broker `own` must not run, if this member knows one.
     pub(crate) fn objection(&self, own: &Identity) -> Option<String> {
         let is_newer = |known: &KnownBroker| known.broker == own.node && known.replica > own.controller_replica;
@@ -125,7 +125,7 @@ pub(crate) struct StatusMark {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StatusUpdate {
     pub(crate) mark: StatusMark,
-    pub(crate) reports: Vec<Report>,
+    pub(crate) reports: Vec<OwnerReport>,
 }
 
 /// The positions of one replica.

@@ -16,9 +16,9 @@ const MOVES_MAX: usize = 2000;
 const DISK_MARGIN_PERCENT: u64 = 5;
 
 /// The placement of all partitions after the moves under way and the moves decided so far.
-pub(super) struct Draft<'a> {
+pub(super) struct PlacementDraft<'a> {
     pub(super) facts: &'a Facts,
-    rows: Vec<Row>,
+    rows: Vec<DraftPartition>,
     /// For each broker, the first broker in its rack. A broker without a rack is alone in one.
     racks: Vec<usize>,
     used_bytes: Vec<i64>,
@@ -27,7 +27,7 @@ pub(super) struct Draft<'a> {
     moves_max: usize,
 }
 
-struct Row {
+struct DraftPartition {
     brokers: Vec<usize>,
     /// The reason for the most expensive change.
     reason: Option<MoveReason>,
@@ -36,13 +36,13 @@ struct Row {
     blocked_reason: Option<BlockedReason>,
 }
 
-impl<'a> Draft<'a> {
+impl<'a> PlacementDraft<'a> {
     pub(super) fn new(facts: &'a Facts) -> Self {
         let rack = |broker: usize| {
             let rack = &facts.brokers[broker].rack;
             facts.brokers.iter().position(|other| rack.is_some() && other.rack == *rack).unwrap_or(broker)
         };
-        let mut draft = Draft {
+        let mut draft = PlacementDraft {
             facts,
             rows: Vec::with_capacity(facts.partitions.len()),
             racks: (0..facts.brokers.len()).map(rack).collect(),
@@ -57,7 +57,7 @@ impl<'a> Draft<'a> {
 
     /// Lifts the limit of concurrent moves.
     pub(super) fn without_queue(self) -> Self {
-        Draft { moves_max: usize::MAX, ..self }
+        PlacementDraft { moves_max: usize::MAX, ..self }
     }
 
     fn add(&mut self, partition: &PartitionFacts) {
@@ -74,7 +74,12 @@ impl<'a> Draft<'a> {
             // Moves that cannot end must not keep others from beginning.
             self.moves += usize::from(!partition.in_sync.is_empty() && under_way.reason != MoveReason::ByHand);
         }
-        self.rows.push(Row { brokers, reason: None, is_moving: partition.under_way.is_some(), blocked_reason: None });
+        self.rows.push(DraftPartition {
+            brokers,
+            reason: None,
+            is_moving: partition.under_way.is_some(),
+            blocked_reason: None,
+        });
     }
 
     pub(super) fn places(&self, ids: &[NodeId]) -> Vec<usize> {
@@ -222,12 +227,12 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn finish(self) -> ProposedMoves {
-        let step = |(row, facts): (&Row, &PartitionFacts)| {
+        let step = |(row, facts): (&DraftPartition, &PartitionFacts)| {
             let (reason, target) = (row.reason?, row.brokers.iter().map(|broker| self.id(*broker)).collect());
             Some(PlannedMove { partition: facts.id, revision: facts.revision, target, reason })
         };
         let pause = self.pause();
-        let blocked_reason = |(partition, row): (usize, &Row)| {
+        let blocked_reason = |(partition, row): (usize, &DraftPartition)| {
             row.blocked_reason
                 .or_else(|| (!row.is_moving && row.reason.is_none()).then(|| self.why_unmoved(partition, pause)))
         };

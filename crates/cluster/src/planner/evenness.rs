@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::draft::Draft;
+use super::draft::PlacementDraft;
 use super::facts::Fitness;
-use super::leveling::{Bin, Freedom, Goal, Item, Leveling, Rules};
+use super::leveling::{Bin, Freedom, Goal, Leveling, LevelingItem, LevelingRules};
 use crate::metadata::moves::MoveReason;
 
 /// Time after which the smoothed load of a partition that has moved is accurate again.
@@ -12,43 +12,43 @@ const MEASURING_TIME: Duration = Duration::from_secs(45);
 
 /// The kind of item that is spread.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum SpreadKind {
     Leaders,
     Replicas,
 }
 
 struct BetweenBrokers<'a, 'b> {
-    draft: &'a mut Draft<'b>,
-    kind: Kind,
+    draft: &'a mut PlacementDraft<'b>,
+    kind: SpreadKind,
     /// Whether no broker has spare disk space. Equally full disks then exchange replicas.
     are_disks_tight: bool,
 }
 
 /// Adds the moves for evenness. Leaders move first, because that copies no bytes, and again last,
 /// because new replicas can lead, too.
-pub(super) fn even_out(draft: &mut Draft<'_>) {
+pub(super) fn even_out(draft: &mut PlacementDraft<'_>) {
     let wait = MEASURING_TIME.min(draft.facts.policy.rest);
     let mut busy = draft.facts.partitions.iter().filter(|partition| partition.leader_load > 0);
     let is_measured = busy.all(|partition| partition.last_move.is_none_or(|(_, age)| age >= wait));
     if is_measured {
-        level(draft, Kind::Leaders, |leveling| leveling.level_load());
+        level(draft, SpreadKind::Leaders, |leveling| leveling.level_load());
     }
-    level(draft, Kind::Replicas, |leveling| {
+    level(draft, SpreadKind::Replicas, |leveling| {
         leveling.level_counts();
         if is_measured {
             leveling.level_load();
         }
     });
     (0..draft.facts.partitions.len()).for_each(|partition| prefer_racks(draft, partition));
-    level(draft, Kind::Leaders, |leveling| leveling.level_counts());
+    level(draft, SpreadKind::Leaders, |leveling| leveling.level_counts());
 }
 
-fn level(draft: &mut Draft<'_>, kind: Kind, run: impl FnOnce(&mut Leveling<'_>)) {
+fn level(draft: &mut PlacementDraft<'_>, kind: SpreadKind, run: impl FnOnce(&mut Leveling<'_>)) {
     let facts = draft.facts;
     let bins = facts.brokers.iter().map(|broker| Bin {
         capacity: if broker.fitness == Fitness::Fit { broker.shards.into() } else { 0 },
         load: 0,
-        count: if kind == Kind::Leaders { broker.other_leaders } else { broker.other_replicas },
+        count: if kind == SpreadKind::Leaders { broker.other_leaders } else { broker.other_replicas },
     });
     let (mut bins, mut items): (Vec<Bin>, _) = (bins.collect(), Vec::new());
     for (partition, of) in facts.partitions.iter().enumerate() {
@@ -57,14 +57,14 @@ fn level(draft: &mut Draft<'_>, kind: Kind, run: impl FnOnce(&mut Leveling<'_>))
             let whole = if place == 0 { of.leader_load } else { of.follower_load };
             bins[bin].load += whole;
             let (load, bytes) = match kind {
-                Kind::Leaders if place > 0 => continue,
-                Kind::Leaders => (whole - of.follower_load, 0),
-                Kind::Replicas if of.target.contains(&draft.id(bin)) => (whole, of.bytes + 1),
+                SpreadKind::Leaders if place > 0 => continue,
+                SpreadKind::Leaders => (whole - of.follower_load, 0),
+                SpreadKind::Replicas if of.target.contains(&draft.id(bin)) => (whole, of.bytes + 1),
                 // This replica is copied in any case.
-                Kind::Replicas => (whole, 0),
+                SpreadKind::Replicas => (whole, 0),
             };
             bins[bin].count += 1;
-            items.push(Item {
+            items.push(LevelingItem {
                 partition,
                 topic: of.topic,
                 bin,
@@ -81,7 +81,7 @@ fn level(draft: &mut Draft<'_>, kind: Kind, run: impl FnOnce(&mut Leveling<'_>))
 }
 
 /// Puts the replicas in preferred racks first, so that they also lead after a failure.
-fn prefer_racks(draft: &mut Draft<'_>, partition: usize) {
+fn prefer_racks(draft: &mut PlacementDraft<'_>, partition: usize) {
     let is_other = |broker: &usize| !is_preferred(draft, partition, *broker);
     if !draft.brokers(partition).iter().is_sorted_by_key(is_other) && draft.freedom(partition) != Freedom::Fixed {
         let mut brokers = draft.brokers(partition).to_vec();
@@ -91,18 +91,18 @@ fn prefer_racks(draft: &mut Draft<'_>, partition: usize) {
     }
 }
 
-fn is_preferred(draft: &Draft<'_>, partition: usize, broker: usize) -> bool {
+fn is_preferred(draft: &PlacementDraft<'_>, partition: usize, broker: usize) -> bool {
     let racks = &draft.facts.topics[draft.facts.partitions[partition].topic].leader_racks;
     draft.facts.brokers[broker].rack.as_ref().is_some_and(|rack| racks.contains(rack))
 }
 
-impl Rules for BetweenBrokers<'_, '_> {
-    fn allows(&self, item: &Item, to: usize) -> bool {
+impl LevelingRules for BetweenBrokers<'_, '_> {
+    fn allows(&self, item: &LevelingItem, to: usize) -> bool {
         let (draft, partition) = (&*self.draft, item.partition);
         let is_possible = match (self.kind, draft.brokers(partition).contains(&to)) {
-            (Kind::Leaders, has_replica) => has_replica,
-            (Kind::Replicas, true) => false,
-            (Kind::Replicas, false) => {
+            (SpreadKind::Leaders, has_replica) => has_replica,
+            (SpreadKind::Replicas, true) => false,
+            (SpreadKind::Replicas, false) => {
                 let is_no_fuller = || draft.disk_percent(to, item.bytes) <= draft.disk_percent(item.bin, 0) + 1;
                 draft.keeps_racks(partition, item.bin, to)
                     && draft.has_room(partition, to)
@@ -113,16 +113,16 @@ impl Rules for BetweenBrokers<'_, '_> {
         is_possible && !(leads && is_preferred(draft, partition, item.bin) && !is_preferred(draft, partition, to))
     }
 
-    fn shift(&mut self, item: &Item, to: usize, goal: Goal) {
+    fn shift(&mut self, item: &LevelingItem, to: usize, goal: Goal) {
         let reason = match (goal, self.kind) {
             (Goal::Load, _) => MoveReason::Load,
-            (Goal::Count, Kind::Leaders) => MoveReason::Leaders,
-            (Goal::Count, Kind::Replicas) => MoveReason::Replicas,
+            (Goal::Count, SpreadKind::Leaders) => MoveReason::Leaders,
+            (Goal::Count, SpreadKind::Replicas) => MoveReason::Replicas,
         };
         self.draft.exchange(item.partition, item.bin, to, reason(self.draft.id(item.bin)));
     }
 
     fn is_exhausted(&self) -> bool {
-        self.kind == Kind::Replicas && self.draft.is_busy()
+        self.kind == SpreadKind::Replicas && self.draft.is_busy()
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct Bin {
 
 /// A leadership or a replica.
 #[derive(Clone, Copy)]
-pub(super) struct Item {
+pub(super) struct LevelingItem {
     /// The caller's number for the partition.
     pub(super) partition: usize,
     pub(super) topic: usize,
@@ -59,11 +59,11 @@ pub(super) enum Goal {
 }
 
 /// The caller's constraints, and its record of the result.
-pub(super) trait Rules {
+pub(super) trait LevelingRules {
     /// Returns whether `item` may shift to the bin `to`.
-    fn allows(&self, item: &Item, to: usize) -> bool;
+    fn allows(&self, item: &LevelingItem, to: usize) -> bool;
     /// Records that `item` shifts to the bin `to`. A shift back undoes this.
-    fn shift(&mut self, item: &Item, to: usize, goal: Goal);
+    fn shift(&mut self, item: &LevelingItem, to: usize, goal: Goal);
     /// Returns whether no further item may shift.
     fn is_exhausted(&self) -> bool;
 }
@@ -71,8 +71,8 @@ pub(super) trait Rules {
 /// Bins with their items. The items are ordered by topic.
 pub(super) struct Leveling<'a> {
     bins: Vec<Bin>,
-    items: Vec<Item>,
-    rules: &'a mut dyn Rules,
+    items: Vec<LevelingItem>,
+    rules: &'a mut dyn LevelingRules,
     /// The load per unit of capacity if all bins were even.
     mean: u64,
 }
@@ -89,7 +89,7 @@ struct Surplus {
 
 impl<'a> Leveling<'a> {
     /// Creates a leveling. The loads and counts of `bins` must already include `items`.
-    pub(super) fn new(bins: Vec<Bin>, mut items: Vec<Item>, rules: &'a mut dyn Rules) -> Self {
+    pub(super) fn new(bins: Vec<Bin>, mut items: Vec<LevelingItem>, rules: &'a mut dyn LevelingRules) -> Self {
         items.retain(|item| bins[item.bin].capacity > 0);
         let load: u64 = bins.iter().filter(|bin| bin.capacity > 0).map(|bin| bin.load).sum();
         let mean = load / bins.iter().map(|bin| bin.capacity).sum::<u64>().max(1);
@@ -163,7 +163,7 @@ impl<'a> Leveling<'a> {
 
     /// Shifts the heaviest items out of a bin, unless all shifts together gain too little.
     fn relieve(&mut self, from: usize) {
-        let is_candidate = |item: &Item| item.bin == from && item.freedom == Freedom::Free && item.load > 0;
+        let is_candidate = |item: &LevelingItem| item.bin == from && item.freedom == Freedom::Free && item.load > 0;
         let mut candidates: Vec<usize> = (0..self.items.len()).filter(|at| is_candidate(&self.items[*at])).collect();
         candidates.sort_by_key(|at| Reverse(self.items[*at].load));
         let (before, mut shifted) = (self.level(from, 0), Vec::new());
@@ -216,7 +216,7 @@ impl<'a> Leveling<'a> {
 
     /// Returns the places of the items of each topic.
     fn topics(&self) -> Vec<Range<usize>> {
-        let lengths = self.items.chunk_by(|one, next| one.topic == next.topic).map(<[Item]>::len);
+        let lengths = self.items.chunk_by(|one, next| one.topic == next.topic).map(<[LevelingItem]>::len);
         lengths.scan(0, |end, length| Some(std::mem::replace(end, *end + length)..*end)).collect()
     }
 

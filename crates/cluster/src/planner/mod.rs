@@ -25,7 +25,7 @@ pub use facts::{
 
 /// Returns the moves that should begin now.
 pub fn propose(facts: &Facts) -> ProposedMoves {
-    let mut draft = draft::Draft::new(facts);
+    let mut draft = draft::PlacementDraft::new(facts);
     safety::repair(&mut draft);
     if draft.pause().is_none() {
         evenness::even_out(&mut draft);
@@ -35,7 +35,7 @@ pub fn propose(facts: &Facts) -> ProposedMoves {
 
 /// Returns the necessary moves, including those that would have to wait for others to end.
 pub fn forecast(facts: &Facts) -> ProposedMoves {
-    let mut draft = draft::Draft::new(facts).without_queue();
+    let mut draft = draft::PlacementDraft::new(facts).without_queue();
     safety::repair(&mut draft);
     draft.finish()
 }

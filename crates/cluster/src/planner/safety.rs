@@ -3,12 +3,12 @@
 
 use std::cmp::Reverse;
 
-use super::draft::Draft;
+use super::draft::PlacementDraft;
 use super::facts::{BlockedReason, Fitness};
 use crate::metadata::moves::MoveReason;
 
 /// Adds the necessary moves, the most urgent ones first.
-pub(super) fn repair(draft: &mut Draft<'_>) {
+pub(super) fn repair(draft: &mut PlacementDraft<'_>) {
     let facts = draft.facts;
     let staying = facts.brokers.iter().filter(|broker| broker.fitness != Fitness::Leaving).count();
     let can_shrink = facts.partitions.iter().all(|it| it.target.len() <= staying || facts.topics[it.topic].is_internal);
@@ -32,12 +32,12 @@ pub(super) fn repair(draft: &mut Draft<'_>) {
 }
 
 /// Returns whether a partition is neither pinned nor moving, and no move of it was just stopped.
-fn is_unbound(draft: &Draft<'_>, partition: usize) -> bool {
+fn is_unbound(draft: &PlacementDraft<'_>, partition: usize) -> bool {
     let facts = &draft.facts.partitions[partition];
     !facts.is_pinned && facts.under_way.is_none() && !draft.was_stopped(partition)
 }
 
-fn give_up_if_stuck(draft: &mut Draft<'_>, partition: usize) {
+fn give_up_if_stuck(draft: &mut PlacementDraft<'_>, partition: usize) {
     let under_way = draft.facts.partitions[partition].under_way.as_ref();
     if let Some(stuck) = under_way.filter(|it| it.is_stuck && it.reason != MoveReason::ByHand) {
         draft.set(partition, draft.places(&stuck.origin), MoveReason::Stuck);
@@ -45,7 +45,7 @@ fn give_up_if_stuck(draft: &mut Draft<'_>, partition: usize) {
 }
 
 /// Cancels a copy for a decommission that an operator has taken back.
-fn turn_back_if_resumed(draft: &mut Draft<'_>, partition: usize) {
+fn turn_back_if_resumed(draft: &mut PlacementDraft<'_>, partition: usize) {
     let facts = &draft.facts.partitions[partition];
     let Some(under_way) = facts.under_way.as_ref().filter(|it| it.bytes_left > 0) else { return };
     let origin = draft.places(&under_way.origin);
@@ -58,7 +58,7 @@ fn turn_back_if_resumed(draft: &mut Draft<'_>, partition: usize) {
 
 /// Replaces the replicas on dead and decommissioned brokers, even in pinned partitions. The
 /// broker's own topics may shrink to `internal_min` replicas for a decommission.
-fn leave_gone_brokers(draft: &mut Draft<'_>, partition: usize, internal_min: Option<usize>) {
+fn leave_gone_brokers(draft: &mut PlacementDraft<'_>, partition: usize, internal_min: Option<usize>) {
     let facts = &draft.facts.partitions[partition];
     let topic = &draft.facts.topics[facts.topic];
     for place in (0..draft.brokers(partition).len()).rev() {
@@ -86,7 +86,7 @@ fn leave_gone_brokers(draft: &mut Draft<'_>, partition: usize, internal_min: Opt
     }
 }
 
-fn meet_factor(draft: &mut Draft<'_>, partition: usize, staying: usize) {
+fn meet_factor(draft: &mut PlacementDraft<'_>, partition: usize, staying: usize) {
     let facts = &draft.facts.partitions[partition];
     let topic = &draft.facts.topics[facts.topic];
     let (factor, reason) = (usize::from(topic.factor), MoveReason::Factor(topic.factor));
@@ -114,7 +114,7 @@ fn meet_factor(draft: &mut Draft<'_>, partition: usize, staying: usize) {
     }
 }
 
-fn spread_over_racks(draft: &mut Draft<'_>, partition: usize) {
+fn spread_over_racks(draft: &mut PlacementDraft<'_>, partition: usize) {
     for place in (0..draft.brokers(partition).len()).rev() {
         let from = draft.brokers(partition)[place];
         let (mates, reason) = (draft.rack_mates(partition, from, Some(from)), MoveReason::Rack(draft.id(from)));
@@ -129,7 +129,7 @@ fn spread_over_racks(draft: &mut Draft<'_>, partition: usize) {
 }
 
 /// Moves `partitions` in their order away from a broker, until its disk is well below the limit.
-fn relieve_disk(draft: &mut Draft<'_>, from: usize, partitions: &[usize]) {
+fn relieve_disk(draft: &mut PlacementDraft<'_>, from: usize, partitions: &[usize]) {
     let reason = MoveReason::Disk(draft.id(from));
     for &partition in partitions {
         if !draft.is_disk_tight(from, 0) || draft.facts.partitions[partition].bytes == 0 {
@@ -147,11 +147,11 @@ fn relieve_disk(draft: &mut Draft<'_>, from: usize, partitions: &[usize]) {
     }
 }
 
-fn remove(draft: &mut Draft<'_>, partition: usize, from: usize, reason: MoveReason) {
+fn remove(draft: &mut PlacementDraft<'_>, partition: usize, from: usize, reason: MoveReason) {
     draft.set(partition, draft.brokers(partition).iter().copied().filter(|broker| *broker != from).collect(), reason);
 }
 
-fn check_movable(draft: &Draft<'_>, partition: usize, reason: MoveReason) -> Result<(), BlockedReason> {
+fn check_movable(draft: &PlacementDraft<'_>, partition: usize, reason: MoveReason) -> Result<(), BlockedReason> {
     let facts = &draft.facts.partitions[partition];
     if facts.in_sync.is_empty() {
         return Err(BlockedReason::NoLeader(reason));
@@ -160,7 +160,7 @@ fn check_movable(draft: &Draft<'_>, partition: usize, reason: MoveReason) -> Res
 }
 
 /// Iterates over the fit brokers that have no replica of a partition.
-fn candidates(draft: &Draft<'_>, partition: usize) -> impl Iterator<Item = usize> {
+fn candidates(draft: &PlacementDraft<'_>, partition: usize) -> impl Iterator<Item = usize> {
     let is_free =
         move |to: &usize| draft.facts.brokers[*to].fitness == Fitness::Fit && !draft.brokers(partition).contains(to);
     (0..draft.facts.brokers.len()).filter(is_free)
@@ -168,7 +168,7 @@ fn candidates(draft: &Draft<'_>, partition: usize) -> impl Iterator<Item = usize
 
 /// Returns the best broker for one more replica, or for the replica on `from`.
 fn destination(
-    draft: &Draft<'_>,
+    draft: &PlacementDraft<'_>,
     partition: usize,
     from: Option<usize>,
     reason: MoveReason,

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::facts::FULL_LOAD;
-use super::leveling::{Bin, Freedom, Goal, Item, Leveling, Rules};
+use super::leveling::{Bin, Freedom, Goal, Leveling, LevelingItem, LevelingRules};
 
 /// The load from which a replica may get a shard to itself, because it delays other replicas. It
 /// keeps the shard until its load falls below half of this value.
@@ -56,7 +56,8 @@ pub fn propose(replicas: &[ReplicaFacts], active: usize, is_off: bool) -> ShardP
     let mut others: Vec<_> = replicas.iter().enumerate().filter(|(at, _)| !hot.contains(at)).collect();
     others.sort_by_key(|(_, replica)| !plan.open.contains(&replica.shard));
     for (partition, &ReplicaFacts { topic, is_internal, shard, load, resting }) in others {
-        let mut item = Item { partition, topic, bin: shard, load, bytes: 1, freedom: Freedom::Free, is_internal };
+        let mut item =
+            LevelingItem { partition, topic, bin: shard, load, bytes: 1, freedom: Freedom::Free, is_internal };
         if !plan.open.contains(&shard) {
             let burden = |to: &usize| (if load > 0 { bins[*to].load } else { 0 }, bins[*to].count);
             (item.bin, item.bytes) = (plan.open.iter().copied().min_by_key(burden).expect("a shard is open"), 0);
@@ -103,12 +104,12 @@ struct WithinBroker<'a> {
     plan: &'a mut ShardPlan,
 }
 
-impl Rules for WithinBroker<'_> {
-    fn allows(&self, _: &Item, _: usize) -> bool {
+impl LevelingRules for WithinBroker<'_> {
+    fn allows(&self, _: &LevelingItem, _: usize) -> bool {
         true
     }
 
-    fn shift(&mut self, item: &Item, to: usize, goal: Goal) {
+    fn shift(&mut self, item: &LevelingItem, to: usize, goal: Goal) {
         let relocation = &mut self.plan.relocations[item.partition];
         let cause = relocation
             .map_or(if goal == Goal::Load { RelocationCause::Load } else { RelocationCause::Count }, |(_, first)| {

@@ -23,7 +23,7 @@ use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
 
 use crate::metadata::change::{Change, Delta};
 use crate::shard::log_config::log_config;
-use crate::shard::status::{Leadership, Report};
+use crate::shard::status::{Leadership, OwnerReport};
 use crate::shard::view::View;
 
 /// Delay before the first retry after a partition could not be opened. Doubles with each retry.
@@ -59,7 +59,7 @@ struct OpenReplica {
     /// The number of the partition's refoundings when the replica was opened.
     refoundings: u16,
     /// The last report about the replica.
-    reported: Option<Report>,
+    reported: Option<OwnerReport>,
 }
 
 /// The reconciler of one shard, and the partitions that are open there.
@@ -431,7 +431,7 @@ impl Reconciler {
     }
 
     /// Returns the status of a replica, unless this was its last report.
-    fn news(&self, local: &mut Local) -> Option<Report> {
+    fn news(&self, local: &mut Local) -> Option<OwnerReport> {
         let Local::Open(open) = local else { return None };
         let replica = open.partition.replica();
         let leads = open.partition.is_leader().then(|| {
@@ -441,12 +441,12 @@ impl Reconciler {
         let shard = (replica.role() != ReplicaRole::Offline).then_some(self.shard);
         let start = leads.is_none().then(|| replica.log_start());
         let report =
-            Report { partition: open.partition.id(), broker: self.node, replica: open.id, shard, leads, start };
+            OwnerReport { partition: open.partition.id(), broker: self.node, replica: open.id, shard, leads, start };
         (open.reported.as_ref() != Some(&report)).then(|| open.reported.insert(report).clone())
     }
 
     /// Sends reports to every shard, including this one.
-    fn send_reports(&self, reports: Arc<[Report]>) {
+    fn send_reports(&self, reports: Arc<[OwnerReport]>) {
         if reports.is_empty() || self.closing.get() {
             return;
         }

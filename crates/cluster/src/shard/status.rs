@@ -56,7 +56,7 @@ pub struct BrokerStatus {
 
 /// The state of one replica, as its owner reports it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Report {
+pub(crate) struct OwnerReport {
     pub(crate) partition: TopicIdPartition,
     pub(crate) broker: NodeId,
     pub(crate) replica: ReplicaId,
@@ -79,7 +79,7 @@ pub(crate) struct Leadership {
 #[derive(Debug)]
 pub struct PartitionStatus {
     /// The latest report of each replica, with the version of [`Statuses`] that it has led to.
-    reports: Vec<(u64, Report)>,
+    reports: Vec<(u64, OwnerReport)>,
     /// The place of the leader in `reports`.
     leader: Option<usize>,
     epoch: Term,
@@ -120,10 +120,10 @@ impl PartitionStatus {
     }
 
     /// Changes the reports, drops those of removed replicas, and finds the leader again.
-    fn update(&mut self, state: &ClusterState, now: Instant, change: impl FnOnce(&mut Vec<(u64, Report)>)) {
+    fn update(&mut self, state: &ClusterState, now: Instant, change: impl FnOnce(&mut Vec<(u64, OwnerReport)>)) {
         let in_sync_before = self.in_sync().len();
         change(&mut self.reports);
-        let is_placed = |report: &Report| {
+        let is_placed = |report: &OwnerReport| {
             state.partition(report.partition).and_then(|placed| placed.replica_on(report.broker))
                 == Some(report.replica)
         };
@@ -173,7 +173,7 @@ impl Statuses {
     }
 
     /// Processes a report. `state` is the current state of this shard.
-    pub(crate) fn note(&mut self, state: &ClusterState, report: Report, now: Instant) {
+    pub(crate) fn note(&mut self, state: &ClusterState, report: OwnerReport, now: Instant) {
         self.version += 1;
         self.versions.insert(report.broker, self.version);
         let (partition, version) = (report.partition, self.version);
@@ -217,7 +217,7 @@ impl Statuses {
 
     /// Returns the oldest reports of `broker` after `version`, at most `count_max`, and the version
     /// from which to continue.
-    pub(crate) fn reports_since(&self, broker: NodeId, version: u64, count_max: usize) -> (Vec<Report>, u64) {
+    pub(crate) fn reports_since(&self, broker: NodeId, version: u64, count_max: usize) -> (Vec<OwnerReport>, u64) {
         if self.version_of(broker) == version {
             return (Vec::new(), version);
         }
@@ -261,7 +261,7 @@ mod tests {
         fn note(&mut self, broker: i32, leads_in: Option<i32>) -> Option<(i32, i32)> {
             let leads = leads_in.map(|term| Leadership { term: Term(term), in_sync: vec![NodeId(broker)] });
             let (broker, replica) = (NodeId(broker), ReplicaId(broker as u64));
-            let report = Report { partition: AT, broker, replica, shard: Some(ShardId(0)), leads, start: None };
+            let report = OwnerReport { partition: AT, broker, replica, shard: Some(ShardId(0)), leads, start: None };
             self.statuses.note(&self.state, report, Instant::ZERO);
             self.leader()
         }

@@ -18,7 +18,7 @@ use crate::metadata::change::{Change, Delta, StoredReplica};
 use crate::metadata::state::{ClusterState, Topic};
 use crate::shard::configs::Configs;
 use crate::shard::shard_assignment::Placement;
-use crate::shard::status::{Presence, Report, Statuses};
+use crate::shard::status::{OwnerReport, Presence, Statuses};
 
 /// One shard's read copy of the cluster's metadata.
 pub(crate) struct View {
@@ -214,14 +214,14 @@ impl View {
     }
 
     /// Processes reports from the shards that own the replicas.
-    pub(crate) fn note_reports(&self, reports: &[Report]) {
+    pub(crate) fn note_reports(&self, reports: &[OwnerReport]) {
         let (state, now) = (self.state(), rt::now());
         reports.iter().for_each(|report| self.statuses.borrow_mut().note(&state, report.clone(), now));
         self.changed.notify_all();
     }
 
     /// Processes news of a broker. With `is_outdated`, its earlier reports no longer hold.
-    pub(crate) fn note_broker(&self, broker: NodeId, presence: Presence, is_outdated: bool, reports: &[Report]) {
+    pub(crate) fn note_broker(&self, broker: NodeId, presence: Presence, is_outdated: bool, reports: &[OwnerReport]) {
         self.statuses.borrow_mut().set_presence(broker, presence, rt::now());
         if is_outdated {
             self.statuses.borrow_mut().forget(&self.state(), broker, rt::now());

@@ -20,16 +20,16 @@ use crate::errors;
 const VALUE_BYTES_MAX: usize = 1024;
 
 /// A copy of a command. Its items are described one at a time, which takes far less memory.
-pub(super) struct Items(Command);
+pub(super) struct CommandItems(Command);
 
-impl Items {
-    pub(super) fn of(command: &Command, state: &ClusterState) -> Items {
+impl CommandItems {
+    pub(super) fn of(command: &Command, state: &ClusterState) -> CommandItems {
         let mut copy = command.clone();
         // After the deletion, the names can no longer be looked up.
         if let Command::DeleteTopics(topics) = &mut copy {
             topics.iter_mut().for_each(|topic| *topic = TopicRef::Name(name_of(topic, state)));
         }
-        Items(copy)
+        CommandItems(copy)
     }
 
     pub(super) fn len(&self) -> usize {

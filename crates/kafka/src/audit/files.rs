@@ -20,7 +20,7 @@ const REFUSED: &str = "refused.jsonl";
 /// # Errors
 /// The error of the operating system.
 pub async fn check(settings: &BrokerConfig) -> io::Result<()> {
-    let Some(files) = Files::new(settings) else { return Ok(()) };
+    let Some(files) = AuditFiles::new(settings) else { return Ok(()) };
     for name in [MAIN, REFUSED] {
         files.open(name).await?.close().await?;
     }
@@ -28,7 +28,7 @@ pub async fn check(settings: &BrokerConfig) -> io::Result<()> {
 }
 
 /// The files in `audit.file.dir`. They are opened for each write, so others may move them away.
-pub(super) struct Files {
+pub(super) struct AuditFiles {
     dir: PathBuf,
     bytes_max: u64,
     rotated_max: i32,
@@ -36,9 +36,9 @@ pub(super) struct Files {
     turn: Rc<Semaphore>,
 }
 
-impl Files {
-    pub(super) fn new(settings: &BrokerConfig) -> Option<Files> {
-        Some(Files {
+impl AuditFiles {
+    pub(super) fn new(settings: &BrokerConfig) -> Option<AuditFiles> {
+        Some(AuditFiles {
             dir: settings.audit_file_dir.as_ref().filter(|_| settings.audit_enable)?.into(),
             bytes_max: settings.audit_file_bytes as u64,
             rotated_max: settings.audit_file_count,

@@ -13,7 +13,7 @@ use ailurus_security::Principal;
 use ailurus_security::audit::{Actor, AuditAction, AuditEvent, AuditedChange, ChangeStage};
 use ailurus_wire::{ApiKey, RequestHeader};
 
-use super::changes::{self, Items};
+use super::changes::{self, CommandItems};
 use super::recorder::Recorder;
 use crate::connection::client_context::ClientContext;
 
@@ -77,7 +77,7 @@ impl<'a> AuditHandle<'a> {
     /// client may hang up in between, and the change is made nevertheless.
     pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
         let cluster = self.recorder.cluster();
-        let (items, first) = (Items::of(&command, &cluster.state()), rt::random_u64());
+        let (items, first) = (CommandItems::of(&command, &cluster.state()), rt::random_u64());
         let number = |place: usize| first.wrapping_add(place as u64);
         for place in 0..items.len() {
             let change = items.describe(place, &cluster.state());

@@ -9,8 +9,8 @@ use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane, Sharded, Task, TaskClass};
 use ailurus_security::audit::AuditRecord;
 
-use super::files::Files;
-use super::output::Output;
+use super::files::AuditFiles;
+use super::output::AuditOutput;
 use super::recorder::Recorder;
 use super::topic::{self, Appender};
 
@@ -30,13 +30,13 @@ const QUIET_TIME: Duration = Duration::from_secs(3);
 pub struct AuditLog {
     appenders: Sharded<Appender>,
     /// `None` without `audit.enable`.
-    parts: Option<Sharded<Part>>,
+    parts: Option<Sharded<AuditShard>>,
 }
 
-struct Part {
+struct AuditShard {
     recorder: Rc<Recorder>,
     /// Used only on [`FIRST`].
-    files: Option<Files>,
+    files: Option<AuditFiles>,
     writers: RefCell<Vec<Task<()>>>,
 }
 
@@ -48,9 +48,9 @@ impl AuditLog {
             return AuditLog { appenders, parts: None };
         }
         let run = rt::random_u64();
-        let part = move |_| Part {
+        let part = move |_| AuditShard {
             recorder: Rc::new(Recorder::new(cluster.local(), run)),
-            files: Files::new(&cluster.local().settings()),
+            files: AuditFiles::new(&cluster.local().settings()),
             writers: RefCell::default(),
         };
         let parts = Sharded::start(part).await;
@@ -68,7 +68,7 @@ impl AuditLog {
     /// early in a stop: if all brokers stop together, the audit topic soon has no majority.
     pub async fn flush_now(self) {
         let Some(parts) = self.parts else { return };
-        parts.map(Lane::Kafka, |part| part.recorder.outputs().for_each(Output::flush_now)).await;
+        parts.map(Lane::Kafka, |part| part.recorder.outputs().for_each(AuditOutput::flush_now)).await;
     }
 
     /// Writes all events, unless an output is stalled for `patience`. The note `stopped` follows
@@ -90,8 +90,8 @@ impl AuditLog {
     }
 }
 
-impl Part {
-    fn start_writers(&self, appenders: Sharded<Appender>, parts: Sharded<Part>) {
+impl AuditShard {
+    fn start_writers(&self, appenders: Sharded<Appender>, parts: Sharded<AuditShard>) {
         let to_topic = async move |records: &[AuditRecord]| topic::append(appenders, records).await;
         let to_files = async move |records: &[AuditRecord]| {
             let records = records.to_vec();
@@ -133,7 +133,7 @@ impl Part {
 }
 
 /// Writes the batches of `output`, each one until it succeeds.
-async fn write(output: Rc<Output>, append: impl AsyncFn(&[AuditRecord]) -> Result<(), String>) {
+async fn write(output: Rc<AuditOutput>, append: impl AsyncFn(&[AuditRecord]) -> Result<(), String>) {
     loop {
         let batch = output.next_batch().await;
         let (mut pause, mut has_warned) = (PAUSE_MIN, false);

@@ -21,7 +21,7 @@ pub struct OutputStats {
 }
 
 /// A backlog, and the progress of the one task that writes it.
-pub(super) struct Output {
+pub(super) struct AuditOutput {
     backlog: RefCell<Backlog>,
     /// The records up to this ticket are durable.
     written: Cell<AuditTicket>,
@@ -35,9 +35,9 @@ pub(super) struct Output {
     stats: RefCell<OutputStats>,
 }
 
-impl Output {
-    pub(super) fn new(backlog: Backlog) -> Output {
-        Output {
+impl AuditOutput {
+    pub(super) fn new(backlog: Backlog) -> AuditOutput {
+        AuditOutput {
             backlog: RefCell::new(backlog),
             written: Cell::default(),
             busy_since: Cell::new(None),
@@ -117,7 +117,7 @@ impl Output {
         true
     }
 
-    /// Waits for the next batch. The writer must report it with [`Output::on_written`].
+    /// Waits for the next batch. The writer must report it with [`AuditOutput::on_written`].
     pub(super) async fn next_batch(&self) -> Batch {
         loop {
             let batch = self.backlog.borrow_mut().take(now());

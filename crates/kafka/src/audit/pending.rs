@@ -8,7 +8,7 @@ use ailurus_security::audit::AuditTicket;
 
 /// The state of a connection's records.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum State {
+enum PendingAuditState {
     /// No record is waited for.
     #[default]
     Settled,
@@ -21,41 +21,41 @@ enum State {
 /// The records that a connection waits for. Its requests share them, so a request may also wait for
 /// the record of a later one.
 #[derive(Clone, Default)]
-pub(crate) struct PendingAudits(Cell<State>);
+pub(crate) struct PendingAudits(Cell<PendingAuditState>);
 
 impl PendingAudits {
     /// Returns whether nothing holds the connection back.
     pub(crate) fn is_settled(&self) -> bool {
-        self.0.get() == State::Settled
+        self.0.get() == PendingAuditState::Settled
     }
 
     pub(super) fn is_broken(&self) -> bool {
-        self.0.get() == State::Broken
+        self.0.get() == PendingAuditState::Broken
     }
 
     /// Returns the ticket that must be written. A connection moves to another shard only when all
     /// its requests are answered, so a ticket of its former shard does not count.
     pub(super) fn awaited(&self) -> AuditTicket {
         match self.0.get() {
-            State::Awaits(shard, ticket) if shard == rt::this_shard() => ticket,
+            PendingAuditState::Awaits(shard, ticket) if shard == rt::this_shard() => ticket,
             _ => AuditTicket::default(),
         }
     }
 
     pub(super) fn extend_to(&self, ticket: AuditTicket) {
         if !self.is_broken() {
-            self.0.set(State::Awaits(rt::this_shard(), ticket.max(self.awaited())));
+            self.0.set(PendingAuditState::Awaits(rt::this_shard(), ticket.max(self.awaited())));
         }
     }
 
     /// Notes that nothing up to `ticket` is waited for any more.
     pub(super) fn settle_up_to(&self, ticket: AuditTicket) {
         if !self.is_broken() && self.awaited() <= ticket {
-            self.0.set(State::Settled);
+            self.0.set(PendingAuditState::Settled);
         }
     }
 
     pub(super) fn break_off(&self) {
-        self.0.set(State::Broken);
+        self.0.set(PendingAuditState::Broken);
     }
 }

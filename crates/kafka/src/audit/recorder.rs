@@ -11,15 +11,15 @@ use ailurus_security::Principal;
 use ailurus_security::audit::{AuditEvent, AuditPolicy, AuditTicket, Backlog, Stream};
 use ailurus_settings::BrokerConfig;
 
-use super::output::{Output, OutputStats};
+use super::output::{AuditOutput, OutputStats};
 
 /// Collects the audit events of one shard. It exists only with `audit.enable`.
 pub struct Recorder {
     cluster: Rc<ClusterShard>,
     audit_settings: RefCell<AuditSettings>,
     operators: BTreeSet<String>,
-    topic: Rc<Output>,
-    files: Option<Rc<Output>>,
+    topic: Rc<AuditOutput>,
+    files: Option<Rc<AuditOutput>>,
     /// Requests that were not answered because their records were not durable.
     refused: Cell<u64>,
 }
@@ -46,7 +46,7 @@ impl Recorder {
         let settings = cluster.settings();
         let output = || {
             let stream = Stream::new(cluster.node().0, run, rt::this_shard().0);
-            Rc::new(Output::new(Backlog::new(stream, settings.audit_memory_bytes as usize, window(&settings))))
+            Rc::new(AuditOutput::new(Backlog::new(stream, settings.audit_memory_bytes as usize, window(&settings))))
         };
         let operators = settings.audit_operators.clone().or_else(|| cluster.layers().get("super.users"));
         Recorder {
@@ -68,7 +68,7 @@ impl Recorder {
 
     /// Returns the statistics of each output, with its name.
     pub fn stats(&self) -> Vec<(&'static str, OutputStats)> {
-        ["topic", "file"].into_iter().zip(self.outputs().map(Output::stats)).collect()
+        ["topic", "file"].into_iter().zip(self.outputs().map(AuditOutput::stats)).collect()
     }
 
     /// Returns the number of requests that `audit.lossless` has refused.
@@ -96,15 +96,15 @@ impl Recorder {
         &self.cluster
     }
 
-    pub(super) fn topic(&self) -> &Rc<Output> {
+    pub(super) fn topic(&self) -> &Rc<AuditOutput> {
         &self.topic
     }
 
-    pub(super) fn files(&self) -> Option<&Rc<Output>> {
+    pub(super) fn files(&self) -> Option<&Rc<AuditOutput>> {
         self.files.as_ref()
     }
 
-    pub(super) fn outputs(&self) -> impl Iterator<Item = &Output> {
+    pub(super) fn outputs(&self) -> impl Iterator<Item = &AuditOutput> {
         [&self.topic].into_iter().chain(&self.files).map(|output| &**output)
     }
 

@@ -84,7 +84,7 @@ impl Affinity {
 
 /// The recent CPU load of one shard.
 #[derive(Default)]
-pub(crate) struct ShardLoad {
+pub(crate) struct ShardCpuLoad {
     /// The time of the last sample, and the shard's CPU time then.
     sample: Option<(Instant, Duration)>,
     /// The load before that sample in percent, if it is known.
@@ -93,7 +93,7 @@ pub(crate) struct ShardLoad {
     admitted: u32,
 }
 
-impl ShardLoad {
+impl ShardCpuLoad {
     /// Returns whether the shard takes one more connection, and counts it. `cpu` is the CPU time
     /// that the shard has used.
     pub(crate) fn admit(&mut self, now: Instant, cpu: Duration) -> bool {
@@ -113,7 +113,7 @@ impl ShardLoad {
         if since.is_none_or(|(passed, _)| passed >= SAMPLE_TIMES.0) {
             let recent = since.filter(|(passed, _)| *passed <= SAMPLE_TIMES.1);
             let percent = recent.map(|(passed, used)| 100 * used.as_nanos() / passed.as_nanos());
-            *self = ShardLoad { sample: Some((now, cpu)), percent, admitted: 0 };
+            *self = ShardCpuLoad { sample: Some((now, cpu)), percent, admitted: 0 };
         }
         self.percent
     }
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn a_shard_admits_a_few_connections_at_a_time_while_its_load_is_known_to_be_low() {
-        let mut load = ShardLoad::default();
+        let mut load = ShardCpuLoad::default();
         let mut admitted = |ms, cpu_ms| (0..10).filter(|_| load.admit(at(ms), Duration::from_millis(cpu_ms))).count();
         assert_eq!([admitted(0, 0), admitted(100, 49), admitted(120, 49)], [0, ADMITTED_PER_SAMPLE as usize, 0]);
         assert_eq!([admitted(200, 99), admitted(9000, 100)], [0, 0], "half of the CPU, and then an old sample");
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn a_shard_is_overloaded_from_three_quarters_of_its_cpu() {
-        let mut load = ShardLoad::default();
+        let mut load = ShardCpuLoad::default();
         let mut is_overloaded = |ms, cpu_ms| load.is_overloaded(at(ms), Duration::from_millis(cpu_ms));
         assert_eq!([is_overloaded(0, 0), is_overloaded(100, 74), is_overloaded(200, 149)], [false, false, true]);
     }

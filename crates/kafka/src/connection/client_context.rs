@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
-use ailurus_security::sasl::Session;
+use ailurus_security::sasl::SaslSession;
 
 use crate::audit::pending::PendingAudits;
 use crate::connection::affinity::Affinity;
@@ -26,7 +26,7 @@ pub(crate) struct ClientContext {
     listener: Arc<ClientListener>,
     principal: RefCell<Principal>,
     /// Set on listeners with SASL.
-    session: Option<Box<RefCell<Session>>>,
+    session: Option<Box<RefCell<SaslSession>>>,
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
     share_tag: Cell<Option<u64>>,
@@ -73,7 +73,7 @@ impl ClientContext {
     ///
     /// # Panics
     /// On a listener without SASL.
-    pub(crate) fn session(&self) -> RefMut<'_, Session> {
+    pub(crate) fn session(&self) -> RefMut<'_, SaslSession> {
         self.session.as_ref().expect("the listener has SASL").borrow_mut()
     }
 

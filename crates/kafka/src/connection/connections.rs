@@ -26,11 +26,11 @@ pub(crate) struct Connections {
 }
 
 /// A connection that the shard serves. Dropping this value removes it from the shard's count.
-pub(crate) struct Registered {
+pub(crate) struct RegisteredConnection {
     connections: Rc<Connections>,
 }
 
-impl Drop for Registered {
+impl Drop for RegisteredConnection {
     fn drop(&mut self) {
         self.connections.count.set(self.connections.count.get() - 1);
         self.connections.open.borrow_mut().retain(|liveness| liveness.strong_count() > 0);
@@ -88,13 +88,13 @@ impl Connections {
     }
 
     /// Adds an admitted connection. Returns `None` if the server is closing all connections.
-    pub(crate) fn register(self: &Rc<Self>, liveness: &Rc<Liveness>) -> Option<Registered> {
+    pub(crate) fn register(self: &Rc<Self>, liveness: &Rc<Liveness>) -> Option<RegisteredConnection> {
         if self.closing.get() {
             return None;
         }
         self.count.set(self.count.get() + 1);
         self.open.borrow_mut().push(Rc::downgrade(liveness));
-        Some(Registered { connections: self.clone() })
+        Some(RegisteredConnection { connections: self.clone() })
     }
 
     /// Returns the open connections.

@@ -35,10 +35,10 @@ use crate::shard::KafkaShard;
 const PART: usize = SMALL as usize;
 
 /// A frame without its length prefix, and the memory granted for it.
-pub(crate) type Frame = (Bytes, Permit);
+pub(crate) type RequestFrame = (Bytes, Permit);
 
 /// The reason why no further frame is read.
-pub(crate) enum End {
+pub(crate) enum ReadEnd {
     /// The client sent a frame that the broker refuses, for this reason.
     Refused(&'static str),
     /// The connection ended inside a frame.
@@ -47,11 +47,11 @@ pub(crate) enum End {
     Gone,
 }
 
-impl End {
+impl ReadEnd {
     fn of(error: io::Error) -> Self {
         match error.kind() {
-            io::ErrorKind::UnexpectedEof => End::Cut,
-            _ => End::Gone,
+            io::ErrorKind::UnexpectedEof => ReadEnd::Cut,
+            _ => ReadEnd::Gone,
         }
     }
 }
@@ -63,18 +63,18 @@ pub(crate) async fn next_frame(
     rx: &mut ConnRx,
     liveness: &Liveness,
     origin: &ClientContext,
-) -> Result<Option<Frame>, End> {
-    let Some(length) = liveness.reading(rx.read(LENGTH_BYTES)).await.map_err(End::of)? else { return Ok(None) };
+) -> Result<Option<RequestFrame>, ReadEnd> {
+    let Some(length) = liveness.reading(rx.read(LENGTH_BYTES)).await.map_err(ReadEnd::of)? else { return Ok(None) };
     let prefix: [u8; LENGTH_BYTES] = length[..].try_into().expect("as many bytes as were asked for");
     let length =
-        usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| End::Refused("a frame has a negative length"))?;
+        usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| ReadEnd::Refused("a frame has a negative length"))?;
     if length > frame_bytes_max(shard) {
         log_too_large(shard, length, prefix);
-        return Err(End::Refused(why_too_large(prefix)));
+        return Err(ReadEnd::Refused(why_too_large(prefix)));
     }
     if shard.accounts().is_active() && origin.throttle().may_delay(length) {
         // The frame may be charged in advance, so it must be more than an announcement.
-        liveness.reading(rx.arrived(length.min(PART))).await.map_err(End::of)?;
+        liveness.reading(rx.arrived(length.min(PART))).await.map_err(ReadEnd::of)?;
         let principal = origin.principal().clone();
         Box::pin(origin.throttle().until_readable(shard.accounts(), principal, length)).await;
     }
@@ -106,7 +106,7 @@ async fn read(
     length: usize,
     liveness: &Liveness,
     origin: &ClientContext,
-) -> Result<Frame, End> {
+) -> Result<RequestFrame, ReadEnd> {
     let memory = shard.admission().for_frame(length as u64);
     // A frame that takes more than the largest permit is charged with the largest permit.
     let bytes = (rt::net::footprint(length) as u64).min(memory.all().largest());
@@ -126,7 +126,7 @@ async fn read(
     let _allowed = match &allowance {
         Some(allowance) => {
             // A client that only announces a frame must hold nothing.
-            liveness.reading(rx.arrived(PART)).await.map_err(End::of)?;
+            liveness.reading(rx.arrived(PART)).await.map_err(ReadEnd::of)?;
             Some(allowance.acquire(bytes.min(memory.allowance_bytes())).await)
         }
         None => None,
@@ -136,9 +136,9 @@ async fn read(
     frame
 }
 
-async fn receive(rx: &mut ConnRx, length: usize, liveness: &Liveness) -> Result<Bytes, End> {
-    let frame = liveness.reading(rx.read(length)).await.map_err(End::of)?;
-    frame.ok_or(End::Cut)
+async fn receive(rx: &mut ConnRx, length: usize, liveness: &Liveness) -> Result<Bytes, ReadEnd> {
+    let frame = liveness.reading(rx.read(length)).await.map_err(ReadEnd::of)?;
+    frame.ok_or(ReadEnd::Cut)
 }
 
 /// Receives a frame of `length` bytes in parts. The frame takes `bytes` bytes of memory.
@@ -149,7 +149,7 @@ async fn receive_in_parts(
     memory: &FrameMemory,
     allowance: Option<&Rc<Semaphore>>,
     liveness: &Liveness,
-) -> Result<Frame, End> {
+) -> Result<RequestFrame, ReadEnd> {
     // The buffer is allocated once memory for its first part is granted, because a client may
     // announce a frame and send nothing of it.
     let mut begun: Option<rt::net::Frame> = None;
@@ -158,7 +158,7 @@ async fn receive_in_parts(
     loop {
         let missing = begun.as_ref().map_or(length, rt::net::Frame::missing);
         let part = missing.min(PART);
-        let arrived = liveness.reading(rx.arrived(part)).await.map_err(End::of)?;
+        let arrived = liveness.reading(rx.arrived(part)).await.map_err(ReadEnd::of)?;
         let is_last = part == missing;
         let granted = if is_last { None } else { memory.for_part(part as u64) };
         let Some(granted) = granted else {
@@ -170,14 +170,14 @@ async fn receive_in_parts(
                 liveness.begin_pace(memory.all(), allowance);
             }
             let frame = begun.unwrap_or_else(begin);
-            let frame = liveness.reading(rx.read_part(frame, missing)).await.map_err(End::of)?;
+            let frame = liveness.reading(rx.read_part(frame, missing)).await.map_err(ReadEnd::of)?;
             held.into_iter().for_each(|held| permit.join(held.permit));
             return Ok((frame.freeze(), permit));
         };
         // Even the first part may be incomplete: with TLS, its last record may lack its end.
         liveness.begin_pace(memory.all(), allowance);
         let frame = begun.unwrap_or_else(begin);
-        begun = Some(liveness.reading(rx.read_part(frame, part)).await.map_err(End::of)?);
+        begun = Some(liveness.reading(rx.read_part(frame, part)).await.map_err(ReadEnd::of)?);
         match &mut held {
             Some(held) => held.join(granted),
             None => held = Some(granted),

@@ -28,7 +28,7 @@ use crate::stats::Handshake;
 pub(crate) type Authenticated = (ConnRx, ConnTx, ClientContext);
 
 /// The kind of a failed handshake, and the reason if it is to be logged here.
-type Failure = (Handshake, Option<Cow<'static, str>>);
+type FailedHandshake = (Handshake, Option<Cow<'static, str>>);
 
 /// Authenticates the client of a new connection. Returns `None` if the connection was closed.
 pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: ClientContext) -> Option<Authenticated> {
@@ -62,7 +62,7 @@ pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: ClientCo
 const DISPLACED: &str = "a newer connection took its place among max.connections.unauthenticated";
 const TIMED_OUT: &str = "it did not authenticate within connection.authentication.timeout.ms";
 
-async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: ClientContext) -> Result<Authenticated, Failure> {
+async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: ClientContext) -> Result<Authenticated, FailedHandshake> {
     let listener = origin.listener();
     if listener.protocol.has_tls() {
         let tls = listener.tls.as_ref().expect("the server's start has checked it");
@@ -97,7 +97,7 @@ fn audit(shard: &KafkaShard, origin: &ClientContext, failure: Option<&str>) {
 
 /// Performs the TLS handshake. The client's certificate gives the principal only if it `identifies`
 /// the client. With SASL it does not, as in Kafka.
-async fn encrypt(conn: Conn, tls: &Tls, identifies: bool) -> Result<(Conn, Principal), Failure> {
+async fn encrypt(conn: Conn, tls: &Tls, identifies: bool) -> Result<(Conn, Principal), FailedHandshake> {
     let failed = |reason: String| (Handshake::TlsFailed, Some(reason.into()));
     let (conn, info) = conn.accept_tls(tls.server()).await.map_err(|error| match error.is_silent_peer() {
         true => (Handshake::Abandoned, None),

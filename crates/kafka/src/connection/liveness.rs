@@ -38,7 +38,7 @@ pub(crate) struct Liveness {
     /// Set while the connection waits for the client to read a response.
     writing: Cell<bool>,
     /// The pace of the frame that is being received in parts, if there is one.
-    pace: RefCell<Option<Pace>>,
+    pace: RefCell<Option<FramePace>>,
     /// Set if the response that is being sent holds memory for responses.
     holding: Cell<bool>,
     gone: StopRequest,
@@ -48,7 +48,7 @@ pub(crate) struct Liveness {
 }
 
 /// How fast a frame arrives.
-struct Pace {
+struct FramePace {
     memory: Rc<Memory>,
     /// The allowance of the frame's principal, if the frame holds a part of it.
     allowance: Option<Rc<Semaphore>>,
@@ -107,8 +107,12 @@ impl Liveness {
     /// `allowance`. Has no effect if a pace is required already.
     pub(crate) fn begin_pace(&self, memory: &Rc<Memory>, allowance: Option<&Rc<Semaphore>>) {
         let seen = || (rt::now(), self.closer.received());
-        let begin =
-            || Pace { memory: memory.clone(), allowance: allowance.cloned(), seen: seen(), behind: Behind::default() };
+        let begin = || FramePace {
+            memory: memory.clone(),
+            allowance: allowance.cloned(),
+            seen: seen(),
+            behind: Behind::default(),
+        };
         self.pace.borrow_mut().get_or_insert_with(begin);
     }
 

@@ -57,13 +57,13 @@ use crate::api::share::session::close_all_of;
 use crate::connection::addresses::AddressPlace;
 use crate::connection::client_context::ClientContext;
 use crate::connection::connections::ListenerPlace;
-use crate::connection::frame_reader::End;
+use crate::connection::frame_reader::ReadEnd;
 use crate::connection::handshake::Authenticated;
 use crate::connection::liveness::Liveness;
 use crate::connection::moves::MovePlanner;
 use crate::dispatch;
 use crate::listener::ClientListener;
-use crate::request::{Answer, Order, Request};
+use crate::request::{Answer, Request, RequestOrder};
 use crate::shard::KafkaShard;
 use crate::throttling::arrivals;
 
@@ -90,7 +90,7 @@ const MOVE_WAIT_MAX: Duration = Duration::from_secs(1);
 /// The outstanding responses of a connection, in the order of their requests.
 #[derive(Default)]
 struct Replies {
-    queue: RefCell<VecDeque<Reply>>,
+    queue: RefCell<VecDeque<PendingResponse>>,
     /// Bytes of the produce requests whose responses are in the queue.
     unanswered: Cell<usize>,
     /// Bytes of the responses that are ready but not sent.
@@ -101,7 +101,7 @@ struct Replies {
 }
 
 /// An outstanding response.
-struct Reply {
+struct PendingResponse {
     task: Task<Answer>,
     /// Size of the request in bytes if it is a produce request, otherwise 0.
     produced: usize,
@@ -123,11 +123,15 @@ impl Replies {
 
     /// Starts the task of a request, and reserves the place of its response. Returns the receiver
     /// that completes when the request's turn has ended.
-    fn start(self: &Rc<Self>, request: Request, Order { turn_end, earlier }: Order) -> oneshot::Receiver<()> {
+    fn start(
+        self: &Rc<Self>,
+        request: Request,
+        RequestOrder { turn_end, earlier }: RequestOrder,
+    ) -> oneshot::Receiver<()> {
         let produced = if request.header().api() == Some(ApiKey::Produce) { request.frame_bytes() } else { 0 };
         let earlier = (!self.are_sent()).then_some(earlier);
         let task = rt::spawn_now(rt::TaskClass::Kafka, answer(self.clone(), request));
-        self.queue.borrow_mut().push_back(Reply { task, produced, earlier });
+        self.queue.borrow_mut().push_back(PendingResponse { task, produced, earlier });
         self.unanswered.set(self.unanswered.get() + produced);
         self.changed.notify_all();
         turn_end
@@ -213,10 +217,10 @@ async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, 
     let replies = Rc::new(Replies::default());
     let mut writer = rt::spawn(rt::TaskClass::Kafka, write(replies.clone(), tx, liveness.clone()));
     let end = liveness.unless_gone(pin!(read(&shard, rx, &replies, &liveness, &origin))).await;
-    if let Some(Err(End::Refused(reason))) = end {
+    if let Some(Err(ReadEnd::Refused(reason))) = end {
         shard.refusals().note(origin.address().ip(), None, reason);
     }
-    if matches!(end, Some(Err(End::Refused(_) | End::Cut))) {
+    if matches!(end, Some(Err(ReadEnd::Refused(_) | ReadEnd::Cut))) {
         let refused = &shard.stats().refused_connections;
         refused.set(refused.get() + 1);
     }
@@ -225,7 +229,7 @@ async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, 
         if let Some(Some(tx)) = liveness.unless_gone(Pin::new(&mut writer)).await {
             return move_away(&shard, to, Conn::join(rx, tx), place, Rc::unwrap_or_clone(origin));
         }
-    } else if !matches!(end, None | Some(Err(End::Gone))) {
+    } else if !matches!(end, None | Some(Err(ReadEnd::Gone))) {
         liveness.unless_gone(pin!(last_answers(&mut writer, liveness.closer()))).await;
     }
     liveness.shut_down();
@@ -322,12 +326,12 @@ async fn read(
     replies: &Rc<Replies>,
     liveness: &Rc<Liveness>,
     origin: &Rc<ClientContext>,
-) -> Result<Option<(ConnRx, ShardId)>, End> {
+) -> Result<Option<(ConnRx, ShardId)>, ReadEnd> {
     let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
     while let Some((frame, permit)) = frame_reader::next_frame(shard, &mut rx, liveness, origin).await? {
         let turn_end = {
             let request = Request::new(shard.clone(), frame, permit, origin.clone(), lasting_waits.clone());
-            let (request, order) = request.map_err(|_| End::Refused("the request header is malformed"))?;
+            let (request, order) = request.map_err(|_| ReadEnd::Refused("the request header is malformed"))?;
             replies.start(request, order)
         };
         let _dropped_is_the_message = turn_end.await;

@@ -36,7 +36,7 @@ use crate::audit::handle::AuditHandle;
 use crate::audit::recorder::Recorder;
 use crate::connection::client_context::ClientContext;
 use crate::listener::ClientListener;
-use crate::routing::brokers::Brokers;
+use crate::routing::brokers::BrokerDirectory;
 use crate::routing::nodes::Nodes;
 use crate::shard::KafkaShard;
 use crate::throttling::throttle::Throttled;
@@ -91,7 +91,7 @@ pub(crate) struct Request {
 
 /// The connection's side of a request, with which the connection and the request keep the order of
 /// requests and responses.
-pub(crate) struct Order {
+pub(crate) struct RequestOrder {
     /// Completes when the request's turn has ended, so that the next request may be read.
     pub(crate) turn_end: oneshot::Receiver<()>,
     /// To be dropped when all responses before the request's own have been sent.
@@ -110,7 +110,7 @@ impl Request {
         permit: Permit,
         origin: Rc<ClientContext>,
         lasting_waits: Rc<LastingWaits>,
-    ) -> Result<(Request, Order), WireError> {
+    ) -> Result<(Request, RequestOrder), WireError> {
         let (frame_bytes, mut body) = (frame.len(), frame);
         let header = RequestHeader::decode(&mut body)?;
         let (turn, turn_end) = oneshot::channel();
@@ -131,7 +131,7 @@ impl Request {
             frame_bytes,
             throttled: Cell::default(),
         };
-        Ok((request, Order { turn_end, earlier }))
+        Ok((request, RequestOrder { turn_end, earlier }))
     }
 
     /// Returns the shard that handles the request.
@@ -155,7 +155,7 @@ impl Request {
     }
 
     /// Returns the cluster's brokers, as responses describe them.
-    pub(crate) fn brokers(&self) -> Brokers<'_> {
+    pub(crate) fn brokers(&self) -> BrokerDirectory<'_> {
         self.shard.brokers()
     }
 

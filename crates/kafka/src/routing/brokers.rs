@@ -48,15 +48,15 @@ pub(crate) struct Replicas {
 
 /// One shard's view of the brokers.
 #[derive(Clone, Copy)]
-pub(crate) struct Brokers<'a> {
+pub(crate) struct BrokerDirectory<'a> {
     cluster: &'a ClusterShard,
     /// The nodes of this broker.
     own: &'a Nodes,
 }
 
-impl<'a> Brokers<'a> {
+impl<'a> BrokerDirectory<'a> {
     pub(crate) fn new(cluster: &'a ClusterShard, own: &'a Nodes) -> Self {
-        Brokers { cluster, own }
+        BrokerDirectory { cluster, own }
     }
 
     /// Returns the nodes of all brokers that have `listener`, alive or not, ordered by id.
@@ -225,7 +225,7 @@ impl Redirects {
     }
 
     /// Returns the nodes of all leaders that were added.
-    pub(crate) fn nodes(self, brokers: Brokers<'_>, listener: &ClientListener) -> Vec<Node> {
+    pub(crate) fn nodes(self, brokers: BrokerDirectory<'_>, listener: &ClientListener) -> Vec<Node> {
         match self.nodes.is_empty() {
             true => Vec::new(),
             false => brokers.nodes(listener).into_iter().filter(|node| self.nodes.contains(&node.id)).collect(),

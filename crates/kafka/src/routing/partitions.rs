@@ -21,7 +21,7 @@ pub(crate) fn find(cluster: &ClusterShard, topic: &str, partition: i32) -> Resul
 
 /// One partition of a request and what is wanted from it, or the error if the partition cannot be
 /// asked.
-pub(crate) type Wanted<W> = Result<(TopicIdPartition, W), ErrorCode>;
+pub(crate) type RequestedPartition<W> = Result<(TopicIdPartition, W), ErrorCode>;
 
 /// Asks the leader of each partition, and returns the answers in the order of `wanted`.
 ///
@@ -32,7 +32,7 @@ pub(crate) type Wanted<W> = Result<(TopicIdPartition, W), ErrorCode>;
 /// polled, unless a partition is being relocated.
 pub(crate) fn ask_leaders<W, R, F>(
     cluster: &ClusterShard,
-    wanted: Vec<Wanted<W>>,
+    wanted: Vec<RequestedPartition<W>>,
     deadline: Option<Instant>,
     ask: impl Fn(Rc<Partition>, W) -> F + Copy + Send + 'static,
 ) -> impl Future<Output = Vec<Result<R, ErrorCode>>>
@@ -47,7 +47,7 @@ where
 /// Like [`ask_leaders`], for the replicas on this broker for which `answers_here` returns true.
 pub(crate) async fn ask_replicas<W, R, F>(
     cluster: &ClusterShard,
-    wanted: Vec<Wanted<W>>,
+    wanted: Vec<RequestedPartition<W>>,
     deadline: Option<Instant>,
     answers_here: fn(&Partition) -> bool,
     ask: impl Fn(Rc<Partition>, W) -> F + Copy + Send + 'static,

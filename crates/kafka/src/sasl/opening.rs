@@ -24,50 +24,50 @@ use crate::shard::KafkaShard;
 const SMALL_FRAME_BYTES: usize = 16 << 10;
 
 /// The reason why the loop ends early.
-enum End {
+enum AuthenticationEnd {
     /// The connection is gone, or the failure is reported already.
     Closed,
     Refused(Failure),
 }
 
-impl From<WireError> for End {
-    fn from(_: WireError) -> End {
-        End::Refused(Failure::Protocol("a request is malformed"))
+impl From<WireError> for AuthenticationEnd {
+    fn from(_: WireError) -> AuthenticationEnd {
+        AuthenticationEnd::Refused(Failure::Protocol("a request is malformed"))
     }
 }
 
 /// Authenticates the client of a new connection, and sets the principal of `origin`. Returns false
 /// if the connection must be closed.
 pub(crate) async fn authenticate(shard: &KafkaShard, origin: &ClientContext, rx: &mut ConnRx, tx: &mut ConnTx) -> bool {
-    let ended = Opening { shard, origin, is_raw: false }.run(rx, tx).await;
-    if let Err(End::Refused(failure)) = ended {
+    let ended = InitialAuthentication { shard, origin, is_raw: false }.run(rx, tx).await;
+    if let Err(AuthenticationEnd::Refused(failure)) = ended {
         exchange::abort(shard, origin, failure);
     }
     ended.is_ok()
 }
 
-struct Opening<'a> {
+struct InitialAuthentication<'a> {
     shard: &'a KafkaShard,
     origin: &'a ClientContext,
     /// Set by SaslHandshake version 0. After it, frames are bare messages of the mechanism.
     is_raw: bool,
 }
 
-impl Opening<'_> {
-    async fn run(&mut self, rx: &mut ConnRx, tx: &mut ConnTx) -> Result<(), End> {
+impl InitialAuthentication<'_> {
+    async fn run(&mut self, rx: &mut ConnRx, tx: &mut ConnTx) -> Result<(), AuthenticationEnd> {
         while !self.origin.session().is_authenticated() {
             let (frame, memory) = self.read(rx).await?;
             let response = if self.is_raw { self.answer_raw(frame).await? } else { self.answer(frame).await? };
             drop(memory);
             if tx.write(response).await.is_err() || self.origin.session().has_failed() {
-                return Err(End::Closed);
+                return Err(AuthenticationEnd::Closed);
             }
         }
         Ok(())
     }
 
     /// Reads a frame. A large one comes with its share of the shard's memory for such frames.
-    async fn read(&self, rx: &mut ConnRx) -> Result<(Bytes, Option<Units>), End> {
+    async fn read(&self, rx: &mut ConnRx) -> Result<(Bytes, Option<Units>), AuthenticationEnd> {
         let prefix = receive(rx, LENGTH_BYTES).await?[..].try_into().expect("as many bytes as were asked for");
         let length = u32::from_be_bytes(prefix) as usize;
         if length <= SMALL_FRAME_BYTES {
@@ -76,21 +76,23 @@ impl Opening<'_> {
         let sasl = self.shard.sasl();
         if !self.origin.session().awaits_token() || length > sasl.config(self.origin.listener().index).message_bytes_max
         {
-            return Err(End::Refused(Failure::Protocol(why_too_large(prefix))));
+            return Err(AuthenticationEnd::Refused(Failure::Protocol(why_too_large(prefix))));
         }
         let memory = sasl.large_frames.acquire(length as u64).await;
         Ok((receive(rx, length).await?, Some(memory)))
     }
 
-    async fn answer(&mut self, mut frame: Bytes) -> Result<Vec<Bytes>, End> {
+    async fn answer(&mut self, mut frame: Bytes) -> Result<Vec<Bytes>, AuthenticationEnd> {
         let (shard, origin) = (self.shard, self.origin);
         let header = RequestHeader::decode(&mut frame)?;
         let (id, version) = (header.correlation_id, header.api_version);
         if !exchange::admits(shard, origin, header.api(), ailurus_rt::now()) {
             let has_begun = origin.session().mechanism().is_some();
             return match header.supported_api() {
-                Some(ApiKey::Metadata) if has_begun => refuse_metadata(&header, frame).map_err(|_| End::Closed),
-                _ => Err(End::Closed),
+                Some(ApiKey::Metadata) if has_begun => {
+                    refuse_metadata(&header, frame).map_err(|_| AuthenticationEnd::Closed)
+                }
+                _ => Err(AuthenticationEnd::Closed),
             };
         }
         Ok(match header.supported_api().filter(|api| version <= *api.advertised().end()) {
@@ -106,20 +108,25 @@ impl Opening<'_> {
             Some(ApiKey::SaslAuthenticate) => {
                 let body = SaslAuthenticateRequest::decode(&mut frame, version)?;
                 let response = exchange::opening_step(shard, origin, &body.auth_bytes).await;
-                encode_response(id, version, &response.ok_or(End::Closed)?)?
+                encode_response(id, version, &response.ok_or(AuthenticationEnd::Closed)?)?
             }
             _ if header.api() == Some(ApiKey::ApiVersions) => {
                 encode_response(id, 0, &api_versions::unsupported_version(shard))?
             }
-            _ => return Err(End::Refused(Failure::Protocol("the version of a SASL request is not supported"))),
+            _ => {
+                return Err(AuthenticationEnd::Refused(Failure::Protocol(
+                    "the version of a SASL request is not supported",
+                )));
+            }
         })
     }
 
     /// Answers a bare message. This form cannot carry an error, so a failure closes the connection.
-    async fn answer_raw(&self, message: Bytes) -> Result<Vec<Bytes>, End> {
-        let response = exchange::opening_step(self.shard, self.origin, &message).await.ok_or(End::Closed)?;
+    async fn answer_raw(&self, message: Bytes) -> Result<Vec<Bytes>, AuthenticationEnd> {
+        let response =
+            exchange::opening_step(self.shard, self.origin, &message).await.ok_or(AuthenticationEnd::Closed)?;
         if response.error_code != ErrorCode::None {
-            return Err(End::Closed);
+            return Err(AuthenticationEnd::Closed);
         }
         let length = (response.auth_bytes.len() as u32).to_be_bytes();
         Ok(vec![Bytes::copy_from_slice(&length), response.auth_bytes])
@@ -142,8 +149,8 @@ fn refuse_metadata(header: &RequestHeader, mut body: Bytes) -> Result<Vec<Bytes>
     encode_response(header.correlation_id, header.api_version, &response)
 }
 
-async fn receive(rx: &mut ConnRx, length: usize) -> Result<Bytes, End> {
-    rx.read(length).await.ok().flatten().ok_or(End::Closed)
+async fn receive(rx: &mut ConnRx, length: usize) -> Result<Bytes, AuthenticationEnd> {
+    rx.read(length).await.ok().flatten().ok_or(AuthenticationEnd::Closed)
 }
 
 fn why_too_large(prefix: [u8; LENGTH_BYTES]) -> &'static str {

@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 
 use super::effective::EffectiveSubscription;
-use super::protobuf::{Reader, Unreadable, Value, text};
+use super::protobuf::{ProtobufReader, Unreadable, Value, text};
 use super::report::{Attribute, Report};
 
 /// Maximum number of fields that are read for one request, which takes a few milliseconds. A series
@@ -42,7 +42,7 @@ const VALUE_DOUBLE: u64 = 4;
 
 /// Adds the metrics in `data` that `effective` asks for to `report`.
 pub(crate) fn decode(data: &[u8], effective: &EffectiveSubscription, report: &mut Report) -> Result<(), Unreadable> {
-    let reader = &Reader::new(FIELDS_MAX);
+    let reader = &ProtobufReader::new(FIELDS_MAX);
     reader.each(data, DATA_RESOURCE_METRICS, |of_resource| {
         let resource = reader.last(of_resource, RESOURCE_METRICS_RESOURCE)?;
         let shared = attributes(reader, resource, RESOURCE_ATTRIBUTES)?;
@@ -56,7 +56,7 @@ pub(crate) fn decode(data: &[u8], effective: &EffectiveSubscription, report: &mu
 }
 
 fn add_metric(
-    reader: &Reader,
+    reader: &ProtobufReader,
     metric: &[u8],
     name: &str,
     shared: &[Attribute<'_>],
@@ -79,7 +79,7 @@ fn add_metric(
 
 /// Returns the value of a data point, if it has one. Clients send NaN or an infinity for the
 /// average or the maximum of no samples.
-fn point_value(reader: &Reader, point: &[u8]) -> Result<Option<f64>, Unreadable> {
+fn point_value(reader: &ProtobufReader, point: &[u8]) -> Result<Option<f64>, Unreadable> {
     let mut found = None;
     reader.fields(point, |number, value| {
         match (number, value) {
@@ -93,7 +93,7 @@ fn point_value(reader: &Reader, point: &[u8]) -> Result<Option<f64>, Unreadable>
 }
 
 /// Returns the attributes in the field `number` of a message, without those that have no value.
-fn attributes<'a>(reader: &Reader, message: &'a [u8], number: u64) -> Result<Vec<Attribute<'a>>, Unreadable> {
+fn attributes<'a>(reader: &ProtobufReader, message: &'a [u8], number: u64) -> Result<Vec<Attribute<'a>>, Unreadable> {
     let mut all = Vec::new();
     reader.each(message, number, |attribute| {
         let key = text(reader.last(attribute, ATTRIBUTE_KEY)?)?;
@@ -105,7 +105,7 @@ fn attributes<'a>(reader: &Reader, message: &'a [u8], number: u64) -> Result<Vec
 }
 
 /// Returns an `AnyValue` as text. `None` for lists, maps and bytes.
-fn attribute_value<'a>(reader: &Reader, any: &'a [u8]) -> Result<Option<Cow<'a, str>>, Unreadable> {
+fn attribute_value<'a>(reader: &ProtobufReader, any: &'a [u8]) -> Result<Option<Cow<'a, str>>, Unreadable> {
     let mut last = None;
     reader.fields(any, |number, value| {
         last = Some((number, value));

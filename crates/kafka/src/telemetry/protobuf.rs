@@ -22,13 +22,13 @@ pub(crate) enum Value<'a> {
 }
 
 /// A reader with a budget of fields, which bounds the time that one input can take.
-pub(crate) struct Reader {
+pub(crate) struct ProtobufReader {
     fields_left: Cell<u32>,
 }
 
-impl Reader {
+impl ProtobufReader {
     pub(crate) fn new(fields_max: u32) -> Self {
-        Reader { fields_left: Cell::new(fields_max) }
+        ProtobufReader { fields_left: Cell::new(fields_max) }
     }
 
     /// Calls `visit` with the number and the value of each field of `message`.

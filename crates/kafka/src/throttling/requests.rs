@@ -18,7 +18,7 @@ use ailurus_security::quota::{Budgets, QuotaBudget};
 use ailurus_wire::{ApiKey, LENGTH_BYTES, Response};
 
 use super::accounts::{Accounts, Payer, ledger_time};
-use super::throttle::{History, Throttled};
+use super::throttle::{RequestKindsSeen, Throttled};
 use crate::request::{Answer, Request};
 
 /// The CPU time that each request is charged for its socket and its task, which are not measured.
@@ -137,7 +137,7 @@ impl Request {
         self.shard().accounts()
     }
 
-    fn history(&self) -> &History {
+    fn history(&self) -> &RequestKindsSeen {
         &self.origin().throttle().history
     }
 

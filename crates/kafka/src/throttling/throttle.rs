@@ -42,7 +42,7 @@ struct Resolved {
 
 /// The kinds of requests that a connection has sent since its budgets last changed.
 #[derive(Clone, Default)]
-pub(super) struct History {
+pub(super) struct RequestKindsSeen {
     pub(super) has_asked: Cell<bool>,
     pub(super) has_produced: Cell<bool>,
     pub(super) has_mutated: Cell<bool>,
@@ -59,7 +59,7 @@ pub(crate) struct Throttle {
     muted_until: Cell<Instant>,
     /// The budgets to which the frame that is being read was charged in advance.
     reserved: RefCell<Vec<QuotaBudget>>,
-    pub(super) history: History,
+    pub(super) history: RequestKindsSeen,
 }
 
 impl Throttle {
@@ -82,7 +82,7 @@ impl Throttle {
         }
         let budgets = Arc::new(accounts.rules().budgets(principal, client_id));
         if let Some(known) = resolved.as_deref().filter(|known| known.budgets != budgets) {
-            let History { has_asked, has_produced, has_mutated, fetch_turn, produce_turn } = &self.history;
+            let RequestKindsSeen { has_asked, has_produced, has_mutated, fetch_turn, produce_turn } = &self.history;
             [has_asked, has_produced, has_mutated].iter().for_each(|fact| fact.set(false));
             fetch_turn.set(None);
             produce_turn.take();

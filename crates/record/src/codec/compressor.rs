@@ -142,40 +142,40 @@ impl Codec {
 
 /// A compressor that appends its output to a buffer.
 pub(crate) struct Compressor {
-    inner: Inner,
+    inner: CodecEncoder,
     staged: Vec<u8>,
     is_slow: bool,
 }
 
-enum Inner {
-    None(Output),
-    Gzip(flate2::write::GzEncoder<Output>),
-    Snappy(Box<snappy::SnappyWriter<Output>>),
-    Lz4(Box<lz4_flex::frame::FrameEncoder<Output>>),
-    Lz4High(lz4::Encoder<Output>),
-    Zstd(zstd::stream::write::Encoder<'static, Output>),
+enum CodecEncoder {
+    None(BoundedOutput),
+    Gzip(flate2::write::GzEncoder<BoundedOutput>),
+    Snappy(Box<snappy::SnappyWriter<BoundedOutput>>),
+    Lz4(Box<lz4_flex::frame::FrameEncoder<BoundedOutput>>),
+    Lz4High(lz4::Encoder<BoundedOutput>),
+    Zstd(zstd::stream::write::Encoder<'static, BoundedOutput>),
 }
 
 impl Compressor {
     /// Creates a compressor that appends to `out`. The buffer never exceeds `len_max` bytes. The
     /// window is sized for `content_max` bytes.
     pub(crate) fn new(how: Compression, out: Vec<u8>, len_max: usize, content_max: u64) -> io::Result<Compressor> {
-        let out = Output { bytes: out, len_max };
+        let out = BoundedOutput { bytes: out, len_max };
         let inner = match how.codec {
-            Codec::None => Inner::None(out),
+            Codec::None => CodecEncoder::None(out),
             Codec::Gzip => {
                 // -1 stands for the default.
                 let level = how.level.and_then(|level| u32::try_from(level).ok()).map(flate2::Compression::new);
-                Inner::Gzip(flate2::write::GzEncoder::new(out, level.unwrap_or_default()))
+                CodecEncoder::Gzip(flate2::write::GzEncoder::new(out, level.unwrap_or_default()))
             }
-            Codec::Snappy => Inner::Snappy(Box::new(snappy::SnappyWriter::new(out)?)),
+            Codec::Snappy => CodecEncoder::Snappy(Box::new(snappy::SnappyWriter::new(out)?)),
             Codec::Lz4 => lz4_encoder(how.lz4_high_level(), out)?,
             Codec::Zstd => {
                 let mut encoder = zstd::stream::write::Encoder::new(out, how.zstd_level())?;
                 for parameter in how.zstd_parameters(content_max) {
                     encoder.set_parameter(parameter)?;
                 }
-                Inner::Zstd(encoder)
+                CodecEncoder::Zstd(encoder)
             }
         };
         Ok(Compressor { inner, staged: Vec::with_capacity(STAGED_BYTES), is_slow: how.is_slow() })
@@ -196,7 +196,7 @@ impl Compressor {
     pub(crate) fn end_step(&mut self) -> io::Result<()> {
         self.flush()?;
         match &mut self.inner {
-            Inner::Zstd(encoder) if self.is_slow => encoder.flush(),
+            CodecEncoder::Zstd(encoder) if self.is_slow => encoder.flush(),
             _ => Ok(()),
         }
     }
@@ -212,52 +212,52 @@ impl Compressor {
     pub(crate) fn finish(mut self) -> io::Result<Vec<u8>> {
         self.flush()?;
         let out = match self.inner {
-            Inner::None(out) => out,
-            Inner::Gzip(encoder) => encoder.finish()?,
-            Inner::Snappy(encoder) => encoder.finish()?,
-            Inner::Lz4(encoder) => encoder.finish()?,
-            Inner::Lz4High(encoder) => {
+            CodecEncoder::None(out) => out,
+            CodecEncoder::Gzip(encoder) => encoder.finish()?,
+            CodecEncoder::Snappy(encoder) => encoder.finish()?,
+            CodecEncoder::Lz4(encoder) => encoder.finish()?,
+            CodecEncoder::Lz4High(encoder) => {
                 let (out, result) = encoder.finish();
                 result.map(|()| out)?
             }
-            Inner::Zstd(encoder) => encoder.finish()?,
+            CodecEncoder::Zstd(encoder) => encoder.finish()?,
         };
         Ok(out.bytes)
     }
 }
 
-impl Inner {
+impl CodecEncoder {
     fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
         match self {
-            Inner::None(out) => out.write_all(bytes),
-            Inner::Gzip(encoder) => encoder.write_all(bytes),
-            Inner::Snappy(encoder) => encoder.write_all(bytes),
-            Inner::Lz4(encoder) => encoder.write_all(bytes),
-            Inner::Lz4High(encoder) => encoder.write_all(bytes),
-            Inner::Zstd(encoder) => encoder.write_all(bytes),
+            CodecEncoder::None(out) => out.write_all(bytes),
+            CodecEncoder::Gzip(encoder) => encoder.write_all(bytes),
+            CodecEncoder::Snappy(encoder) => encoder.write_all(bytes),
+            CodecEncoder::Lz4(encoder) => encoder.write_all(bytes),
+            CodecEncoder::Lz4High(encoder) => encoder.write_all(bytes),
+            CodecEncoder::Zstd(encoder) => encoder.write_all(bytes),
         }
     }
 }
 
 /// Returns an encoder for frames with independent blocks of 64 KiB, which Kafka's clients need.
-fn lz4_encoder(high_level: Option<u32>, out: Output) -> io::Result<Inner> {
+fn lz4_encoder(high_level: Option<u32>, out: BoundedOutput) -> io::Result<CodecEncoder> {
     let Some(level) = high_level else {
         let info = lz4_flex::frame::FrameInfo::new().block_size(lz4_flex::frame::BlockSize::Max64KB);
-        return Ok(Inner::Lz4(Box::new(lz4_flex::frame::FrameEncoder::with_frame_info(info, out))));
+        return Ok(CodecEncoder::Lz4(Box::new(lz4_flex::frame::FrameEncoder::with_frame_info(info, out))));
     };
     let mut builder = lz4::EncoderBuilder::new();
     builder.level(level).block_size(lz4::BlockSize::Max64KB).block_mode(lz4::BlockMode::Independent);
     builder.checksum(lz4::ContentChecksum::NoChecksum).block_checksum(lz4::liblz4::BlockChecksum::NoBlockChecksum);
-    builder.build(out).map(Inner::Lz4High)
+    builder.build(out).map(CodecEncoder::Lz4High)
 }
 
 /// The output buffer, with a maximum length.
-struct Output {
+struct BoundedOutput {
     bytes: Vec<u8>,
     len_max: usize,
 }
 
-impl Write for Output {
+impl Write for BoundedOutput {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.bytes.len() + bytes.len() > self.len_max {
             return Err(io::Error::from(io::ErrorKind::FileTooLarge));

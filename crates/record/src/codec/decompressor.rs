@@ -73,13 +73,13 @@ impl Codec {
 
 /// A stream of decompressed bytes, which returns an error at its size limit.
 pub(crate) struct Decompressor<'a> {
-    inner: Inner<'a>,
+    inner: CodecDecoder<'a>,
     codec: Codec,
     limit: u64,
     left: u64,
 }
 
-enum Inner<'a> {
+enum CodecDecoder<'a> {
     None(&'a [u8]),
     Gzip(Box<flate2::bufread::MultiGzDecoder<Metered<'a>>>),
     Snappy(SnappyReader<'a>),
@@ -138,17 +138,17 @@ impl<'a> Decompressor<'a> {
         let limit = limits.bytes_max;
         let fault = |error: io::Error| RecordError::Decompression { codec, reason: error.to_string() };
         let inner = match codec {
-            Codec::None => Inner::None(bytes),
-            Codec::Gzip => Inner::Gzip(Box::new(flate2::bufread::MultiGzDecoder::new(Metered::new(bytes)))),
-            Codec::Snappy => Inner::Snappy(SnappyReader::new(bytes, limit)),
+            Codec::None => CodecDecoder::None(bytes),
+            Codec::Gzip => CodecDecoder::Gzip(Box::new(flate2::bufread::MultiGzDecoder::new(Metered::new(bytes)))),
+            Codec::Snappy => CodecDecoder::Snappy(SnappyReader::new(bytes, limit)),
             Codec::Lz4 if lz4::has_small_blocks(bytes) => {
-                Inner::Lz4(Box::new(lz4_flex::frame::FrameDecoder::new(bytes)))
+                CodecDecoder::Lz4(Box::new(lz4_flex::frame::FrameDecoder::new(bytes)))
             }
-            Codec::Lz4 => Inner::Lz4Large(Box::new(lz4::Lz4Reader::new(bytes).map_err(fault)?)),
+            Codec::Lz4 => CodecDecoder::Lz4Large(Box::new(lz4::Lz4Reader::new(bytes).map_err(fault)?)),
             Codec::Zstd => {
                 let mut decoder = zstd::stream::read::Decoder::with_buffer(Metered::new(bytes)).map_err(fault)?;
                 decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(fault)?;
-                Inner::Zstd(decoder)
+                CodecDecoder::Zstd(decoder)
             }
         };
         Ok(Decompressor { inner, codec, limit, left: limit })
@@ -157,15 +157,15 @@ impl<'a> Decompressor<'a> {
     /// Reads the next bytes. Returns 0 at the end, and `None` if this step produced no bytes.
     pub(crate) fn read(&mut self, out: &mut [u8]) -> Result<Option<usize>, RecordError> {
         let read = match &mut self.inner {
-            Inner::None(bytes) => bytes.read(out),
-            Inner::Gzip(stream) => {
+            CodecDecoder::None(bytes) => bytes.read(out),
+            CodecDecoder::Gzip(stream) => {
                 stream.get_mut().left = GZIP_METER_BYTES;
                 stream.read(out)
             }
-            Inner::Snappy(stream) => stream.read(out),
-            Inner::Lz4(stream) => stream.read(out),
-            Inner::Lz4Large(stream) => stream.read(out),
-            Inner::Zstd(stream) => {
+            CodecDecoder::Snappy(stream) => stream.read(out),
+            CodecDecoder::Lz4(stream) => stream.read(out),
+            CodecDecoder::Lz4Large(stream) => stream.read(out),
+            CodecDecoder::Zstd(stream) => {
                 stream.get_mut().left = ZSTD_METER_BYTES;
                 stream.read(out)
             }

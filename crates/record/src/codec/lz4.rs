@@ -41,9 +41,9 @@ pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
     // For small blocks, this is the memory that `lz4_flex` allocates: two blocks and a window, and
     // a compressed block.
     let memory = if has_small_blocks(bytes) { 4 * (64 << 10) } else { WINDOW_BYTES + 2 * STEP_BYTES } as u64;
-    let Some(mut frame) = Frame::read(bytes) else { return DecoderBounds { memory, content: 0 } };
+    let Some(mut frame) = Lz4Frame::read(bytes) else { return DecoderBounds { memory, content: 0 } };
     let mut content = 0;
-    while let Some(Block { bytes, is_compressed }) = frame.next_block().ok().flatten() {
+    while let Some(Lz4Block { bytes, is_compressed }) = frame.next_block().ok().flatten() {
         // One byte of a match length represents at most 255 bytes.
         content += (bytes.len() * if is_compressed { 255 } else { 1 }).min(frame.block_bytes_max) as u64;
     }
@@ -51,21 +51,21 @@ pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
 }
 
 /// A frame whose header has been read.
-struct Frame<'a> {
+struct Lz4Frame<'a> {
     flags: u8,
     block_bytes_max: usize,
     content_size: Option<u64>,
     rest: &'a [u8],
 }
 
-struct Block<'a> {
+struct Lz4Block<'a> {
     bytes: &'a [u8],
     is_compressed: bool,
 }
 
-impl<'a> Frame<'a> {
+impl<'a> Lz4Frame<'a> {
     /// Parses a frame header. Returns `None` if it is not a frame that Kafka clients can read.
-    fn read(bytes: &'a [u8]) -> Option<Frame<'a>> {
+    fn read(bytes: &'a [u8]) -> Option<Lz4Frame<'a>> {
         let rest = bytes.strip_prefix(&MAGIC.to_le_bytes())?;
         let (&flags, &size) = (rest.first()?, rest.get(1)?);
         let header_len = if flags & CONTENT_SIZE != 0 { 10 } else { 2 };
@@ -78,7 +78,7 @@ impl<'a> Frame<'a> {
         }
         let content_size = header.get(2..).and_then(|size| Some(u64::from_le_bytes(size.try_into().ok()?)));
         let block_bytes_max = 1 << (8 + 2 * (size >> 4));
-        Some(Frame { flags, block_bytes_max, content_size, rest })
+        Some(Lz4Frame { flags, block_bytes_max, content_size, rest })
     }
 
     fn has(&self, flag: u8) -> bool {
@@ -92,7 +92,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Returns the next block; `None` at the end of the frame.
-    fn next_block(&mut self) -> io::Result<Option<Block<'a>>> {
+    fn next_block(&mut self) -> io::Result<Option<Lz4Block<'a>>> {
         let length = self.take_u32()?;
         if length == 0 {
             return Ok(None);
@@ -103,7 +103,7 @@ impl<'a> Frame<'a> {
         if len > self.block_bytes_max || (self.has(BLOCK_CHECKSUMS) && self.take_u32()? != checksum_of(bytes)) {
             return Err(damaged());
         }
-        Ok(Some(Block { bytes, is_compressed: length >> 31 == 0 }))
+        Ok(Some(Lz4Block { bytes, is_compressed: length >> 31 == 0 }))
     }
 }
 
@@ -131,7 +131,7 @@ enum Next {
 
 /// A decompressor for one frame.
 pub(super) struct Lz4Reader<'a> {
-    frame: Frame<'a>,
+    frame: Lz4Frame<'a>,
     /// The remaining bytes of the block.
     block: &'a [u8],
     next: Next,
@@ -148,7 +148,7 @@ pub(super) struct Lz4Reader<'a> {
 impl<'a> Lz4Reader<'a> {
     pub(super) fn new(bytes: &'a [u8]) -> io::Result<Self> {
         Ok(Lz4Reader {
-            frame: Frame::read(bytes).ok_or_else(damaged)?,
+            frame: Lz4Frame::read(bytes).ok_or_else(damaged)?,
             block: &[],
             next: Next::Block,
             in_block: 0,
@@ -187,7 +187,7 @@ impl<'a> Lz4Reader<'a> {
     fn begin_block(&mut self) -> io::Result<()> {
         match self.frame.next_block()? {
             None => self.ended = true,
-            Some(Block { bytes, is_compressed }) => {
+            Some(Lz4Block { bytes, is_compressed }) => {
                 self.block = bytes;
                 self.in_block = 0;
                 self.next = if is_compressed { Next::Token } else { Next::Plain(bytes.len()) };

@@ -56,12 +56,12 @@ pub(crate) struct Calls {
     /// The free bytes of the limit that the other end has announced.
     space: Rc<Semaphore>,
     space_bytes: u64,
-    open: RefCell<HashMap<u32, Open>>,
+    open: RefCell<HashMap<u32, OpenCall>>,
     next_id: Cell<u32>,
 }
 
 /// A request without a response.
-struct Open {
+struct OpenCall {
     /// `None` if the caller no longer waits.
     caller: Option<oneshot::Sender<(CallOutcome, Received)>>,
     response_bytes_max: u32,
@@ -92,7 +92,7 @@ impl Calls {
         }
         let id = self.next_id.replace(self.next_id.get().wrapping_add(1));
         let (caller, response) = oneshot::channel();
-        open.insert(id, Open { caller: Some(caller), response_bytes_max, _space: space });
+        open.insert(id, OpenCall { caller: Some(caller), response_bytes_max, _space: space });
         (id, response)
     }
 

@@ -11,8 +11,8 @@ use bytes::Bytes;
 
 use crate::connection::calls::{self, CallOutcome};
 use crate::connection::outbox::frame_bytes_max;
-use crate::connection::transport::{Reader, Stream, Writer};
-use crate::connection::{Connection, End, Progress};
+use crate::connection::transport::{TransportReader, TransportStream, TransportWriter};
+use crate::connection::{CloseReason, Connection, ReceiveProgress};
 use crate::core::Core;
 use crate::handlers::Handlers;
 use crate::protocol::frame::{Content, FrameError, HEAD_BYTES, Head, Item, ItemKind, Received};
@@ -23,23 +23,23 @@ const CHECKS: u32 = 4;
 const PACE_BYTES_MIN: u64 = 16 << 10;
 
 /// Ends the connection when the task that runs it is dropped.
-struct Running {
+struct CloseOnDrop {
     core: Rc<Core>,
     connection: Rc<Connection>,
 }
 
-impl Drop for Running {
+impl Drop for CloseOnDrop {
     fn drop(&mut self) {
-        self.connection.end(End::Here);
+        self.connection.end(CloseReason::Here);
         self.core.remove(&self.connection);
         self.core.stats.ended.add(1);
     }
 }
 
 /// Runs a connection until it ends. If the future is dropped, the connection is closed.
-pub(crate) async fn run(core: Rc<Core>, connection: Rc<Connection>, Stream { rx, tx }: Stream) {
+pub(crate) async fn run(core: Rc<Core>, connection: Rc<Connection>, TransportStream { rx, tx }: TransportStream) {
     core.add(&connection);
-    let _running = Running { core: core.clone(), connection: connection.clone() };
+    let _running = CloseOnDrop { core: core.clone(), connection: connection.clone() };
     let Ok(_pass) = core.handlers.tasks.enter() else { return };
     let _writing = rt::spawn(TaskClass::Raft, write(connection.clone(), tx));
     let _checking = rt::spawn(TaskClass::Raft, check(connection.clone(), core.config.silence_max));
@@ -48,7 +48,7 @@ pub(crate) async fn run(core: Rc<Core>, connection: Rc<Connection>, Stream { rx,
 }
 
 /// Sends frames until the connection ends.
-async fn write(connection: Rc<Connection>, mut tx: Writer) {
+async fn write(connection: Rc<Connection>, mut tx: TransportWriter) {
     while connection.outbox.until_filled().await {
         // The other tasks of this turn add to the same frame.
         rt::yield_now().await;
@@ -68,7 +68,7 @@ async fn write(connection: Rc<Connection>, mut tx: Writer) {
 /// and a confirmation proves that both directions work. While an end sends a long frame, it cannot
 /// confirm anything, and the arriving bytes of this frame count instead.
 async fn check(connection: Rc<Connection>, silence_max: Duration) {
-    let (mut progress, mut received, mut silent) = (Progress::default(), 0, 0);
+    let (mut progress, mut received, mut silent) = (ReceiveProgress::default(), 0, 0);
     // The checks are counted, not the time. After a pause of this process, the other end therefore
     // has time to confirm.
     while silent < CHECKS {
@@ -80,20 +80,24 @@ async fn check(connection: Rc<Connection>, silence_max: Duration) {
         (progress, received) = (now, connection.received());
     }
     rt::rare!("rpc: the other end of a connection is silent");
-    connection.end(End::Silent(silence_max));
+    connection.end(CloseReason::Silent(silence_max));
 }
 
 /// Takes frames until the connection ends.
-async fn read(connection: &Rc<Connection>, handlers: &Handlers, mut rx: Reader) -> Result<Infallible, End> {
+async fn read(
+    connection: &Rc<Connection>,
+    handlers: &Handlers,
+    mut rx: TransportReader,
+) -> Result<Infallible, CloseReason> {
     let frame_bytes_max = frame_bytes_max(connection.own_limits().message_bytes_max);
     loop {
-        let head = rx.read(HEAD_BYTES).await?.ok_or(End::Closed)?;
+        let head = rx.read(HEAD_BYTES).await?.ok_or(CloseReason::Closed)?;
         let head = Head::decode(&head, frame_bytes_max)?;
-        let Progress { frames, confirmed } = connection.progress.get();
-        connection.progress.set(Progress { frames: frames + 1, confirmed: confirmed.max(head.received) });
+        let ReceiveProgress { frames, confirmed } = connection.progress.get();
+        connection.progress.set(ReceiveProgress { frames: frames + 1, confirmed: confirmed.max(head.received) });
         let body = match head.body_bytes() {
             0 => Bytes::new(),
-            bytes => rx.read(bytes as usize).await?.ok_or(End::Closed)?,
+            bytes => rx.read(bytes as usize).await?.ok_or(CloseReason::Closed)?,
         };
         connection.stats.frames_received.add(1);
         for item in head.items(body)? {

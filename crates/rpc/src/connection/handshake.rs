@@ -9,7 +9,7 @@ use ailurus_rt::{self as rt, Conn, TlsError};
 use bytes::Bytes;
 
 use crate::config::Protection;
-use crate::connection::transport::{Reader, Stream};
+use crate::connection::transport::{TransportReader, TransportStream};
 use crate::protocol::admission::stranger;
 use crate::protocol::hello::{ENVELOPE_BYTES, Envelope, Hello, HelloError, MAGIC, Welcome};
 
@@ -68,8 +68,8 @@ pub(crate) async fn connect(
     addr: SocketAddr,
     protection: &Protection,
     hello: &Hello,
-) -> Result<(Stream, Welcome), OpenError> {
-    let mut stream = Stream::connect(addr, protection).await?;
+) -> Result<(TransportStream, Welcome), OpenError> {
+    let mut stream = TransportStream::connect(addr, protection).await?;
     stream.tx.write(vec![hello.encode()]).await?;
     let response = read_envelope(&mut stream.rx).await?;
     match Welcome::decode(response)? {
@@ -79,8 +79,8 @@ pub(crate) async fn connect(
 }
 
 /// Reads the introduction of the end that connects.
-pub(crate) async fn read_hello(conn: Conn, protection: &Protection) -> Result<(Stream, Hello), OpenError> {
-    let (mut stream, is_authenticated) = Stream::accept(conn, protection).await?;
+pub(crate) async fn read_hello(conn: Conn, protection: &Protection) -> Result<(TransportStream, Hello), OpenError> {
+    let (mut stream, is_authenticated) = TransportStream::accept(conn, protection).await?;
     let envelope = read_envelope(&mut stream.rx).await?;
     if protection.is_required() && !is_authenticated {
         stream.tx.write(vec![Welcome::refuse(&OpenError::Unencrypted.to_string())]).await?;
@@ -89,7 +89,7 @@ pub(crate) async fn read_hello(conn: Conn, protection: &Protection) -> Result<(S
     Ok((stream, Hello::decode(envelope)?))
 }
 
-async fn read_envelope(rx: &mut Reader) -> Result<Envelope, OpenError> {
+async fn read_envelope(rx: &mut TransportReader) -> Result<Envelope, OpenError> {
     // Another protocol may begin with fewer bytes than an envelope has, so the magic is read first.
     let magic = read(rx, MAGIC.len()).await?;
     if let Some(reason) = stranger(&magic) {
@@ -100,7 +100,7 @@ async fn read_envelope(rx: &mut Reader) -> Result<Envelope, OpenError> {
     Ok(Envelope::decode(&start, rest)?)
 }
 
-async fn read(rx: &mut Reader, bytes: usize) -> Result<Bytes, OpenError> {
+async fn read(rx: &mut TransportReader, bytes: usize) -> Result<Bytes, OpenError> {
     rx.read(bytes).await?.ok_or(OpenError::Closed)
 }
 

@@ -70,7 +70,7 @@ pub enum CallError {
 
 /// The reason why a connection has ended.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum End {
+pub(crate) enum CloseReason {
     /// The other end closed the connection, or its process has ended.
     #[error("the other end closed the connection")]
     Closed,
@@ -91,9 +91,9 @@ pub(crate) enum End {
     Here,
 }
 
-impl From<io::Error> for End {
+impl From<io::Error> for CloseReason {
     fn from(error: io::Error) -> Self {
-        End::Lost(error.to_string())
+        CloseReason::Lost(error.to_string())
     }
 }
 
@@ -108,7 +108,7 @@ pub(crate) enum Opened {
 
 /// What has arrived from the other end.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Progress {
+pub(crate) struct ReceiveProgress {
     /// Number of frames that have begun to arrive.
     pub(crate) frames: u64,
     /// Number of bytes whose arrival the other end has confirmed.
@@ -127,8 +127,8 @@ pub struct Connection {
     pub(crate) calls: Calls,
     pub(crate) served: Served,
     closer: rt::Closer,
-    ended: RefCell<Option<End>>,
-    pub(crate) progress: Cell<Progress>,
+    ended: RefCell<Option<CloseReason>>,
+    pub(crate) progress: Cell<ReceiveProgress>,
     pub(crate) stats: Rc<RpcStats>,
 }
 
@@ -254,7 +254,7 @@ impl Connection {
 
     /// Ends the connection, unless it has ended before. Everything that waits is dropped, and all
     /// requests fail.
-    pub(crate) fn end(&self, reason: End) {
+    pub(crate) fn end(&self, reason: CloseReason) {
         if self.is_ended() {
             return;
         }
@@ -266,7 +266,7 @@ impl Connection {
     }
 
     /// Returns the reason why the connection has ended, or `None` if it is open.
-    pub(crate) fn end_reason(&self) -> Option<End> {
+    pub(crate) fn end_reason(&self) -> Option<CloseReason> {
         self.ended.borrow().clone()
     }
 

@@ -38,8 +38,8 @@ pub(crate) struct Outbox {
 
 #[derive(Default)]
 struct Queues {
-    messages: VecDeque<Waiting>,
-    calls: VecDeque<Waiting>,
+    messages: VecDeque<QueuedItem>,
+    calls: VecDeque<QueuedItem>,
     /// The next frame begins with a call.
     call_first: bool,
     /// A frame is sent even if nothing waits.
@@ -47,14 +47,14 @@ struct Queues {
     closed: bool,
 }
 
-struct Waiting {
+struct QueuedItem {
     kind: ItemKind,
     content: Content,
     /// For a message its space in the queue. For a response its share of the limit for calls.
     units: Option<Units>,
 }
 
-impl Waiting {
+impl QueuedItem {
     fn bytes(&self) -> usize {
         ITEM_BYTES + self.content.bytes()
     }
@@ -90,16 +90,16 @@ impl Outbox {
     }
 
     pub(crate) fn push_message(&self, kind: ItemKind, content: Content, space: Units) {
-        self.push(Waiting { kind, content, units: Some(space) }, |queues| &mut queues.messages);
+        self.push(QueuedItem { kind, content, units: Some(space) }, |queues| &mut queues.messages);
     }
 
     /// Adds a request, a response or a cancellation. `units` are released when the item is taken
     /// out of the queue.
     pub(crate) fn push_call(&self, kind: ItemKind, content: Content, units: Option<Units>) {
-        self.push(Waiting { kind, content, units }, |queues| &mut queues.calls);
+        self.push(QueuedItem { kind, content, units }, |queues| &mut queues.calls);
     }
 
-    fn push(&self, item: Waiting, queue: impl FnOnce(&mut Queues) -> &mut VecDeque<Waiting>) {
+    fn push(&self, item: QueuedItem, queue: impl FnOnce(&mut Queues) -> &mut VecDeque<QueuedItem>) {
         let mut queues = self.queues.borrow_mut();
         if !queues.closed {
             queue(&mut queues).push_back(item);
@@ -160,7 +160,7 @@ impl Outbox {
 impl NextFrame {
     /// Moves at most `most` items of `queue` into the frame, as long as they fit. Returns their
     /// units.
-    fn fill(&mut self, queue: &mut VecDeque<Waiting>, most: usize) -> Vec<Option<Units>> {
+    fn fill(&mut self, queue: &mut VecDeque<QueuedItem>, most: usize) -> Vec<Option<Units>> {
         let mut units = Vec::new();
         while let Some(next) = queue.front().filter(|_| units.len() < most) {
             if self.items > 0 && self.writer.body_bytes() + next.bytes() > FRAME_BYTES {

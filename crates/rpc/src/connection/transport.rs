@@ -1,7 +1,8 @@
 //! The stream of bytes below the protocol. No other module reads or writes a socket.
 //!
-//! A TLS session begins in [`Stream::connect`] and [`Stream::accept`], which both run within the
-//! time limit of the handshake. Its configuration admits only the certificates of brokers.
+//! A TLS session begins in [`TransportStream::connect`] and [`TransportStream::accept`], which both
+//! run within the time limit of the handshake. Its configuration admits only the certificates of
+//! brokers.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,31 +17,31 @@ use crate::config::Protection;
 const TLS_HANDSHAKE: u8 = 0x16;
 
 /// Both directions of a stream. It closes when both are dropped.
-pub(crate) struct Stream {
-    pub(crate) rx: Reader,
-    pub(crate) tx: Writer,
+pub(crate) struct TransportStream {
+    pub(crate) rx: TransportReader,
+    pub(crate) tx: TransportWriter,
 }
 
 /// The receiving direction of a stream.
-pub(crate) struct Reader(ConnRx);
+pub(crate) struct TransportReader(ConnRx);
 
 /// The sending direction of a stream.
-pub(crate) struct Writer(ConnTx);
+pub(crate) struct TransportWriter(ConnTx);
 
-impl Stream {
+impl TransportStream {
     /// Opens a stream to `addr`.
-    pub(crate) async fn connect(addr: SocketAddr, protection: &Protection) -> Result<Stream, TlsError> {
+    pub(crate) async fn connect(addr: SocketAddr, protection: &Protection) -> Result<TransportStream, TlsError> {
         let conn = Conn::connect(addr).await?;
         match protection.outgoing() {
-            Some(tls) => Ok(Stream::new(conn.connect_tls(tls.client(), &addr.ip().to_string()).await?.0)),
-            None => Ok(Stream::new(conn)),
+            Some(tls) => Ok(TransportStream::new(conn.connect_tls(tls.client(), &addr.ip().to_string()).await?.0)),
+            None => Ok(TransportStream::new(conn)),
         }
     }
 
     /// Begins a stream on a connection that the listener has accepted. Also returns whether the
     /// other end has proved that it is a broker.
-    pub(crate) async fn accept(conn: Conn, protection: &Protection) -> Result<(Stream, bool), TlsError> {
-        let mut stream = Stream::new(conn);
+    pub(crate) async fn accept(conn: Conn, protection: &Protection) -> Result<(TransportStream, bool), TlsError> {
+        let mut stream = TransportStream::new(conn);
         let Some(tls) = protection.incoming() else { return Ok((stream, false)) };
         if stream.rx.0.peek_first().await? != Some(TLS_HANDSHAKE) {
             return Ok((stream, false));
@@ -51,9 +52,9 @@ impl Stream {
         rt::spawn(TaskClass::Admin, handshake).await
     }
 
-    fn new(conn: Conn) -> Stream {
+    fn new(conn: Conn) -> TransportStream {
         let (rx, tx) = conn.split();
-        Stream { rx: Reader(rx), tx: Writer(tx) }
+        TransportStream { rx: TransportReader(rx), tx: TransportWriter(tx) }
     }
 
     /// Returns the address of the other end.
@@ -75,20 +76,20 @@ impl Stream {
     pub(crate) fn move_to<F: Future<Output = ()> + 'static>(
         self,
         shard: ShardId,
-        serve: impl FnOnce(Stream) -> F + Send + 'static,
+        serve: impl FnOnce(TransportStream) -> F + Send + 'static,
     ) {
-        Conn::join(self.rx.0, self.tx.0).move_to(shard, Lane::Raft, |conn| serve(Stream::new(conn)));
+        Conn::join(self.rx.0, self.tx.0).move_to(shard, Lane::Raft, |conn| serve(TransportStream::new(conn)));
     }
 }
 
-impl Reader {
+impl TransportReader {
     /// Reads exactly `len` bytes. Returns `None` if the stream ends before the first of them.
     pub(crate) async fn read(&mut self, len: usize) -> io::Result<Option<Bytes>> {
         self.0.read(len).await
     }
 }
 
-impl Writer {
+impl TransportWriter {
     /// Sends all of `parts`, in order.
     pub(crate) async fn write(&mut self, parts: Vec<Bytes>) -> io::Result<()> {
         self.0.write(parts).await

@@ -9,7 +9,7 @@ use ailurus_model::NodeId;
 use crate::protocol::hello::{Hello, MAGIC, PeerIdentity, Registration, VERSIONS};
 
 /// What the accepting broker knows.
-pub(crate) struct Facts<'a> {
+pub(crate) struct AcceptorFacts<'a> {
     /// Its own identity.
     pub(crate) own: &'a PeerIdentity,
     /// Its number of shards.
@@ -22,7 +22,7 @@ pub(crate) struct Facts<'a> {
 ///
 /// Two registrations of one broker are compared by their revisions, and the older one loses. An end
 /// that has not heard of a new data directory yet therefore cannot lock its owner out.
-pub(crate) fn judge(hello: &Hello, facts: &Facts<'_>) -> Result<u16, String> {
+pub(crate) fn judge(hello: &Hello, facts: &AcceptorFacts<'_>) -> Result<u16, String> {
     let (from, own) = (&hello.from, facts.own);
     let version = common_version(&hello.versions).ok_or_else(|| {
         let (theirs, ours) = (spoken(&hello.versions), spoken(&VERSIONS));
@@ -144,7 +144,7 @@ mod tests {
     fn judged(change: impl FnOnce(&mut Hello, &mut PeerIdentity)) -> Result<u16, String> {
         let (mut hello, mut own) = (hello(), broker(2));
         change(&mut hello, &mut own);
-        judge(&hello, &Facts { own: &own, shards: 2, known: Some(broker(1).registration) })
+        judge(&hello, &AcceptorFacts { own: &own, shards: 2, known: Some(broker(1).registration) })
     }
 
     #[test]

@@ -26,7 +26,7 @@
 
 use crate::calls::hub::Hub;
 use crate::calls::lane::{Direction, LANES, Lane};
-use crate::calls::ring::{Consumer, Producer, ring};
+use crate::calls::ring::{RingConsumer, RingProducer, ring};
 use crate::reactor::shard::Shard;
 use crate::task::class::QUOTA_NS;
 use ailurus_model::ShardId;
@@ -70,7 +70,7 @@ struct Verbs {
 }
 
 /// A message from the origin of a call to its owner.
-pub(crate) struct Request {
+pub(crate) struct CallRequest {
     parcel: Parcel,
     lane: Lane,
 }
@@ -84,7 +84,7 @@ pub(crate) enum Return {
     /// Like `Value`, but nothing waits for its drop, so its home shard is not woken for it.
     Unawaited(Box<dyn Send>),
     /// A buffer that belongs to the slab of its home shard.
-    Buffer(crate::memory::dma::slab::Block),
+    Buffer(crate::memory::dma::slab::PageBlock),
 }
 
 struct CallCell<B, R> {
@@ -141,14 +141,14 @@ impl<B: Body<R>, R: Send + 'static> CallCell<B, R> {
 }
 
 /// The origin's view of a call, which is polled for the answer.
-pub(crate) trait Answer<R> {
+pub(crate) trait CallAnswer<R> {
     fn poll(&self, waker: &Waker) -> Poll<R>;
 
     /// Returns whether the call has returned to its origin.
     fn is_home(&self) -> bool;
 }
 
-impl<B: Body<R>, R: Send + 'static> Answer<R> for CallCell<B, R> {
+impl<B: Body<R>, R: Send + 'static> CallAnswer<R> for CallCell<B, R> {
     fn poll(&self, waker: &Waker) -> Poll<R> {
         if self.home.get() {
             // SAFETY: `home` is set on the origin when the parcel has returned, so the owner no
@@ -201,7 +201,7 @@ impl<R> Drop for Homeward<R> {
 
 /// A shard's ends of all queues to and from other shards.
 pub(crate) struct Crossing {
-    peers: Vec<Option<Peer>>,
+    peers: Vec<Option<PeerQueues>>,
     /// True if a peer may have to be notified of new messages from this shard.
     dirty_any: Cell<bool>,
     /// Number of calls that wait for a credit.
@@ -212,16 +212,16 @@ pub(crate) struct Crossing {
     credits: u32,
 }
 
-struct Peer {
+struct PeerQueues {
     id: ShardId,
-    requests_out: Producer<Request>,
-    returns_out: Producer<Return>,
-    requests_in: Consumer<Request>,
-    returns_in: Consumer<Return>,
+    requests_out: RingProducer<CallRequest>,
+    returns_out: RingProducer<Return>,
+    requests_in: RingConsumer<CallRequest>,
+    returns_in: RingConsumer<Return>,
     /// Returns that did not fit into their queue.
     backlog: RefCell<VecDeque<Return>>,
     sent: [Cell<u32>; LANES],
-    waiting: [RefCell<VecDeque<Request>>; LANES],
+    waiting: [RefCell<VecDeque<CallRequest>>; LANES],
     dirty: Cell<bool>,
 }
 
@@ -229,15 +229,15 @@ struct Peer {
 pub(crate) fn connect(shards: u16, credits: u16) -> Vec<Crossing> {
     let credits = u32::from(credits.max(1));
     let capacity = credits as usize * LANES;
-    let mut table: Vec<Vec<Option<Peer>>> = (0..shards).map(|_| (0..shards).map(|_| None).collect()).collect();
+    let mut table: Vec<Vec<Option<PeerQueues>>> = (0..shards).map(|_| (0..shards).map(|_| None).collect()).collect();
     for a in 0..shards {
         for b in 0..a {
             let (ab, ab_in) = ring(capacity);
             let (ba, ba_in) = ring(capacity);
             let (ab_home, ab_home_in) = ring(capacity);
             let (ba_home, ba_home_in) = ring(capacity);
-            table[usize::from(a)][usize::from(b)] = Some(Peer::new(ShardId(b), ab, ab_home, ba_in, ba_home_in));
-            table[usize::from(b)][usize::from(a)] = Some(Peer::new(ShardId(a), ba, ba_home, ab_in, ab_home_in));
+            table[usize::from(a)][usize::from(b)] = Some(PeerQueues::new(ShardId(b), ab, ab_home, ba_in, ba_home_in));
+            table[usize::from(b)][usize::from(a)] = Some(PeerQueues::new(ShardId(a), ba, ba_home, ab_in, ab_home_in));
         }
     }
     let crossing =
@@ -245,15 +245,15 @@ pub(crate) fn connect(shards: u16, credits: u16) -> Vec<Crossing> {
     table.into_iter().map(crossing).collect()
 }
 
-impl Peer {
+impl PeerQueues {
     fn new(
         id: ShardId,
-        requests_out: Producer<Request>,
-        returns_out: Producer<Return>,
-        requests_in: Consumer<Request>,
-        returns_in: Consumer<Return>,
+        requests_out: RingProducer<CallRequest>,
+        returns_out: RingProducer<Return>,
+        requests_in: RingConsumer<CallRequest>,
+        returns_in: RingConsumer<Return>,
     ) -> Self {
-        Peer {
+        PeerQueues {
             id,
             requests_out,
             returns_out,
@@ -273,7 +273,7 @@ impl Peer {
 }
 
 impl Crossing {
-    fn peer(&self, id: ShardId) -> &Peer {
+    fn peer(&self, id: ShardId) -> &PeerQueues {
         self.peers[usize::from(id.0)].as_ref().expect("a shard does not cross to itself")
     }
 
@@ -285,13 +285,13 @@ impl Crossing {
         to: ShardId,
         lane: Lane,
         body: B,
-    ) -> Rc<dyn Answer<R>> {
+    ) -> Rc<dyn CallAnswer<R>> {
         let cell = Rc::new(CallCell {
             waker: Cell::new(None),
             home: Cell::new(false),
             load: UnsafeCell::new(Load { body: Some(body), answer: None }),
         });
-        let request = Request { parcel: cell.pack(), lane };
+        let request = CallRequest { parcel: cell.pack(), lane };
         shard.stats.crossings[lane as usize].add(1);
         let peer = self.peer(to);
         if self.has_space(shard, to, lane) {
@@ -312,7 +312,7 @@ impl Crossing {
             && peer.free_credits(&shard.hub, shard.id, lane, self.credits) > 0
     }
 
-    fn send(&self, shard: &Shard, peer: &Peer, request: Request) {
+    fn send(&self, shard: &Shard, peer: &PeerQueues, request: CallRequest) {
         let sent = &peer.sent[request.lane as usize];
         sent.set(sent.get().wrapping_add(1));
         assert!(peer.requests_out.push(request).is_ok(), "credits of all lanes fit the queue");
@@ -335,7 +335,7 @@ impl Crossing {
         }
     }
 
-    fn mark(&self, peer: &Peer) {
+    fn mark(&self, peer: &PeerQueues) {
         peer.dirty.set(true);
         self.dirty_any.set(true);
     }
@@ -416,7 +416,7 @@ impl Crossing {
     ///
     /// `clock` holds the time when the first call began and the current time. The clock is not read
     /// if there are no calls.
-    fn serve_peer(&self, shard: &Rc<Shard>, peer: &Peer, clock: &mut Option<(u64, u64)>) -> bool {
+    fn serve_peer(&self, shard: &Rc<Shard>, peer: &PeerQueues, clock: &mut Option<(u64, u64)>) -> bool {
         for _ in 0..SERVE_MAX {
             if peer.requests_in.is_empty() {
                 break;
@@ -446,8 +446,8 @@ impl Crossing {
 
     /// Runs the next call from `peer` and returns the time after it. Returns `None` if there is no
     /// call.
-    fn serve(&self, shard: &Rc<Shard>, peer: &Peer, now: u64) -> Option<u64> {
-        let Request { parcel, lane } = peer.requests_in.pop()?;
+    fn serve(&self, shard: &Rc<Shard>, peer: &PeerQueues, now: u64) -> Option<u64> {
+        let CallRequest { parcel, lane } = peer.requests_in.pop()?;
         let after = shard.run_called(lane.class(), now, || {
             // SAFETY: the parcel comes from the request queue, so it has not been started. Its
             // verbs belong to the type of its cell.
@@ -467,7 +467,7 @@ impl Crossing {
         Some(after)
     }
 
-    fn take_home(&self, peer: &Peer) -> bool {
+    fn take_home(&self, peer: &PeerQueues) -> bool {
         match peer.returns_in.pop() {
             Some(value) => {
                 value.arrive();

@@ -8,7 +8,7 @@ use crate::calls::crossing::Return;
 use crate::calls::lane::LANES;
 use crate::calls::ring::Padded;
 use crate::config::RuntimeConfig;
-use crate::fs::space::Space;
+use crate::fs::space::SpaceLimit;
 use crate::reactor::pinning::state::AtomicPinState;
 use crate::reactor::shard::Shard;
 use crate::task::blocking::pool::Pool;
@@ -45,7 +45,7 @@ pub(crate) struct Hub {
     pub(crate) admitted: AtomicUsize,
     pub(crate) phase: Phase,
     pub(crate) pool: Arc<Pool>,
-    pub(crate) space: Space,
+    pub(crate) space: SpaceLimit,
     /// The CPUs of the process. Threads that are started on a shard run on these, instead of
     /// sharing the shard's one CPU.
     pub(crate) cpus: Option<CpuSet>,
@@ -70,7 +70,7 @@ pub(crate) struct Lanes {
 /// and notifications.
 pub(crate) struct Inbox {
     pub(crate) id: ShardId,
-    queue: SegQueue<Inbound>,
+    queue: SegQueue<HubMessage>,
     pub(crate) outside: ArrayQueue<OutsideJob>,
     /// True if the shard sleeps, or is about to sleep and will check its queues once more.
     pub(crate) parked: AtomicBool,
@@ -87,7 +87,7 @@ pub(crate) struct Inbox {
     pub(crate) thread: AtomicI32,
 }
 
-pub(crate) enum Inbound {
+pub(crate) enum HubMessage {
     /// A task that another thread woke.
     Wake(TaskClass, Runnable),
     /// A value that belongs to this shard and was dropped on a thread that is not a shard of this
@@ -104,7 +104,7 @@ impl Hub {
         config: RuntimeConfig,
         shards: u16,
         spin_max_ns: u64,
-        space: Space,
+        space: SpaceLimit,
         cpus: Option<CpuSet>,
     ) -> io::Result<Arc<Hub>> {
         let pairs = usize::from(shards) * usize::from(shards);
@@ -166,12 +166,12 @@ impl Inbox {
     }
 
     /// Adds `inbound` to the inbox and wakes the shard if it sleeps.
-    pub(crate) fn push(&self, inbound: Inbound) {
+    pub(crate) fn push(&self, inbound: HubMessage) {
         self.queue.push(inbound);
         self.wake_if_parked();
     }
 
-    pub(crate) fn pop(&self) -> Option<Inbound> {
+    pub(crate) fn pop(&self) -> Option<HubMessage> {
         // The queue is usually empty, which `is_empty` finds out sooner than `pop`.
         if self.queue.is_empty() { None } else { self.queue.pop() }
     }
@@ -251,8 +251,8 @@ impl Drop for Inbox {
         // longer exists.
         while let Some(inbound) = self.queue.pop() {
             match inbound {
-                Inbound::Wake(_, runnable) => std::mem::forget(runnable),
-                Inbound::Home(value) => value.home_is_gone(),
+                HubMessage::Wake(_, runnable) => std::mem::forget(runnable),
+                HubMessage::Home(value) => value.home_is_gone(),
             }
         }
     }

@@ -8,13 +8,13 @@ use std::sync::{Arc, OnceLock};
 ///
 /// If a shard withdraws the value and then sends a message, no reader that knows of this message
 /// gets the value.
-pub struct Notice<T>(Arc<Place<T>>);
+pub struct Notice<T>(Arc<NoticeSlot<T>>);
 
 /// Withdraws the value of a [`Notice`] when it is dropped.
 #[must_use = "the value is withdrawn at once"]
 pub struct Posted(Arc<dyn Withdraw>);
 
-struct Place<T> {
+struct NoticeSlot<T> {
     value: OnceLock<T>,
     is_withdrawn: AtomicBool,
 }
@@ -26,7 +26,7 @@ trait Withdraw {
 
 impl<T> Default for Notice<T> {
     fn default() -> Self {
-        Notice(Arc::new(Place { value: OnceLock::new(), is_withdrawn: AtomicBool::new(false) }))
+        Notice(Arc::new(NoticeSlot { value: OnceLock::new(), is_withdrawn: AtomicBool::new(false) }))
     }
 }
 
@@ -52,7 +52,7 @@ impl<T: 'static> Notice<T> {
     }
 }
 
-impl<T> Withdraw for Place<T> {
+impl<T> Withdraw for NoticeSlot<T> {
     fn withdraw(&self) {
         self.is_withdrawn.store(true, Ordering::SeqCst);
     }

@@ -77,7 +77,7 @@ impl Outside {
         }
         inbox.outside.push(Box::new(job)).map_err(|_| CallRefused::Overloaded)?;
         inbox.wake_if_parked();
-        Ok(OutsideCall(Waiting::Unpolled(Some(receiver))))
+        Ok(OutsideCall(AnswerReceiver::Unpolled(Some(receiver))))
     }
 }
 
@@ -95,9 +95,9 @@ pub fn start_thread<T: Send + 'static>(
 }
 
 /// The future of the result of [`Outside::call`].
-pub struct OutsideCall<R>(Waiting<R>);
+pub struct OutsideCall<R>(AnswerReceiver<R>);
 
-enum Waiting<R> {
+enum AnswerReceiver<R> {
     Unpolled(Option<oneshot::Receiver<R>>),
     Polled(oneshot::AsyncReceiver<R>),
 }
@@ -111,7 +111,7 @@ impl<R> OutsideCall<R> {
     pub fn wait(self) -> Result<R, CallRefused> {
         assert!(Shard::try_with(|_| ()).is_none(), "a shard never blocks");
         match self.0 {
-            Waiting::Unpolled(Some(receiver)) => receiver.recv().map_err(|_| CallRefused::Stopped),
+            AnswerReceiver::Unpolled(Some(receiver)) => receiver.recv().map_err(|_| CallRefused::Stopped),
             _ => panic!("a call is either polled or waited for"),
         }
     }
@@ -121,13 +121,13 @@ impl<R> Future for OutsideCall<R> {
     type Output = Result<R, CallRefused>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        if let Waiting::Unpolled(receiver) = &mut self.0 {
+        if let AnswerReceiver::Unpolled(receiver) = &mut self.0 {
             let receiver = receiver.take().expect("only the first poll takes the receiver");
-            self.0 = Waiting::Polled(receiver.into_future());
+            self.0 = AnswerReceiver::Polled(receiver.into_future());
         }
         match &mut self.0 {
-            Waiting::Polled(receiver) => Pin::new(receiver).poll(context).map_err(|_| CallRefused::Stopped),
-            Waiting::Unpolled(_) => unreachable!("the call was just marked as polled"),
+            AnswerReceiver::Polled(receiver) => Pin::new(receiver).poll(context).map_err(|_| CallRefused::Stopped),
+            AnswerReceiver::Unpolled(_) => unreachable!("the call was just marked as polled"),
         }
     }
 }

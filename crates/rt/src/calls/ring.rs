@@ -36,21 +36,21 @@ struct Ring<T> {
 unsafe impl<T: Send> Sync for Ring<T> {}
 
 /// The writing end of a queue. Not `Sync`: only one thread at a time may use it.
-pub(crate) struct Producer<T> {
+pub(crate) struct RingProducer<T> {
     ring: Arc<Ring<T>>,
     tail: Cell<usize>,
     head_seen: Cell<usize>,
 }
 
 /// The reading end of a queue. Not `Sync`: only one thread at a time may use it.
-pub(crate) struct Consumer<T> {
+pub(crate) struct RingConsumer<T> {
     ring: Arc<Ring<T>>,
     head: Cell<usize>,
     tail_seen: Cell<usize>,
 }
 
 /// Creates a queue for at least `capacity` values.
-pub(crate) fn ring<T: Send>(capacity: usize) -> (Producer<T>, Consumer<T>) {
+pub(crate) fn ring<T: Send>(capacity: usize) -> (RingProducer<T>, RingConsumer<T>) {
     let capacity = capacity.max(2).next_power_of_two();
     let ring = Arc::new(Ring {
         slots: (0..capacity).map(|_| UnsafeCell::new(MaybeUninit::uninit())).collect(),
@@ -58,11 +58,11 @@ pub(crate) fn ring<T: Send>(capacity: usize) -> (Producer<T>, Consumer<T>) {
         head: Padded::default(),
         tail: Padded::default(),
     });
-    let producer = Producer { ring: ring.clone(), tail: Cell::new(0), head_seen: Cell::new(0) };
-    (producer, Consumer { ring, head: Cell::new(0), tail_seen: Cell::new(0) })
+    let producer = RingProducer { ring: ring.clone(), tail: Cell::new(0), head_seen: Cell::new(0) };
+    (producer, RingConsumer { ring, head: Cell::new(0), tail_seen: Cell::new(0) })
 }
 
-impl<T> Producer<T> {
+impl<T> RingProducer<T> {
     /// Appends `value`, or returns it if the queue is full. The value is immediately visible to the
     /// consumer.
     pub(crate) fn push(&self, value: T) -> Result<(), T> {
@@ -85,7 +85,7 @@ impl<T> Producer<T> {
     }
 }
 
-impl<T> Consumer<T> {
+impl<T> RingConsumer<T> {
     /// Removes and returns the oldest value.
     pub(crate) fn pop(&self) -> Option<T> {
         let head = self.head.get();

@@ -1,6 +1,6 @@
 //! Services with one instance per shard, and calls between the instances.
 
-use crate::calls::crossing::{Answer, Body, Homeward};
+use crate::calls::crossing::{Body, CallAnswer, Homeward};
 use crate::reactor::shard::Shard;
 use crate::task::class::TaskClass;
 use crate::task::{Task, spawn_inline};
@@ -225,7 +225,7 @@ pub struct Call<R>(Way<R>);
 enum Way<R> {
     Now(Option<R>),
     Here(Option<Task<R>>),
-    There(Rc<dyn Answer<R>>),
+    There(Rc<dyn CallAnswer<R>>),
 }
 
 impl<R> Call<R> {

@@ -120,9 +120,9 @@ impl fmt::Display for FileSystem {
 /// The kernel reports a failed write once to each descriptor that was open when it failed. A
 /// descriptor that is opened later may not learn of it. So a volume is opened before the first
 /// write, stays open, and is not shared between shards.
-pub struct Volume(Inside);
+pub struct Volume(FileSystemBackend);
 
-enum Inside {
+enum FileSystemBackend {
     Real(Arc<OwnedFd>, FileSystem),
     #[cfg(feature = "sim")]
     Sim(std::rc::Rc<crate::sim::SimMachine>),
@@ -141,7 +141,7 @@ impl Volume {
         }
         #[cfg(feature = "sim")]
         if let Some(machine) = Shard::with(|shard| shard.sim_machine().cloned()) {
-            return Ok(Some(Volume(Inside::Sim(machine))));
+            return Ok(Some(Volume(FileSystemBackend::Sim(machine))));
         }
         let (dir, file) = (dir.to_path_buf(), file.to_path_buf());
         let open = move || {
@@ -149,7 +149,7 @@ impl Volume {
             let is_same = rustix::fs::fstat(&fd)?.st_dev == rustix::fs::stat(&dir)?.st_dev;
             io::Result::Ok(is_same.then_some(fd))
         };
-        Ok(run_blocking(open).await?.map(|fd| Volume(Inside::Real(Arc::new(fd), file_system))))
+        Ok(run_blocking(open).await?.map(|fd| Volume(FileSystemBackend::Real(Arc::new(fd), file_system))))
     }
 
     /// Makes all files and names durable. Runs in the background class and waits for its turn.
@@ -160,7 +160,7 @@ impl Volume {
     pub async fn flush(&self) -> io::Result<()> {
         let _turn = Shard::with(|shard| shard.disk.turn(IoClass::Background)).await;
         match &self.0 {
-            Inside::Real(fd, file_system) => {
+            FileSystemBackend::Real(fd, file_system) => {
                 let (fd, is_xfs) = (fd.clone(), file_system.magic == XFS);
                 let flush = move || {
                     rustix::fs::syncfs(&*fd)?;
@@ -171,7 +171,7 @@ impl Volume {
                 Ok(run_blocking(flush).await?)
             }
             #[cfg(feature = "sim")]
-            Inside::Sim(machine) => machine.flush(|disk| disk.flush_all_begin()).await,
+            FileSystemBackend::Sim(machine) => machine.flush(|disk| disk.flush_all_begin()).await,
         }
     }
 }

@@ -336,9 +336,9 @@ pub fn open_files_max() -> usize {
 }
 
 /// A lock on a file. It is released when this value is dropped or when the process ends.
-pub struct Lock(#[allow(dead_code, reason = "it is held to be dropped")] Held);
+pub struct Lock(#[allow(dead_code, reason = "it is held to be dropped")] HeldLock);
 
-enum Held {
+enum HeldLock {
     Real(#[allow(dead_code, reason = "closing it gives the lock back")] Arc<OwnedFd>),
     #[cfg(feature = "sim")]
     Sim(#[allow(dead_code, reason = "dropping it gives the lock back")] crate::sim::SimLock),
@@ -361,13 +361,12 @@ pub async fn lock(path: &Path) -> io::Result<Lock> {
             Ok(fd)
         }
     };
-    let fd: io::Result<OwnedFd> =
-        on_machine!(machine => crate::sim::SimLock::take(machine, path).await.map(|lock| Lock(Held::Sim(lock))), real);
+    let fd: io::Result<OwnedFd> = on_machine!(machine => crate::sim::SimLock::take(machine, path).await.map(|lock| Lock(HeldLock::Sim(lock))), real);
     let fd = Arc::new(fd?);
     if let Some(containment) = Containment::current() {
         containment.unlock_at_end(&fd);
     }
-    Ok(Lock(Held::Real(fd)))
+    Ok(Lock(HeldLock::Real(fd)))
 }
 
 fn open_dir(path: &PathBuf) -> io::Result<OwnedFd> {

@@ -10,25 +10,25 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const ENOSPC: i32 = 28;
 
 /// The space limit of one runtime.
-pub(crate) struct Space {
+pub(crate) struct SpaceLimit {
     max: u64,
     root: PathBuf,
     used: AtomicU64,
 }
 
-impl Space {
+impl SpaceLimit {
     /// Creates a limit that is never reached. Nothing is counted.
-    pub(crate) fn unlimited() -> Space {
-        Space { max: u64::MAX, root: PathBuf::new(), used: AtomicU64::new(0) }
+    pub(crate) fn unlimited() -> SpaceLimit {
+        SpaceLimit { max: u64::MAX, root: PathBuf::new(), used: AtomicU64::new(0) }
     }
 
     /// Creates a limit of `max` bytes for files below `root`.
-    pub(crate) fn new(max: u64, root: &Path) -> io::Result<Space> {
+    pub(crate) fn new(max: u64, root: &Path) -> io::Result<SpaceLimit> {
         // Callers may use a relative path for the directory and an absolute path for its files, or
         // the other way round. Both are compared as absolute paths.
         let root = std::path::absolute(root)?;
         let used = AtomicU64::new(size_below(&root));
-        Ok(Space { max, root, used })
+        Ok(SpaceLimit { max, root, used })
     }
 
     /// Returns true if files at `path` count towards the limit.
@@ -85,7 +85,7 @@ mod tests {
 
     #[test]
     fn no_space_is_reserved_beyond_the_limit() {
-        let space = Space::new(100, Path::new("/nowhere/at/all")).expect("an absolute path");
+        let space = SpaceLimit::new(100, Path::new("/nowhere/at/all")).expect("an absolute path");
         assert!(space.covers(Path::new("/nowhere/at/all/file")));
         assert!(!space.covers(Path::new("/elsewhere")));
         assert!(!space.covers(Path::new("file")), "the tests run elsewhere");

@@ -113,14 +113,14 @@ limits! {
 
 /// How often a shard has reached one limit.
 #[derive(Clone, Copy)]
-struct Tally {
+struct LimitHits {
     count: u64,
     /// The time of the last log line, and `count` at that time.
     logged: Option<(Instant, u64)>,
 }
 
-impl Tally {
-    const ZERO: Tally = Tally { count: 0, logged: None };
+impl LimitHits {
+    const ZERO: LimitHits = LimitHits { count: 0, logged: None };
 
     /// Counts one event. If a line is due, returns the number of events since the last line.
     fn add(&mut self, now: Instant) -> Option<u64> {
@@ -134,7 +134,7 @@ impl Tally {
 }
 
 thread_local! {
-    static TALLIES: RefCell<[Tally; Limit::ALL.len()]> = const { RefCell::new([Tally::ZERO; Limit::ALL.len()]) };
+    static TALLIES: RefCell<[LimitHits; Limit::ALL.len()]> = const { RefCell::new([LimitHits::ZERO; Limit::ALL.len()]) };
 }
 
 impl Limit {
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn one_line_is_written_per_window_and_counts_the_events_since_the_last_one() {
-        let (mut tally, start) = (Tally::ZERO, now());
+        let (mut tally, start) = (LimitHits::ZERO, now());
         let lines = [0, 0, 1, 2, 2, 9].map(|halves| tally.add(start + LOG_WINDOW / 2 * halves));
         assert_eq!(lines, [Some(1), None, None, Some(3), None, Some(2)]);
     }

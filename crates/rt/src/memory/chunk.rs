@@ -12,22 +12,22 @@ use std::sync::Arc;
 /// A buffer that is filled in pieces, which can be shared immediately. A [`DmaBuf`], in contrast,
 /// has a single owner.
 pub struct Chunk {
-    memory: Arc<Memory>,
+    memory: Arc<ChunkMemory>,
     filled: usize,
     capacity: usize,
 }
 
-struct Memory(UnsafeCell<DmaBuf>);
+struct ChunkMemory(UnsafeCell<DmaBuf>);
 
 // SAFETY: pieces on other threads only read their own range, which was written before the piece was
 // created. There is only one chunk for this memory. It writes only through `&mut self`, and only
 // behind all ranges that were returned.
 #[allow(unsafe_code, reason = "see SAFETY above")]
-unsafe impl Sync for Memory {}
+unsafe impl Sync for ChunkMemory {}
 
 /// A filled range of a chunk.
-struct Piece {
-    memory: Arc<Memory>,
+struct ChunkPiece {
+    memory: Arc<ChunkMemory>,
     range: Range<usize>,
 }
 
@@ -36,7 +36,7 @@ impl Chunk {
     pub fn new(capacity: usize) -> Chunk {
         let memory = DmaBuf::new(capacity);
         let capacity = memory.capacity();
-        Chunk { memory: Arc::new(Memory(UnsafeCell::new(memory))), filled: 0, capacity }
+        Chunk { memory: Arc::new(ChunkMemory(UnsafeCell::new(memory))), filled: 0, capacity }
     }
 
     /// Returns the total capacity in bytes.
@@ -77,11 +77,11 @@ impl Chunk {
         };
         fill(bytes);
         self.filled = range.end;
-        if len == 0 { Bytes::new() } else { Bytes::from_owner(Piece { memory: self.memory.clone(), range }) }
+        if len == 0 { Bytes::new() } else { Bytes::from_owner(ChunkPiece { memory: self.memory.clone(), range }) }
     }
 }
 
-impl AsRef<[u8]> for Piece {
+impl AsRef<[u8]> for ChunkPiece {
     fn as_ref(&self) -> &[u8] {
         // SAFETY: the range was filled before the piece was created and is never written again. The
         // memory lives as long as `self`, and no code creates a reference to all of it.

@@ -8,13 +8,13 @@ use std::collections::VecDeque;
 const PARTS_MAX: usize = 1024;
 
 /// The buffers that are still to be written.
-pub(crate) struct Parts {
+pub(crate) struct UnwrittenParts {
     parts: VecDeque<Bytes>,
 }
 
-impl Parts {
+impl UnwrittenParts {
     pub(crate) fn new(parts: Vec<Bytes>) -> Self {
-        Parts { parts: parts.into_iter().filter(|part| !part.is_empty()).collect() }
+        UnwrittenParts { parts: parts.into_iter().filter(|part| !part.is_empty()).collect() }
     }
 
     pub(crate) fn is_done(&self) -> bool {
@@ -50,13 +50,13 @@ impl Parts {
     }
 
     /// Returns the buffers of the next operation, cut after `most` bytes.
-    pub(crate) fn first(&self, mut most: usize) -> Parts {
+    pub(crate) fn first(&self, mut most: usize) -> UnwrittenParts {
         let cut = |part: &Bytes| {
             let len = part.len().min(most);
             most -= len;
             (len > 0).then(|| part.slice(..len))
         };
-        Parts { parts: self.parts.iter().take(PARTS_MAX).map_while(cut).collect() }
+        UnwrittenParts { parts: self.parts.iter().take(PARTS_MAX).map_while(cut).collect() }
     }
 
     pub(crate) fn advance(&mut self, mut written: usize) {
@@ -73,7 +73,7 @@ impl Parts {
     }
 }
 
-impl IoVectoredBuf for Parts {
+impl IoVectoredBuf for UnwrittenParts {
     fn iter_slice(&self) -> impl Iterator<Item = &[u8]> {
         self.slices()
     }

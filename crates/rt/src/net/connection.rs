@@ -1,10 +1,10 @@
 //! Connections: a receiving and a sending half, and a handle to end both from another task.
 
-use crate::memory::parts::Parts;
-use crate::net::count::Counted;
+use crate::memory::parts::UnwrittenParts;
+use crate::net::count::CountedConnection;
 use crate::net::frame::{Frame, READ_AHEAD, READ_AHEAD_MAX};
-use crate::net::tls::session::Session;
-use crate::net::tls::stream::Stream;
+use crate::net::tls::session::TlsSession;
+use crate::net::tls::stream::SessionSocket;
 use crate::net::tls::{TlsError, TlsInfo};
 use crate::net::wire::{Connected, Wire};
 use crate::reactor::shard::Shard;
@@ -28,11 +28,11 @@ impl Conn {
     /// Returns the error of the operating system.
     pub async fn connect(addr: SocketAddr) -> io::Result<Conn> {
         let socket = Connected::connect(addr).await?;
-        let counted = Shard::with(|shard| Counted::new(shard, &shard.inbox, usize::MAX));
+        let counted = Shard::with(|shard| CountedConnection::new(shard, &shard.inbox, usize::MAX));
         Conn::new(socket, counted.expect("there is no limit"))
     }
 
-    pub(super) fn new(socket: Connected, counted: Counted) -> io::Result<Conn> {
+    pub(super) fn new(socket: Connected, counted: CountedConnection) -> io::Result<Conn> {
         Ok(Conn { wire: Wire::new(socket, counted)? })
     }
 
@@ -56,7 +56,7 @@ impl Conn {
     /// Returns the reason why the handshake failed.
     pub async fn connect_tls(self, config: Arc<ClientConfig>, host: &str) -> Result<(Conn, TlsInfo), TlsError> {
         let (mut rx, tx) = self.split();
-        let info = rx.handshake(Session::client(config, host)?).await?;
+        let info = rx.handshake(TlsSession::client(config, host)?).await?;
         Ok((Conn::join(rx, tx), info))
     }
 
@@ -97,7 +97,7 @@ impl Conn {
     }
 
     /// Continues the TLS session that the socket had on another shard.
-    pub(super) fn with_session(self, session: Option<Box<RefCell<Session>>>) -> Conn {
+    pub(super) fn with_session(self, session: Option<Box<RefCell<TlsSession>>>) -> Conn {
         if let Some(session) = session {
             assert!(self.wire.tls.set(session).is_ok(), "a connection has one TLS session");
         }
@@ -105,7 +105,7 @@ impl Conn {
     }
 
     /// Returns the socket, its TLS session and its count, which another shard may then use.
-    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>, Counted) {
+    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<TlsSession>>>, CountedConnection) {
         let wire = Rc::into_inner(self.wire).expect("no operation uses the connection");
         wire.into_socket()
     }
@@ -151,10 +151,10 @@ impl ConnRx {
     /// # Errors
     /// Returns the reason why the handshake failed.
     pub async fn accept_tls(&mut self, config: Arc<ServerConfig>) -> Result<TlsInfo, TlsError> {
-        self.handshake(Session::server(config, &self.ahead[self.from..self.to])?).await
+        self.handshake(TlsSession::server(config, &self.ahead[self.from..self.to])?).await
     }
 
-    async fn handshake(&mut self, session: Session) -> Result<TlsInfo, TlsError> {
+    async fn handshake(&mut self, session: TlsSession) -> Result<TlsInfo, TlsError> {
         (self.ahead, self.from, self.to, self.broken) = (Box::default(), 0, 0, true);
         assert!(self.wire.tls.set(Box::new(RefCell::new(session))).is_ok(), "a connection has one TLS session");
         let info = encrypted(&self.wire).expect("the session was set").handshake().await?;
@@ -321,8 +321,8 @@ impl Drop for ConnRx {
 }
 
 /// Returns the encrypted stream of a connection with TLS.
-fn encrypted(wire: &Rc<Wire>) -> Option<Stream<'_>> {
-    wire.tls.get().map(|session| Stream { wire, session })
+fn encrypted(wire: &Rc<Wire>) -> Option<SessionSocket<'_>> {
+    wire.tls.get().map(|session| SessionSocket { wire, session })
 }
 
 /// Ends the TLS session when the last half of a connection is dropped.
@@ -351,8 +351,8 @@ impl ConnTx {
         }
         self.broken = true;
         let result = match encrypted(&self.wire) {
-            None => self.wire.send_all(Parts::new(parts)).await,
-            Some(stream) => stream.send_all(Parts::new(parts)).await,
+            None => self.wire.send_all(UnwrittenParts::new(parts)).await,
+            Some(stream) => stream.send_all(UnwrittenParts::new(parts)).await,
         };
         self.broken = result.is_err();
         result

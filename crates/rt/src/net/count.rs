@@ -32,21 +32,21 @@ pub(super) fn with_the_fewest(shard: &Shard) -> &Arc<Inbox> {
 
 /// One connection in the connection counts of its shard and of all shards. Dropping this value
 /// removes the connection from the counts.
-pub(super) struct Counted {
+pub(super) struct CountedConnection {
     pub(super) inbox: Arc<Inbox>,
     pub(super) hub: Arc<Hub>,
     /// Whether the connection was admitted.
     pub(super) admitted: Cell<bool>,
 }
 
-impl Counted {
+impl CountedConnection {
     /// Counts a connection. Returns `None` if all shards together already have `most` connections.
     /// A refused connection is never counted, so it does not use up the limit while it is being
     /// closed.
-    pub(super) fn new(shard: &Shard, inbox: &Arc<Inbox>, most: usize) -> Option<Counted> {
+    pub(super) fn new(shard: &Shard, inbox: &Arc<Inbox>, most: usize) -> Option<CountedConnection> {
         take_place(&shard.hub.connections, most).then(|| {
             inbox.connections.fetch_add(1, Ordering::Relaxed);
-            Counted { inbox: inbox.clone(), hub: shard.hub.clone(), admitted: Cell::new(false) }
+            CountedConnection { inbox: inbox.clone(), hub: shard.hub.clone(), admitted: Cell::new(false) }
         })
     }
 
@@ -71,7 +71,7 @@ fn take_place(count: &AtomicUsize, most: usize) -> bool {
     count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count < most).then_some(count + 1)).is_ok()
 }
 
-impl Drop for Counted {
+impl Drop for CountedConnection {
     fn drop(&mut self) {
         self.inbox.connections.fetch_sub(1, Ordering::Relaxed);
         self.hub.connections.fetch_sub(1, Ordering::Relaxed);

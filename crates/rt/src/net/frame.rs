@@ -15,46 +15,52 @@ pub(super) const SMALL_FRAME: usize = 2048;
 
 /// A frame of `len` bytes that is being received.
 pub struct Frame {
-    pub(super) memory: Memory,
+    pub(super) memory: FrameBuffer,
     pub(super) filled: usize,
     /// Number of bytes of the frame that the current read wants.
     pub(super) upto: usize,
     pub(super) len: usize,
 }
 
-pub(super) enum Memory {
+pub(super) enum FrameBuffer {
     Small(Vec<u8>),
     Large(DmaBuf),
 }
 
-impl Memory {
+impl FrameBuffer {
     fn whole(&self) -> &[u8] {
         match self {
-            Memory::Small(bytes) => bytes,
-            Memory::Large(buf) => buf.whole(),
+            FrameBuffer::Small(bytes) => bytes,
+            FrameBuffer::Large(buf) => buf.whole(),
         }
     }
 
     fn whole_mut(&mut self) -> &mut [u8] {
         match self {
-            Memory::Small(bytes) => bytes,
-            Memory::Large(buf) => buf.whole_mut(),
+            FrameBuffer::Small(bytes) => bytes,
+            FrameBuffer::Large(buf) => buf.whole_mut(),
         }
     }
 }
 
 impl Frame {
     pub(super) fn new(len: usize) -> Self {
-        let memory =
-            if len <= SMALL_FRAME { Memory::Small(vec![0; len]) } else { Memory::Large(DmaBuf::announced(len)) };
+        let memory = if len <= SMALL_FRAME {
+            FrameBuffer::Small(vec![0; len])
+        } else {
+            FrameBuffer::Large(DmaBuf::announced(len))
+        };
         Frame { memory, filled: 0, upto: len, len }
     }
 
     /// Creates a frame of `len` bytes that is received in parts: see [`ConnRx::read_part`]. The
     /// pages of a large frame use memory only once they are filled.
     pub fn in_parts(len: usize) -> Self {
-        let memory =
-            if len <= SMALL_FRAME { Memory::Small(vec![0; len]) } else { Memory::Large(DmaBuf::untouched(len)) };
+        let memory = if len <= SMALL_FRAME {
+            FrameBuffer::Small(vec![0; len])
+        } else {
+            FrameBuffer::Large(DmaBuf::untouched(len))
+        };
         Frame { memory, filled: 0, upto: 0, len }
     }
 
@@ -91,8 +97,8 @@ impl Frame {
     pub fn freeze(self) -> Bytes {
         assert_eq!(self.missing(), 0, "a frame is whole before it is used");
         match self.memory {
-            Memory::Small(bytes) => Bytes::from(bytes),
-            Memory::Large(mut buf) => {
+            FrameBuffer::Small(bytes) => Bytes::from(bytes),
+            FrameBuffer::Large(mut buf) => {
                 buf.set_filled(self.len);
                 buf.freeze()
             }

@@ -1,7 +1,7 @@
 //! The sockets of the operating system: their creation, small direct sends, and the operations that
 //! need more than one system call.
 
-use crate::memory::parts::Parts;
+use crate::memory::parts::UnwrittenParts;
 use crate::reactor::driver::Driver;
 use crate::reactor::shard::Shard;
 use compio::BufResult;
@@ -21,9 +21,9 @@ const SMALL_SEND_BYTES: usize = 64 << 10;
 const SMALL_SEND_PARTS: usize = 16;
 
 /// The socket of a listener or of a connection that is being opened, in use by an operation.
-struct Handle(Rc<Socket>);
+struct SetupHandle(Rc<Socket>);
 
-impl AsFd for Handle {
+impl AsFd for SetupHandle {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.0.as_fd()
     }
@@ -65,7 +65,7 @@ pub(super) fn listen(socket: &Socket) -> io::Result<()> {
 /// Accepts one connection. If the future is dropped, it may already have accepted a connection. The
 /// client then sees a closed connection, as if it had connected a moment later.
 pub(super) async fn accept(listener: &Rc<Socket>, driver: &Rc<Driver>) -> io::Result<Socket> {
-    let BufResult(result, accept) = driver.submit(op::Accept::new(driver.hold(Handle(listener.clone())))).await;
+    let BufResult(result, accept) = driver.submit(op::Accept::new(driver.hold(SetupHandle(listener.clone())))).await;
     result.map(|_| accept.into_inner().0)
 }
 
@@ -73,7 +73,7 @@ pub(super) async fn connect(addr: SocketAddr) -> io::Result<Socket> {
     let driver = driver();
     let socket = Rc::new(new_socket(addr, &driver)?);
     let BufResult(result, operation) =
-        driver.submit(op::Connect::new(driver.hold(Handle(socket.clone())), SockAddr::from(addr))).await;
+        driver.submit(op::Connect::new(driver.hold(SetupHandle(socket.clone())), SockAddr::from(addr))).await;
     drop(operation);
     result?;
     Ok(Rc::into_inner(socket).expect("the operation is done and has released the socket"))
@@ -91,7 +91,7 @@ pub(super) fn configure(socket: &Socket, driver: &Driver) -> io::Result<()> {
 
 /// Sends the bytes of `parts` that the socket takes at once, if they are few. Returns `None` if
 /// they must be sent by an operation of the driver.
-pub(super) fn try_send(socket: &Socket, driver: &Driver, parts: &Parts) -> Option<io::Result<usize>> {
+pub(super) fn try_send(socket: &Socket, driver: &Driver, parts: &UnwrittenParts) -> Option<io::Result<usize>> {
     let mut slices = [IoSlice::new(&[]); SMALL_SEND_PARTS];
     let (mut count, mut bytes) = (0, 0);
     for part in parts.slices() {

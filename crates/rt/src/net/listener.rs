@@ -4,7 +4,7 @@ use crate::calls::hub::Inbox;
 use crate::calls::sharded::{Lane, call_inline};
 use crate::limits::log_limit::LogLimit;
 use crate::net::connection::Conn;
-use crate::net::count::{Counted, with_the_fewest};
+use crate::net::count::{CountedConnection, with_the_fewest};
 use crate::net::kernel;
 use crate::net::wire::Connected;
 use crate::reactor::driver::Driver;
@@ -32,13 +32,13 @@ const ACCEPT_TOLD: Duration = Duration::from_secs(10);
 /// A listening TCP socket. It may be bound on one shard and then moved to another shard that serves
 /// it.
 pub struct Listener {
-    socket: Socket,
+    socket: ListenerSocket,
     addr: SocketAddr,
     most: usize,
 }
 
 /// The socket of a listener, which can be moved to another shard.
-enum Socket {
+enum ListenerSocket {
     Real(socket2::Socket),
     #[cfg(feature = "sim")]
     Sim(SimListener),
@@ -72,7 +72,7 @@ impl Listener {
         #[cfg(feature = "sim")]
         if Shard::with(|shard| shard.is_simulated()) {
             let (socket, addr) = SimListener::bind(addr)?;
-            return Ok(Listener { socket: Socket::Sim(socket), addr, most: usize::MAX });
+            return Ok(Listener { socket: ListenerSocket::Sim(socket), addr, most: usize::MAX });
         }
         let (socket, addr) = kernel::bind(addr)?;
         Ok(Listener::from_kernel(socket, addr))
@@ -80,7 +80,7 @@ impl Listener {
 
     /// Creates a listener from a socket that is bound to `addr`.
     pub(super) fn from_kernel(socket: socket2::Socket, addr: SocketAddr) -> Listener {
-        Listener { socket: Socket::Real(socket), addr, most: usize::MAX }
+        Listener { socket: ListenerSocket::Real(socket), addr, most: usize::MAX }
     }
 
     /// Starts to listen. From now on the kernel accepts connections, so [`Listener::serve`] should
@@ -90,9 +90,9 @@ impl Listener {
     /// Returns the error of the operating system.
     pub fn listen(&self) -> io::Result<()> {
         match &self.socket {
-            Socket::Real(socket) => kernel::listen(socket),
+            ListenerSocket::Real(socket) => kernel::listen(socket),
             #[cfg(feature = "sim")]
-            Socket::Sim(socket) => {
+            ListenerSocket::Sim(socket) => {
                 socket.listen();
                 Ok(())
             }
@@ -152,7 +152,7 @@ impl Listener {
         self,
         stop: StopRequest,
         choose: impl Fn(&Shard) -> &Arc<Inbox>,
-        take: impl Fn(Connected, Counted),
+        take: impl Fn(Connected, CountedConnection),
     ) {
         let Listener { socket, addr, most } = self;
         let acceptor = Acceptor::new(socket);
@@ -170,7 +170,7 @@ impl Listener {
             match accepted {
                 Ok(socket) => {
                     let counted = Shard::with(|shard| {
-                        let counted = Counted::new(shard, choose(shard), most)?;
+                        let counted = CountedConnection::new(shard, choose(shard), most)?;
                         shard.stats.accepted.add(1);
                         Some(counted)
                     });
@@ -195,16 +195,16 @@ impl Listener {
 }
 
 impl Acceptor {
-    fn new(socket: Socket) -> Acceptor {
+    fn new(socket: ListenerSocket) -> Acceptor {
         match socket {
-            Socket::Real(socket) => {
+            ListenerSocket::Real(socket) => {
                 let driver = kernel::driver();
                 // The shard that bound the socket may use a different I/O backend.
                 socket.set_nonblocking(!driver.is_uring()).expect("an open socket takes flags");
                 Acceptor::Real(Rc::new(socket), driver)
             }
             #[cfg(feature = "sim")]
-            Socket::Sim(socket) => Acceptor::Sim(socket),
+            ListenerSocket::Sim(socket) => Acceptor::Sim(socket),
         }
     }
 
@@ -241,7 +241,7 @@ impl Conn {
 fn begin<F: Future<Output = ()> + 'static>(
     lane: Lane,
     socket: Connected,
-    counted: Counted,
+    counted: CountedConnection,
     serve: impl FnOnce(Conn) -> F,
 ) {
     match Conn::new(socket, counted) {

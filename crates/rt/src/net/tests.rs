@@ -1,7 +1,7 @@
 //! Tests of listeners and connections on real sockets.
 
-use super::count::Counted;
-use super::frame::{Memory, SMALL_FRAME};
+use super::count::CountedConnection;
+use super::frame::{FrameBuffer, SMALL_FRAME};
 use super::kernel::{driver, listen, new_socket, socket_addr};
 use super::*;
 use crate::{Backend, Lane, RuntimeConfig, Sharded, StopRequest, TaskClass, run, sleep, spawn, timeout};
@@ -65,7 +65,7 @@ fn two_shards_cannot_both_take_the_last_place() {
             let mut counted = Vec::new();
             for round in 0..ROUNDS {
                 meet(met.clone(), 3 * round + 1).await;
-                let one = Shard::with(|shard| Counted::new(shard, &shard.inbox, 1));
+                let one = Shard::with(|shard| CountedConnection::new(shard, &shard.inbox, 1));
                 meet(met.clone(), 3 * round + 2).await;
                 assert_eq!(connection_count(), 1, "a refused connection is not counted");
                 counted.push(one.is_some());
@@ -90,8 +90,8 @@ fn two_shards_cannot_both_take_the_last_place() {
 fn a_frame_uses_the_memory_of_its_footprint() {
     for len in [0, 1, SMALL_FRAME, SMALL_FRAME + 1, 4096, 4097, 300_000, 1 << 20, (1 << 20) + 1, 5_000_000] {
         let taken = match Frame::new(len).memory {
-            Memory::Small(bytes) => bytes.len(),
-            Memory::Large(buf) => buf.capacity(),
+            FrameBuffer::Small(bytes) => bytes.len(),
+            FrameBuffer::Large(buf) => buf.capacity(),
         };
         assert_eq!(footprint(len), taken, "{len} bytes");
         assert!((len..=(2 * len).max(8192)).contains(&taken), "{len} bytes take {taken}");

@@ -1,15 +1,15 @@
 //! The socket of a connection, which belongs to the operating system or to the simulated network,
 //! and the operations on it.
 
-use crate::memory::parts::Parts;
-use crate::net::count::Counted;
+use crate::memory::parts::UnwrittenParts;
+use crate::net::count::CountedConnection;
 use crate::net::kernel;
-use crate::net::tls::session::Session;
-use crate::reactor::driver::{Driver, Held};
+use crate::net::tls::session::TlsSession;
+use crate::reactor::driver::{Driver, HeldDescriptor};
 use crate::reactor::shard::Shard;
 #[cfg(feature = "sim")]
 use crate::sim::SimSocket;
-use crate::stats::counters::Counter;
+use crate::stats::counters::ShardCounter;
 use compio::BufResult;
 use compio::buf::{IntoInner, IoBufMut};
 use compio::driver::PollFirst;
@@ -28,7 +28,7 @@ pub(super) enum Connected {
 }
 
 /// A connected socket in use by its shard.
-enum Socket {
+enum ConnectedSocket {
     Real(socket2::Socket, Rc<Driver>),
     #[cfg(feature = "sim")]
     Sim(SimSocket),
@@ -36,7 +36,7 @@ enum Socket {
 
 /// The state that both halves of a connection share.
 pub(super) struct Wire {
-    socket: Socket,
+    socket: ConnectedSocket,
     pub(super) peer: SocketAddr,
     pub(super) local: SocketAddr,
     received: Cell<u64>,
@@ -47,9 +47,9 @@ pub(super) struct Wire {
     /// Whether the last receive took all bytes that had arrived. The next one then begins with
     /// waiting, instead of an attempt that would most likely fail.
     was_emptied: Cell<bool>,
-    pub(super) counted: Counted,
+    pub(super) counted: CountedConnection,
     /// Set when a TLS handshake begins.
-    pub(super) tls: OnceCell<Box<RefCell<Session>>>,
+    pub(super) tls: OnceCell<Box<RefCell<TlsSession>>>,
 }
 
 impl Connected {
@@ -65,19 +65,19 @@ impl Connected {
 
 impl Wire {
     /// Starts to use a connected socket on this shard.
-    pub(super) fn new(socket: Connected, counted: Counted) -> io::Result<Rc<Wire>> {
+    pub(super) fn new(socket: Connected, counted: CountedConnection) -> io::Result<Rc<Wire>> {
         let (socket, local, peer) = match socket {
             Connected::Real(socket) => {
                 let driver = kernel::driver();
                 kernel::configure(&socket, &driver)?;
                 let peer = kernel::socket_addr(socket.peer_addr()?)?;
                 let local = kernel::socket_addr(socket.local_addr()?)?;
-                (Socket::Real(socket, driver), local, peer)
+                (ConnectedSocket::Real(socket, driver), local, peer)
             }
             #[cfg(feature = "sim")]
             Connected::Sim(socket) => {
                 let (local, peer) = socket.addresses()?;
-                (Socket::Sim(socket), local, peer)
+                (ConnectedSocket::Sim(socket), local, peer)
             }
         };
         let (received, sent, waits, was_emptied) = Default::default();
@@ -85,11 +85,11 @@ impl Wire {
     }
 
     /// Returns the parts that another shard needs to continue the connection.
-    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<Session>>>, Counted) {
+    pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<TlsSession>>>, CountedConnection) {
         let socket = match self.socket {
-            Socket::Real(socket, _) => Connected::Real(socket),
+            ConnectedSocket::Real(socket, _) => Connected::Real(socket),
             #[cfg(feature = "sim")]
-            Socket::Sim(socket) => Connected::Sim(socket),
+            ConnectedSocket::Sim(socket) => Connected::Sim(socket),
         };
         (socket, self.tls.into_inner(), self.counted)
     }
@@ -99,7 +99,7 @@ impl Wire {
         loop {
             let result;
             match &self.socket {
-                Socket::Real(_, driver) => {
+                ConnectedSocket::Real(_, driver) => {
                     let space = buf.as_uninit().len();
                     let mut operation = op::Recv::new(self.handle(driver), buf, RecvFlags::empty());
                     if self.was_emptied.get() {
@@ -109,7 +109,7 @@ impl Wire {
                     self.was_emptied.set(result.as_ref().is_ok_and(|received| *received < space));
                 }
                 #[cfg(feature = "sim")]
-                Socket::Sim(socket) => result = socket.receive(buf.as_uninit()).await,
+                ConnectedSocket::Sim(socket) => result = socket.receive(buf.as_uninit()).await,
             }
             if !is_interrupted(&result) {
                 count_bytes(|shard| &shard.stats.bytes_received, &self.received, &result);
@@ -119,7 +119,7 @@ impl Wire {
     }
 
     /// Sends all of `parts`.
-    pub(super) async fn send_all(self: &Rc<Self>, mut parts: Parts) -> io::Result<()> {
+    pub(super) async fn send_all(self: &Rc<Self>, mut parts: UnwrittenParts) -> io::Result<()> {
         while !parts.is_done() {
             let result;
             (result, parts) = self.send(parts).await;
@@ -137,21 +137,21 @@ impl Wire {
     pub(super) fn is_writable(&self) -> bool {
         use rustix::event::{PollFd, PollFlags, Timespec, poll};
         match &self.socket {
-            Socket::Real(socket, _) => {
+            ConnectedSocket::Real(socket, _) => {
                 let at_once = Timespec { tv_sec: 0, tv_nsec: 0 };
                 poll(&mut [PollFd::new(socket, PollFlags::OUT)], Some(&at_once)) != Ok(0)
             }
             #[cfg(feature = "sim")]
-            Socket::Sim(_) => unreachable!("the test uses real sockets"),
+            ConnectedSocket::Sim(_) => unreachable!("the test uses real sockets"),
         }
     }
 
     /// Sends some bytes of `parts`, which must not be empty.
-    async fn send(self: &Rc<Self>, mut parts: Parts) -> (io::Result<usize>, Parts) {
+    async fn send(self: &Rc<Self>, mut parts: UnwrittenParts) -> (io::Result<usize>, UnwrittenParts) {
         loop {
             let result;
             match &self.socket {
-                Socket::Real(socket, driver) => match kernel::try_send(socket, driver, &parts) {
+                ConnectedSocket::Real(socket, driver) => match kernel::try_send(socket, driver, &parts) {
                     Some(sent) => result = sent,
                     None => {
                         let operation = op::SendVectored::new(self.handle(driver), parts, SendFlags::NOSIGNAL);
@@ -159,7 +159,7 @@ impl Wire {
                     }
                 },
                 #[cfg(feature = "sim")]
-                Socket::Sim(socket) => result = socket.send(parts.slices()).await,
+                ConnectedSocket::Sim(socket) => result = socket.send(parts.slices()).await,
             }
             if !is_interrupted(&result) {
                 count_bytes(|shard| &shard.stats.bytes_sent, &self.sent, &result);
@@ -172,13 +172,13 @@ impl Wire {
     /// closed the connection or the receive buffer is full. Returns how many bytes have arrived.
     pub(super) async fn readable(self: &Rc<Self>, bytes: usize) -> io::Result<u64> {
         let result = match &self.socket {
-            Socket::Real(socket, driver) => {
+            ConnectedSocket::Real(socket, driver) => {
                 kernel::set_low_water(socket, bytes)?;
                 self.waits.set(true);
                 driver.submit(PollOnce::new(self.handle(driver), Interest::Readable)).await.0
             }
             #[cfg(feature = "sim")]
-            Socket::Sim(socket) => {
+            ConnectedSocket::Sim(socket) => {
                 self.waits.set(true);
                 socket.readable(bytes).await;
                 Ok(0)
@@ -187,9 +187,9 @@ impl Wire {
         let unread = self.unread();
         self.waits.set(false);
         match &self.socket {
-            Socket::Real(socket, _) => kernel::set_low_water(socket, 1)?,
+            ConnectedSocket::Real(socket, _) => kernel::set_low_water(socket, 1)?,
             #[cfg(feature = "sim")]
-            Socket::Sim(_) => {}
+            ConnectedSocket::Sim(_) => {}
         }
         result.map(|_| unread)
     }
@@ -208,9 +208,9 @@ impl Wire {
     /// Returns the number of bytes in the receive buffer of the operating system.
     pub(super) fn unread(&self) -> u64 {
         match &self.socket {
-            Socket::Real(socket, _) => rustix::io::ioctl_fionread(socket).unwrap_or(0),
+            ConnectedSocket::Real(socket, _) => rustix::io::ioctl_fionread(socket).unwrap_or(0),
             #[cfg(feature = "sim")]
-            Socket::Sim(socket) => socket.unread() as u64,
+            ConnectedSocket::Sim(socket) => socket.unread() as u64,
         }
     }
 
@@ -220,9 +220,11 @@ impl Wire {
         let last = self.tls.get().map(|session| session.borrow_mut().close());
         let Some(last) = last.filter(|last| !last.is_empty()) else { return };
         match &self.socket {
-            Socket::Real(socket, _) => _ = socket.send_with_flags(&last, libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL),
+            ConnectedSocket::Real(socket, _) => {
+                _ = socket.send_with_flags(&last, libc::MSG_DONTWAIT | libc::MSG_NOSIGNAL)
+            }
             #[cfg(feature = "sim")]
-            Socket::Sim(socket) => socket.try_send(&last),
+            ConnectedSocket::Sim(socket) => socket.try_send(&last),
         }
     }
 
@@ -231,26 +233,26 @@ impl Wire {
         self.close_tls();
         match &self.socket {
             // This fails if the remote end has already closed the connection.
-            Socket::Real(socket, _) => _ = socket.shutdown(how),
+            ConnectedSocket::Real(socket, _) => _ = socket.shutdown(how),
             #[cfg(feature = "sim")]
-            Socket::Sim(socket) => socket.shut_down(how),
+            ConnectedSocket::Sim(socket) => socket.shut_down(how),
         }
     }
 
-    fn handle(self: &Rc<Self>, driver: &Driver) -> Held<Handle> {
-        driver.hold(Handle(self.clone()))
+    fn handle(self: &Rc<Self>, driver: &Driver) -> HeldDescriptor<ConnectionHandle> {
+        driver.hold(ConnectionHandle(self.clone()))
     }
 }
 
 /// The socket of a connection, in use by an operation of the kernel.
-struct Handle(Rc<Wire>);
+struct ConnectionHandle(Rc<Wire>);
 
-impl AsFd for Handle {
+impl AsFd for ConnectionHandle {
     fn as_fd(&self) -> BorrowedFd<'_> {
         match &self.0.socket {
-            Socket::Real(socket, _) => socket.as_fd(),
+            ConnectedSocket::Real(socket, _) => socket.as_fd(),
             #[cfg(feature = "sim")]
-            Socket::Sim(_) => unreachable!("the kernel works only on its own sockets"),
+            ConnectedSocket::Sim(_) => unreachable!("the kernel works only on its own sockets"),
         }
     }
 }
@@ -260,7 +262,7 @@ fn is_interrupted(result: &io::Result<usize>) -> bool {
 }
 
 /// Adds the transferred bytes to the counters of the shard and of the connection.
-fn count_bytes(counter: impl FnOnce(&Shard) -> &Counter, connection: &Cell<u64>, result: &io::Result<usize>) {
+fn count_bytes(counter: impl FnOnce(&Shard) -> &ShardCounter, connection: &Cell<u64>, result: &io::Result<usize>) {
     if let Ok(bytes) = result {
         Shard::try_with(|shard| counter(shard).add(*bytes as u64));
         connection.set(connection.get() + *bytes as u64);

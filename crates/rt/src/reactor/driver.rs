@@ -120,9 +120,9 @@ impl Driver {
 
     /// Wraps the `handle` that an operation uses. The operation counts as in progress until the
     /// returned value is dropped.
-    pub(crate) fn hold<H>(&self, handle: H) -> Held<H> {
+    pub(crate) fn hold<H>(&self, handle: H) -> HeldDescriptor<H> {
         self.flying.set(self.flying.get() + 1);
-        Held { handle, flying: self.flying.clone() }
+        HeldDescriptor { handle, flying: self.flying.clone() }
     }
 
     /// Waits until the kernel has finished all operations. The kernel continues to work for a while
@@ -149,7 +149,7 @@ impl Driver {
     /// Returns the future of `operation`. The operation is submitted when the future is first
     /// polled.
     pub(crate) fn submit<T: OpCode + 'static>(self: &Rc<Self>, operation: T) -> Submit<T> {
-        Submit { driver: self.clone(), state: State::Idle(operation) }
+        Submit { driver: self.clone(), state: OperationState::Idle(operation) }
     }
 }
 
@@ -161,18 +161,18 @@ const BYPASSES_MAX: u32 = 4;
 const LANDING_MAX: Duration = Duration::from_secs(10);
 
 /// A file or socket that is in use by an operation.
-pub(crate) struct Held<H> {
+pub(crate) struct HeldDescriptor<H> {
     handle: H,
     flying: Rc<Cell<usize>>,
 }
 
-impl<H: AsFd> AsFd for Held<H> {
+impl<H: AsFd> AsFd for HeldDescriptor<H> {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.handle.as_fd()
     }
 }
 
-impl<H> Drop for Held<H> {
+impl<H> Drop for HeldDescriptor<H> {
     fn drop(&mut self) {
         self.flying.set(self.flying.get() - 1);
     }
@@ -182,10 +182,10 @@ impl<H> Drop for Held<H> {
 /// the kernel can still do so.
 pub(crate) struct Submit<T: OpCode> {
     driver: Rc<Driver>,
-    state: State<T>,
+    state: OperationState<T>,
 }
 
-enum State<T> {
+enum OperationState<T> {
     Idle(T),
     Flying(Key<T>),
     Done,
@@ -198,20 +198,20 @@ impl<T: OpCode + 'static> Future for Submit<T> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         let this = &mut *self;
-        if matches!(this.state, State::Idle(_)) {
+        if matches!(this.state, OperationState::Idle(_)) {
             this.driver.make_space();
         }
         let mut proactor = this.driver.proactor.borrow_mut();
-        let entry = match std::mem::replace(&mut this.state, State::Done) {
-            State::Idle(operation) => proactor.push(operation),
-            State::Flying(key) => proactor.pop(key),
-            State::Done => panic!("polled after it was done"),
+        let entry = match std::mem::replace(&mut this.state, OperationState::Done) {
+            OperationState::Idle(operation) => proactor.push(operation),
+            OperationState::Flying(key) => proactor.pop(key),
+            OperationState::Done => panic!("polled after it was done"),
         };
         match entry {
             PushEntry::Ready(result) => Poll::Ready(result),
             PushEntry::Pending(key) => {
                 proactor.update_waker(&key, context.waker());
-                this.state = State::Flying(key);
+                this.state = OperationState::Flying(key);
                 Poll::Pending
             }
         }
@@ -220,7 +220,7 @@ impl<T: OpCode + 'static> Future for Submit<T> {
 
 impl<T: OpCode> Drop for Submit<T> {
     fn drop(&mut self) {
-        if let State::Flying(key) = std::mem::replace(&mut self.state, State::Done) {
+        if let OperationState::Flying(key) = std::mem::replace(&mut self.state, OperationState::Done) {
             self.driver.make_space();
             let done = self.driver.proactor.borrow_mut().cancel(key);
             // The operation's buffers are dropped after the proactor's borrow has ended.

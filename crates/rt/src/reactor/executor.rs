@@ -16,10 +16,10 @@
 //! - A sleeping shard is woken by every event: I/O, a timer or a notification from another thread.
 
 use crate::calls::crossing::{Crossing, connect};
-use crate::calls::hub::{BARRIERS, Hub, Inbound};
+use crate::calls::hub::{BARRIERS, Hub, HubMessage};
 use crate::calls::sharded::Lane;
 use crate::config::{RuntimeConfig, RuntimeError, Spin};
-use crate::fs::space::Space;
+use crate::fs::space::SpaceLimit;
 use crate::process::containment::{Containment, contain};
 use crate::random::generator::{mix, seed_from_kernel};
 use crate::reactor::backend::climb;
@@ -206,13 +206,13 @@ fn shard_count(config: &RuntimeConfig, cpus: &Cpus) -> Result<u16, RuntimeError>
     }
 }
 
-fn space(config: &RuntimeConfig) -> Result<Space, RuntimeError> {
+fn space(config: &RuntimeConfig) -> Result<SpaceLimit, RuntimeError> {
     match (config.disk_space_max, &config.disk_space_root) {
-        (None, _) => Ok(Space::unlimited()),
+        (None, _) => Ok(SpaceLimit::unlimited()),
         (Some(max), Some(root)) => {
             let wrong =
                 |error| RuntimeError::Config(format!("no space can be counted below {}: {error}", root.display()));
-            Space::new(max, root).map_err(wrong)
+            SpaceLimit::new(max, root).map_err(wrong)
         }
         (Some(_), None) => Err(RuntimeError::Config("a limit of disk space needs the directory that it is for".into())),
     }
@@ -456,8 +456,8 @@ impl Shard {
     pub(crate) fn take_inbox(&self) {
         while let Some(inbound) = self.inbox.pop() {
             match inbound {
-                Inbound::Wake(class, runnable) => self.queues.borrow_mut().push(class, runnable),
-                Inbound::Home(value) => value.arrive(),
+                HubMessage::Wake(class, runnable) => self.queues.borrow_mut().push(class, runnable),
+                HubMessage::Home(value) => value.arrive(),
             }
         }
     }

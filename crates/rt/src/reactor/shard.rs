@@ -62,9 +62,9 @@ thread_local! {
     static CURRENT: Cell<*const Rc<Shard>> = const { Cell::new(ptr::null()) };
 }
 
-struct Leave(*const Rc<Shard>);
+struct CurrentShardGuard(*const Rc<Shard>);
 
-impl Drop for Leave {
+impl Drop for CurrentShardGuard {
     fn drop(&mut self) {
         CURRENT.set(self.0);
     }
@@ -97,7 +97,7 @@ impl Shard {
 
     /// Runs `f` with `self` as the current shard.
     pub(crate) fn enter<T>(self: &Rc<Self>, f: impl FnOnce() -> T) -> T {
-        let _leave = Leave(CURRENT.replace(self));
+        let _leave = CurrentShardGuard(CURRENT.replace(self));
         f()
     }
 

@@ -5,7 +5,7 @@ use crate::calls::lane::Direction;
 use crate::random::generator::{Random, mix};
 use crate::sim::disk::{DiskFaults, DiskOp, SimDisk};
 use crate::sim::machine_id::MachineId;
-use crate::sim::shared::{Event, Place, Shared};
+use crate::sim::shared::{ProcessShard, SharedWorld, TimedEvent};
 use ailurus_model::ShardId;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -59,7 +59,7 @@ impl Default for MachineConfig {
 /// A simulated machine, as seen by its shards.
 pub(crate) struct SimMachine {
     pub(crate) id: MachineId,
-    pub(crate) shared: Rc<Shared>,
+    pub(crate) shared: Rc<SharedWorld>,
     pub(crate) disk: RefCell<SimDisk>,
     /// The process that holds the lock on each path.
     pub(crate) locks: RefCell<BTreeMap<PathBuf, u32>>,
@@ -91,7 +91,7 @@ impl WallClock {
 }
 
 impl SimMachine {
-    pub(crate) fn new(id: MachineId, shared: &Rc<Shared>, seed: u64, faults: DiskFaults) -> Rc<SimMachine> {
+    pub(crate) fn new(id: MachineId, shared: &Rc<SharedWorld>, seed: u64, faults: DiskFaults) -> Rc<SimMachine> {
         let wall = WallClock { since_ns: shared.now_ns(), unix_ns: WALL_START_NS + shared.now_ns() as i64, ppm: 0 };
         Rc::new(SimMachine {
             id,
@@ -122,8 +122,8 @@ impl SimMachine {
         self.process.get()
     }
 
-    fn place(&self, shard: ShardId) -> Place {
-        Place { machine: self.id, process: self.process.get(), shard }
+    fn place(&self, shard: ShardId) -> ProcessShard {
+        ProcessShard { machine: self.id, process: self.process.get(), shard }
     }
 
     /// Records that a message was added to a queue, and chooses its arrival time.
@@ -134,7 +134,7 @@ impl SimMachine {
         let shards = self.timers_ns.borrow().len();
         let last = &mut last_arrival[2 * (usize::from(from.0) * shards + usize::from(to.0)) + direction as usize];
         *last = (*last).max(self.shared.now_ns() + delay);
-        self.shared.at(*last, Event::Message { to: self.place(to), from, direction });
+        self.shared.at(*last, TimedEvent::Message { to: self.place(to), from, direction });
     }
 
     /// Ensures that the timers of `shard` are checked at `deadline_ns` at the latest.
@@ -142,7 +142,7 @@ impl SimMachine {
         let armed = &mut self.timers_ns.borrow_mut()[usize::from(shard.0)];
         if deadline_ns < *armed {
             *armed = deadline_ns;
-            self.shared.at(deadline_ns, Event::Timer(self.place(shard)));
+            self.shared.at(deadline_ns, TimedEvent::Timer(self.place(shard)));
         }
     }
 

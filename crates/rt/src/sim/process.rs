@@ -3,12 +3,12 @@
 use crate::calls::crossing::connect;
 use crate::calls::hub::Hub;
 use crate::config::RuntimeConfig;
-use crate::fs::space::Space;
+use crate::fs::space::SpaceLimit;
 use crate::process::fatal::Fatal;
 use crate::random::generator::mix;
 use crate::reactor::shard::{Machine, Shard};
 use crate::sim::machine::{MachineConfig, SimMachine};
-use crate::sim::shared::{Place, ShardWaker};
+use crate::sim::shared::{ProcessShard, ShardWaker};
 use ailurus_model::ShardId;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -117,10 +117,11 @@ impl Process {
             blocking_threads: 1,
             ..RuntimeConfig::default()
         };
-        let hub = Hub::new(settings, config.shards, 0, Space::unlimited(), None).expect("an eventfd for blocking work");
+        let hub =
+            Hub::new(settings, config.shards, 0, SpaceLimit::unlimited(), None).expect("an eventfd for blocking work");
         let seats = connect(config.shards, config.lane_credits).into_iter().enumerate().map(|(id, crossing)| {
             let shard = ShardId(id as u16);
-            let waker = machine.shared.waker(Place { machine: machine.id, process: number, shard });
+            let waker = machine.shared.waker(ProcessShard { machine: machine.id, process: number, shard });
             let inbox = hub.inbox(shard);
             inbox.set_waker(waker.clone().into());
             // A simulated shard never looks at its inbox by itself, so it is always notified.

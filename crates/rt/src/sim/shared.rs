@@ -17,7 +17,7 @@ use std::task::{Wake, Waker};
 /// One shard of one process. A later process of the same machine has another number, so that events
 /// of an earlier one never reach it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct ProcessShard {
     pub(crate) machine: MachineId,
     pub(crate) process: u32,
     pub(crate) shard: ShardId,
@@ -25,24 +25,24 @@ pub(crate) struct Place {
 
 /// An event that is due at a given time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Event {
+pub(crate) enum TimedEvent {
     /// A timer of this shard is due.
-    Timer(Place),
+    Timer(ProcessShard),
     /// A message from another shard of the same process arrives.
-    Message { to: Place, from: ShardId, direction: Direction },
+    Message { to: ProcessShard, from: ShardId, direction: Direction },
     /// The pause of a machine ends.
     Resume(MachineId),
 }
 
 /// The state that all machines share.
-pub(crate) struct Shared {
+pub(crate) struct SharedWorld {
     now_ns: Cell<u64>,
     /// Decides which shard runs next, which of its tasks, and how long the step takes.
     pub(crate) schedule: Random,
     /// Decides how long messages between shards take.
     pub(crate) crossing: Random,
     /// Later events by time. Events of the same time happen in the order of their numbers.
-    events: RefCell<BinaryHeap<Reverse<(u64, u64, Event)>>>,
+    events: RefCell<BinaryHeap<Reverse<(u64, u64, TimedEvent)>>>,
     events_made: Cell<u64>,
     network: RefCell<SimNetwork>,
     hash: Cell<u64>,
@@ -51,12 +51,12 @@ pub(crate) struct Shared {
     /// The bug that [`crate::planted!`] switches on.
     pub(crate) planted: Cell<Option<&'static str>>,
     /// Shards that were notified and must look at their inboxes.
-    notified: Arc<SegQueue<Place>>,
+    notified: Arc<SegQueue<ProcessShard>>,
 }
 
-impl Shared {
-    pub(crate) fn new(seed: u64, now_ns: u64, network: NetworkFaults) -> Rc<Shared> {
-        Rc::new(Shared {
+impl SharedWorld {
+    pub(crate) fn new(seed: u64, now_ns: u64, network: NetworkFaults) -> Rc<SharedWorld> {
+        Rc::new(SharedWorld {
             now_ns: Cell::new(now_ns),
             schedule: Random::new(mix(seed ^ 0x5c4e)),
             crossing: Random::new(mix(seed ^ 0xc405)),
@@ -89,7 +89,7 @@ impl Shared {
         mix(self.hash.get() ^ self.network.borrow().trace_hash())
     }
 
-    /// Returns the network at the current time. The next call of [`Shared::advance_network`] wakes
+    /// Returns the network at the current time. The next call of [`SharedWorld::advance_network`] wakes
     /// the tasks that can continue.
     pub(crate) fn network(&self) -> RefMut<'_, SimNetwork> {
         let mut network = self.network.borrow_mut();
@@ -125,7 +125,7 @@ impl Shared {
     }
 
     /// Adds an event that is due at `due_ns`.
-    pub(crate) fn at(&self, due_ns: u64, event: Event) {
+    pub(crate) fn at(&self, due_ns: u64, event: TimedEvent) {
         let number = self.events_made.get();
         self.events_made.set(number + 1);
         self.events.borrow_mut().push(Reverse((due_ns, number, event)));
@@ -138,19 +138,19 @@ impl Shared {
     }
 
     /// Removes and returns the next event that is due now, with the time when it was due.
-    pub(crate) fn take_due(&self) -> Option<(u64, Event)> {
+    pub(crate) fn take_due(&self) -> Option<(u64, TimedEvent)> {
         let mut events = self.events.borrow_mut();
         events.peek().filter(|Reverse((due_ns, ..))| *due_ns <= self.now_ns.get())?;
         events.pop().map(|Reverse((due_ns, _, event))| (due_ns, event))
     }
 
     /// Returns the waker with which other shards notify the shard at `place`.
-    pub(crate) fn waker(&self, place: Place) -> Arc<ShardWaker> {
+    pub(crate) fn waker(&self, place: ProcessShard) -> Arc<ShardWaker> {
         Arc::new(ShardWaker { place, notified: self.notified.clone(), is_queued: AtomicBool::new(false) })
     }
 
     /// Removes and returns the next shard that was notified.
-    pub(crate) fn take_notified(&self) -> Option<Place> {
+    pub(crate) fn take_notified(&self) -> Option<ProcessShard> {
         // The queue is usually empty, which `is_empty` finds out sooner than `pop`.
         if self.notified.is_empty() { None } else { self.notified.pop() }
     }
@@ -158,8 +158,8 @@ impl Shared {
 
 /// Notifies a simulated shard, as the waker of the I/O driver does on a real machine.
 pub(crate) struct ShardWaker {
-    place: Place,
-    notified: Arc<SegQueue<Place>>,
+    place: ProcessShard,
+    notified: Arc<SegQueue<ProcessShard>>,
     /// True while the shard is in `notified`.
     is_queued: AtomicBool,
 }

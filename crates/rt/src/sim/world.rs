@@ -18,7 +18,7 @@ use crate::sim::machine::{MachineConfig, SimMachine};
 use crate::sim::machine_id::MachineId;
 use crate::sim::network::{NetworkFaults, SimNetwork};
 use crate::sim::process::{Life, Process, ProcessHandle, Seat};
-use crate::sim::shared::{Event, Place, Shared};
+use crate::sim::shared::{ProcessShard, SharedWorld, TimedEvent};
 use crate::task::class::TaskClass;
 use crate::task::spawn;
 use crate::time::Instant;
@@ -65,17 +65,17 @@ impl Default for WorldConfig {
 pub struct World {
     seed: u64,
     config: WorldConfig,
-    shared: Rc<Shared>,
-    nodes: Vec<Node>,
+    shared: Rc<SharedWorld>,
+    nodes: Vec<MachineState>,
     /// The possible next steps.
-    choices: Vec<Choice>,
+    choices: Vec<SchedulerChoice>,
     /// Shards whose messages wait for a free slot in a queue.
-    blocked: Vec<Place>,
+    blocked: Vec<ProcessShard>,
     steps: u64,
 }
 
 /// A machine and its current process.
-struct Node {
+struct MachineState {
     machine: Rc<SimMachine>,
     config: MachineConfig,
     process: Option<Process>,
@@ -84,18 +84,18 @@ struct Node {
 }
 
 #[derive(Clone, Copy)]
-enum Choice {
+enum SchedulerChoice {
     /// Polls one of the ready tasks of a shard. A shard is listed once, however many of its tasks
     /// are ready.
-    Poll(Place),
+    Poll(ProcessShard),
     /// Delivers the next message from one shard to another.
-    Deliver { to: Place, from: ShardId, direction: Direction },
+    Deliver { to: ProcessShard, from: ShardId, direction: Direction },
 }
 
-impl Choice {
+impl SchedulerChoice {
     fn machine(self) -> MachineId {
         match self {
-            Choice::Poll(place) | Choice::Deliver { to: place, .. } => place.machine,
+            SchedulerChoice::Poll(place) | SchedulerChoice::Deliver { to: place, .. } => place.machine,
         }
     }
 }
@@ -132,7 +132,7 @@ impl World {
     pub fn new(seed: u64, config: WorldConfig) -> World {
         World {
             seed,
-            shared: Shared::new(seed, START_NS, config.network.clone()),
+            shared: SharedWorld::new(seed, START_NS, config.network.clone()),
             config,
             nodes: Vec::new(),
             choices: Vec::new(),
@@ -151,7 +151,7 @@ impl World {
         };
         self.network().add_machine(id, &config.name, address);
         let machine = SimMachine::new(id, &self.shared, self.seed_of(id), config.disk.clone());
-        self.nodes.push(Node { machine, config, process: None, paused_until_ns: 0, disks: 1 });
+        self.nodes.push(MachineState { machine, config, process: None, paused_until_ns: 0, disks: 1 });
         id
     }
 
@@ -159,11 +159,11 @@ impl World {
         mix(self.seed ^ mix(u64::from(machine.0) + 1))
     }
 
-    fn node(&self, machine: MachineId) -> &Node {
+    fn node(&self, machine: MachineId) -> &MachineState {
         &self.nodes[usize::from(machine.0)]
     }
 
-    fn node_mut(&mut self, machine: MachineId) -> &mut Node {
+    fn node_mut(&mut self, machine: MachineId) -> &mut MachineState {
         &mut self.nodes[usize::from(machine.0)]
     }
 
@@ -187,7 +187,7 @@ impl World {
         node.paused_until_ns = 0;
         node.machine.shared.with_network(|network| network.machine_started(machine));
         let process = Process::start(&node.machine, &node.config, seed, life.clone());
-        let place = Place { machine, process: process.number, shard: ShardId(0) };
+        let place = ProcessShard { machine, process: process.number, shard: ShardId(0) };
         node.process = Some(process);
         self.visit(place, |_| {
             spawn(TaskClass::Cluster, async move {
@@ -209,7 +209,7 @@ impl World {
     /// if no process runs there, or if the machine is paused.
     pub fn enter<T>(&mut self, machine: MachineId, shard: ShardId, f: impl FnOnce() -> T) -> Option<T> {
         let (process, mut result) = (self.node(machine).process.as_ref()?.number, None);
-        self.visit(Place { machine, process, shard }, |_| result = Some(f()));
+        self.visit(ProcessShard { machine, process, shard }, |_| result = Some(f()));
         result
     }
 
@@ -232,12 +232,14 @@ impl World {
         let node = self.node_mut(machine);
         node.paused_until_ns = node.paused_until_ns.max(until);
         let until = node.paused_until_ns;
-        self.shared.at(until, Event::Resume(machine));
+        self.shared.at(until, TimedEvent::Resume(machine));
         for choice in self.take_choices(machine) {
             match choice {
-                Choice::Poll(place) => self.seat(place).expect("a choice is of a current process").is_listed = false,
-                Choice::Deliver { to, from, direction } => {
-                    self.shared.at(until, Event::Message { to, from, direction });
+                SchedulerChoice::Poll(place) => {
+                    self.seat(place).expect("a choice is of a current process").is_listed = false
+                }
+                SchedulerChoice::Deliver { to, from, direction } => {
+                    self.shared.at(until, TimedEvent::Message { to, from, direction });
                 }
             }
         }
@@ -370,8 +372,8 @@ impl World {
         // Busy shards run at the same time. A step is the part of one of them.
         self.shared.advance_to(self.now_ns() + 1 + self.shared.schedule.below(STEP_NS_MAX) / busy);
         match choice {
-            Choice::Poll(place) => self.poll(place),
-            Choice::Deliver { to, from, direction } => self.deliver(to, from, direction),
+            SchedulerChoice::Poll(place) => self.poll(place),
+            SchedulerChoice::Deliver { to, from, direction } => self.deliver(to, from, direction),
         }
         self.shared.note(self.now_ns());
         true
@@ -383,9 +385,9 @@ impl World {
         self.shared.advance_network();
         while let Some((due_ns, event)) = self.shared.take_due() {
             match event {
-                Event::Timer(place) => self.fire_timers(place, due_ns),
-                Event::Message { to, from, direction } => self.arrive(to, from, direction),
-                Event::Resume(machine) => self.resume(machine),
+                TimedEvent::Timer(place) => self.fire_timers(place, due_ns),
+                TimedEvent::Message { to, from, direction } => self.arrive(to, from, direction),
+                TimedEvent::Resume(machine) => self.resume(machine),
             }
         }
         for place in std::mem::take(&mut self.blocked) {
@@ -407,7 +409,7 @@ impl World {
         !self.choices.is_empty()
     }
 
-    fn poll(&mut self, place: Place) {
+    fn poll(&mut self, place: ProcessShard) {
         let now = self.now_ns();
         let shared = self.shared.clone();
         self.seat(place).expect("a choice is of a current process").is_listed = false;
@@ -423,14 +425,14 @@ impl World {
         }
     }
 
-    fn deliver(&mut self, to: Place, from: ShardId, direction: Direction) {
+    fn deliver(&mut self, to: ProcessShard, from: ShardId, direction: Direction) {
         self.shared.note(0xa000_0000 | u64::from(to.machine.0) << 32 | u64::from(from.0) << 16 | u64::from(to.shard.0));
         self.visit(to, |shard| {
             assert!(shard.crossing.deliver(shard, from, direction), "a message that was published is in its ring");
         });
     }
 
-    fn fire_timers(&mut self, place: Place, due_ns: u64) {
+    fn fire_timers(&mut self, place: ProcessShard, due_ns: u64) {
         if self.seat(place).is_none() || self.is_paused(place.machine) {
             return;
         }
@@ -440,7 +442,7 @@ impl World {
     }
 
     /// Wakes the tasks whose timers are due, and sets the event for the next timer.
-    fn visit_timers(&mut self, place: Place) {
+    fn visit_timers(&mut self, place: ProcessShard) {
         let machine = self.node(place.machine).machine.clone();
         self.visit(place, |shard| {
             shard.fire_timers();
@@ -450,15 +452,15 @@ impl World {
         });
     }
 
-    fn arrive(&mut self, to: Place, from: ShardId, direction: Direction) {
+    fn arrive(&mut self, to: ProcessShard, from: ShardId, direction: Direction) {
         if self.seat(to).is_none() {
             return;
         }
         if self.is_paused(to.machine) {
             let until = self.node(to.machine).paused_until_ns;
-            self.shared.at(until, Event::Message { to, from, direction });
+            self.shared.at(until, TimedEvent::Message { to, from, direction });
         } else {
-            self.choices.push(Choice::Deliver { to, from, direction });
+            self.choices.push(SchedulerChoice::Deliver { to, from, direction });
         }
     }
 
@@ -474,23 +476,23 @@ impl World {
         let (process, shards) = (process.number, process.seats.len() as u16);
         for shard in (0..shards).map(ShardId) {
             self.node(machine).machine.disarm_timer(shard);
-            self.visit_timers(Place { machine, process, shard });
+            self.visit_timers(ProcessShard { machine, process, shard });
         }
     }
 
     /// Returns the shard at `place`, or `None` if its process has ended.
-    fn seat(&mut self, place: Place) -> Option<&mut Seat> {
+    fn seat(&mut self, place: ProcessShard) -> Option<&mut Seat> {
         let process = self.node_mut(place.machine).process.as_mut()?;
         (process.number == place.process).then(|| &mut process.seats[usize::from(place.shard.0)])
     }
 
     /// Lets a shard take its inbox and send its waiting messages.
-    fn exchange_messages(&mut self, place: Place) {
+    fn exchange_messages(&mut self, place: ProcessShard) {
         self.visit(place, |_| ());
     }
 
     /// Runs `f` on a shard, followed by the work of the shard that takes no virtual time.
-    fn visit(&mut self, place: Place, f: impl FnOnce(&Rc<Shard>)) {
+    fn visit(&mut self, place: ProcessShard, f: impl FnOnce(&Rc<Shard>)) {
         if self.is_paused(place.machine) {
             // The shard catches up when its machine resumes.
             return;
@@ -510,7 +512,7 @@ impl World {
                 let seat = &mut process.seats[usize::from(place.shard.0)];
                 if is_ready && !seat.is_listed {
                     seat.is_listed = true;
-                    self.choices.push(Choice::Poll(place));
+                    self.choices.push(SchedulerChoice::Poll(place));
                 }
                 if is_blocked && !seat.is_blocked {
                     seat.is_blocked = true;
@@ -556,7 +558,7 @@ impl World {
     }
 
     /// Removes and returns the choices of one machine.
-    fn take_choices(&mut self, machine: MachineId) -> Vec<Choice> {
+    fn take_choices(&mut self, machine: MachineId) -> Vec<SchedulerChoice> {
         self.choices.extract_if(.., |choice| choice.machine() == machine).collect()
     }
 }

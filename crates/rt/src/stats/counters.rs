@@ -11,9 +11,9 @@ const BUCKETS: usize = 48;
 
 /// A counter of one shard.
 #[derive(Default)]
-pub(crate) struct Counter(Cell<u64>);
+pub(crate) struct ShardCounter(Cell<u64>);
 
-impl Counter {
+impl ShardCounter {
     pub(crate) fn add(&self, count: u64) {
         self.0.set(self.0.get() + count);
     }
@@ -80,36 +80,36 @@ impl Histogram {
 /// The live counters of one shard.
 #[derive(Default)]
 pub(crate) struct Counters {
-    pub(crate) polls: [Counter; TASK_CLASSES],
-    pub(crate) run_ns: [Counter; TASK_CLASSES],
-    pub(crate) turns: Counter,
-    pub(crate) parks: Counter,
-    pub(crate) park_ns: Counter,
-    pub(crate) spin_hits: Counter,
-    pub(crate) spin_misses: Counter,
-    pub(crate) stalls: Counter,
+    pub(crate) polls: [ShardCounter; TASK_CLASSES],
+    pub(crate) run_ns: [ShardCounter; TASK_CLASSES],
+    pub(crate) turns: ShardCounter,
+    pub(crate) parks: ShardCounter,
+    pub(crate) park_ns: ShardCounter,
+    pub(crate) spin_hits: ShardCounter,
+    pub(crate) spin_misses: ShardCounter,
+    pub(crate) stalls: ShardCounter,
     pub(crate) stall_worst_ns: Cell<u64>,
-    pub(crate) pauses: Counter,
+    pub(crate) pauses: ShardCounter,
     pub(crate) pause_worst_ns: Cell<u64>,
-    pub(crate) crossings: [Counter; LANES],
-    pub(crate) credit_waits: Counter,
-    pub(crate) accepted: Counter,
-    pub(crate) accepts_failed: Counter,
-    pub(crate) bytes_received: Counter,
-    pub(crate) bytes_sent: Counter,
+    pub(crate) crossings: [ShardCounter; LANES],
+    pub(crate) credit_waits: ShardCounter,
+    pub(crate) accepted: ShardCounter,
+    pub(crate) accepts_failed: ShardCounter,
+    pub(crate) bytes_received: ShardCounter,
+    pub(crate) bytes_sent: ShardCounter,
     pub(crate) disk: [DiskCounters; CLASSES],
 }
 
 /// The live counters of one I/O class.
 #[derive(Default)]
 pub(crate) struct DiskCounters {
-    pub(crate) reads: Counter,
-    pub(crate) read_bytes: Counter,
-    pub(crate) writes: Counter,
-    pub(crate) write_bytes: Counter,
-    pub(crate) flushes: Counter,
-    pub(crate) in_flight: Counter,
-    pub(crate) errors: Counter,
+    pub(crate) reads: ShardCounter,
+    pub(crate) read_bytes: ShardCounter,
+    pub(crate) writes: ShardCounter,
+    pub(crate) write_bytes: ShardCounter,
+    pub(crate) flushes: ShardCounter,
+    pub(crate) in_flight: ShardCounter,
+    pub(crate) errors: ShardCounter,
     pub(crate) read_ns: Cell<Option<Box<Histogram>>>,
     pub(crate) write_ns: Cell<Option<Box<Histogram>>>,
     pub(crate) flush_ns: Cell<Option<Box<Histogram>>>,

@@ -12,12 +12,12 @@ pub(crate) mod class;
 pub mod gate;
 pub(crate) mod registry;
 
-use crate::calls::hub::{Inbound, Inbox};
+use crate::calls::hub::{HubMessage, Inbox};
 use crate::process::containment::Containment;
 use crate::reactor::shard::Shard;
 use crate::task::class::TaskClass;
 use async_task::Runnable;
-use registry::Entry;
+use registry::RegistryEntry;
 use std::any::Any;
 use std::future::Future;
 use std::marker::PhantomData;
@@ -107,7 +107,7 @@ fn make<T: 'static>(
     future: impl Future<Output = T> + 'static,
 ) -> (Runnable, Task<T>) {
     let (entry, place) = shard.tasks.reserve();
-    let future = Registered { future: ManuallyDrop::new(future), _entry: entry };
+    let future = RegisteredFuture { future: ManuallyDrop::new(future), _entry: entry };
     let inbox = shard.inbox.clone();
     let schedule = move |runnable| schedule(&inbox, class, runnable);
     // SAFETY: `future` is not `Send`, so it must be polled and dropped on this shard. Its runnable
@@ -131,16 +131,16 @@ fn schedule(inbox: &Arc<Inbox>, class: TaskClass, runnable: Runnable) {
         }
     });
     if let Some(runnable) = runnable {
-        inbox.push(Inbound::Wake(class, runnable));
+        inbox.push(HubMessage::Wake(class, runnable));
     }
 }
 
-struct Registered<F> {
+struct RegisteredFuture<F> {
     future: ManuallyDrop<F>,
-    _entry: Entry,
+    _entry: RegistryEntry,
 }
 
-impl<F> Drop for Registered<F> {
+impl<F> Drop for RegisteredFuture<F> {
     /// Drops the future. `async_task` aborts the process if a panic leaves this function.
     fn drop(&mut self) {
         // SAFETY: the future is dropped in place, as its pinning requires, and only here.
@@ -161,7 +161,7 @@ pub(crate) fn stop_or_resume(payload: Box<dyn Any + Send>) {
     Shard::try_with(|shard| shard.hub.phase.stop());
 }
 
-impl<F: Future> Future for Registered<F> {
+impl<F: Future> Future for RegisteredFuture<F> {
     type Output = F::Output;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {

@@ -20,14 +20,14 @@ struct Slots {
 impl Registry {
     /// Adds a task, which stays registered until the entry is dropped. Also returns the place for
     /// [`Registry::fill`].
-    pub(super) fn reserve(self: &Rc<Self>) -> (Entry, usize) {
+    pub(super) fn reserve(self: &Rc<Self>) -> (RegistryEntry, usize) {
         let mut slots = self.slots.borrow_mut();
         slots.live += 1;
         let place = slots.free.pop().unwrap_or_else(|| {
             slots.wakers.push(None);
             slots.wakers.len() - 1
         });
-        (Entry { place, registry: self.clone() }, place)
+        (RegistryEntry { place, registry: self.clone() }, place)
     }
 
     /// Stores the waker of the task at `place`.
@@ -47,12 +47,12 @@ impl Registry {
 }
 
 /// Removes the task from the registry when the task's future is dropped.
-pub(super) struct Entry {
+pub(super) struct RegistryEntry {
     place: usize,
     registry: Rc<Registry>,
 }
 
-impl Drop for Entry {
+impl Drop for RegistryEntry {
     fn drop(&mut self) {
         let waker = {
             let mut slots = self.registry.slots.borrow_mut();

@@ -8,7 +8,7 @@ use ailurus_base::HashMap;
 use super::network::AddressRange;
 use super::operation::{Operation, ResourceType};
 use super::patterns::Patterns;
-use super::rule::{Acl, Grantee, Pattern, Rights, RoleMembership, WILDCARD};
+use super::rule::{Acl, AclRights, Grantee, Pattern, RoleMembership, WILDCARD};
 
 /// A client whose rights are checked.
 #[derive(Clone, Copy, Debug)]
@@ -49,8 +49,8 @@ struct ByHost {
 
 impl Index {
     /// Returns the rights that the ACLs give to `caller` for all names of `pattern`.
-    pub(super) fn rights(&self, caller: Caller<'_>, resource_type: ResourceType, pattern: Pattern<'_>) -> Rights {
-        let mut rights = Rights::default();
+    pub(super) fn rights(&self, caller: Caller<'_>, resource_type: ResourceType, pattern: Pattern<'_>) -> AclRights {
+        let mut rights = AclRights::default();
         self.visit(caller, resource_type, |patterns| rights = rights.union(patterns.covering(pattern)));
         rights
     }
@@ -63,7 +63,7 @@ impl Index {
     /// Returns whether an ACL allows `operation` to `caller`, and no ACL denies it for all names of
     /// that ACL.
     pub(super) fn allows_any(&self, caller: Caller<'_>, operation: Operation, resource_type: ResourceType) -> bool {
-        let is_usable = |pattern: Pattern<'_>, rights: Rights| {
+        let is_usable = |pattern: Pattern<'_>, rights: AclRights| {
             rights.allowed.contains(operation)
                 && !self.rights(caller, resource_type, pattern).denied.contains(operation)
         };

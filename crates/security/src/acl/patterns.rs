@@ -12,7 +12,7 @@
 //!
 //! Invariant: every node below the root has rights or at least two children.
 
-use super::rule::{Pattern, Rights};
+use super::rule::{AclRights, Pattern};
 
 /// A node with all nodes below it. The name of a node is the name of its parent, its edge, and its
 /// label. The name of the root is empty.
@@ -31,27 +31,27 @@ pub(super) struct Patterns {
 /// The rights of the ACLs with one pattern.
 #[derive(Clone, Debug, Default)]
 struct Grants {
-    union: Rights,
+    union: AclRights,
     /// One element per ACL. Several ACLs can give the same right, so a removal needs them all.
-    each: Vec<Rights>,
+    each: Vec<AclRights>,
 }
 
 impl Grants {
-    fn insert(&mut self, rights: Rights) {
+    fn insert(&mut self, rights: AclRights) {
         self.each.push(rights);
         self.union = self.union.union(rights);
     }
 
-    fn remove(&mut self, rights: Rights) {
+    fn remove(&mut self, rights: AclRights) {
         let position = self.each.iter().position(|each| *each == rights).expect("the ACL is in the index");
         self.each.swap_remove(position);
-        self.union = self.each.iter().copied().fold(Rights::default(), Rights::union);
+        self.union = self.each.iter().copied().fold(AclRights::default(), AclRights::union);
     }
 }
 
 impl Patterns {
     /// Returns the rights of all patterns that cover every name of `pattern`.
-    pub(super) fn covering(&self, pattern: Pattern<'_>) -> Rights {
+    pub(super) fn covering(&self, pattern: Pattern<'_>) -> AclRights {
         let (Pattern::Literal(mut rest) | Pattern::Prefix(mut rest)) = pattern;
         let (mut node, mut rights) = (self, self.prefix.union);
         while let Some((edge, tail)) = rest.split_first() {
@@ -70,7 +70,7 @@ impl Patterns {
 
     /// Returns whether `accepts` is true for some pattern and its rights. `name` is the name of
     /// this node.
-    pub(super) fn any(&self, name: &mut Vec<u8>, accepts: &impl Fn(Pattern<'_>, Rights) -> bool) -> bool {
+    pub(super) fn any(&self, name: &mut Vec<u8>, accepts: &impl Fn(Pattern<'_>, AclRights) -> bool) -> bool {
         if accepts(Pattern::Prefix(name), self.prefix.union) || accepts(Pattern::Literal(name), self.literal.union) {
             return true;
         }
@@ -88,7 +88,7 @@ impl Patterns {
     }
 
     /// Adds the rights of one ACL.
-    pub(super) fn insert(&mut self, pattern: Pattern<'_>, rights: Rights) {
+    pub(super) fn insert(&mut self, pattern: Pattern<'_>, rights: AclRights) {
         let (Pattern::Literal(mut rest) | Pattern::Prefix(mut rest)) = pattern;
         let mut node = self;
         while let Some((edge, tail)) = rest.split_first() {
@@ -104,12 +104,12 @@ impl Patterns {
     }
 
     /// Removes the rights of one ACL, which must have been inserted.
-    pub(super) fn remove(&mut self, pattern: Pattern<'_>, rights: Rights) {
+    pub(super) fn remove(&mut self, pattern: Pattern<'_>, rights: AclRights) {
         let (Pattern::Literal(name) | Pattern::Prefix(name)) = pattern;
         self.remove_below(name, pattern, rights);
     }
 
-    fn remove_below(&mut self, rest: &[u8], pattern: Pattern<'_>, rights: Rights) {
+    fn remove_below(&mut self, rest: &[u8], pattern: Pattern<'_>, rights: AclRights) {
         let Some((edge, tail)) = rest.split_first() else { return self.grants(pattern).remove(rights) };
         let position = self.position(*edge).expect("the ACL is in the index");
         let child = &mut self.children[position];

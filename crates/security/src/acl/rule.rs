@@ -65,18 +65,18 @@ pub(super) enum Pattern<'a> {
 
 /// The operations that some ACLs allow and deny.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Rights {
+pub(super) struct AclRights {
     pub(super) allowed: Operations,
     pub(super) denied: Operations,
 }
 
-impl Rights {
-    pub(super) fn union(self, other: Rights) -> Rights {
-        Rights { allowed: self.allowed.union(other.allowed), denied: self.denied.union(other.denied) }
+impl AclRights {
+    pub(super) fn union(self, other: AclRights) -> AclRights {
+        AclRights { allowed: self.allowed.union(other.allowed), denied: self.denied.union(other.denied) }
     }
 
     pub(super) fn is_empty(self) -> bool {
-        self == Rights::default()
+        self == AclRights::default()
     }
 }
 
@@ -125,10 +125,10 @@ impl Acl {
         }
     }
 
-    pub(super) fn rights(&self) -> Rights {
+    pub(super) fn rights(&self) -> AclRights {
         match self.allows {
-            true => Rights { allowed: self.operation.allowed(), denied: Operations::NONE },
-            false => Rights { allowed: Operations::NONE, denied: self.operation.denied() },
+            true => AclRights { allowed: self.operation.allowed(), denied: Operations::NONE },
+            false => AclRights { allowed: Operations::NONE, denied: self.operation.denied() },
         }
     }
 

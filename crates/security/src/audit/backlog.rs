@@ -20,7 +20,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 
 use super::category::Category;
-use super::event::{Actor, AuditEvent, Fields};
+use super::event::{Actor, AuditEvent, JsonFields};
 use super::record::{AuditRecord, Occurrences, Stream};
 use super::room::Room;
 
@@ -57,9 +57,9 @@ pub struct Batch {
 }
 
 /// The encoded fields of an event.
-type Key = Rc<[u8]>;
+type EncodedEvent = Rc<[u8]>;
 
-struct Entry {
+struct BacklogEntry {
     category: Category,
     /// `None` for a note, which takes no room.
     source: Option<Rc<str>>,
@@ -76,11 +76,11 @@ struct Entry {
 pub struct Backlog {
     stream: Stream,
     window: Duration,
-    entries: HashMap<Key, Entry>,
+    entries: HashMap<EncodedEvent, BacklogEntry>,
     /// In the order of their tickets.
-    due: VecDeque<Key>,
+    due: VecDeque<EncodedEvent>,
     /// The time at which each record was taken, its ticket and its entry.
-    resting: VecDeque<(Duration, AuditTicket, Key)>,
+    resting: VecDeque<(Duration, AuditTicket, EncodedEvent)>,
     issued: AuditTicket,
     rooms: [Room; Category::ALL.len()],
     drops: Drops,
@@ -145,20 +145,21 @@ impl Backlog {
     /// Adds a note of the broker, which has only a type. Each type may be used once.
     pub fn add_note(&mut self, kind: &'static str, now: AuditTime) {
         self.fields.clear();
-        Fields(&mut self.fields).value("type", kind);
+        JsonFields(&mut self.fields).value("type", kind);
         self.insert(Category::Change, None, now);
     }
 
     fn insert(&mut self, category: Category, source: Option<Rc<str>>, now: AuditTime) -> AuditTicket {
-        let (key, mut unreported) = (Key::from(&self.fields[..]), Occurrences::default());
+        let (key, mut unreported) = (EncodedEvent::from(&self.fields[..]), Occurrences::default());
         unreported.add(now.unix_ms);
         let (ticket, at) = (self.issued, now.steady);
-        let entry = Entry { category, source, unreported, is_due: false, ticket, latest_at: at, reported_at: at };
+        let entry =
+            BacklogEntry { category, source, unreported, is_due: false, ticket, latest_at: at, reported_at: at };
         assert!(self.entries.insert(key.clone(), entry).is_none(), "equal events share one entry");
         self.make_due(key)
     }
 
-    fn make_due(&mut self, key: Key) -> AuditTicket {
+    fn make_due(&mut self, key: EncodedEvent) -> AuditTicket {
         self.issued.0 += 1;
         let entry = self.entries.get_mut(&key).expect("only entries become due");
         (entry.is_due, entry.ticket) = (true, self.issued);
@@ -199,7 +200,7 @@ impl Backlog {
         (!records.is_empty()).then_some(Batch { records, upto })
     }
 
-    fn report(&mut self, key: Key, now: AuditTime) -> AuditRecord {
+    fn report(&mut self, key: EncodedEvent, now: AuditTime) -> AuditRecord {
         let entry = self.entries.get_mut(&key).expect("due entries are not removed");
         (entry.is_due, entry.reported_at) = (false, entry.latest_at);
         let record = self.stream.record(entry.category, &key, std::mem::take(&mut entry.unreported));
@@ -256,7 +257,7 @@ impl Drops {
     fn into_records(self, stream: &mut Stream) -> Vec<AuditRecord> {
         let record = |((category, source), seen): ((Category, Option<String>), Occurrences)| {
             let mut fields = Vec::new();
-            let mut members = Fields(&mut fields);
+            let mut members = JsonFields(&mut fields);
             members.value("type", "dropped").value("category", category.name()).text("source", source.as_deref());
             stream.record(category, &fields, seen)
         };

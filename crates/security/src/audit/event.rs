@@ -137,7 +137,7 @@ impl AuditEvent<'_> {
     /// Events are equal if these bytes are.
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
         out.clear();
-        let (mut fields, actor) = (Fields(out), self.actor);
+        let (mut fields, actor) = (JsonFields(out), self.actor);
         let (kind, outcome) = self.action.kind_and_outcome();
         fields.value("type", kind).value("outcome", outcome);
         if self.category() != Category::FailedAuthentication {
@@ -164,7 +164,7 @@ impl AuditAction<'_> {
         }
     }
 
-    fn encode(&self, fields: &mut Fields<'_>) {
+    fn encode(&self, fields: &mut JsonFields<'_>) {
         match *self {
             AuditAction::Authentication { mechanism, user, failure } => {
                 fields.text("mechanism", Some(mechanism)).text("user", user).text("reason", failure);
@@ -186,9 +186,9 @@ impl AuditAction<'_> {
 }
 
 /// Appends members of a JSON object, each with a comma before it.
-pub(super) struct Fields<'a>(pub(super) &'a mut Vec<u8>);
+pub(super) struct JsonFields<'a>(pub(super) &'a mut Vec<u8>);
 
-impl Fields<'_> {
+impl JsonFields<'_> {
     pub(super) fn value(&mut self, name: &str, value: &(impl Serialize + ?Sized)) -> &mut Self {
         for part in [",\"", name, "\":"] {
             self.0.extend_from_slice(part.as_bytes());

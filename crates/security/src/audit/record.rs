@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::category::Category;
-use super::event::Fields;
+use super::event::JsonFields;
 
 /// One record of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl Stream {
     pub(super) fn record(&mut self, category: Category, fields: &[u8], seen: Occurrences) -> AuditRecord {
         let mut json = format!("{{\"time\":\"{}\"", time(seen.first_unix_ms)).into_bytes();
         json.extend_from_slice(fields);
-        Fields(&mut json)
+        JsonFields(&mut json)
             .value("count", &seen.count)
             .value("last_time", &time(seen.last_unix_ms))
             .value("broker", &self.broker)

@@ -15,7 +15,7 @@ const FIRST_PARTITIONS_EXTRA: f64 = 1000.0;
 
 /// The quota or the setting from which a budget comes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Limit {
+pub enum BudgetSource {
     /// The quota of an entity.
     Quota(Key, Arc<Entity>),
     /// The bytes that all clients together produce.
@@ -26,29 +26,30 @@ pub enum Limit {
     Connections(Option<String>),
 }
 
-impl Limit {
-    /// Returns all results of [`Limit::name`].
+impl BudgetSource {
+    /// Returns all results of [`BudgetSource::name`].
     pub fn names() -> impl Iterator<Item = &'static str> {
-        let settings = [Limit::BrokerIn, Limit::BrokerOut, Limit::Connections(None)].map(|limit| limit.name());
+        let settings = [BudgetSource::BrokerIn, BudgetSource::BrokerOut, BudgetSource::Connections(None)]
+            .map(|limit| limit.name());
         Key::ALL.map(Key::name).into_iter().chain(settings)
     }
 
     /// Returns the name of the quota's key, or of the setting.
     pub fn name(&self) -> &'static str {
         match self {
-            Limit::Quota(key, _) => key.name(),
-            Limit::BrokerIn => "quota.broker.in.bytes.per.second",
-            Limit::BrokerOut => "quota.broker.out.bytes.per.second",
-            Limit::Connections(_) => "max.connection.creation.rate",
+            BudgetSource::Quota(key, _) => key.name(),
+            BudgetSource::BrokerIn => "quota.broker.in.bytes.per.second",
+            BudgetSource::BrokerOut => "quota.broker.out.bytes.per.second",
+            BudgetSource::Connections(_) => "max.connection.creation.rate",
         }
     }
 
     /// Describes for operators to whom the limit applies.
     pub fn scope(&self) -> String {
         match self {
-            Limit::Quota(_, entity) => entity.to_string(),
-            Limit::Connections(Some(listener)) => format!("listener {listener}"),
-            Limit::BrokerIn | Limit::BrokerOut | Limit::Connections(None) => "broker".to_owned(),
+            BudgetSource::Quota(_, entity) => entity.to_string(),
+            BudgetSource::Connections(Some(listener)) => format!("listener {listener}"),
+            BudgetSource::BrokerIn | BudgetSource::BrokerOut | BudgetSource::Connections(None) => "broker".to_owned(),
         }
     }
 }
@@ -57,7 +58,7 @@ impl Limit {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Account {
     /// The origin of the budget.
-    pub limit: Limit,
+    pub limit: BudgetSource,
     /// The clients that share the budget. An empty entity means all clients.
     pub holder: Entity,
     /// See [`QuotaBudget::for_first_requests`].
@@ -76,7 +77,7 @@ pub struct QuotaBudget {
 }
 
 impl QuotaBudget {
-    pub(super) fn new(limit: Limit, holder: Entity, rate: f64, burst_seconds: f64) -> QuotaBudget {
+    pub(super) fn new(limit: BudgetSource, holder: Entity, rate: f64, burst_seconds: f64) -> QuotaBudget {
         assert!(rate > 0.0, "a debt is repaid eventually");
         let account = Arc::new(Account { limit, holder, is_for_first_requests: false });
         QuotaBudget { account, rate, burst: rate * burst_seconds }
@@ -90,8 +91,8 @@ impl QuotaBudget {
     /// cannot wait for the main budget, because busy connections keep that one in debt forever.
     pub fn for_first_requests(&self) -> QuotaBudget {
         let extra = match self.account.limit {
-            Limit::Quota(Key::RequestPercentage, _) => FIRST_SECONDS_EXTRA,
-            Limit::Quota(Key::ControllerMutationRate, _) => FIRST_PARTITIONS_EXTRA,
+            BudgetSource::Quota(Key::RequestPercentage, _) => FIRST_SECONDS_EXTRA,
+            BudgetSource::Quota(Key::ControllerMutationRate, _) => FIRST_PARTITIONS_EXTRA,
             _ => FIRST_BYTES_EXTRA,
         };
         let account = Arc::new(Account { is_for_first_requests: true, ..Account::clone(&self.account) });
@@ -101,7 +102,7 @@ impl QuotaBudget {
     /// Returns the rate in the unit in which operators configure it.
     pub fn configured_rate(&self) -> f64 {
         match self.account.limit {
-            Limit::Quota(Key::RequestPercentage, _) => self.rate * 100.0,
+            BudgetSource::Quota(Key::RequestPercentage, _) => self.rate * 100.0,
             _ => self.rate,
         }
     }

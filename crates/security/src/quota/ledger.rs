@@ -14,7 +14,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 
 use super::bucket::Bucket;
-use super::budget::{Account, Limit, QuotaBudget};
+use super::budget::{Account, BudgetSource, QuotaBudget};
 use super::entity::{Entity, Name};
 use super::shares::Shares;
 
@@ -139,11 +139,13 @@ impl Ledger {
 
     /// Forgets the debts and waits under all limits for which `exists` returns false. The debt
     /// under a tiny quota could otherwise occupy its account for years.
-    pub fn retain(&mut self, exists: impl Fn(&Limit) -> bool) {
+    pub fn retain(&mut self, exists: impl Fn(&BudgetSource) -> bool) {
         self.buckets.retain(|account, _| exists(&account.limit));
         self.throttled.retain(|account, _| exists(&account.limit));
         self.unreported.retain(|account, _| exists(&account.limit));
-        for (limit, shares) in [(Limit::BrokerIn, &mut self.broker_in), (Limit::BrokerOut, &mut self.broker_out)] {
+        for (limit, shares) in
+            [(BudgetSource::BrokerIn, &mut self.broker_in), (BudgetSource::BrokerOut, &mut self.broker_out)]
+        {
             if !exists(&limit) {
                 *shares = Shares::default();
             }
@@ -199,8 +201,8 @@ impl Ledger {
 
     fn shares(&mut self, account: &Account) -> Option<&mut Shares> {
         match account.limit {
-            Limit::BrokerIn if !account.is_for_first_requests => Some(&mut self.broker_in),
-            Limit::BrokerOut if !account.is_for_first_requests => Some(&mut self.broker_out),
+            BudgetSource::BrokerIn if !account.is_for_first_requests => Some(&mut self.broker_in),
+            BudgetSource::BrokerOut if !account.is_for_first_requests => Some(&mut self.broker_out),
             _ => None,
         }
     }

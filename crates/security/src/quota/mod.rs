@@ -19,7 +19,7 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
-pub use budget::{Account, Limit, QuotaBudget};
+pub use budget::{Account, BudgetSource, QuotaBudget};
 pub use entity::{CLIENT_ID, Entity, IP, Name, USER};
 pub use filter::{FilterError, Match, QuotaFilter};
 pub use ledger::{ACCOUNTS_MAX, Ledger, Throttling, Usage};

@@ -13,7 +13,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::budget::{Limit, QuotaBudget};
+use super::budget::{BudgetSource, QuotaBudget};
 use super::entity::{Entity, NAME_BYTES, Name, address_name};
 use super::stored::{Key, Quotas};
 use crate::capacity::NameLimit;
@@ -85,8 +85,14 @@ impl Rules {
         let share =
             |limit, rate: Option<f64>| Some(QuotaBudget::new(limit, holder.clone(), rate?, BROKER_BURST_SECONDS));
         Budgets {
-            produce: quota(Key::ProducerByteRate).into_iter().chain(share(Limit::BrokerIn, self.broker_in)).collect(),
-            fetch: quota(Key::ConsumerByteRate).into_iter().chain(share(Limit::BrokerOut, self.broker_out)).collect(),
+            produce: quota(Key::ProducerByteRate)
+                .into_iter()
+                .chain(share(BudgetSource::BrokerIn, self.broker_in))
+                .collect(),
+            fetch: quota(Key::ConsumerByteRate)
+                .into_iter()
+                .chain(share(BudgetSource::BrokerOut, self.broker_out))
+                .collect(),
             time: quota(Key::RequestPercentage),
             mutations: quota(Key::ControllerMutationRate),
         }
@@ -105,19 +111,21 @@ impl Rules {
     /// Returns the budget for `rate` new connections per second, of a listener or of the broker. As
     /// in Kafka, a rate of 0 still admits one connection per second.
     pub fn connections_budget(&self, listener: Option<&str>, rate: i32) -> Option<QuotaBudget> {
-        let limit = || Limit::Connections(listener.map(str::to_owned));
+        let limit = || BudgetSource::Connections(listener.map(str::to_owned));
         (rate < i32::MAX)
             .then(|| QuotaBudget::new(limit(), Entity::default(), rate.max(1).into(), self.burst.as_secs_f64()))
     }
 
     /// Returns whether `limit` exists. The rules do not know the settings for new connections, so
     /// these always count as existing.
-    pub fn has(&self, limit: &Limit) -> bool {
+    pub fn has(&self, limit: &BudgetSource) -> bool {
         match limit {
-            Limit::Quota(key, entity) => self.quotas.of(entity).is_some_and(|(_, values)| values.contains_key(key)),
-            Limit::BrokerIn => self.broker_in.is_some(),
-            Limit::BrokerOut => self.broker_out.is_some(),
-            Limit::Connections(_) => true,
+            BudgetSource::Quota(key, entity) => {
+                self.quotas.of(entity).is_some_and(|(_, values)| values.contains_key(key))
+            }
+            BudgetSource::BrokerIn => self.broker_in.is_some(),
+            BudgetSource::BrokerOut => self.broker_out.is_some(),
+            BudgetSource::Connections(_) => true,
         }
     }
 
@@ -135,6 +143,6 @@ impl Rules {
             Key::ControllerMutationRate => (rate, self.mutation_burst),
             _ => (rate, self.burst),
         };
-        Some(QuotaBudget::new(Limit::Quota(key, entity.clone()), holder, rate, burst.as_secs_f64()))
+        Some(QuotaBudget::new(BudgetSource::Quota(key, entity.clone()), holder, rate, burst.as_secs_f64()))
     }
 }

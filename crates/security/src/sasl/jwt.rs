@@ -30,10 +30,10 @@ const MALFORMED: Failure = Failure::Token("the token is not a signed JWT");
 /// The public keys of an issuer.
 #[derive(Default)]
 pub struct KeySet {
-    keys: Vec<Key>,
+    keys: Vec<VerificationKey>,
 }
 
-struct Key {
+struct VerificationKey {
     id: Option<String>,
     algorithms: Vec<Algorithm>,
     public: DecodingKey,
@@ -54,7 +54,7 @@ impl KeySet {
         if keys.len() > KEYS_MAX {
             return Err(format!("the key set has {} keys; {KEYS_MAX} are allowed", keys.len()));
         }
-        Ok(KeySet { keys: keys.iter().filter_map(Key::parse).collect() })
+        Ok(KeySet { keys: keys.iter().filter_map(VerificationKey::parse).collect() })
     }
 
     /// Returns the number of usable keys.
@@ -81,7 +81,7 @@ impl KeySet {
     }
 
     /// Returns the only key that fits. Trying several would multiply the cost of a forged token.
-    fn key(&self, id: Option<&str>, algorithm: Algorithm) -> Result<&Key, Failure> {
+    fn key(&self, id: Option<&str>, algorithm: Algorithm) -> Result<&VerificationKey, Failure> {
         let mut named = self.keys.iter().filter(|key| id.is_none() || key.id.as_deref() == id).peekable();
         named.peek().ok_or(Failure::UnknownKey)?;
         let mut fitting = named.filter(|key| key.algorithms.contains(&algorithm));
@@ -93,8 +93,8 @@ impl KeySet {
     }
 }
 
-impl Key {
-    fn parse(key: &Value) -> Option<Key> {
+impl VerificationKey {
+    fn parse(key: &Value) -> Option<VerificationKey> {
         // Some issuers pad these values, although the standard forbids it.
         let part = |name| key[name].as_str().map(|text| text.trim_end_matches('='));
         let (public, algorithms) = match (key["kty"].as_str()?, key["crv"].as_str()) {
@@ -108,7 +108,7 @@ impl Key {
             |algorithm: &Algorithm| key["alg"].as_str().is_none_or(|only| only.parse().ok() == Some(*algorithm));
         let algorithms: Vec<_> = algorithms.iter().copied().filter(is_allowed).collect();
         let signs = key["use"].as_str().is_none_or(|purpose| purpose == "sig") && !algorithms.is_empty();
-        signs.then(|| Key { id: key["kid"].as_str().map(str::to_owned), algorithms, public })
+        signs.then(|| VerificationKey { id: key["kid"].as_str().map(str::to_owned), algorithms, public })
     }
 }
 

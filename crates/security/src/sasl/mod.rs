@@ -35,4 +35,4 @@ pub use jaas::{JaasEntry, ListedUsers};
 pub use jwt::{KeySet, TokenRules};
 pub use mechanism::Mechanism;
 pub use password::PasswordCheck;
-pub use session::{Grant, Proof, RequestKind, SaslStep, Session};
+pub use session::{Grant, Proof, RequestKind, SaslSession, SaslStep};

@@ -52,7 +52,7 @@ pub enum RequestKind {
 pub enum SaslStep {
     /// Send this message, and wait for the next one.
     Challenge(Vec<u8>),
-    /// Verify the proof, then call [`Session::succeed`] or [`Session::fail`].
+    /// Verify the proof, then call [`SaslSession::succeed`] or [`SaslSession::fail`].
     Verify(Proof),
     /// The client has acknowledged this earlier failure. Send the error, and close the connection.
     Acknowledged(Failure),
@@ -85,7 +85,7 @@ pub struct Grant {
 }
 
 #[derive(Clone)]
-enum State {
+enum SaslSessionState {
     Opening {
         version_requests: u8,
     },
@@ -102,8 +102,8 @@ enum State {
 
 /// The state of a connection on a listener with SASL.
 #[derive(Clone)]
-pub struct Session {
-    state: State,
+pub struct SaslSession {
+    state: SaslSessionState,
     mechanism: Option<Mechanism>,
     /// The user that the client has named in the current exchange.
     claimed: Option<String>,
@@ -111,61 +111,70 @@ pub struct Session {
     principal: Option<Principal>,
 }
 
-impl Default for Session {
+impl Default for SaslSession {
     fn default() -> Self {
-        Session { state: State::Opening { version_requests: 0 }, mechanism: None, claimed: None, principal: None }
+        SaslSession {
+            state: SaslSessionState::Opening { version_requests: 0 },
+            mechanism: None,
+            claimed: None,
+            principal: None,
+        }
     }
 }
 
-impl Session {
+impl SaslSession {
     /// Decides whether a request may be handled. Must be called for every request, in their order.
     ///
     /// # Errors
     /// The reason to close the connection.
     pub fn admit(&mut self, kind: RequestKind, now: Duration) -> Result<(), Failure> {
         let reason = match (&mut self.state, kind) {
-            (State::Failed, _) => "the client sends a request after its authentication has failed",
+            (SaslSessionState::Failed, _) => "the client sends a request after its authentication has failed",
             (_, RequestKind::Sasl) => return Ok(()),
-            (State::Authenticated { expires_at }, _) if expires_at.is_none_or(|end| now < end) => return Ok(()),
-            (State::Authenticated { .. }, _) => {
-                self.state = State::Failed;
+            (SaslSessionState::Authenticated { expires_at }, _) if expires_at.is_none_or(|end| now < end) => {
+                return Ok(());
+            }
+            (SaslSessionState::Authenticated { .. }, _) => {
+                self.state = SaslSessionState::Failed;
                 return Err(Failure::Expired);
             }
-            (State::Opening { version_requests }, RequestKind::Versions)
+            (SaslSessionState::Opening { version_requests }, RequestKind::Versions)
                 if *version_requests < VERSION_REQUESTS_MAX =>
             {
                 *version_requests += 1;
                 return Ok(());
             }
-            (State::Opening { .. }, _) => "the client does not authenticate, and this listener requires SASL",
+            (SaslSessionState::Opening { .. }, _) => {
+                "the client does not authenticate, and this listener requires SASL"
+            }
             _ => "the client sends another request in the middle of its authentication",
         };
-        self.state = State::Failed;
+        self.state = SaslSessionState::Failed;
         Err(Failure::OutOfOrder(reason))
     }
 
     /// Begins an exchange. `enabled` are the mechanisms of the listener.
     ///
     /// # Errors
-    /// The reason for [`Session::fail`].
+    /// The reason for [`SaslSession::fail`].
     pub fn handshake(&mut self, name: &str, enabled: &[Mechanism]) -> Result<(), Failure> {
-        let state = std::mem::replace(&mut self.state, State::Failed);
+        let state = std::mem::replace(&mut self.state, SaslSessionState::Failed);
         self.claimed = None;
-        if !matches!(state, State::Opening { .. } | State::Authenticated { .. }) {
+        if !matches!(state, SaslSessionState::Opening { .. } | SaslSessionState::Authenticated { .. }) {
             return Err(Failure::OutOfOrder("a SaslHandshake request arrives in the middle of an exchange"));
         }
         let mechanism = *enabled.iter().find(|enabled| enabled.name() == name).ok_or(Failure::MechanismNotEnabled)?;
         if *self.mechanism.get_or_insert(mechanism) != mechanism {
             return Err(Failure::Changed("mechanism"));
         }
-        self.state = State::FirstMessage(mechanism);
+        self.state = SaslSessionState::FirstMessage(mechanism);
         Ok(())
     }
 
     /// Takes the next message of the exchange. `random` must be unpredictable.
     ///
     /// # Errors
-    /// The reason for [`Session::fail`].
+    /// The reason for [`SaslSession::fail`].
     pub fn step(
         &mut self,
         message: &[u8],
@@ -173,18 +182,18 @@ impl Session {
         names: NameLimit,
         random: [u8; 24],
     ) -> Result<SaslStep, Failure> {
-        match std::mem::replace(&mut self.state, State::Failed) {
-            State::FirstMessage(mechanism) => self.first_step(mechanism, message, users, names, random),
-            State::ScramFinal(server) => {
+        match std::mem::replace(&mut self.state, SaslSessionState::Failed) {
+            SaslSessionState::FirstMessage(mechanism) => self.first_step(mechanism, message, users, names, random),
+            SaslSessionState::ScramFinal(server) => {
                 let message = server.finish(message, users)?;
-                self.state = State::Verifying(self.mechanism.expect("an exchange has a mechanism"));
+                self.state = SaslSessionState::Verifying(self.mechanism.expect("an exchange has a mechanism"));
                 Ok(SaslStep::Verify(Proof::Verified(Grant {
                     user: server.user().to_owned(),
                     valid_for: None,
                     message,
                 })))
             }
-            State::Refusing(failure) => Ok(SaslStep::Acknowledged(failure)),
+            SaslSessionState::Refusing(failure) => Ok(SaslStep::Acknowledged(failure)),
             _ => Err(Failure::OutOfOrder("a SaslAuthenticate request arrives without a SaslHandshake request")),
         }
     }
@@ -200,7 +209,7 @@ impl Session {
         if let Some(hash) = mechanism.scram_hash() {
             let (server, challenge) = ScramServer::start(hash, message, users, names, &scram::nonce(random))?;
             self.claim(server.user(), names)?;
-            self.state = State::ScramFinal(Box::new(server));
+            self.state = SaslSessionState::ScramFinal(Box::new(server));
             return Ok(SaslStep::Challenge(challenge));
         }
         let proof = if mechanism == Mechanism::Plain {
@@ -212,7 +221,7 @@ impl Session {
             acts_as.map_or(Ok(()), |user| self.claim(&user, names))?;
             Proof::Token(Zeroizing::new(token.to_owned()))
         };
-        self.state = State::Verifying(mechanism);
+        self.state = SaslSessionState::Verifying(mechanism);
         Ok(SaslStep::Verify(proof))
     }
 
@@ -228,7 +237,7 @@ impl Session {
     /// the client must authenticate again: the shorter of `lifetime_max` and that of the proof.
     ///
     /// # Errors
-    /// The reason for [`Session::fail`].
+    /// The reason for [`SaslSession::fail`].
     ///
     /// # Panics
     /// If the latest step was not [`SaslStep::Verify`].
@@ -238,7 +247,7 @@ impl Session {
         lifetime_max: Option<Duration>,
         now: Duration,
     ) -> Result<(Principal, Option<Duration>), Failure> {
-        assert!(matches!(self.state, State::Verifying(_)), "only a proof can be granted");
+        assert!(matches!(self.state, SaslSessionState::Verifying(_)), "only a proof can be granted");
         if *self.claimed.get_or_insert_with(|| grant.user.clone()) != grant.user {
             return Err(OTHER_IDENTITY);
         }
@@ -247,44 +256,44 @@ impl Session {
             return Err(Failure::Changed("principal"));
         }
         let lifetime = lifetime_max.into_iter().chain(grant.valid_for).min().map(|time| time.min(LIFETIME_MAX));
-        self.state = State::Authenticated { expires_at: lifetime.map(|lifetime| now + lifetime) };
+        self.state = SaslSessionState::Authenticated { expires_at: lifetime.map(|lifetime| now + lifetime) };
         Ok((principal, lifetime))
     }
 
     /// Ends the exchange with a failure. Returns a message that must be sent in place of the error,
     /// if the mechanism has one. The client's answer to it yields [`SaslStep::Acknowledged`].
     pub fn fail(&mut self, failure: Failure) -> Option<Vec<u8>> {
-        let is_token = matches!(self.state, State::Verifying(Mechanism::OAuthBearer));
-        self.state = if is_token { State::Refusing(failure) } else { State::Failed };
+        let is_token = matches!(self.state, SaslSessionState::Verifying(Mechanism::OAuthBearer));
+        self.state = if is_token { SaslSessionState::Refusing(failure) } else { SaslSessionState::Failed };
         is_token.then(|| INVALID_TOKEN.into())
     }
 
     /// Returns whether the latest exchange has succeeded.
     pub fn is_authenticated(&self) -> bool {
-        matches!(self.state, State::Authenticated { .. })
+        matches!(self.state, SaslSessionState::Authenticated { .. })
     }
 
     /// Returns the time at which the session expires, if it is authenticated and has a limit.
     pub fn expires_at(&self) -> Option<Duration> {
         match self.state {
-            State::Authenticated { expires_at } => expires_at,
+            SaslSessionState::Authenticated { expires_at } => expires_at,
             _ => None,
         }
     }
 
     /// Returns whether the connection must be closed.
     pub fn has_failed(&self) -> bool {
-        matches!(self.state, State::Failed)
+        matches!(self.state, SaslSessionState::Failed)
     }
 
     /// Returns whether the exchange has failed, and the client has not acknowledged that yet.
     pub fn is_refusing(&self) -> bool {
-        matches!(self.state, State::Refusing(_))
+        matches!(self.state, SaslSessionState::Refusing(_))
     }
 
     /// Returns whether the next message should contain a bearer token, which may be large.
     pub fn awaits_token(&self) -> bool {
-        matches!(self.state, State::FirstMessage(Mechanism::OAuthBearer))
+        matches!(self.state, SaslSessionState::FirstMessage(Mechanism::OAuthBearer))
     }
 
     /// Returns the mechanism, once a handshake has succeeded.

@@ -38,7 +38,12 @@ fn users(names: &[&str]) -> Users {
 
 /// Runs an exchange as a driver does. A token is accepted if it begins with `for `, and is valid
 /// for a minute. Returns the lifetime of the session.
-fn exchange(session: &mut Session, users: &Users, login: &Login, now: Duration) -> Result<Option<Duration>, Failure> {
+fn exchange(
+    session: &mut SaslSession,
+    users: &Users,
+    login: &Login,
+    now: Duration,
+) -> Result<Option<Duration>, Failure> {
     session.handshake(login.mechanism().name(), &Mechanism::ALL)?;
     let (mut client, mut message) = ClientExchange::start(login, [1; 24]);
     let grant = loop {
@@ -120,7 +125,7 @@ fn passwords_are_checked_and_clients_cannot_tell_unknown_users() {
     let users = users(&["a=b,ü"]);
     for mechanism in [Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512] {
         let attempt = |user, password| {
-            exchange(&mut Session::default(), &users, &Login::password(mechanism, user, password), SECOND)
+            exchange(&mut SaslSession::default(), &users, &Login::password(mechanism, user, password), SECOND)
         };
         assert_eq!(attempt("a=b,ü", "pencil"), Ok(Some(100 * SECOND)));
         assert_eq!(attempt("a=b,ü", "pen"), Err(Failure::WrongPassword));
@@ -137,8 +142,8 @@ fn passwords_are_checked_and_clients_cannot_tell_unknown_users() {
 
 #[test]
 fn requests_are_admitted_only_between_success_and_expiry() {
-    let admits = |session: &Session, kind, seconds| session.clone().admit(kind, seconds * SECOND).is_ok();
-    let (mut session, users) = (Session::default(), Users::default());
+    let admits = |session: &SaslSession, kind, seconds| session.clone().admit(kind, seconds * SECOND).is_ok();
+    let (mut session, users) = (SaslSession::default(), Users::default());
     assert!(!admits(&session, RequestKind::Other, 0));
     let mut asking = session.clone();
     assert_eq!((0..9).filter(|_| asking.admit(RequestKind::Versions, SECOND).is_ok()).count(), 4);
@@ -157,7 +162,7 @@ fn requests_are_admitted_only_between_success_and_expiry() {
     assert!(!admits(&session, RequestKind::Other, 80));
 
     let with_extension = b"n,a=root,\x01auth=Bearer t\x01logicalCluster=x\x01\x01";
-    let mut session = Session::default();
+    let mut session = SaslSession::default();
     session.handshake("OAUTHBEARER", &Mechanism::ALL).unwrap();
     assert!(matches!(
         session.step(with_extension, &users, Default::default(), [0; 24]),
@@ -292,7 +297,7 @@ proptest! {
         mechanism in prop::sample::select(&Mechanism::ALL[..]),
         messages in prop::collection::vec("(n,,|n,a=|n=|,r=|c=biws|,p=|auth=Bearer |=2C|[\\x00\\x01,=.aä]){0,9}", 0..4),
     ) {
-        let mut session = Session::default();
+        let mut session = SaslSession::default();
         session.handshake(mechanism.name(), &Mechanism::ALL).unwrap();
         for message in messages {
             let step = session.step(message.as_bytes(), &Users::default(), Default::default(), [0; 24]);

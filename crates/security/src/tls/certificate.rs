@@ -16,7 +16,7 @@ use super::error::TlsConfigError;
 use super::name::rfc2253;
 
 /// All fields of a certificate.
-pub(super) type Fields = CertificateInner<AnySerialNumber>;
+pub(super) type CertificateFields = CertificateInner<AnySerialNumber>;
 
 /// Like Java and webpki, this profile accepts a serial number of more than 20 bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,7 +64,7 @@ impl Certificate {
 }
 
 fn decode(der: &[u8]) -> x509_cert::der::Result<Certificate> {
-    let fields = Fields::from_der(der)?.tbs_certificate;
+    let fields = CertificateFields::from_der(der)?.tbs_certificate;
     // The hosts only appear in messages, so a kind of name that cannot be decoded is no error.
     let names = fields.get::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0).unwrap_or_default();
     let is_marked_as_ca = fields.get::<BasicConstraints>().ok().flatten().is_some_and(|(_, it)| it.ca);

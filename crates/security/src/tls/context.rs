@@ -96,7 +96,7 @@ impl Context {
     ) -> Result<Context, TlsConfigError> {
         identity.check_dates(clock() / 1000)?;
         let algorithms = Algorithms::select(&options.protocols, &options.cipher_suites)?;
-        let parts = Parts { identity, trust: Trust::new(trusted)?, algorithms, clock };
+        let parts = ContextInputs { identity, trust: Trust::new(trusted)?, algorithms, clock };
         parts.check_key_type()?;
         let authority = authority_of(identity, trusted);
         let expiry = expiry(identity, authority.as_ref().ok().and_then(Option::as_ref));
@@ -119,14 +119,14 @@ impl Context {
 }
 
 /// The inputs that all configurations of a context share.
-struct Parts<'a> {
+struct ContextInputs<'a> {
     identity: &'a TlsIdentity,
     trust: Trust,
     algorithms: Algorithms,
     clock: Clock,
 }
 
-impl Parts<'_> {
+impl ContextInputs<'_> {
     fn check_key_type(&self) -> Result<(), TlsConfigError> {
         let key = self.identity.certified.key.algorithm();
         if self.algorithms.provider.cipher_suites.iter().any(|suite| suite.usable_for_signature_algorithm(key)) {

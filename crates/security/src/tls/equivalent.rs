@@ -15,7 +15,7 @@ use x509_cert::Version;
 use x509_cert::der::asn1::{AnyRef, ObjectIdentifier};
 use x509_cert::der::{Decode, Encode};
 
-use super::certificate::Fields;
+use super::certificate::CertificateFields;
 use super::signatures::Algorithm;
 
 /// `certificatePolicies`, `policyMappings` and `inhibitAnyPolicy`.
@@ -57,7 +57,7 @@ impl Equivalents {
 
 fn rewrite(der: &[u8]) -> Option<(Vec<u8>, SignedPart)> {
     let original = Vec::<AnyRef<'_>>::from_der(der).ok()?.first()?.to_der().ok()?;
-    let mut certificate = Fields::from_der(der).ok()?;
+    let mut certificate = CertificateFields::from_der(der).ok()?;
     let signed = &mut certificate.tbs_certificate;
     if signed.version == Version::V1 && signed.extensions.is_none() {
         signed.version = Version::V3;

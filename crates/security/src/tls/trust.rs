@@ -28,7 +28,7 @@ static ANY_PURPOSE: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.37.0
 
 /// The end of a connection that presents a certificate.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Role {
+pub(super) enum TlsRole {
     Server,
     Client,
 }
@@ -56,7 +56,7 @@ impl Trust {
     /// Checks that `own` is trusted, valid at `now`, and meant for `role`.
     pub(super) fn verify(
         &self,
-        role: Role,
+        role: TlsRole,
         own: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
@@ -72,7 +72,7 @@ impl Trust {
 
     fn verify_chain(
         &self,
-        role: Role,
+        role: TlsRole,
         own: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
@@ -87,25 +87,25 @@ impl Trust {
     }
 }
 
-impl Role {
+impl TlsRole {
     /// Returns the extended key usages of which a certificate needs one, if it names any.
     fn purposes(self) -> [&'static ObjectIdentifier; 2] {
         match self {
-            Role::Server => [&SERVER_AUTH, &ANY_PURPOSE],
-            Role::Client => [&CLIENT_AUTH, &ANY_PURPOSE],
+            TlsRole::Server => [&SERVER_AUTH, &ANY_PURPOSE],
+            TlsRole::Client => [&CLIENT_AUTH, &ANY_PURPOSE],
         }
     }
 }
 
-impl ExtendedKeyUsageValidator for Role {
+impl ExtendedKeyUsageValidator for TlsRole {
     fn validate(&self, named: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
         let named = named.collect::<Result<Vec<_>, _>>()?;
         if named.is_empty() || self.purposes().iter().any(|it| named.contains(&KeyPurposeId::new(it.as_bytes()))) {
             return Ok(());
         }
         let required = match self {
-            Role::Server => KeyUsage::server_auth(),
-            Role::Client => KeyUsage::client_auth(),
+            TlsRole::Server => KeyUsage::server_auth(),
+            TlsRole::Client => KeyUsage::client_auth(),
         };
         let present = named.iter().map(KeyPurposeId::to_decoded_oid).collect();
         Err(webpki::Error::RequiredEkuNotFoundContext(webpki::RequiredEkuNotFoundContext { required, present }))
@@ -113,7 +113,7 @@ impl ExtendedKeyUsageValidator for Role {
 }
 
 /// Checks a certificate that is itself in the truststore.
-fn verify_alone(role: Role, certificate: &Certificate, now: UnixTime) -> Result<(), CertificateError> {
+fn verify_alone(role: TlsRole, certificate: &Certificate, now: UnixTime) -> Result<(), CertificateError> {
     let is_for_role =
         |named: &Vec<Any>| named.iter().any(|id| role.purposes().iter().any(|it| it.as_bytes() == id.value()));
     match now.as_secs() as i64 {

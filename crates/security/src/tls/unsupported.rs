@@ -4,7 +4,7 @@
 use x509_cert::der::asn1::ObjectIdentifier;
 use x509_cert::der::{Decode, Encode};
 
-use super::certificate::Fields;
+use super::certificate::CertificateFields;
 use super::equivalent::POLICIES;
 use super::error::TlsConfigError;
 use super::name::rfc2253;
@@ -61,9 +61,10 @@ pub(super) fn in_chain<'a>(
     chain: impl Iterator<Item = &'a [u8]>,
     trusted: impl Iterator<Item = &'a [u8]>,
 ) -> Option<TlsConfigError> {
-    let decode = |der| Fields::from_der(der).ok();
-    let chain: Vec<Fields> = chain.filter_map(decode).collect();
-    let has_issued = |ca: &Fields| chain.iter().any(|it| it.tbs_certificate.issuer == ca.tbs_certificate.subject);
+    let decode = |der| CertificateFields::from_der(der).ok();
+    let chain: Vec<CertificateFields> = chain.filter_map(decode).collect();
+    let has_issued =
+        |ca: &CertificateFields| chain.iter().any(|it| it.tbs_certificate.issuer == ca.tbs_certificate.subject);
     let of_chain = chain.iter().find_map(|it| key(it).or_else(|| signature(it)).or_else(|| extension(it)));
     of_chain.or_else(|| trusted.filter_map(decode).filter(has_issued).find_map(|ca| key(&ca)))
 }
@@ -71,11 +72,11 @@ pub(super) fn in_chain<'a>(
 /// Returns the reason why the key and the names of a certificate cannot be used, whoever has
 /// issued it.
 pub(super) fn in_certificate(der: &[u8]) -> Option<TlsConfigError> {
-    let certificate = Fields::from_der(der).ok()?;
+    let certificate = CertificateFields::from_der(der).ok()?;
     key(&certificate).or_else(|| extension(&certificate))
 }
 
-fn key(certificate: &Fields) -> Option<TlsConfigError> {
+fn key(certificate: &CertificateFields) -> Option<TlsConfigError> {
     let info = &certificate.tbs_certificate.subject_public_key_info;
     let (id, oid) = (content(&info.algorithm)?, info.algorithm.oid);
     let kind = match &oid.to_string()[..] {
@@ -94,7 +95,7 @@ fn key(certificate: &Fields) -> Option<TlsConfigError> {
     Some(TlsConfigError::CertificateKey { subject: subject(certificate), kind })
 }
 
-fn signature(certificate: &Fields) -> Option<TlsConfigError> {
+fn signature(certificate: &CertificateFields) -> Option<TlsConfigError> {
     let (id, oid) = (content(&certificate.signature_algorithm)?, certificate.signature_algorithm.oid);
     // The signature of a root is never verified.
     let is_root = certificate.tbs_certificate.subject == certificate.tbs_certificate.issuer;
@@ -108,7 +109,7 @@ fn signature(certificate: &Fields) -> Option<TlsConfigError> {
     Some(TlsConfigError::CertificateSignature { subject: subject(certificate), algorithm })
 }
 
-fn extension(certificate: &Fields) -> Option<TlsConfigError> {
+fn extension(certificate: &CertificateFields) -> Option<TlsConfigError> {
     let is_known = |oid: &ObjectIdentifier| POLICIES.contains(oid) || UNDERSTOOD.contains(&&oid.to_string()[..]);
     let mut extensions = certificate.tbs_certificate.extensions.iter().flatten();
     let unknown = extensions.find(|it| it.critical && !is_known(&it.extn_id))?;
@@ -125,7 +126,7 @@ fn name(oid: ObjectIdentifier) -> String {
     NAMES.iter().find(|(known, _)| *known == oid).map_or_else(|| format!("OID {oid}"), |(_, name)| (*name).to_owned())
 }
 
-fn subject(certificate: &Fields) -> String {
+fn subject(certificate: &CertificateFields) -> String {
     let subject = rfc2253(&certificate.tbs_certificate.subject);
     subject.chars().take(SUBJECT_CHARS_MAX).flat_map(char::escape_debug).collect()
 }

@@ -12,7 +12,7 @@ use rustls::{DigitallySignedStruct, DistinguishedName, SignatureScheme};
 use super::brokers::BrokerSubjects;
 use super::equivalent::Equivalents;
 use super::signatures::supported;
-use super::trust::{Role, Trust, refusal};
+use super::trust::{TlsRole, Trust, refusal};
 use super::unsupported;
 
 type ChainCheck<T> = Result<T, rustls::Error>;
@@ -86,7 +86,7 @@ impl ServerCertVerifier for ServerCheck {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> ChainCheck<ServerCertVerified> {
-        self.trust.verify(Role::Server, own, intermediates, now)?;
+        self.trust.verify(TlsRole::Server, own, intermediates, now)?;
         match &self.names {
             ServerNames::Host => verify_host(own, host)?,
             ServerNames::Any => {}
@@ -123,7 +123,7 @@ impl ClientCertVerifier for ClientCheck {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> ChainCheck<ClientCertVerified> {
-        self.trust.verify(Role::Client, own, intermediates, now)?;
+        self.trust.verify(TlsRole::Client, own, intermediates, now)?;
         self.subjects.iter().try_for_each(|subjects| subjects.check(own)).map_err(refusal)?;
         Ok(ClientCertVerified::assertion())
     }

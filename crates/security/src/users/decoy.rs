@@ -84,17 +84,18 @@ fn characters(alphabet: &[u8], random: impl Iterator<Item = u8>) -> impl Iterato
 
 /// The properties of a credential that a client sees, apart from the randomness of the salt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Shape {
+struct CredentialShape {
     iterations: u32,
     salt: Salt,
 }
 
-impl Shape {
+impl CredentialShape {
     /// The shape of decoys while no user has a credential for the mechanism.
-    const DEFAULT: Shape = Shape { iterations: *ITERATIONS.start(), salt: Salt::Bytes { length: 32 } };
+    const DEFAULT: CredentialShape =
+        CredentialShape { iterations: *ITERATIONS.start(), salt: Salt::Bytes { length: 32 } };
 
-    fn of(credential: &Credential) -> Shape {
-        Shape { iterations: credential.iterations, salt: Salt::of(&credential.salt) }
+    fn of(credential: &Credential) -> CredentialShape {
+        CredentialShape { iterations: credential.iterations, salt: Salt::of(&credential.salt) }
     }
 
     /// Returns a number that differs between any two shapes.
@@ -129,16 +130,16 @@ pub(super) struct Decoys {
     /// `None` until the first user is created. Before that, there is no name to hide.
     pub(super) key: Option<DecoyKey>,
     /// The number of real credentials of each shape, indexed by [`ScramHash`].
-    shapes: [BTreeMap<Shape, usize>; 2],
+    shapes: [BTreeMap<CredentialShape, usize>; 2],
 }
 
 impl Decoys {
     pub(super) fn count(&mut self, credential: &Credential) {
-        *self.shapes[credential.hash as usize].entry(Shape::of(credential)).or_default() += 1;
+        *self.shapes[credential.hash as usize].entry(CredentialShape::of(credential)).or_default() += 1;
     }
 
     pub(super) fn uncount(&mut self, credential: &Credential) {
-        let (shapes, shape) = (&mut self.shapes[credential.hash as usize], Shape::of(credential));
+        let (shapes, shape) = (&mut self.shapes[credential.hash as usize], CredentialShape::of(credential));
         let count = shapes.get_mut(&shape).expect("every stored credential is counted");
         *count -= 1;
         if *count == 0 {
@@ -157,7 +158,7 @@ impl Decoys {
         let seed = ScramHash::Sha256.sign(&self.key.unwrap_or_default().0, &input);
         let secret = u64::from_be_bytes(*seed.as_ref().first_chunk().expect("the hash has 32 bytes"));
         let shapes = self.shapes[hash as usize].keys();
-        let shape = shapes.copied().max_by_key(|shape| shape.rank(secret)).unwrap_or(Shape::DEFAULT);
+        let shape = shapes.copied().max_by_key(|shape| shape.rank(secret)).unwrap_or(CredentialShape::DEFAULT);
         let (salt, key) = (shape.salt(seed.as_ref()), vec![0; hash.output_bytes()]);
         Credential { hash, iterations: shape.iterations, salt, stored_key: key.clone(), server_key: key }
     }

@@ -44,30 +44,30 @@ const BEYOND_ASCII: &str = "Cf Co Cs Lm Lo Lt M Mc Me Mn Nl No Pf Pi So Zl Zp Ar
 
 /// A set of code points. It is displayed as a class in the syntax of `regex_lite`.
 #[derive(Clone, Default)]
-pub(super) struct Class {
+pub(super) struct CharacterClass {
     /// Ranges with both ends included, in any order. They may overlap.
     ranges: Vec<(u32, u32)>,
 }
 
-impl Class {
+impl CharacterClass {
     /// Returns the code points from `first` to `last`.
-    pub(super) fn range(first: u32, last: u32) -> Class {
-        Class { ranges: vec![(first, last)] }
+    pub(super) fn range(first: u32, last: u32) -> CharacterClass {
+        CharacterClass { ranges: vec![(first, last)] }
     }
 
     /// Returns the class `\d`, `\s` or `\w`.
-    pub(super) fn perl(letter: char) -> Option<Class> {
+    pub(super) fn perl(letter: char) -> Option<CharacterClass> {
         match letter {
-            'd' => Class::posix("digit"),
-            's' => Some(Class::of_pairs("\t\n\x0c\r  ")),
-            'w' => Class::posix("word"),
+            'd' => CharacterClass::posix("digit"),
+            's' => Some(CharacterClass::of_pairs("\t\n\x0c\r  ")),
+            'w' => CharacterClass::posix("word"),
             _ => None,
         }
     }
 
     /// Returns the class `[:name:]`.
-    pub(super) fn posix(name: &str) -> Option<Class> {
-        Some(Class::of_pairs(match name {
+    pub(super) fn posix(name: &str) -> Option<CharacterClass> {
+        Some(CharacterClass::of_pairs(match name {
             "alnum" => "09AZaz",
             "alpha" => "AZaz",
             "ascii" => "\0\x7f",
@@ -87,28 +87,28 @@ impl Class {
     }
 
     /// Returns the class `\p{name}`.
-    pub(super) fn unicode(name: &str) -> Option<Class> {
+    pub(super) fn unicode(name: &str) -> Option<CharacterClass> {
         let categories = CATEGORIES.iter().filter(|(category, _)| !name.is_empty() && category.starts_with(name));
         match (name, String::from_iter(categories.map(|(_, pairs)| *pairs)).as_str()) {
-            ("Any", _) => Some(Class::range(0, CODE_MAX)),
-            ("Latin", _) => Class::posix("alpha"),
-            ("Common", _) => Some(Class::of_pairs("\0@[`{\x7f")),
-            (_, "") => BEYOND_ASCII.split(' ').any(|known| known == name).then(Class::default),
-            (_, pairs) => Some(Class::of_pairs(pairs)),
+            ("Any", _) => Some(CharacterClass::range(0, CODE_MAX)),
+            ("Latin", _) => CharacterClass::posix("alpha"),
+            ("Common", _) => Some(CharacterClass::of_pairs("\0@[`{\x7f")),
+            (_, "") => BEYOND_ASCII.split(' ').any(|known| known == name).then(CharacterClass::default),
+            (_, pairs) => Some(CharacterClass::of_pairs(pairs)),
         }
     }
 
-    fn of_pairs(pairs: &str) -> Class {
-        Class { ranges: pairs.as_bytes().chunks(2).map(|pair| (pair[0].into(), pair[1].into())).collect() }
+    fn of_pairs(pairs: &str) -> CharacterClass {
+        CharacterClass { ranges: pairs.as_bytes().chunks(2).map(|pair| (pair[0].into(), pair[1].into())).collect() }
     }
 
     /// Adds the members of another class.
-    pub(super) fn add(&mut self, other: Class) {
+    pub(super) fn add(&mut self, other: CharacterClass) {
         self.ranges.extend(other.ranges);
     }
 
     /// Returns the class with all cases of its letters.
-    pub(super) fn folded(mut self) -> Class {
+    pub(super) fn folded(mut self) -> CharacterClass {
         for letter in 'a'..='z' {
             let further = FOLDED_TO_ASCII.iter().filter(|(ascii, _)| *ascii == letter).map(|(_, other)| *other);
             let cases = [letter, letter.to_ascii_uppercase()].into_iter().chain(further).map(u32::from);
@@ -120,7 +120,7 @@ impl Class {
     }
 
     /// Returns all other code points, as sorted ranges that do not touch each other.
-    pub(super) fn negated(mut self) -> Class {
+    pub(super) fn negated(mut self) -> CharacterClass {
         self.ranges.sort_unstable();
         let (mut ranges, mut next) = (Vec::new(), 0);
         for (first, last) in self.ranges.into_iter().chain([(CODE_MAX + 1, CODE_MAX + 1)]) {
@@ -129,11 +129,11 @@ impl Class {
             }
             next = next.max(last + 1);
         }
-        Class { ranges }
+        CharacterClass { ranges }
     }
 }
 
-impl fmt::Display for Class {
+impl fmt::Display for CharacterClass {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut others = self.clone().negated();
         others.ranges.push(SURROGATES);

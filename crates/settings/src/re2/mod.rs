@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use regex_lite::{Regex, RegexBuilder};
 use thiserror::Error;
 
-use self::class::{CODE_MAX, Class};
+use self::class::{CODE_MAX, CharacterClass};
 
 /// The greatest compiled size that a setting can allow. Stored expressions are compiled with it.
 pub const COMPILED_BYTES_MAX: usize = 1 << 20;
@@ -155,10 +155,10 @@ impl<'a> Parser<'a> {
     }
 
     fn literal(&mut self, code: u32) {
-        self.atom(&self.in_case(Class::range(code, code)).to_string());
+        self.atom(&self.in_case(CharacterClass::range(code, code)).to_string());
     }
 
-    fn in_case(&self, class: Class) -> Class {
+    fn in_case(&self, class: CharacterClass) -> CharacterClass {
         if self.flags.ignores_case { class.folded() } else { class }
     }
 
@@ -253,21 +253,21 @@ impl<'a> Parser<'a> {
     }
 
     /// Reads the rest of a class such as `\d` or `\p{Lu}`, if one follows.
-    fn escaped_class(&mut self) -> Result<Option<Class>, &'static str> {
+    fn escaped_class(&mut self) -> Result<Option<CharacterClass>, &'static str> {
         let Some(letter) = self.rest.chars().next().filter(|letter| "dDsSwWpP".contains(*letter)) else {
             return Ok(None);
         };
         self.take();
-        if let Some(class) = Class::perl(letter.to_ascii_lowercase()) {
+        if let Some(class) = CharacterClass::perl(letter.to_ascii_lowercase()) {
             return Ok(Some(self.signed(class, letter.is_ascii_uppercase())));
         }
         let name = if self.eat("{") { self.until("}") } else { self.take_bytes(1) };
         let (is_negated, name) = without_caret(name.unwrap_or_default());
-        let class = Class::unicode(name).ok_or(r"`\p` is not followed by a category or script of Unicode")?;
+        let class = CharacterClass::unicode(name).ok_or(r"`\p` is not followed by a category or script of Unicode")?;
         Ok(Some(self.signed(class, is_negated != (letter == 'P'))))
     }
 
-    fn signed(&self, class: Class, is_negated: bool) -> Class {
+    fn signed(&self, class: CharacterClass, is_negated: bool) -> CharacterClass {
         if is_negated { self.in_case(class).negated() } else { self.in_case(class) }
     }
 
@@ -292,7 +292,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Reads what follows a `[`.
-    fn bracketed(&mut self) -> Result<Class, &'static str> {
+    fn bracketed(&mut self) -> Result<CharacterClass, &'static str> {
         let is_negated = self.eat("^");
         // The first member may be a `]`.
         let mut class = self.member()?;
@@ -303,11 +303,13 @@ impl<'a> Parser<'a> {
     }
 
     /// Reads a character, a range or a named class within brackets.
-    fn member(&mut self) -> Result<Class, &'static str> {
+    fn member(&mut self) -> Result<CharacterClass, &'static str> {
         self.differs_in_java |= self.rest.starts_with('[') || self.rest.starts_with("&&");
         if self.rest.starts_with("[:") && self.last_posix_end.is_some_and(|length| length <= self.rest.len()) {
             let (is_negated, name) = without_caret(self.until(":]").and_then(|text| text.get(2..)).unwrap_or_default());
-            return Ok(self.signed(Class::posix(name).ok_or("a class like `[:alpha:]` is unknown")?, is_negated));
+            return Ok(
+                self.signed(CharacterClass::posix(name).ok_or("a class like `[:alpha:]` is unknown")?, is_negated)
+            );
         }
         let before = self.rest;
         if self.eat(r"\") {
@@ -319,7 +321,7 @@ impl<'a> Parser<'a> {
         let first = self.member_code()?;
         let last = if !self.rest.starts_with("-]") && self.eat("-") { self.member_code()? } else { first };
         if first <= last {
-            Ok(self.in_case(Class::range(first, last)))
+            Ok(self.in_case(CharacterClass::range(first, last)))
         } else {
             Err("a range of a class is descending")
         }

@@ -94,7 +94,7 @@ impl fmt::Debug for BrokerSettings {
 }
 
 /// A configured value of a setting or of one of its synonyms.
-pub(crate) struct Candidate {
+pub(crate) struct ConfiguredValue {
     /// The value as it is shown, under the name by which it was set.
     pub(crate) synonym: ConfigSynonym,
     /// The value in the units of the requested setting.
@@ -237,14 +237,14 @@ impl BrokerSettings {
 
     /// Returns the values of a chain of names in order of precedence: set for this broker, for all
     /// brokers, at startup, then defaults.
-    pub(crate) fn candidates(&self, chain: &[(&'static Setting, i64)]) -> Vec<Candidate> {
+    pub(crate) fn candidates(&self, chain: &[(&'static Setting, i64)]) -> Vec<ConfiguredValue> {
         let mut found = Vec::new();
         for source in [Source::DynamicBroker, Source::DynamicDefaultBroker, Source::StaticBroker, Source::Default] {
             for &(row, factor) in chain {
                 if let Some(text) = self.set_by(source, row) {
                     let value = (!row.is_sensitive()).then(|| text.to_owned());
                     let synonym = ConfigSynonym { name: row.name.to_owned(), value, source };
-                    found.push(Candidate { synonym, value: scaled(text, factor) });
+                    found.push(ConfiguredValue { synonym, value: scaled(text, factor) });
                 }
             }
         }

@@ -3,7 +3,7 @@
 //! The environment is shared with other programs. So an unknown name only causes a warning, unless
 //! it concerns security.
 
-use super::pair::Form;
+use super::pair::SettingSyntax;
 use crate::resources::overrides::{Override, row_of};
 use crate::startup::unknown_names;
 use crate::{BrokerSettings, Layer, StartupError};
@@ -47,7 +47,7 @@ impl BrokerSettings {
             let Some(name) = upper.strip_prefix(PREFIX).and_then(|rest| setting_name(rest, &value)) else { continue };
             let is_ours = variable.starts_with(PREFIX);
             let applied = match row_of(&name) {
-                _ if is_ours => self.apply(Form::Environment, &name, &value),
+                _ if is_ours => self.apply(SettingSyntax::Environment, &name, &value),
                 Some(_) => Err(StartupError::unsupported(&name, &format!("write {PREFIX} in upper case"))),
                 None => continue,
             };

@@ -19,7 +19,7 @@ mod warnings;
 
 pub use environment::kafka_variables_warning;
 
-use self::pair::Form;
+use self::pair::SettingSyntax;
 use crate::resources::{group, listeners};
 use crate::{BrokerSettings, Invalid, StartupError, TopicOverrides, parse_properties};
 
@@ -27,7 +27,7 @@ impl BrokerSettings {
     /// Applies a `NAME=VALUE` argument of `--set`.
     pub fn set_pair(&mut self, pair: &str) -> Result<(), StartupError> {
         let (name, value) = pair.split_once('=').ok_or_else(|| StartupError::NotAPair(pair.to_owned()))?;
-        self.apply(Form::Flag, name.trim(), value)
+        self.apply(SettingSyntax::Flag, name.trim(), value)
     }
 
     /// Applies a configuration file of Apache Kafka. `file` is the name of the file for error
@@ -38,7 +38,7 @@ impl BrokerSettings {
     pub fn load_properties(&mut self, file: &str, bytes: &[u8]) -> Result<(), StartupError> {
         let mut errors = Vec::new();
         for property in parse_properties(file, bytes)? {
-            let applied = self.apply(Form::Properties, &property.name, &property.value);
+            let applied = self.apply(SettingSyntax::Properties, &property.name, &property.value);
             errors.extend(applied.err().map(|error| error.at(format!("{file}:{}", property.line))));
         }
         StartupError::all(errors)

@@ -11,26 +11,26 @@ pub(super) const CONTROLLERS: &str = "controller.quorum.bootstrap.servers";
 
 /// The syntax in which a setting was written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Form {
+pub(super) enum SettingSyntax {
     Toml,
     Properties,
     Environment,
     Flag,
 }
 
-impl Form {
+impl SettingSyntax {
     fn layer(self) -> Layer {
         match self {
-            Form::Toml | Form::Properties => Layer::File,
-            Form::Environment => Layer::Environment,
-            Form::Flag => Layer::Flags,
+            SettingSyntax::Toml | SettingSyntax::Properties => Layer::File,
+            SettingSyntax::Environment => Layer::Environment,
+            SettingSyntax::Flag => Layer::Flags,
         }
     }
 }
 
 impl BrokerSettings {
     /// Sets a setting, or notes one of Kafka's settings that this broker does not have.
-    pub(super) fn apply(&mut self, form: Form, name: &str, value: &str) -> Result<(), StartupError> {
+    pub(super) fn apply(&mut self, form: SettingSyntax, name: &str, value: &str) -> Result<(), StartupError> {
         let value = value.trim();
         if let Some(reason) = refusal(form, name, value) {
             return Err(StartupError::unsupported(name, reason));
@@ -47,12 +47,12 @@ impl BrokerSettings {
         Ok(())
     }
 
-    fn apply_foreign(&mut self, form: Form, name: &str, value: &str) -> Result<(), StartupError> {
+    fn apply_foreign(&mut self, form: SettingSyntax, name: &str, value: &str) -> Result<(), StartupError> {
         if unknown_names::is_without_effect(name) {
             match unknown_names::typo_of(name) {
                 None => {}
                 // Kafka's files may have the settings of any version and of any plugin.
-                Some(near) if form == Form::Properties && !unknown_names::protects(near) => {
+                Some(near) if form == SettingSyntax::Properties && !unknown_names::protects(near) => {
                     self.remarks.push(format!("{} (ignored)", StartupError::unknown(name)));
                     return Ok(());
                 }
@@ -77,12 +77,12 @@ impl BrokerSettings {
 
 /// Returns why a value of one of Kafka's settings stops every start. The settings of a Kafka
 /// cluster that pass here stop only a first start: see `membership`.
-fn refusal(form: Form, name: &str, value: &str) -> Option<&'static str> {
+fn refusal(form: SettingSyntax, name: &str, value: &str) -> Option<&'static str> {
     match name {
-        "process.roles" if form == Form::Properties && !list(value).any(|role| role == "broker") => {
+        "process.roles" if form == SettingSyntax::Properties && !list(value).any(|role| role == "broker") => {
             Some("this is the file of a controller; Ailurus needs none, use the file of the broker")
         }
-        VOTERS | CONTROLLERS if form != Form::Environment && list(value).count() > 1 => Some(
+        VOTERS | CONTROLLERS if form != SettingSyntax::Environment && list(value).count() > 1 => Some(
             "brokers find each other through cluster.listener and cluster.seeds; set them, and remove this setting",
         ),
         "remote.log.storage.system.enable" if value.eq_ignore_ascii_case("true") => {

@@ -3,7 +3,7 @@
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::pair::Form;
+use super::pair::SettingSyntax;
 use crate::files::text;
 use crate::resources::overrides::row_of;
 use crate::startup::unknown_names;
@@ -25,7 +25,7 @@ impl BrokerSettings {
         for (name, value) in found {
             let line = line_of(&text, value.span().start);
             text_of(&name, value, &text)
-                .and_then(|text| self.apply(Form::Toml, &name, &text))
+                .and_then(|text| self.apply(SettingSyntax::Toml, &name, &text))
                 .map_err(|error| error.at(format!("{file}:{line}")))?;
         }
         Ok(())

@@ -23,8 +23,8 @@ use serde_json::json;
 
 use crate::args::units::counted;
 use crate::output::error::CommandError;
-use crate::output::message::{Draft, Header, from_json};
-use crate::output::report::{Output, Progress, Section, print, tell};
+use crate::output::message::{Header, InputRecord, from_json};
+use crate::output::report::{Output, ProgressUnit, Section, print, tell};
 use crate::output::template::{InputTemplate, ReadError, parse_header, unescape};
 use crate::session::Session;
 use text::{ForeignEncoding, MARK, Text};
@@ -122,13 +122,13 @@ enum Cutter {
 }
 
 impl Cutter {
-    fn read(&self, input: &mut dyn BufRead) -> Result<Option<Draft>, ReadError> {
+    fn read(&self, input: &mut dyn BufRead) -> Result<Option<InputRecord>, ReadError> {
         match self {
             Cutter::Template(template) => template.read(input),
             Cutter::Whole => {
                 let mut value = Vec::new();
                 input.read_to_end(&mut value)?;
-                Ok(Some(Draft { value: Some(value.into()), ..Draft::default() }))
+                Ok(Some(InputRecord { value: Some(value.into()), ..InputRecord::default() }))
             }
             Cutter::Lines(delimiter) => Ok(read_line(input)?.map(|line| split_key(line, delimiter))),
             Cutter::Json => {
@@ -175,20 +175,20 @@ fn read_line(input: &mut dyn BufRead) -> Result<Option<Vec<u8>>, ReadError> {
     Ok(Some(line))
 }
 
-fn split_key(line: Vec<u8>, delimiter: &[u8]) -> Draft {
+fn split_key(line: Vec<u8>, delimiter: &[u8]) -> InputRecord {
     let line = Bytes::from(line);
     let at = line.windows(delimiter.len()).position(|window| window == delimiter);
     match at {
         Some(at) => {
             let value = line.slice(at + delimiter.len()..);
-            Draft { key: Some(line.slice(..at)), value: Some(value), ..Draft::default() }
+            InputRecord { key: Some(line.slice(..at)), value: Some(value), ..InputRecord::default() }
         }
-        None => Draft { value: Some(line), ..Draft::default() },
+        None => InputRecord { value: Some(line), ..InputRecord::default() },
     }
 }
 
 /// The input with the rule for splitting it.
-struct Source {
+struct ProduceInput {
     reader: BufReader<Text<BufReader<Box<dyn Read + Send>>>>,
     cutter: Cutter,
     records: u64,
@@ -196,18 +196,18 @@ struct Source {
 
 /// The result of reading a part of the input.
 struct Haul {
-    drafts: Vec<Draft>,
+    drafts: Vec<InputRecord>,
     end: Result<bool, CommandError>,
 }
 
-impl Source {
-    fn new(input: impl Read + Send + 'static, cutter: Cutter, is_binary: bool) -> Source {
+impl ProduceInput {
+    fn new(input: impl Read + Send + 'static, cutter: Cutter, is_binary: bool) -> ProduceInput {
         let input = BufReader::with_capacity(BUFFER_BYTES, Box::new(input) as Box<dyn Read + Send>);
         let text = match cutter.delimiters().filter(|_| !is_binary) {
             Some(delimiters) => Text::new(input, delimiters),
             None => Text::exact(input),
         };
-        Source { reader: BufReader::with_capacity(BUFFER_BYTES, text), cutter, records: 0 }
+        ProduceInput { reader: BufReader::with_capacity(BUFFER_BYTES, text), cutter, records: 0 }
     }
 
     /// Reads the input up to its end or its first fault, and returns the highest partition that it
@@ -249,7 +249,7 @@ impl Source {
         match error {
             ReadError::Input(error) => match error.get_ref().and_then(|cause| cause.downcast_ref()) {
                 Some(foreign @ ForeignEncoding(name)) => CommandError::usage(foreign).hint(format!(
-                    "save it as UTF-8, or convert it with `iconv -f {name} -t UTF-8`; --binary sends it as it is"
+                    "save it as UTF-8, or convert it with `iconv -f {name} -t UTF-8`; --binary sends it is"
                 )),
                 None => CommandError::local(format!("cannot read record {number}: {}", plain(&error))),
             },
@@ -268,10 +268,10 @@ impl Produce {
         if size.is_some() && cutter.has_partitions() && self.partition.is_none() && !self.ignore_partitions {
             self.check_partitions(session, &input, cutter.clone()).await?;
         }
-        let progress = Progress::Bytes { total: size };
+        let progress = ProgressUnit::Bytes { total: size };
         let bar = if self.is_typed() { ProgressBar::hidden() } else { session.output.progress(progress) };
-        let source = Source::new(bar.wrap_read(input), cutter, self.binary);
-        let tally = Rc::new(RefCell::new(Tally::default()));
+        let source = ProduceInput::new(bar.wrap_read(input), cutter, self.binary);
+        let tally = Rc::new(RefCell::new(DeliveryStats::default()));
         let delivered = {
             let (tally, bar, output, loud) = (tally.clone(), bar.clone(), session.output, self.report);
             move |delivered: Delivered| {
@@ -344,7 +344,7 @@ impl Produce {
     async fn check_partitions(&self, session: &Session, mut input: &File, cutter: Cutter) -> Result<(), CommandError> {
         let unreadable = |error: io::Error| CommandError::local(format!("cannot read the input: {}", plain(&error)));
         let start = input.stream_position().map_err(unreadable)?;
-        let source = Source::new(input.try_clone().map_err(unreadable)?, cutter, self.binary);
+        let source = ProduceInput::new(input.try_clone().map_err(unreadable)?, cutter, self.binary);
         let topic = self.topic.clone();
         let highest = rt::run_blocking(move || source.highest_partitions(topic.as_deref())).await;
         input.seek(io::SeekFrom::Start(start)).map_err(unreadable)?;
@@ -361,7 +361,7 @@ impl Produce {
 
     /// Reads the input in a blocking thread and sends the records. Records read before the end of
     /// the input or a fault are always sent.
-    async fn pump(&self, source: Source, mut producer: Producer) -> Result<(), CommandError> {
+    async fn pump(&self, source: ProduceInput, mut producer: Producer) -> Result<(), CommandError> {
         let taken = self.take_all(source, &mut producer).await;
         let flushed = producer.flush().await;
         // The first fault is the cause. Faults of the last batches follow from it or happen after
@@ -370,7 +370,7 @@ impl Produce {
     }
 
     /// Passes the records to the producer until the end of the input or a fault.
-    async fn take_all(&self, mut source: Source, producer: &mut Producer) -> Result<(), CommandError> {
+    async fn take_all(&self, mut source: ProduceInput, producer: &mut Producer) -> Result<(), CommandError> {
         let mut has_warned = false;
         loop {
             let (back, haul) = rt::run_blocking(move || {
@@ -406,7 +406,7 @@ impl Produce {
         }
     }
 
-    fn record(&self, draft: Draft) -> Result<(String, ProducerRecord), CommandError> {
+    fn record(&self, draft: InputRecord) -> Result<(String, ProducerRecord), CommandError> {
         // The topic and partition on the command line take precedence, so that records can be
         // copied from topic to topic.
         let topic = self.topic.clone().or(draft.topic).ok_or_else(missing_topic)?;
@@ -431,13 +431,13 @@ fn file_size(file: &File) -> Option<u64> {
 
 /// Statistics of the delivered records.
 #[derive(Default)]
-struct Tally {
+struct DeliveryStats {
     records: u64,
     batches: u64,
     last: Option<(String, i32, Option<i64>)>,
 }
 
-impl Tally {
+impl DeliveryStats {
     fn add(&mut self, delivered: &Delivered) {
         self.records += delivered.records as u64;
         self.batches += 1;
@@ -472,8 +472,8 @@ fn say(output: Output, delivered: &Delivered) {
 mod tests {
     use super::*;
 
-    fn source(cutter: Cutter, input: &'static [u8]) -> Source {
-        Source::new(input, cutter, false)
+    fn source(cutter: Cutter, input: &'static [u8]) -> ProduceInput {
+        ProduceInput::new(input, cutter, false)
     }
 
     fn values(haul: &Haul) -> Vec<String> {
@@ -519,7 +519,7 @@ mod tests {
 
     #[test]
     fn summaries_use_singular_and_plural() {
-        let mut tally = Tally::default();
+        let mut tally = DeliveryStats::default();
         assert_eq!(tally.line(Acks::All), "produced no records");
         tally.add(&Delivered { topic: "t".into(), partition: 2, records: 1, base: Some(41) });
         assert_eq!(tally.line(Acks::All), "produced 1 record to t, partition 2, offset 41");

@@ -24,15 +24,15 @@ const CLIENT_PORT: u16 = 9093;
 const CLUSTER_PORT: u16 = 7092;
 
 /// A file that is to be written.
-pub(super) struct File {
+pub(super) struct PlannedFile {
     pub(super) path: PathBuf,
     pub(super) text: String,
-    pub(super) kind: Kind,
+    pub(super) kind: FileContentKind,
 }
 
 /// The kind of a file's content.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum FileContentKind {
     /// Contains a private key, so only its owner may read it.
     Key,
     /// A certificate, which is renewed with its key.
@@ -42,14 +42,14 @@ pub(super) enum Kind {
 }
 
 /// The places of all files.
-pub(super) struct Layout {
+pub(super) struct CertificateLayout {
     pub(super) dir: PathBuf,
     /// The directory in which each holder will find its files, if they are copied.
     pub(super) installed_at: Option<PathBuf>,
     pub(super) seeds: Vec<String>,
 }
 
-impl Layout {
+impl CertificateLayout {
     pub(super) fn dir_of(&self, holder: &Holder) -> PathBuf {
         self.dir.join(format!("{}s", holder.kind())).join(holder.name())
     }
@@ -60,32 +60,40 @@ impl Layout {
         self.dir_of(holder).join(name).display().to_string()
     }
 
-    pub(super) fn of_authority(&self, authority: &Authority) -> Vec<File> {
-        let file = |name: &str, text, kind| File { path: self.dir.join(name), text, kind };
+    pub(super) fn of_authority(&self, authority: &Authority) -> Vec<PlannedFile> {
+        let file = |name: &str, text, kind| PlannedFile { path: self.dir.join(name), text, kind };
         vec![
-            file(CA_KEY, authority.key(), Kind::Key),
-            file(CA_CERTIFICATE, authority.certificate.clone(), Kind::Certificate),
-            file(SEEDS, self.seeds.join("\n") + "\n", Kind::Settings),
+            file(CA_KEY, authority.key(), FileContentKind::Key),
+            file(CA_CERTIFICATE, authority.certificate.clone(), FileContentKind::Certificate),
+            file(SEEDS, self.seeds.join("\n") + "\n", FileContentKind::Settings),
         ]
     }
 
-    pub(super) fn of_holder(&self, holder: &Holder, issued: &Issued, authority: &Authority) -> Vec<File> {
+    pub(super) fn of_holder(&self, holder: &Holder, issued: &Issued, authority: &Authority) -> Vec<PlannedFile> {
         let dir = self.dir_of(holder);
-        let file = |name: &str, text, kind| File { path: dir.join(name), text, kind };
+        let file = |name: &str, text, kind| PlannedFile { path: dir.join(name), text, kind };
         let installed = self.installed_at.as_ref().unwrap_or(&dir).display().to_string();
         let mut files = vec![
-            file(KEYSTORE, issued.key.clone() + &issued.certificate, Kind::Key),
-            file(CA_CERTIFICATE, authority.certificate.clone(), Kind::Settings),
+            file(KEYSTORE, issued.key.clone() + &issued.certificate, FileContentKind::Key),
+            file(CA_CERTIFICATE, authority.certificate.clone(), FileContentKind::Settings),
         ];
         match holder {
             Holder::Broker(hosts) => {
-                files.push(file("server.properties", self.for_broker(&hosts[0], &installed), Kind::Settings));
+                files.push(file(
+                    "server.properties",
+                    self.for_broker(&hosts[0], &installed),
+                    FileContentKind::Settings,
+                ));
             }
             Holder::Client(_) => files.extend([
-                file("key.pem", issued.key.clone(), Kind::Key),
-                file("cert.pem", issued.certificate.clone(), Kind::Certificate),
-                file("client.properties", self.connection() + &stores(&installed), Kind::Settings),
-                file("librdkafka.properties", self.connection() + &for_librdkafka(&installed), Kind::Settings),
+                file("key.pem", issued.key.clone(), FileContentKind::Key),
+                file("cert.pem", issued.certificate.clone(), FileContentKind::Certificate),
+                file("client.properties", self.connection() + &stores(&installed), FileContentKind::Settings),
+                file(
+                    "librdkafka.properties",
+                    self.connection() + &for_librdkafka(&installed),
+                    FileContentKind::Settings,
+                ),
             ]),
         }
         files

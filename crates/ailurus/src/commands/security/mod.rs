@@ -20,11 +20,11 @@ use crate::output::error::CommandError;
 use crate::output::report::{Output, Section};
 use authority::Authority;
 use holder::Holder;
-use layout::{CA_CERTIFICATE, CA_KEY, File, KEYSTORE, Layout, SEEDS};
+use layout::{CA_CERTIFICATE, CA_KEY, CertificateLayout, KEYSTORE, PlannedFile, SEEDS};
 
 /// The commands for certificates.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Security {
+pub(crate) enum CertificatesCommand {
     /// Create a CA, certificates for the brokers and for the user admin, and their settings.
     #[command(args(hidden_connection()))]
     #[command(after_help = "Examples:\n  \
@@ -87,12 +87,12 @@ pub(crate) struct Renewal {
     options: Options,
 }
 
-impl Security {
+impl CertificatesCommand {
     pub(crate) fn run(self, output: Output) -> Result<(), CommandError> {
         match self {
-            Security::Init { brokers, options } => init(brokers, &options, output),
-            Security::IssueBroker { brokers: holders, renewal }
-            | Security::IssueClient { clients: holders, renewal } => issue(holders, &renewal, output),
+            CertificatesCommand::Init { brokers, options } => init(brokers, &options, output),
+            CertificatesCommand::IssueBroker { brokers: holders, renewal }
+            | CertificatesCommand::IssueClient { clients: holders, renewal } => issue(holders, &renewal, output),
         }
     }
 }
@@ -124,7 +124,7 @@ fn issue(mut holders: Vec<Holder>, Renewal { renew, options }: &Renewal, output:
 
 /// Adds the further hosts of its current certificate to a broker that is named by one host. Clients
 /// that connect to them would otherwise refuse the renewed certificate.
-fn keep_hosts(holder: &mut Holder, layout: &Layout) {
+fn keep_hosts(holder: &mut Holder, layout: &CertificateLayout) {
     let keystore = store::read(&layout.dir_of(holder).join(KEYSTORE)).map(|text| Pem::new(KEYSTORE, text.into()));
     // A keystore that is damaged has no hosts to keep, and can still be replaced.
     let current = keystore.ok().and_then(|pem| TlsIdentity::parse(&pem, &pem).ok());
@@ -135,7 +135,12 @@ fn keep_hosts(holder: &mut Holder, layout: &Layout) {
     }
 }
 
-fn files_of(holders: &[Holder], authority: &Authority, layout: &Layout, days: u16) -> Result<Vec<File>, CommandError> {
+fn files_of(
+    holders: &[Holder],
+    authority: &Authority,
+    layout: &CertificateLayout,
+    days: u16,
+) -> Result<Vec<PlannedFile>, CommandError> {
     let mut files = Vec::new();
     for (at, holder) in holders.iter().enumerate() {
         if holders[..at].iter().any(|earlier| layout.dir_of(earlier) == layout.dir_of(holder)) {
@@ -147,14 +152,19 @@ fn files_of(holders: &[Holder], authority: &Authority, layout: &Layout, days: u1
 }
 
 impl Options {
-    fn layout(&self, seeds: Vec<String>) -> Result<Layout, CommandError> {
+    fn layout(&self, seeds: Vec<String>) -> Result<CertificateLayout, CommandError> {
         let absolute = |path: &Path| std::path::absolute(path).map_err(CommandError::local);
         let installed_at = self.installed_at.as_deref().map(absolute).transpose()?;
-        Ok(Layout { dir: absolute(&self.dir)?, installed_at, seeds })
+        Ok(CertificateLayout { dir: absolute(&self.dir)?, installed_at, seeds })
     }
 }
 
-fn report(holders: &[Holder], layout: &Layout, note: Option<String>, output: Output) -> Result<(), CommandError> {
+fn report(
+    holders: &[Holder],
+    layout: &CertificateLayout,
+    note: Option<String>,
+    output: Output,
+) -> Result<(), CommandError> {
     let row = |holder: &Holder| vec![holder.kind().to_owned(), holder.name().to_owned(), layout.settings_of(holder)];
     let rows: Vec<Vec<String>> = holders.iter().map(row).collect();
     let json = rows.iter().map(|row| json!({ "kind": row[0], "name": row[1], "settings": row[2] })).collect();

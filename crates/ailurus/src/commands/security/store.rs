@@ -8,7 +8,7 @@ use std::path::Path;
 
 use ailurus_client::error::plain;
 
-use super::layout::{File, Kind};
+use super::layout::{FileContentKind, PlannedFile};
 use crate::output::error::CommandError;
 
 pub(super) fn read(path: &Path) -> Result<String, CommandError> {
@@ -17,7 +17,7 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
 }
 
 /// Writes all `files`, or none if one of them exists.
-pub(super) fn create(files: &[File]) -> Result<(), CommandError> {
+pub(super) fn create(files: &[PlannedFile]) -> Result<(), CommandError> {
     if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
         return Err(CommandError::local(format!("{} exists already, so nothing was written", file.path.display()))
             .hint("issue-broker and issue-client use an existing CA, and with --renew replace a certificate"));
@@ -26,8 +26,8 @@ pub(super) fn create(files: &[File]) -> Result<(), CommandError> {
 }
 
 /// Replaces the keys and certificates among `files`, all of which must exist.
-pub(super) fn renew(files: &[File]) -> Result<(), CommandError> {
-    let mut renewed = files.iter().filter(|file| file.kind != Kind::Settings);
+pub(super) fn renew(files: &[PlannedFile]) -> Result<(), CommandError> {
+    let mut renewed = files.iter().filter(|file| file.kind != FileContentKind::Settings);
     if let Some(file) = renewed.clone().find(|file| !file.path.exists()) {
         return Err(CommandError::local(format!("{} does not exist, so nothing was renewed", file.path.display()))
             .hint("leave out --renew to issue the first certificate"));
@@ -36,21 +36,21 @@ pub(super) fn renew(files: &[File]) -> Result<(), CommandError> {
 }
 
 /// Replaces a file atomically, and keeps its owner: a running broker may read it at any time.
-fn replace(file: &File) -> io::Result<()> {
+fn replace(file: &PlannedFile) -> io::Result<()> {
     let (old, new) = (file.path.metadata()?, file.path.with_extension(format!("new-{}", std::process::id())));
     write_new(&new, file)?;
     let replaced = chown(&new, Some(old.uid()), Some(old.gid())).and_then(|()| fs::rename(&new, &file.path));
     replaced.inspect_err(|_| _ = fs::remove_file(&new))
 }
 
-fn write_new(path: &Path, file: &File) -> io::Result<()> {
+fn write_new(path: &Path, file: &PlannedFile) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path.parent().expect("each file is in a directory"))?;
-    let mode = if file.kind == Kind::Key { 0o600 } else { 0o644 };
+    let mode = if file.kind == FileContentKind::Key { 0o600 } else { 0o644 };
     let mut opened = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
     opened.write_all(file.text.as_bytes())?;
     opened.sync_all()
 }
 
-fn cannot_write(file: &File, error: &io::Error) -> CommandError {
+fn cannot_write(file: &PlannedFile, error: &io::Error) -> CommandError {
     CommandError::local(format!("cannot write {}: {}", file.path.display(), plain(error)))
 }

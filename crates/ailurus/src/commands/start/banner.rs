@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_broker::memory::MemoryPlan;
-use ailurus_broker::{Broker, BrokerOptions, Files, Mode};
+use ailurus_broker::{Broker, BrokerOptions, Mode, SegmentFileAccess};
 use ailurus_kafka::ClientListener;
 use ailurus_rt::{self as rt, PinState};
 use ailurus_security::SecurityProtocol;
@@ -17,12 +17,12 @@ use crate::args::units::show_bytes;
 /// Number of memory parts shown on one line.
 const PARTS_PER_LINE: usize = 4;
 
-fn describe_files(files: Files) -> &'static str {
+fn describe_files(files: SegmentFileAccess) -> &'static str {
     match files {
-        Files::Direct => "direct",
-        Files::BufferedByChoice => "buffered, because io.direct is false",
-        Files::BufferedByNeed => "buffered: the file system refuses O_DIRECT",
-        Files::Unknown => "unknown",
+        SegmentFileAccess::Direct => "direct",
+        SegmentFileAccess::BufferedByChoice => "buffered, because io.direct is false",
+        SegmentFileAccess::BufferedByNeed => "buffered: the file system refuses O_DIRECT",
+        SegmentFileAccess::Unknown => "unknown",
     }
 }
 
@@ -75,7 +75,7 @@ pub(crate) struct Banner {
     pub(crate) shards: u16,
     pub(crate) pin_state: PinState,
     pub(crate) backend: String,
-    pub(crate) files: Files,
+    pub(crate) files: SegmentFileAccess,
     pub(crate) memory: MemoryPlan,
     pub(crate) data_dir: String,
     pub(crate) started_in: Duration,
@@ -246,7 +246,7 @@ mod tests {
             shards: 2,
             pin_state: PinState::OwnCpus,
             backend: "io_uring".into(),
-            files: Files::Direct,
+            files: SegmentFileAccess::Direct,
             memory: MemoryPlan::new(224 << 20, 2, &Default::default()).unwrap(),
             data_dir: "/data".into(),
             started_in: Duration::from_millis(34),

@@ -36,7 +36,7 @@ struct Ports {
 }
 
 /// The process of one broker.
-struct Process {
+struct BrokerProcess {
     id: u16,
     ports: Ports,
     command: Command,
@@ -61,7 +61,7 @@ pub(crate) async fn run(options: BrokerOptions, count: u16, output: Output) -> R
     let mut processes = Vec::new();
     for (id, ports) in (1..).zip(all) {
         let mut command = command(&options, id, &ports, &seeds).map_err(system)?;
-        processes.push(Process { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
+        processes.push(BrokerProcess { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
     }
     let outcome = supervise(&mut processes, &options.config.log_dirs.join(","), output).await;
     for process in &mut processes {
@@ -142,11 +142,11 @@ fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::
     Ok(command)
 }
 
-async fn supervise(processes: &mut [Process], data_dir: &str, output: Output) -> Result<(), StartError> {
+async fn supervise(processes: &mut [BrokerProcess], data_dir: &str, output: Output) -> Result<(), StartError> {
     let mut signal = std::pin::pin!(rt::shutdown_signal());
     let mut serving = 0;
     while rt::timeout(INTERVAL, signal.as_mut()).await.is_err() {
-        processes.iter_mut().try_for_each(Process::keep_running)?;
+        processes.iter_mut().try_for_each(BrokerProcess::keep_running)?;
         while serving < processes.len() && processes[serving].serves().await {
             serving += 1;
             if serving == processes.len() {
@@ -158,7 +158,7 @@ async fn supervise(processes: &mut [Process], data_dir: &str, output: Output) ->
     Ok(())
 }
 
-impl Process {
+impl BrokerProcess {
     /// Returns whether the broker accepts connections, which is the last step of its start.
     async fn serves(&self) -> bool {
         rt::Conn::connect(self.ports.kafka).await.is_ok()
@@ -188,10 +188,10 @@ impl Process {
     }
 }
 
-fn banner(processes: &[Process], data_dir: &str, output: Output) -> String {
+fn banner(processes: &[BrokerProcess], data_dir: &str, output: Output) -> String {
     let bootstrap = processes.iter().map(|process| process.ports.kafka.to_string()).collect::<Vec<_>>().join(",");
     if output.is_json() {
-        let value = |Process { id, ports, child, .. }: &Process| {
+        let value = |BrokerProcess { id, ports, child, .. }: &BrokerProcess| {
             let listeners = ports.listeners.iter().map(|(name, addr)| json!({ "name": name, "address": addr }));
             let listeners: Value = listeners.collect();
             json!({ "node": id, "pid": child.id(), "kafka": ports.kafka, "listeners": listeners, "admin": ports.admin })
@@ -201,7 +201,7 @@ fn banner(processes: &[Process], data_dir: &str, output: Output) -> String {
             json!({ "kafka": bootstrap, "brokers": processes.iter().map(value).collect::<Value>() })
         );
     }
-    let row = |Process { id, ports, child, .. }: &Process| {
+    let row = |BrokerProcess { id, ports, child, .. }: &BrokerProcess| {
         let admin = ports.admin.map_or("off".to_owned(), |addr| format!("http://{addr}"));
         let kafka = match &ports.listeners[..] {
             [(name, addr)] if name == "PLAINTEXT" => addr.to_string(),

@@ -18,7 +18,7 @@ use crate::args::names;
 use crate::args::position::Position;
 use crate::args::resolve::{Bounds, TopicPartition, bounds, partitions_of, resolve};
 use crate::args::units::{counted, show_time_beside};
-use crate::commands::config::{Change, alter, in_units, source};
+use crate::commands::config::{ConfigEdits, alter, in_units, source};
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, tell};
@@ -26,20 +26,20 @@ use crate::session::Session;
 
 /// Commands for topics.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Topic {
+pub(crate) enum TopicCommand {
     /// Create topics.
-    Create(Create),
+    Create(CreateTopicArgs),
     /// List topics.
     #[command(visible_alias = "ls")]
-    List(List),
+    List(ListTopicsArgs),
     /// Show the partitions, offsets and settings of topics.
-    Describe(Describe),
+    Describe(DescribeTopicArgs),
     /// Change the settings of topics.
     #[command(visible_alias = "alter-config")]
-    Alter(Alter),
+    Alter(AlterTopicArgs),
     /// Delete topics with all their records.
     #[command(visible_alias = "rm")]
-    Delete(Delete),
+    Delete(DeleteTopicArgs),
     /// Add partitions to a topic.
     AddPartitions(AddPartitions),
     /// Delete the records before a position.
@@ -53,7 +53,7 @@ pub(crate) enum Topic {
 #[command(after_help = "Examples:\n  \
     ailurus topic create orders\n  \
     ailurus topic create orders -p 12 -c retention.ms=7d")]
-pub(crate) struct Create {
+pub(crate) struct CreateTopicArgs {
     /// Names of the topics.
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
@@ -76,7 +76,7 @@ pub(crate) struct Create {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus topic list\n  ailurus topic list 'orders-*'")]
-pub(crate) struct List {
+pub(crate) struct ListTopicsArgs {
     /// Only these topics. In a quoted pattern `*` matches any characters and `?` matches one.
     #[arg(value_name = "TOPIC")]
     patterns: Vec<String>,
@@ -87,7 +87,7 @@ pub(crate) struct List {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus topic describe orders\n  ailurus topic describe 'orders-*' --all")]
-pub(crate) struct Describe {
+pub(crate) struct DescribeTopicArgs {
     /// Topics to show. In a quoted pattern `*` matches any characters and `?` matches one.
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
@@ -101,12 +101,12 @@ pub(crate) struct Describe {
 #[command(after_help = "Examples:\n  \
     ailurus topic alter orders --set retention.ms=7d\n  \
     ailurus topic alter orders --delete retention.ms")]
-pub(crate) struct Alter {
+pub(crate) struct AlterTopicArgs {
     /// Names of the topics.
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
     #[command(flatten)]
-    change: Change,
+    change: ConfigEdits,
 }
 
 #[derive(Debug, Args)]
@@ -114,7 +114,7 @@ pub(crate) struct Alter {
     ailurus topic delete orders\n  \
     ailurus topic delete 'test-*' --dry-run\n  \
     ailurus topic delete 'test-*' --yes")]
-pub(crate) struct Delete {
+pub(crate) struct DeleteTopicArgs {
     /// Topics to delete. In a quoted pattern `*` matches any characters and `?` matches one.
     #[arg(required = true, value_name = "TOPIC")]
     topics: Vec<String>,
@@ -162,25 +162,25 @@ pub(crate) struct Trim {
     consent: Consent,
 }
 
-impl Topic {
+impl TopicCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
-            Topic::Create(create) => create.run(session).await,
-            Topic::List(list) => list.run(session).await,
-            Topic::Describe(describe) => describe.run(session).await,
-            Topic::Alter(change) => {
+            TopicCommand::Create(create) => create.run(session).await,
+            TopicCommand::List(list) => list.run(session).await,
+            TopicCommand::Describe(describe) => describe.run(session).await,
+            TopicCommand::Alter(change) => {
                 let topics = change.topics.into_iter().map(Resource::Topic).collect();
                 alter(session, topics, &change.change).await
             }
-            Topic::Delete(delete) => delete.run(session).await,
-            Topic::AddPartitions(add) => add.run(session).await,
-            Topic::Trim(trim) => trim.run(session).await,
-            Topic::SkipDamage(skip) => skip.run(session).await,
+            TopicCommand::Delete(delete) => delete.run(session).await,
+            TopicCommand::AddPartitions(add) => add.run(session).await,
+            TopicCommand::Trim(trim) => trim.run(session).await,
+            TopicCommand::SkipDamage(skip) => skip.run(session).await,
         }
     }
 }
 
-impl Create {
+impl CreateTopicArgs {
     /// Keeps the last value of each setting, so that a script can override its own defaults.
     fn drop_overridden(&mut self) {
         for (name, value) in std::mem::take(&mut self.configs) {
@@ -249,7 +249,7 @@ fn size(partitions: i32, replicas: i16) -> String {
     }
 }
 
-impl List {
+impl ListTopicsArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let metadata = session.client.metadata(None, false).await?;
         let wanted = |topic: &&TopicMetadata| match self.patterns.is_empty() {
@@ -278,7 +278,7 @@ fn list_report(topics: &[TopicMetadata]) -> (Value, Vec<Section>) {
     (json.collect(), sections)
 }
 
-impl Describe {
+impl DescribeTopicArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let names = names::expand(&session.client, &self.topics, false).await?;
         let metadata = session.client.metadata(Some(&names), false).await?;
@@ -378,7 +378,7 @@ fn list(ids: &[i32]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-impl Delete {
+impl DeleteTopicArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let wanted = names::expand(&session.client, &self.topics, self.if_exists).await?;
         let described = match wanted.is_empty() {

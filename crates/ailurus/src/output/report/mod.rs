@@ -77,29 +77,29 @@ impl Output {
 
     /// Returns a progress bar on standard error. It is hidden unless standard error is a terminal
     /// and the output is for people.
-    pub(crate) fn progress(self, progress: Progress) -> ProgressBar {
+    pub(crate) fn progress(self, progress: ProgressUnit) -> ProgressBar {
         if self.is_json() || !io::stderr().is_terminal() {
             return ProgressBar::hidden();
         }
         let (bar, template) = match progress {
-            Progress::Steps { total: Some(total), .. } => {
+            ProgressUnit::Steps { total: Some(total), .. } => {
                 (ProgressBar::new(total), "{percent}%  {human_pos} of {human_len} {msg}  {eta} left")
             }
-            Progress::Steps { total: None, .. } => (ProgressBar::no_length(), "{human_pos} {msg}"),
-            Progress::Bytes { total: Some(total) } => {
+            ProgressUnit::Steps { total: None, .. } => (ProgressBar::no_length(), "{human_pos} {msg}"),
+            ProgressUnit::Bytes { total: Some(total) } => {
                 (ProgressBar::new(total), "{percent}%  {binary_bytes} of {binary_total_bytes}  {eta} left")
             }
-            Progress::Bytes { total: None } => (ProgressBar::no_length(), "{binary_bytes}  {binary_bytes_per_sec}"),
+            ProgressUnit::Bytes { total: None } => (ProgressBar::no_length(), "{binary_bytes}  {binary_bytes_per_sec}"),
         };
         let style = ProgressStyle::with_template(template).expect("the templates are constants");
-        let unit = if let Progress::Steps { unit, .. } = progress { unit } else { "" };
+        let unit = if let ProgressUnit::Steps { unit, .. } = progress { unit } else { "" };
         bar.with_style(style).with_message(unit)
     }
 }
 
 /// The unit that a progress bar counts.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Progress {
+pub(crate) enum ProgressUnit {
     /// Records or other items, with their name.
     Steps { total: Option<u64>, unit: &'static str },
     /// Bytes of the input.
@@ -118,26 +118,26 @@ pub(crate) fn print(bytes: &[u8]) -> Result<(), CommandError> {
 }
 
 /// A message for standard error.
-pub(crate) trait Notice: Display {
+pub(crate) trait StderrMessage: Display {
     /// Whether the line breaks are layout. Otherwise they come from names, and are escaped.
     const HAS_LINES: bool = false;
 }
 
-impl Notice for ailurus_broker::StartError {
+impl StderrMessage for ailurus_broker::StartError {
     const HAS_LINES: bool = true;
 }
 
-impl Notice for String {}
+impl StderrMessage for String {}
 
-impl Notice for &str {}
+impl StderrMessage for &str {}
 
-impl Notice for CommandError {
+impl StderrMessage for CommandError {
     const HAS_LINES: bool = true;
 }
 
 /// Writes a message to standard error. A failure is ignored, because there is no other place to
 /// report it.
-pub(crate) fn tell<N: Notice>(notice: &N) {
+pub(crate) fn tell<N: StderrMessage>(notice: &N) {
     let kept: &[char] = if N::HAS_LINES { &['\n'] } else { &[] };
     let _ = writeln!(io::stderr(), "{}", escaped_except(&notice.to_string(), kept));
 }

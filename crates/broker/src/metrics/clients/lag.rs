@@ -40,11 +40,11 @@ pub(crate) fn gather_lag(
     })
 }
 
-type Part = BTreeMap<String, Vec<(i32, Range<i64>)>>;
+type OffsetRangesByTopic = BTreeMap<String, Vec<(i32, Range<i64>)>>;
 
 /// Returns the range of readable offsets of each partition that this shard leads.
-async fn readable_here(cluster: &Rc<ClusterShard>) -> Part {
-    let mut topics = Part::new();
+async fn readable_here(cluster: &Rc<ClusterShard>) -> OffsetRangesByTopic {
+    let mut topics = OffsetRangesByTopic::new();
     for partition in cluster.partitions() {
         rt::yield_if_needed().await;
         let state = cluster.state();
@@ -63,11 +63,11 @@ async fn readable_here(cluster: &Rc<ClusterShard>) -> Part {
 }
 
 /// Returns the range of readable offsets of each partition that another broker leads.
-async fn readable_elsewhere(cluster: &Rc<ClusterShard>) -> Part {
+async fn readable_elsewhere(cluster: &Rc<ClusterShard>) -> OffsetRangesByTopic {
     let leader = |id| cluster.leader(id).map(|(broker, _)| broker).filter(|broker| *broker != cluster.node());
     let mut ids: Vec<_> = cluster.state().topics().flat_map(|topic| topic.iter()).map(|(id, _)| id).collect();
     ids.retain(|id| leader(*id).is_some());
-    let mut topics = Part::new();
+    let mut topics = OffsetRangesByTopic::new();
     for at in cluster.positions(ids).await.iter().filter(|at| leader(at.partition) == Some(at.broker)) {
         if let Some(topic) = cluster.state().topic_by_id(at.partition.topic) {
             topics
@@ -80,7 +80,7 @@ async fn readable_elsewhere(cluster: &Rc<ClusterShard>) -> Part {
     topics
 }
 
-fn merge(parts: Vec<Part>) -> Readable {
+fn merge(parts: Vec<OffsetRangesByTopic>) -> Readable {
     let mut readable = Readable::new();
     for (topic, partitions) in parts.into_iter().flatten() {
         let all = readable.entry(topic).or_default();

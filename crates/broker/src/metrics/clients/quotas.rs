@@ -5,7 +5,7 @@ use std::rc::Rc;
 use ailurus_admin::{Family, Gather};
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{Outside, Sharded};
-use ailurus_security::quota::{Ledger, Limit};
+use ailurus_security::quota::{BudgetSource, Ledger};
 
 use crate::admin::gather::ask_first;
 
@@ -22,7 +22,7 @@ pub(crate) fn families(ledger: &Ledger) -> Vec<Family> {
         "ailurus_quota_throttled_clients",
         "Users, client ids and addresses that have waited within the last 30 seconds.",
     );
-    for name in Limit::names() {
+    for name in BudgetSource::names() {
         let total = ledger.total(name);
         let throttled = ledger.throttled().filter(|(budget, _)| budget.account.limit.name() == name).count();
         waits = waits.count(&[("quota", &name)], total.map_or(0, |total| total.count));

@@ -12,7 +12,7 @@ use crate::admin::gather::gather;
 
 /// The numbers of one shard.
 #[derive(Default)]
-pub(crate) struct Shard {
+pub(crate) struct ShardAuditMetrics {
     /// Every shard has the same outputs.
     pub(crate) outputs: Vec<(&'static str, OutputStats)>,
     pub(crate) refused: u64,
@@ -22,14 +22,16 @@ pub(crate) struct Shard {
 pub(crate) fn source(kafka: Sharded<KafkaShard>) -> Source {
     let outside = Outside::get();
     let ask = async |shard: Rc<KafkaShard>| {
-        shard.recorder().map(|recorder| Shard { outputs: recorder.stats(), refused: recorder.refused_count() })
+        shard
+            .recorder()
+            .map(|recorder| ShardAuditMetrics { outputs: recorder.stats(), refused: recorder.refused_count() })
     };
     Box::new(move || gather(outside.clone(), kafka, ask, families))
 }
 
 /// Sums up the numbers of the shards.
-pub(crate) fn families(shards: Vec<Option<Shard>>) -> Vec<Family> {
-    let shards: Vec<Shard> = shards.into_iter().flatten().collect();
+pub(crate) fn families(shards: Vec<Option<ShardAuditMetrics>>) -> Vec<Family> {
+    let shards: Vec<ShardAuditMetrics> = shards.into_iter().flatten().collect();
     let Some(first) = shards.first() else { return Vec::new() };
     let mut accepted = Family::counter("ailurus_audit_events_total", "Audit events that were accepted for an output.");
     let mut dropped = Family::counter(

@@ -264,13 +264,13 @@ fn shown(entry: ConfigEntry, synonyms: bool, documentation: bool) -> DescribeCon
 
 /// A resource that a request alters: its type and name in the request, and the change or the reason
 /// why it is refused.
-struct Wanted {
+struct AlteredResource {
     kind: i8,
     name: Str,
     change: Result<ConfigChange, Explained>,
 }
 
-impl Wanted {
+impl AlteredResource {
     fn new(request: &Request, named: &mut NamedCount, kind: i8, name: Str, how: Result<HowToAlter, Explained>) -> Self {
         let change = || {
             check(request, acl::Operation::AlterConfigs, kind, &name)?;
@@ -282,7 +282,7 @@ impl Wanted {
             let change = ConfigChange { resource: named.admit(request.shard(), resource)?, how };
             check_authorizer_mode(request, &change).map(|()| change)
         };
-        Wanted { change: change(), kind, name }
+        AlteredResource { change: change(), kind, name }
     }
 }
 
@@ -302,7 +302,7 @@ fn refusal_without_topic(request: &Request, name: &str, how: &HowToAlter, missin
 }
 
 /// Returns what each resource of a request asks for. Other tasks run in between.
-async fn all_wanted<T>(resources: Vec<T>, mut wanted: impl FnMut(T) -> Wanted) -> Vec<Wanted> {
+async fn all_wanted<T>(resources: Vec<T>, mut wanted: impl FnMut(T) -> AlteredResource) -> Vec<AlteredResource> {
     let mut all = Vec::new();
     for resource in resources {
         all.push(wanted(resource));
@@ -312,7 +312,7 @@ async fn all_wanted<T>(resources: Vec<T>, mut wanted: impl FnMut(T) -> Wanted) -
 }
 
 /// Applies all valid changes. Returns the result for each resource, in order.
-async fn alter(request: &Request, wanted: &[Wanted], validate_only: bool) -> Vec<Result<(), Explained>> {
+async fn alter(request: &Request, wanted: &[AlteredResource], validate_only: bool) -> Vec<Result<(), Explained>> {
     let twice = repeated(wanted.iter().map(|wanted| (wanted.kind, &wanted.name)));
     let mut results: Vec<Result<(), Explained>> = Vec::new();
     let mut changes = Vec::new();
@@ -361,11 +361,11 @@ pub(crate) async fn alter_configs(request: &mut Request, body: AlterConfigsReque
             (config.name.to_string(), config.value.map(|value| value.to_string()))
         };
         let how = HowToAlter::Replace(resource.configs.into_iter().map(pair).collect());
-        Wanted::new(request, &mut named, resource.resource_type, resource.resource_name, Ok(how))
+        AlteredResource::new(request, &mut named, resource.resource_type, resource.resource_name, Ok(how))
     };
     let wanted = all_wanted(body.resources, wanted).await;
     let results = alter(request, &wanted, body.validate_only).await;
-    let response = |(wanted, result): (Wanted, _)| {
+    let response = |(wanted, result): (AlteredResource, _)| {
         let (error_code, error_message) = told(result);
         alter_configs::AlterConfigsResourceResponse {
             error_code,
@@ -385,11 +385,11 @@ pub(crate) async fn incremental_alter_configs(
     let wanted = |resource: incremental_alter_configs::AlterConfigsResource| {
         let alterations = resource.configs.into_iter().map(alteration).collect::<Result<_, _>>();
         let how = alterations.map(HowToAlter::Incremental);
-        Wanted::new(request, &mut named, resource.resource_type, resource.resource_name, how)
+        AlteredResource::new(request, &mut named, resource.resource_type, resource.resource_name, how)
     };
     let wanted = all_wanted(body.resources, wanted).await;
     let results = alter(request, &wanted, body.validate_only).await;
-    let response = |(wanted, result): (Wanted, _)| {
+    let response = |(wanted, result): (AlteredResource, _)| {
         let (error_code, error_message) = told(result);
         incremental_alter_configs::AlterConfigsResourceResponse {
             error_code,

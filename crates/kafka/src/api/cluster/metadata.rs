@@ -25,7 +25,7 @@ use crate::api::cluster::topics::{copies_by_default, total_partitions};
 use crate::errors;
 use crate::request::Request;
 use crate::request::duplicates::once;
-use crate::routing::brokers::{Brokers, Node};
+use crate::routing::brokers::{BrokerDirectory, Node};
 use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
 
@@ -34,7 +34,7 @@ const AUTO_CREATE_TIME: Duration = Duration::from_secs(5);
 
 /// A topic as the request names it.
 #[derive(Clone, PartialEq, Eq, Hash)]
-enum Wanted {
+enum RequestedTopic {
     Name(Str),
     Id(TopicId),
 }
@@ -92,10 +92,10 @@ fn cluster_operations(request: &Request, is_asked: bool) -> i32 {
 
 /// Removes the names that the client may not describe, and returns their answers. This happens
 /// first, so that not even the time of the response shows whether these topics exist.
-fn take_denied(request: &Request, wanted: &mut Vec<Wanted>) -> Vec<MetadataResponseTopic> {
+fn take_denied(request: &Request, wanted: &mut Vec<RequestedTopic>) -> Vec<MetadataResponseTopic> {
     let mut denied = Vec::new();
     wanted.retain(|wanted| {
-        let Wanted::Name(name) = wanted else { return true };
+        let RequestedTopic::Name(name) = wanted else { return true };
         let right = request.check_topic(Operation::Describe, name);
         right.map_err(|denial| denied.push(refused(wanted, denial))).is_ok()
     });
@@ -103,21 +103,27 @@ fn take_denied(request: &Request, wanted: &mut Vec<Wanted>) -> Vec<MetadataRespo
 }
 
 /// Returns the answer with an error. It repeats the name or the id, and never adds the other one.
-fn refused(wanted: &Wanted, error_code: ErrorCode) -> MetadataResponseTopic {
+fn refused(wanted: &RequestedTopic, error_code: ErrorCode) -> MetadataResponseTopic {
     match wanted {
-        Wanted::Name(name) => MetadataResponseTopic { error_code, name: Some(name.clone()), ..Default::default() },
-        Wanted::Id(id) => MetadataResponseTopic { error_code, name: None, topic_id: *id, ..Default::default() },
+        RequestedTopic::Name(name) => {
+            MetadataResponseTopic { error_code, name: Some(name.clone()), ..Default::default() }
+        }
+        RequestedTopic::Id(id) => MetadataResponseTopic { error_code, name: None, topic_id: *id, ..Default::default() },
     }
 }
 
 /// Describes the `wanted` topics, whose names have been checked, or all topics that the client may
 /// describe.
-async fn describe_topics(request: &Request, wanted: Option<&[Wanted]>, create: bool) -> Vec<MetadataResponseTopic> {
+async fn describe_topics(
+    request: &Request,
+    wanted: Option<&[RequestedTopic]>,
+    create: bool,
+) -> Vec<MetadataResponseTopic> {
     let (cluster, brokers) = (request.cluster(), request.brokers());
     let is_alone = cluster.state().nodes().len() == 1;
-    let is_unknown = |wanted: &Wanted| match wanted {
-        Wanted::Name(name) => cluster.state().topic(name).is_none(),
-        Wanted::Id(id) => cluster.state().topic_by_id(*id).is_none(),
+    let is_unknown = |wanted: &RequestedTopic| match wanted {
+        RequestedTopic::Name(name) => cluster.state().topic(name).is_none(),
+        RequestedTopic::Id(id) => cluster.state().topic_by_id(*id).is_none(),
     };
     // A topic may just have been created through another broker.
     if !is_alone && wanted.is_none_or(|wanted| wanted.iter().any(is_unknown)) && !cluster.catch_up().await {
@@ -147,7 +153,7 @@ fn without_leader(topic: &MetadataResponseTopic) -> impl Iterator<Item = TopicId
 
 /// Returns the topics that the request names, or `None` for all topics. An empty list means all
 /// topics in version 0, null does in later versions.
-fn wanted(version: i16, body: &MetadataRequest) -> Result<Option<Vec<Wanted>>, ErrorCode> {
+fn wanted(version: i16, body: &MetadataRequest) -> Result<Option<Vec<RequestedTopic>>, ErrorCode> {
     let Some(topics) = &body.topics else { return Ok(None) };
     if version == 0 && topics.is_empty() {
         return Ok(None);
@@ -157,22 +163,22 @@ fn wanted(version: i16, body: &MetadataRequest) -> Result<Option<Vec<Wanted>>, E
         // clients must not use it.
         _ if topic.topic_id != TopicId::NONE && version < 12 => Err(ErrorCode::InvalidRequest),
         // The Java client sends an empty name with the id.
-        _ if topic.topic_id != TopicId::NONE => Ok(Wanted::Id(topic.topic_id)),
-        Some(name) => Ok(Wanted::Name(name.clone())),
+        _ if topic.topic_id != TopicId::NONE => Ok(RequestedTopic::Id(topic.topic_id)),
+        Some(name) => Ok(RequestedTopic::Name(name.clone())),
         None => Err(ErrorCode::InvalidRequest),
     };
     let wanted = topics.iter().map(each).collect::<Result<_, _>>()?;
     // As in Kafka, a topic that is named more than once is returned once.
-    Ok(Some(once(wanted, Wanted::clone)))
+    Ok(Some(once(wanted, RequestedTopic::clone)))
 }
 
 /// Creates the named topics that do not exist, if this is allowed. Returns the errors of the topics
 /// that still do not exist.
-async fn auto_create(request: &Request, wanted: &[Wanted], allowed: bool) -> HashMap<Str, ErrorCode> {
+async fn auto_create(request: &Request, wanted: &[RequestedTopic], allowed: bool) -> HashMap<Str, ErrorCode> {
     let cluster = request.cluster();
     let settings = cluster.settings();
-    let name = |wanted: &Wanted| match wanted {
-        Wanted::Name(name) if cluster.state().topic(name).is_none() => Some(name.clone()),
+    let name = |wanted: &RequestedTopic| match wanted {
+        RequestedTopic::Name(name) if cluster.state().topic(name).is_none() => Some(name.clone()),
         _ => None,
     };
     let mut missing: Vec<Str> = wanted.iter().filter_map(name).collect();
@@ -227,13 +233,17 @@ fn auto_created(shard: &KafkaShard, name: &str) -> NewTopic {
     NewTopic { name: name.into(), replication_factor: copies_by_default(shard), ..Default::default() }
 }
 
-fn describe_wanted(request: &Request, wanted: &Wanted, missing: &HashMap<Str, ErrorCode>) -> MetadataResponseTopic {
+fn describe_wanted(
+    request: &Request,
+    wanted: &RequestedTopic,
+    missing: &HashMap<Str, ErrorCode>,
+) -> MetadataResponseTopic {
     let state = request.cluster().state();
     let topic = match wanted {
-        Wanted::Name(name) => {
+        RequestedTopic::Name(name) => {
             state.topic(name).ok_or_else(|| missing.get(name).copied().unwrap_or(ErrorCode::UnknownTopicOrPartition))
         }
-        Wanted::Id(id) => {
+        RequestedTopic::Id(id) => {
             let topic = state.topic_by_id(*id).ok_or(ErrorCode::UnknownTopicId);
             topic.and_then(|topic| request.check_topic(Operation::Describe, &topic.name).map(|()| topic))
         }
@@ -241,7 +251,7 @@ fn describe_wanted(request: &Request, wanted: &Wanted, missing: &HashMap<Str, Er
     topic.map_or_else(|error_code| refused(wanted, error_code), |topic| describe(request.brokers(), topic))
 }
 
-fn describe(brokers: Brokers<'_>, topic: &Topic) -> MetadataResponseTopic {
+fn describe(brokers: BrokerDirectory<'_>, topic: &Topic) -> MetadataResponseTopic {
     MetadataResponseTopic {
         name: Some((&*topic.name).into()),
         topic_id: topic.id,
@@ -251,7 +261,11 @@ fn describe(brokers: Brokers<'_>, topic: &Topic) -> MetadataResponseTopic {
     }
 }
 
-fn describe_partition(brokers: Brokers<'_>, id: TopicIdPartition, state: &PartitionState) -> MetadataResponsePartition {
+fn describe_partition(
+    brokers: BrokerDirectory<'_>,
+    id: TopicIdPartition,
+    state: &PartitionState,
+) -> MetadataResponsePartition {
     let replicas = brokers.replicas(id, state);
     MetadataResponsePartition {
         error_code: if replicas.leader.is_some() { ErrorCode::None } else { ErrorCode::LeaderNotAvailable },

@@ -16,7 +16,7 @@ use ailurus_wire::{ErrorCode, Str};
 
 use crate::request::Request;
 use crate::request::duplicates::once;
-use crate::routing::brokers::Brokers;
+use crate::routing::brokers::BrokerDirectory;
 
 pub(crate) async fn describe_quorum(request: &mut Request, body: DescribeQuorumRequest) -> DescribeQuorumResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {
@@ -69,7 +69,7 @@ fn answer(topics: Vec<TopicData>, partition: impl Fn(i32) -> PartitionDataRespon
 }
 
 /// Describes the quorum. A member without a position has not answered, and is described with -1.
-fn describe(brokers: Brokers<'_>, view: &QuorumView, positions: &[ReplicaPosition]) -> PartitionDataResponse {
+fn describe(brokers: BrokerDirectory<'_>, view: &QuorumView, positions: &[ReplicaPosition]) -> PartitionDataResponse {
     let now = rt::unix_ms();
     let committed = positions.iter().map(|position| position.committed).fold(view.high_watermark, Ord::max);
     let member = |broker: &NodeId| {

@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane};
 
-use super::waits::{WaitKey, Waiting};
+use super::waits::{WaitKey, WaitingFetch};
 use crate::shard::KafkaShard;
 use crate::throttling::payer::paid_by;
 
@@ -26,7 +26,7 @@ impl<R> OwnerCall<R> {
     pub(crate) fn start<F: Future<Output = R> + 'static>(
         shard: &Rc<KafkaShard>,
         owner: ShardId,
-        work: impl FnOnce(Rc<KafkaShard>, Rc<Waiting>) -> F + Send + 'static,
+        work: impl FnOnce(Rc<KafkaShard>, Rc<WaitingFetch>) -> F + Send + 'static,
     ) -> Self
     where
         R: Send + 'static,

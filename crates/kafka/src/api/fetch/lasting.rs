@@ -25,7 +25,7 @@ use ailurus_rt::{self as rt, Notice, Permit};
 use super::calls::OwnerCall;
 use super::owner::{self, KEPT_PER_PARTITION, OwnerFetch, OwnerRead};
 use super::session::SentOffsets;
-use super::waits::Waiting;
+use super::waits::WaitingFetch;
 use crate::shard::KafkaShard;
 
 /// Longest time that a call lasts between two fetches. Its answer may hold memory for responses.
@@ -42,7 +42,7 @@ pub(crate) struct LastingWaits {
 }
 
 /// The part of a fetch for one owner.
-pub(super) struct Part<'a> {
+pub(super) struct FetchPart<'a> {
     pub(super) owner: ShardId,
     pub(super) fetch: OwnerFetch,
     /// The place of each partition in the request. [`LastingWaits::read`] reorders them to match
@@ -65,7 +65,7 @@ impl LastingWaits {
     pub(super) async fn read(
         self: &Rc<Self>,
         shard: &Rc<KafkaShard>,
-        parts: impl Iterator<Item = Part<'_>>,
+        parts: impl Iterator<Item = FetchPart<'_>>,
         wait: Duration,
     ) -> Vec<OwnerRead> {
         let mut calls = self.continue_or_start(shard, parts);
@@ -91,9 +91,13 @@ impl LastingWaits {
     }
 
     /// Returns a call for each part. Ends the earlier calls that are not among them.
-    fn continue_or_start<'a>(&self, shard: &Rc<KafkaShard>, parts: impl Iterator<Item = Part<'a>>) -> Vec<ReadCall> {
+    fn continue_or_start<'a>(
+        &self,
+        shard: &Rc<KafkaShard>,
+        parts: impl Iterator<Item = FetchPart<'a>>,
+    ) -> Vec<ReadCall> {
         let mut earlier = self.take();
-        let call = |Part { owner, fetch, places }| {
+        let call = |FetchPart { owner, fetch, places }| {
             let of_owner = earlier.iter().position(|call| call.owner == owner).map(|at| earlier.swap_remove(at));
             let waiting = of_owner.filter(|call| call.offsets.get().is_some());
             match waiting.and_then(|call| Some((fetch.rotation_to(&call.fetch)?, call))) {
@@ -153,7 +157,7 @@ impl ReadCall {
         assert!(fetch.deadline.is_none(), "a later fetch may continue the call");
         let (fetch, offsets) = (Arc::new(fetch), Notice::default());
         let sent = (fetch.clone(), offsets.clone());
-        let read = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
+        let read = move |owner: Rc<KafkaShard>, waiting: Rc<WaitingFetch>| async move {
             owner::fetch_here(&owner, &sent.0, &waiting, Some(sent.1)).await
         };
         ReadCall { owner, fetch, call: OwnerCall::start(shard, owner, read), offsets }

@@ -46,10 +46,10 @@ use crate::routing::brokers::{Node, Redirects};
 use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
 use calls::{OwnerCall, first_ends_the_others};
-use lasting::Part;
+use lasting::FetchPart;
 use owner::{Advice, KEPT_PER_PARTITION, OwnerFetch, OwnerRead, PartitionRead};
-use session::{Fetchable, Key, PartitionFetch, SentOffsets, SessionRequest, TopicKey};
-use waits::Waiting;
+use session::{Fetchable, PartitionFetch, PartitionKey, SentOffsets, SessionRequest, TopicKey};
+use waits::WaitingFetch;
 
 /// The value of `isolation_level` for `read_committed`.
 pub(crate) const READ_COMMITTED: i8 = 1;
@@ -69,13 +69,13 @@ const STAY_WITHOUT_MEMORY: Duration = Duration::from_secs(5);
 const ZSTD_VERSION_MIN: i16 = 10;
 
 /// One partition of a fetch, and the topic that it was resolved to.
-struct Item {
-    key: Key,
+struct FetchItem {
+    key: PartitionKey,
     target: Result<TopicIdPartition, ErrorCode>,
     partition_fetch: PartitionFetch,
 }
 
-impl Item {
+impl FetchItem {
     /// Returns whether the partition is denied. An unknown id counts too, since no ACL can name it.
     fn lacks_right(&self) -> bool {
         matches!(self.target, Err(ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicId))
@@ -86,7 +86,7 @@ impl Item {
 /// memory for a waiting fetch and earlier responses were not sent in time.
 pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<FetchResponse> {
     let shard = request.shard().clone();
-    let limits = Limits::of(&body, shard.settings().fetch_max_bytes as usize);
+    let limits = FetchLimits::of(&body, shard.settings().fetch_max_bytes as usize);
     let locality = Locality::of(shard.cluster(), &body.rack_id, &request.listener().name);
     let is_replica = body.replica_id >= 0 || body.replica_state.replica_id >= 0;
     let mut fetchable = match begin(request, body) {
@@ -95,7 +95,7 @@ pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<F
     };
     let (items, planned_at) = (plan(request, &fetchable, is_replica), shard.cluster().state().revision());
     // A client without rights must take neither sessions nor memory for waits from others.
-    let is_denied = request.has_authorizer() && items.iter().all(Item::lacks_right);
+    let is_denied = request.has_authorizer() && items.iter().all(FetchItem::lacks_right);
     if is_denied {
         shard.sessions().end(std::mem::take(&mut fetchable.session));
     }
@@ -158,27 +158,27 @@ pub(crate) async fn has_relocated(cluster: &ClusterShard, refused: &[TopicIdPart
 /// The limits of a fetch: how many bytes it returns, up to which offset, and how long it waits for
 /// how many bytes.
 #[derive(Clone, Copy)]
-struct Limits {
+struct FetchLimits {
     min_bytes: u64,
     max_bytes: usize,
     wait: Duration,
     read_committed: bool,
 }
 
-impl Limits {
+impl FetchLimits {
     fn of(body: &FetchRequest, most: usize) -> Self {
         let max_bytes = (body.max_bytes.max(0) as usize).min(most);
         let min_bytes = (body.min_bytes.max(0) as u64).min(max_bytes as u64);
         let wait = Duration::from_millis(u64::try_from(body.max_wait_ms).unwrap_or(0));
-        Limits { min_bytes, max_bytes, wait, read_committed: body.isolation_level == READ_COMMITTED }
+        FetchLimits { min_bytes, max_bytes, wait, read_committed: body.isolation_level == READ_COMMITTED }
     }
 
     fn returning_at_most(self, bytes: usize) -> Self {
-        Limits { min_bytes: self.min_bytes.min(bytes as u64), max_bytes: self.max_bytes.min(bytes), ..self }
+        FetchLimits { min_bytes: self.min_bytes.min(bytes as u64), max_bytes: self.max_bytes.min(bytes), ..self }
     }
 
     fn waiting_at_most(self, most: Duration) -> Self {
-        Limits { wait: self.wait.min(most), ..self }
+        FetchLimits { wait: self.wait.min(most), ..self }
     }
 }
 
@@ -198,7 +198,7 @@ fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> 
 /// Returns the wanted partitions and the forgotten ones. The topic names of the wanted partitions
 /// are copies. Those of the forgotten partitions are slices of the frame, because they are dropped
 /// soon.
-fn partition_fetches(body: &FetchRequest, by_id: bool) -> (Vec<(Key, PartitionFetch)>, Vec<Key>) {
+fn partition_fetches(body: &FetchRequest, by_id: bool) -> (Vec<(PartitionKey, PartitionFetch)>, Vec<PartitionKey>) {
     let topic_key = |name: Str, id: TopicId| if by_id { TopicKey::Id(id) } else { TopicKey::Name(name) };
     let mut partition_fetches = Vec::new();
     for topic in &body.topics {
@@ -221,9 +221,9 @@ fn partition_fetches(body: &FetchRequest, by_id: bool) -> (Vec<(Key, PartitionFe
 }
 
 /// Returns the number of bytes that a fetch of these partitions keeps while it waits.
-fn kept_bytes(items: &[Item]) -> u64 {
+fn kept_bytes(items: &[FetchItem]) -> u64 {
     let mut last = None;
-    let bytes = |item: &Item| {
+    let bytes = |item: &FetchItem| {
         // The partitions of a topic share one copy of its name.
         let name = match &item.key.0 {
             TopicKey::Name(name) if last.replace(name.as_ptr()) != Some(name.as_ptr()) => name.len(),
@@ -236,7 +236,7 @@ fn kept_bytes(items: &[Item]) -> u64 {
 
 /// Finds the partitions that the client may read. As in Kafka, a client that claims to be a replica
 /// needs a right on the cluster in place of those on the topics.
-fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item> {
+fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<FetchItem> {
     let state = request.cluster().state();
     let as_replica = is_replica.then(|| request.allows_cluster(Operation::ClusterAction));
     let find = |key: &TopicKey| -> Result<&Topic, ErrorCode> {
@@ -267,7 +267,7 @@ fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<Item>
             true => Ok(topic.partition(PartitionId(number))),
             false => Err(ErrorCode::UnknownTopicOrPartition),
         };
-        let item = |(key, partition_fetch): &(Key, PartitionFetch)| Item {
+        let item = |(key, partition_fetch): &(PartitionKey, PartitionFetch)| FetchItem {
             key: key.clone(),
             target: topic.and_then(|topic| target(topic, key.1)),
             partition_fetch: *partition_fetch,
@@ -286,7 +286,7 @@ fn stores_zstd(cluster: &ClusterShard, topic: &Topic) -> bool {
 
 /// Replaces the reads of the partitions to which the client has lost its right. `items` is a new
 /// plan of the same partitions.
-fn withhold_denied(items: &[Item], reads: &mut [PartitionRead]) {
+fn withhold_denied(items: &[FetchItem], reads: &mut [PartitionRead]) {
     for (item, read) in items.iter().zip(reads) {
         if let Err(denial @ ErrorCode::TopicAuthorizationFailed) = item.target {
             *read = PartitionRead::failed(denial);
@@ -300,7 +300,7 @@ type Owned = rt::Share<usize, (TopicIdPartition, PartitionFetch)>;
 
 /// Divides the partitions among the shards that own them. Partitions that do not exist, or that
 /// this broker does not have, are left out.
-fn by_owner(cluster: &ClusterShard, items: &[Item]) -> BTreeMap<ShardId, Owned> {
+fn by_owner(cluster: &ClusterShard, items: &[FetchItem]) -> BTreeMap<ShardId, Owned> {
     let owned = items.iter().enumerate().filter_map(|(place, item)| {
         let target = item.target.ok()?;
         Some((cluster.shard_of(target)?, place, (target, item.partition_fetch)))
@@ -310,11 +310,11 @@ fn by_owner(cluster: &ClusterShard, items: &[Item]) -> BTreeMap<ShardId, Owned> 
 
 async fn read_at_owners(
     request: &Request,
-    items: &[Item],
-    mut limits: Limits,
+    items: &[FetchItem],
+    mut limits: FetchLimits,
     locality: &Locality,
 ) -> (Vec<PartitionRead>, Vec<Foreign<Permit>>) {
-    let refused = |item: &Item| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
+    let refused = |item: &FetchItem| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
     let mut reads: Vec<PartitionRead> = items.iter().map(|item| PartitionRead::failed(refused(item))).collect();
     let (shard, mut owners) = (request.shard(), by_owner(request.cluster(), items));
     request.origin().note_owners(owners.keys().copied());
@@ -350,7 +350,7 @@ async fn call_owners(
     request: &Request,
     owners: &mut BTreeMap<ShardId, Owned>,
     count: usize,
-    Limits { min_bytes, max_bytes, wait, read_committed }: Limits,
+    FetchLimits { min_bytes, max_bytes, wait, read_committed }: FetchLimits,
     locality: &Locality,
 ) -> Vec<OwnerRead> {
     let shard = request.shard();
@@ -360,7 +360,7 @@ async fn call_owners(
         let (partitions, locality) = (std::mem::take(partitions), locality.clone());
         let max_bytes = share_of(max_bytes, places.len(), count);
         let fetch = OwnerFetch { partitions, min_bytes, max_bytes, deadline, locality, read_committed };
-        Part { owner: *owner, fetch, places }
+        FetchPart { owner: *owner, fetch, places }
     });
     match may_last {
         true => request.lasting_waits().read(shard, parts, wait).await,
@@ -368,8 +368,8 @@ async fn call_owners(
     }
 }
 
-fn start_read(shard: &Rc<KafkaShard>, Part { owner, fetch, .. }: Part<'_>) -> OwnerCall<OwnerRead> {
-    let read = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
+fn start_read(shard: &Rc<KafkaShard>, FetchPart { owner, fetch, .. }: FetchPart<'_>) -> OwnerCall<OwnerRead> {
+    let read = move |owner: Rc<KafkaShard>, waiting: Rc<WaitingFetch>| async move {
         owner::fetch_here(&owner, &fetch, &waiting, None).await
     };
     OwnerCall::start(shard, owner, read)
@@ -380,7 +380,7 @@ fn start_read(shard: &Rc<KafkaShard>, Part { owner, fetch, .. }: Part<'_>) -> Ow
 async fn wait_at_owners(
     shard: &Rc<KafkaShard>,
     owners: &BTreeMap<ShardId, Owned>,
-    Limits { min_bytes, read_committed, .. }: Limits,
+    FetchLimits { min_bytes, read_committed, .. }: FetchLimits,
     deadline: Instant,
     locality: &Locality,
 ) {
@@ -397,7 +397,7 @@ async fn wait_at_owners(
                 locality: locality.clone(),
                 read_committed,
             };
-            let look = move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| async move {
+            let look = move |owner: Rc<KafkaShard>, waiting: Rc<WaitingFetch>| async move {
                 owner::wait_here(owner.cluster(), fetch, &waiting).await
             };
             OwnerCall::start(shard, *owner, look)
@@ -439,7 +439,7 @@ fn trimmed(mut reads: Vec<PartitionRead>, limit: usize) -> Vec<PartitionRead> {
 fn respond(
     request: &Request,
     fetchable: &Fetchable,
-    items: &[Item],
+    items: &[FetchItem],
     reads: Vec<PartitionRead>,
     read_committed: bool,
 ) -> FetchResponse {
@@ -473,7 +473,7 @@ fn respond(
         }
     }
     if fetchable.session != 0 && !got_records.is_empty() {
-        let got_records: ailurus_base::HashSet<&Key> = got_records.into_iter().collect();
+        let got_records: ailurus_base::HashSet<&PartitionKey> = got_records.into_iter().collect();
         sessions.served(fetchable.session, |key| got_records.contains(key));
     }
     let endpoint = |node: Node| NodeEndpoint { node_id: node.id, host: node.host, port: node.port, rack: node.rack };
@@ -481,7 +481,7 @@ fn respond(
     response
 }
 
-fn push(response: &mut FetchResponse, key: &Key, data: PartitionData) {
+fn push(response: &mut FetchResponse, key: &PartitionKey, data: PartitionData) {
     let same_topic = |topic: &FetchableTopicResponse| match &key.0 {
         TopicKey::Name(name) => topic.topic == *name,
         TopicKey::Id(id) => topic.topic_id == *id,
@@ -498,7 +498,7 @@ fn push(response: &mut FetchResponse, key: &Key, data: PartitionData) {
     }
 }
 
-fn partition_data(shard: &KafkaShard, item: &Item, read: PartitionRead, read_committed: bool) -> PartitionData {
+fn partition_data(shard: &KafkaShard, item: &FetchItem, read: PartitionRead, read_committed: bool) -> PartitionData {
     let (diverging_epoch, preferred_read_replica) = match (read.advice, item.target) {
         (Some(Advice::Diverging(epoch, end_offset)), _) => (EpochEndOffset { epoch, end_offset }, -1),
         (Some(Advice::ReadFrom(broker)), Ok(target)) => (Default::default(), shard.brokers().node_of(broker, target)),

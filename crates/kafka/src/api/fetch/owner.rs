@@ -14,7 +14,7 @@ use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 
 use super::session::{PartitionFetch, SentOffsets};
-use super::waits::Waiting;
+use super::waits::WaitingFetch;
 use crate::errors;
 use crate::shard::KafkaShard;
 
@@ -80,7 +80,7 @@ pub(crate) struct OwnerRead {
 
 /// The amount of data that a fetch could read at its owner.
 #[derive(Clone, Copy)]
-pub(crate) struct Standing {
+pub(crate) struct ReadableAmount {
     /// Bytes that look readable. The first partition that has any counts with all of its bytes,
     /// every other one with at most its own limit.
     pub(crate) available: u64,
@@ -88,7 +88,7 @@ pub(crate) struct Standing {
     pub(crate) urgent: bool,
 }
 
-impl Standing {
+impl ReadableAmount {
     fn suffices(self, fetch: &OwnerFetch) -> bool {
         self.urgent || self.available >= fetch.min_bytes
     }
@@ -106,12 +106,12 @@ impl OwnerFetch {
     }
 
     /// Returns whether the deadline has passed, or the shard that asked has ended the wait.
-    fn is_over(&self, waiting: &Waiting) -> bool {
+    fn is_over(&self, waiting: &WaitingFetch) -> bool {
         waiting.has_ended() || self.deadline.is_some_and(|deadline| rt::now() >= deadline)
     }
 
     /// Waits for the next notification, or until the deadline.
-    async fn until_notified(&self, waiting: &Waiting) {
+    async fn until_notified(&self, waiting: &WaitingFetch) {
         match self.deadline {
             Some(deadline) => _ = rt::timeout(deadline - rt::now(), waiting.waiter().notified()).await,
             None => waiting.waiter().notified().await,
@@ -182,7 +182,7 @@ impl OwnerRead {
 pub(crate) async fn fetch_here(
     shard: &KafkaShard,
     fetch: &OwnerFetch,
-    waiting: &Waiting,
+    waiting: &WaitingFetch,
     notice: Option<Notice<Vec<SentOffsets>>>,
 ) -> OwnerRead {
     let cluster = shard.cluster();
@@ -212,7 +212,7 @@ pub(crate) async fn fetch_here(
 
 /// Waits like [`fetch_here`], but reads no records. Returns the amount of data that could be read
 /// then.
-pub(crate) async fn wait_here(cluster: &ClusterShard, fetch: OwnerFetch, waiting: &Waiting) -> Standing {
+pub(crate) async fn wait_here(cluster: &ClusterShard, fetch: OwnerFetch, waiting: &WaitingFetch) -> ReadableAmount {
     until_enough(cluster, &fetch, waiting, look(cluster, &fetch), &mut None).await
 }
 
@@ -239,10 +239,10 @@ fn register(cluster: &ClusterShard, fetch: &OwnerFetch, waiter: &Rc<Waiter>) -> 
 async fn until_enough(
     cluster: &ClusterShard,
     fetch: &OwnerFetch,
-    waiting: &Waiting,
-    mut standing: Standing,
+    waiting: &WaitingFetch,
+    mut standing: ReadableAmount,
     registered: &mut Option<Vec<WaiterRegistration>>,
-) -> Standing {
+) -> ReadableAmount {
     while !standing.suffices(fetch) && !fetch.is_over(waiting) {
         registered.get_or_insert_with(|| register(cluster, fetch, waiting.waiter()));
         fetch.until_notified(waiting).await;
@@ -251,8 +251,8 @@ async fn until_enough(
     standing
 }
 
-fn look(cluster: &ClusterShard, fetch: &OwnerFetch) -> Standing {
-    let mut standing = Standing { available: 0, urgent: false };
+fn look(cluster: &ClusterShard, fetch: &OwnerFetch) -> ReadableAmount {
+    let mut standing = ReadableAmount { available: 0, urgent: false };
     for (target, partition_fetch) in &fetch.partitions {
         match cluster.partition(*target) {
             Some(partition) if check(cluster, &partition, partition_fetch, &fetch.locality).is_ok() => {
@@ -272,7 +272,7 @@ fn look(cluster: &ClusterShard, fetch: &OwnerFetch) -> Standing {
     standing
 }
 
-async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: Standing) -> OwnerRead {
+async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: ReadableAmount) -> OwnerRead {
     let memory = shard.admission().for_answers();
     let wanted = (fetch.max_bytes as u64).min(shard.admission().answer_bytes_max());
     let mut permit = memory.try_acquire(wanted);

@@ -40,7 +40,7 @@ pub(crate) enum TopicKey {
 }
 
 /// A partition as the client identifies it.
-pub(crate) type Key = (TopicKey, i32);
+pub(crate) type PartitionKey = (TopicKey, i32);
 
 /// The part of a fetch request that concerns one partition: the wanted offset, the limit and the
 /// known epochs.
@@ -60,19 +60,19 @@ pub(crate) struct SentOffsets {
     pub(crate) log_start: i64,
 }
 
-struct Entry {
+struct CachedPartition {
     partition_fetch: PartitionFetch,
     told: Option<SentOffsets>,
 }
 
 /// One fetch session.
-pub(crate) struct Session {
+pub(crate) struct FetchSession {
     principal: Principal,
     epoch: i32,
-    partitions: HashMap<Key, Entry>,
+    partitions: HashMap<PartitionKey, CachedPartition>,
     /// The order in which partitions are served. Partitions that returned records move to the end,
     /// so that none starves.
-    order: Vec<Key>,
+    order: Vec<PartitionKey>,
     last_used: Instant,
 }
 
@@ -82,7 +82,7 @@ pub(crate) struct Sessions {
     partitions_max: usize,
     /// Number of partitions in all sessions together.
     partitions: usize,
-    by_id: HashMap<i32, Session>,
+    by_id: HashMap<i32, FetchSession>,
 }
 
 /// The principal, the session id and the epoch of a request.
@@ -100,7 +100,7 @@ pub(crate) struct Fetchable {
     pub(crate) session: i32,
     /// Whether the response contains only the partitions with news.
     pub(crate) incremental: bool,
-    pub(crate) partitions: Vec<(Key, PartitionFetch)>,
+    pub(crate) partitions: Vec<(PartitionKey, PartitionFetch)>,
 }
 
 impl Sessions {
@@ -122,8 +122,8 @@ impl Sessions {
     pub(crate) fn begin(
         &mut self,
         asked: SessionRequest<'_>,
-        partition_fetches: Vec<(Key, PartitionFetch)>,
-        forgotten: &[Key],
+        partition_fetches: Vec<(PartitionKey, PartitionFetch)>,
+        forgotten: &[PartitionKey],
         now: Instant,
         new_id: impl FnMut() -> i32,
     ) -> Result<Fetchable, ErrorCode> {
@@ -145,8 +145,8 @@ impl Sessions {
     fn go_on(
         &mut self,
         asked: SessionRequest<'_>,
-        partition_fetches: Vec<(Key, PartitionFetch)>,
-        forgotten: &[Key],
+        partition_fetches: Vec<(PartitionKey, PartitionFetch)>,
+        forgotten: &[PartitionKey],
         now: Instant,
     ) -> Result<Fetchable, ErrorCode> {
         let session = self.by_id.get_mut(&asked.id).filter(|session| session.principal == *asked.principal);
@@ -154,7 +154,7 @@ impl Sessions {
         if session.epoch != asked.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
-        let names = |key: &Key| matches!(key.0, TopicKey::Name(_));
+        let names = |key: &PartitionKey| matches!(key.0, TopicKey::Name(_));
         let known = session.order.first().map(names);
         if partition_fetches.iter().any(|(key, _)| known.is_some_and(|known| known != names(key))) {
             return Err(ErrorCode::FetchSessionTopicIdError);
@@ -186,12 +186,12 @@ impl Sessions {
     }
 
     /// Removes a session and returns it, so that it can move with its connection.
-    pub(crate) fn take(&mut self, id: i32) -> Option<Session> {
+    pub(crate) fn take(&mut self, id: i32) -> Option<FetchSession> {
         self.by_id.remove(&id).inspect(|session| self.partitions -= session.order.len())
     }
 
     /// Adds a session from another shard. Drops it if there is no space, or its id is in use.
-    pub(crate) fn adopt(&mut self, id: i32, session: Session, now: Instant) {
+    pub(crate) fn adopt(&mut self, id: i32, session: FetchSession, now: Instant) {
         if !self.by_id.contains_key(&id) && self.make_space(session.order.len(), now) {
             self.partitions += session.order.len();
             self.by_id.insert(id, session);
@@ -214,7 +214,7 @@ impl Sessions {
     fn open(
         &mut self,
         principal: &Principal,
-        partition_fetches: &[(Key, PartitionFetch)],
+        partition_fetches: &[(PartitionKey, PartitionFetch)],
         now: Instant,
         mut new_id: impl FnMut() -> i32,
     ) -> i32 {
@@ -225,7 +225,7 @@ impl Sessions {
         while id <= 0 || self.by_id.contains_key(&id) {
             id = new_id();
         }
-        let mut session = Session {
+        let mut session = FetchSession {
             principal: principal.clone(),
             epoch: 1,
             partitions: HashMap::default(),
@@ -248,7 +248,7 @@ impl Sessions {
 
     /// Records what the response contains about a partition. Returns whether the partition must be
     /// in the response even if it has no records.
-    pub(crate) fn is_news(&mut self, session: i32, key: &Key, told: Option<SentOffsets>) -> bool {
+    pub(crate) fn is_news(&mut self, session: i32, key: &PartitionKey, told: Option<SentOffsets>) -> bool {
         let Some(entry) = self.by_id.get_mut(&session).and_then(|session| session.partitions.get_mut(key)) else {
             return true;
         };
@@ -260,7 +260,7 @@ impl Sessions {
     }
 
     /// Moves the partitions that returned records to the end of the order.
-    pub(crate) fn served(&mut self, session: i32, mut got_records: impl FnMut(&Key) -> bool) {
+    pub(crate) fn served(&mut self, session: i32, mut got_records: impl FnMut(&PartitionKey) -> bool) {
         if let Some(session) = self.by_id.get_mut(&session) {
             let (served, waiting): (Vec<_>, Vec<_>) = session.order.drain(..).partition(|key| got_records(key));
             session.order = waiting;
@@ -269,8 +269,8 @@ impl Sessions {
     }
 }
 
-impl Session {
-    fn partition_fetch(&mut self, partition_fetches: impl IntoIterator<Item = (Key, PartitionFetch)>) {
+impl FetchSession {
+    fn partition_fetch(&mut self, partition_fetches: impl IntoIterator<Item = (PartitionKey, PartitionFetch)>) {
         // The partitions of a topic follow each other in the list and share one copy of its name.
         let mut last: Option<TopicKey> = None;
         for (key, partition_fetch) in partition_fetches {
@@ -281,13 +281,13 @@ impl Session {
                     let topic = last.take().filter(|last| *last == topic).unwrap_or_else(|| topic.detached());
                     last = Some(topic.clone());
                     self.order.push((topic.clone(), partition));
-                    self.partitions.insert((topic, partition), Entry { partition_fetch, told: None });
+                    self.partitions.insert((topic, partition), CachedPartition { partition_fetch, told: None });
                 }
             }
         }
     }
 
-    fn forget(&mut self, forgotten: &[Key]) {
+    fn forget(&mut self, forgotten: &[PartitionKey]) {
         if forgotten.is_empty() {
             return;
         }
@@ -317,7 +317,7 @@ fn next_epoch(epoch: i32) -> i32 {
 mod tests {
     use super::*;
 
-    fn key(partition: i32) -> Key {
+    fn key(partition: i32) -> PartitionKey {
         (TopicKey::Name(Str::from_static("t")), partition)
     }
 
@@ -325,7 +325,7 @@ mod tests {
         PartitionFetch { offset, max_bytes: 1, current_leader_epoch: -1, last_fetched_epoch: -1 }
     }
 
-    fn partition_fetches(partitions: &[i32]) -> Vec<(Key, PartitionFetch)> {
+    fn partition_fetches(partitions: &[i32]) -> Vec<(PartitionKey, PartitionFetch)> {
         partitions.iter().map(|partition| (key(*partition), partition_fetch(0))).collect()
     }
 
@@ -336,7 +336,7 @@ mod tests {
         forgotten: &[i32],
         now: Instant,
     ) -> Result<(i32, Vec<i32>), ErrorCode> {
-        let forgotten: Vec<Key> = forgotten.iter().copied().map(key).collect();
+        let forgotten: Vec<PartitionKey> = forgotten.iter().copied().map(key).collect();
         let mut next = sessions.len() as i32;
         let new_id = || {
             next += 1;
@@ -434,7 +434,7 @@ mod tests {
                 || 1,
             )
             .expect("a new session");
-        let address = |(key, _): &Key| match key {
+        let address = |(key, _): &PartitionKey| match key {
             TopicKey::Name(name) => name.as_str().as_ptr(),
             TopicKey::Id(_) => panic!("it has a name"),
         };

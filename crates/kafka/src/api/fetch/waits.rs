@@ -14,12 +14,12 @@ pub(crate) type WaitKey = (ShardId, u64);
 
 /// A fetch that waits at this shard.
 #[derive(Default)]
-pub(crate) struct Waiting {
+pub(crate) struct WaitingFetch {
     waiter: Rc<Waiter>,
     ended: Cell<bool>,
 }
 
-impl Waiting {
+impl WaitingFetch {
     /// Returns the waiter that the partitions of the fetch, or the end of the wait, notify.
     pub(crate) fn waiter(&self) -> &Rc<Waiter> {
         &self.waiter
@@ -34,7 +34,7 @@ impl Waiting {
 /// The waits of one shard: those of other shards here, and the numbers for its own elsewhere.
 #[derive(Default)]
 pub(crate) struct Waits {
-    waiting: RefCell<HashMap<WaitKey, Rc<Waiting>>>,
+    waiting: RefCell<HashMap<WaitKey, Rc<WaitingFetch>>>,
     next: Cell<u64>,
 }
 
@@ -45,7 +45,7 @@ impl Waits {
     }
 
     /// Registers a fetch that starts to wait here.
-    pub(crate) fn enter(&self, key: WaitKey) -> Rc<Waiting> {
+    pub(crate) fn enter(&self, key: WaitKey) -> Rc<WaitingFetch> {
         self.waiting.borrow_mut().entry(key).or_default().clone()
     }
 

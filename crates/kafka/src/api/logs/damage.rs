@@ -15,7 +15,7 @@ use crate::request::{Request, enqueued};
 use crate::routing::partitions::{self, ask_leaders};
 
 /// The damage that was found or removed, or the reason of a failure as text.
-type Outcome = Result<Vec<DamagedRange>, String>;
+type DamageResult = Result<Vec<DamagedRange>, String>;
 
 pub(crate) async fn skip_damage(request: &mut Request, body: SkipDamageRequest) -> SkipDamageResponse {
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
@@ -40,7 +40,10 @@ pub(crate) async fn skip_damage(request: &mut Request, body: SkipDamageRequest) 
     }
 }
 
-async fn look_or_skip(partition: Rc<Partition>, (at, only_look): (Option<Offset>, bool)) -> Result<Outcome, ErrorCode> {
+async fn look_or_skip(
+    partition: Rc<Partition>,
+    (at, only_look): (Option<Offset>, bool),
+) -> Result<DamageResult, ErrorCode> {
     if partition.replica().voters_count() > 1 {
         let known = partition.damage(at).await.map_err(|_| ErrorCode::KafkaStorageError)?;
         if known.iter().any(|damage| partition.replica().may_repair(damage)) {

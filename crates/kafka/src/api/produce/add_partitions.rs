@@ -20,8 +20,8 @@ use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::ProduceResponse;
 
-use super::response::{Failure, Place, fill};
-use super::verify::Item;
+use super::response::{AppendFailure, RequestPosition, fill};
+use super::verify::ProduceItem;
 use crate::api::coordinator::transactions;
 use crate::errors;
 use crate::request::Request;
@@ -37,16 +37,19 @@ const ADDS_VERSION_MIN: i16 = 12;
 pub(crate) async fn add_partitions(
     request: &Request,
     id: Option<&str>,
-    mut items: Vec<Item>,
+    mut items: Vec<ProduceItem>,
     response: &mut ProduceResponse,
-) -> Vec<Item> {
+) -> Vec<ProduceItem> {
     let mut producers = items.iter().filter_map(producer_of);
     let Some(producer) = producers.next() else { return items };
     let refused = match id {
-        None => Failure::because(ErrorCode::TransactionalIdAuthorizationFailed, "the request has no transactional id"),
-        Some(_) if producers.any(|other| other != producer) => {
-            Failure::because(ErrorCode::InvalidProducerIdMapping, "the batches have different producer ids or epochs")
+        None => {
+            AppendFailure::because(ErrorCode::TransactionalIdAuthorizationFailed, "the request has no transactional id")
         }
+        Some(_) if producers.any(|other| other != producer) => AppendFailure::because(
+            ErrorCode::InvalidProducerIdMapping,
+            "the batches have different producer ids or epochs",
+        ),
         Some(id) => {
             for _ in 0..VERIFICATIONS_MAX {
                 let unverified = unverified(request.cluster(), producer, &items).await;
@@ -63,7 +66,7 @@ pub(crate) async fn add_partitions(
     items
 }
 
-fn producer_of(item: &Item) -> Option<ProducerIdAndEpoch> {
+fn producer_of(item: &ProduceItem) -> Option<ProducerIdAndEpoch> {
     let header = &item.batch.header;
     header.is_transactional().then_some(ProducerIdAndEpoch { id: header.producer_id, epoch: header.producer_epoch })
 }
@@ -73,7 +76,7 @@ fn producer_of(item: &Item) -> Option<ProducerIdAndEpoch> {
 async fn unverified(
     cluster: &ClusterShard,
     producer: ProducerIdAndEpoch,
-    items: &[Item],
+    items: &[ProduceItem],
 ) -> Vec<(usize, VerificationGuard)> {
     let transactional = items.iter().enumerate().filter(|(_, item)| producer_of(item).is_some());
     let (places, wanted): (Vec<_>, _) =
@@ -93,7 +96,7 @@ async fn verify(
     id: &str,
     producer: ProducerIdAndEpoch,
     unverified: &[(usize, VerificationGuard)],
-    items: &mut Vec<Item>,
+    items: &mut Vec<ProduceItem>,
     response: &mut ProduceResponse,
 ) {
     let how =
@@ -112,9 +115,9 @@ async fn verify(
         Err(error) => {
             transactions::note_refusal(request, error);
             let (code, message) = errors::of_add_partitions(error, request.version() >= ABORTABLE_VERSION_MIN);
-            let places: BTreeSet<Place> = unverified.iter().map(|(index, _)| items[*index].place).collect();
-            let refused: Vec<Item> = items.extract_if(.., |item| places.contains(&item.place)).collect();
-            fill(response, refused.iter().map(|item| (item.place, Err(Failure::because(code, message)))));
+            let places: BTreeSet<RequestPosition> = unverified.iter().map(|(index, _)| items[*index].place).collect();
+            let refused: Vec<ProduceItem> = items.extract_if(.., |item| places.contains(&item.place)).collect();
+            fill(response, refused.iter().map(|item| (item.place, Err(AppendFailure::because(code, message)))));
             if code == ErrorCode::NotEnoughReplicas {
                 note_refused(request.cluster(), refused).await;
             }
@@ -123,7 +126,7 @@ async fn verify(
 }
 
 /// Tells the partitions that these batches will be sent again, so that no later one overtakes them.
-async fn note_refused(cluster: &ClusterShard, items: Vec<Item>) {
+async fn note_refused(cluster: &ClusterShard, items: Vec<ProduceItem>) {
     let wanted = items.into_iter().map(|item| Ok((item.target, item.batch))).collect();
     let note = |partition: Rc<Partition>, batch| {
         partition.refused(&batch, rt::unix_ms());

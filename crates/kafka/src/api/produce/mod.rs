@@ -31,8 +31,8 @@ use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
 use crate::throttling::payer::paid_by;
 use owner::{append_all, before, late};
-use response::{Failure, ItemResult, Place, errors, fill};
-use verify::{Item, accept};
+use response::{AppendFailure, ItemResult, RequestPosition, errors, fill};
+use verify::{ProduceItem, accept};
 
 /// The first version whose responses name leaders.
 const HINTS_VERSION_MIN: i16 = 10;
@@ -127,11 +127,11 @@ async fn name_leaders(request: &Request, response: &mut ProduceResponse) {
 /// it is ready, so that the request holds no memory for one batch while it waits for more.
 async fn recompress_and_send(
     shard: &KafkaShard,
-    items: Vec<Item>,
+    items: Vec<ProduceItem>,
     policy: AckPolicy,
     frame: Option<Arc<Foreign<Permit>>>,
     response: &mut ProduceResponse,
-) -> Vec<(Vec<Place>, rt::Call<Vec<ItemResult>>)> {
+) -> Vec<(Vec<RequestPosition>, rt::Call<Vec<ItemResult>>)> {
     let mut calls = Vec::new();
     for mut item in items {
         match recompress::recompress(shard.cluster(), &mut item).await {
@@ -150,16 +150,16 @@ async fn recompress_and_send(
 /// order of the request. Enters the partitions that this broker does not have in `response`.
 fn send_to_owners(
     shard: &KafkaShard,
-    items: Vec<Item>,
+    items: Vec<ProduceItem>,
     policy: AckPolicy,
     permit: Option<Arc<Foreign<Permit>>>,
     response: &mut ProduceResponse,
-) -> Vec<(Vec<Place>, rt::Call<Vec<ItemResult>>)> {
+) -> Vec<(Vec<RequestPosition>, rt::Call<Vec<ItemResult>>)> {
     let (cluster, payer) = (shard.cluster(), shard.accounts().payer());
     let owned = items.into_iter().filter_map(|item| match cluster.shard_of(item.target) {
         Some(owner) => Some((owner, item.place, item)),
         None => {
-            fill(response, [(item.place, Err(Failure::of(ErrorCode::NotLeaderOrFollower)))]);
+            fill(response, [(item.place, Err(AppendFailure::of(ErrorCode::NotLeaderOrFollower)))]);
             None
         }
     });

@@ -12,8 +12,8 @@ use ailurus_record::{Limits, RecordStream, VerifiedBatch};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::ErrorCode;
 
-use super::response::{Failure, ItemResult, Outcome};
-use super::verify::{ForProducer, Item};
+use super::response::{AppendFailure, ItemResult, OwnerAppendResult};
+use super::verify::{ForProducer, ProduceItem};
 use crate::errors;
 
 /// Runs `work`. Returns `None` if `deadline` passes before `work` ends.
@@ -24,8 +24,8 @@ pub(crate) async fn before<F: Future>(deadline: Option<Instant>, work: F) -> Opt
     }
 }
 
-pub(crate) fn late() -> Failure {
-    Failure::of(ErrorCode::RequestTimedOut)
+pub(crate) fn late() -> AppendFailure {
+    AppendFailure::of(ErrorCode::RequestTimedOut)
 }
 
 /// Runs at the owner: appends all batches in one step, then waits for their acknowledgements. If
@@ -33,7 +33,7 @@ pub(crate) fn late() -> Failure {
 /// whose followers are far behind are appended later, in order.
 pub(crate) async fn append_all(
     owner: Rc<ClusterShard>,
-    batches: Vec<Item>,
+    batches: Vec<ProduceItem>,
     policy: AckPolicy,
     permit: Option<Arc<Foreign<Permit>>>,
 ) -> Vec<ItemResult> {
@@ -41,7 +41,7 @@ pub(crate) async fn append_all(
     let acks = policy.acks;
     let now = rt::unix_ms();
     if space.is_none() {
-        let refuse = |Item { target, batch, .. }: &Item| {
+        let refuse = |ProduceItem { target, batch, .. }: &ProduceItem| {
             if let Some(partition) = owner.partition(*target) {
                 partition.refused(batch, now);
             }
@@ -61,7 +61,7 @@ pub(crate) async fn append_all(
         appended.push(append(&owner, partition, &item, acks, now));
         // Batches are dropped here, because the tail has its own copy. Those with faulty records
         // are kept, so that the response can name all of these records.
-        if let Err(Failure { records, .. }) = &appended[place]
+        if let Err(AppendFailure { records, .. }) = &appended[place]
             && !records.is_empty()
             // The permit of a recompressed batch must not wait for more memory of its budget.
             && !item.has_own_codec
@@ -91,10 +91,10 @@ pub(crate) async fn append_all(
 
 async fn append_when_due(
     owner: &ClusterShard,
-    item: &Item,
+    item: &ProduceItem,
     slot: BacklogSlot,
     policy: AckPolicy,
-) -> Result<(Rc<Partition>, AppendedBatch), Failure> {
+) -> Result<(Rc<Partition>, AppendedBatch), AppendFailure> {
     let due = async {
         slot.until_due().await;
         owner.until_space().await;
@@ -114,15 +114,15 @@ async fn append_when_due(
 fn append(
     owner: &ClusterShard,
     partition: Option<Rc<Partition>>,
-    Item { batch, confirmed, .. }: &Item,
+    ProduceItem { batch, confirmed, .. }: &ProduceItem,
     acks: Acks,
     now: i64,
-) -> Result<(Rc<Partition>, AppendedBatch), Failure> {
+) -> Result<(Rc<Partition>, AppendedBatch), AppendFailure> {
     let partition = partition.filter(|partition| partition.is_leader());
-    let partition = partition.ok_or_else(|| Failure::of(ErrorCode::NotLeaderOrFollower))?;
+    let partition = partition.ok_or_else(|| AppendFailure::of(ErrorCode::NotLeaderOrFollower))?;
     if partition.lacks_replicas(acks, || in_sync_min(owner, &partition)) {
         partition.refused(batch, now);
-        return Err(Failure::of(ErrorCode::NotEnoughReplicas));
+        return Err(AppendFailure::of(ErrorCode::NotEnoughReplicas));
     }
     let outcome = match confirmed {
         Some(confirmed) => partition.append_confirmed(batch, AppendOrigin::Client, now, **confirmed),
@@ -145,12 +145,12 @@ async fn until_acked(owner: &ClusterShard, partition: &Partition, appended: Appe
         true => Box::pin(partition.until_committed(appended.receipt)).await,
         false => partition.until_acked(appended.receipt, acks).await,
     };
-    errors::of_ack(outcome).map_err(Failure::of)?;
+    errors::of_ack(outcome).map_err(AppendFailure::of)?;
     if partition.needs_more_than_majority(acks) {
         let copied = Box::pin(partition.until_enough_copies(appended.receipt, move || in_sync_min(owner, partition)));
-        copied.await.map_err(|_| Failure::of(ErrorCode::NotEnoughReplicasAfterAppend))?;
+        copied.await.map_err(|_| AppendFailure::of(ErrorCode::NotEnoughReplicasAfterAppend))?;
     }
-    Ok(Outcome {
+    Ok(OwnerAppendResult {
         base_offset: appended.receipt.base.0,
         log_append_time: appended.log_append_time.unwrap_or(-1),
         log_start: partition.log_start().0,

@@ -11,8 +11,8 @@ use ailurus_rt::{self as rt, Permit};
 use ailurus_settings::{CompressionType, TopicConfig};
 use ailurus_wire::ErrorCode;
 
-use super::response::Failure;
-use super::verify::{ForProducer, Item, batch_bytes_max, too_large};
+use super::response::AppendFailure;
+use super::verify::{ForProducer, ProduceItem, batch_bytes_max, too_large};
 
 /// Returns how the batches of a topic are compressed; `None` if they stay as they were sent.
 pub(crate) fn compression_of(topic: &Topic, config: &TopicConfig) -> Option<Compression> {
@@ -31,10 +31,14 @@ pub(crate) fn compression_of(topic: &Topic, config: &TopicConfig) -> Option<Comp
 
 /// Gives the batch of `item` the codec of its topic. Returns the permit for the new batch; `None`
 /// if the batch has that codec already.
-pub(super) async fn recompress(cluster: &ClusterShard, item: &mut Item) -> Result<Option<Permit>, Failure> {
+pub(super) async fn recompress(
+    cluster: &ClusterShard,
+    item: &mut ProduceItem,
+) -> Result<Option<Permit>, AppendFailure> {
     let (to, bytes_max) = {
         let state = cluster.state();
-        let topic = state.topic_by_id(item.target.topic).ok_or(Failure::of(ErrorCode::UnknownTopicOrPartition))?;
+        let topic =
+            state.topic_by_id(item.target.topic).ok_or(AppendFailure::of(ErrorCode::UnknownTopicOrPartition))?;
         let config = cluster.topic_config(topic);
         if config.cleanup_policy.compact && item.batch.first_null_key.is_some() {
             // The owner refuses the batch, and names the records without a key.
@@ -49,7 +53,7 @@ pub(super) async fn recompress(cluster: &ClusterShard, item: &mut Item) -> Resul
         RecordError::Grown { .. } => {
             too_large(bytes_max, format_args!("the batch with the topic's compression.type ({})", to.codec.name()))
         }
-        error => Failure::from(error),
+        error => AppendFailure::from(error),
     })?;
     item.batch = batch;
     Ok(permit.map(|mut permit| permit.split(item.batch.bytes.len() as u64)))

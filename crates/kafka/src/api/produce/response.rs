@@ -13,20 +13,20 @@ use ailurus_wire::produce::{
 use crate::errors;
 
 /// The position of a partition in the request: that of its topic, and its own in the topic.
-pub(crate) type Place = (usize, usize);
+pub(crate) type RequestPosition = (usize, usize);
 
 /// The owner's answer for one appended batch.
-pub(crate) struct Outcome {
+pub(crate) struct OwnerAppendResult {
     pub(crate) base_offset: i64,
     pub(crate) log_append_time: i64,
     pub(crate) log_start: i64,
 }
 
-pub(crate) type ItemResult = Result<Outcome, Failure>;
+pub(crate) type ItemResult = Result<OwnerAppendResult, AppendFailure>;
 
 /// The response for a partition whose batch was not appended.
 #[derive(Clone)]
-pub(crate) struct Failure {
+pub(crate) struct AppendFailure {
     pub(crate) code: ErrorCode,
     pub(crate) message: Option<String>,
     /// Indexes of the faulty records in the batch, counted from 0. Empty if the error concerns the
@@ -34,17 +34,17 @@ pub(crate) struct Failure {
     pub(crate) records: Vec<i32>,
 }
 
-impl Failure {
+impl AppendFailure {
     pub(crate) fn of(code: ErrorCode) -> Self {
-        Failure { code, message: None, records: Vec::new() }
+        AppendFailure { code, message: None, records: Vec::new() }
     }
 
     pub(crate) fn because(code: ErrorCode, message: impl Into<String>) -> Self {
-        Failure { code, message: Some(message.into()), records: Vec::new() }
+        AppendFailure { code, message: Some(message.into()), records: Vec::new() }
     }
 }
 
-impl From<RecordError> for Failure {
+impl From<RecordError> for AppendFailure {
     fn from(error: RecordError) -> Self {
         let (code, reason) = errors::of_record(&error);
         match error {
@@ -52,18 +52,18 @@ impl From<RecordError> for Failure {
             RecordError::Record { fault: RecordFault::TooLarge(_), .. } => Limit::RecordBytes.reached(&reason),
             _ => {}
         }
-        Failure { code, message: Some(reason), records: error.record_index().into_iter().collect() }
+        AppendFailure { code, message: Some(reason), records: error.record_index().into_iter().collect() }
     }
 }
 
-impl From<AppendRefusal> for Failure {
+impl From<AppendRefusal> for AppendFailure {
     fn from(refusal: AppendRefusal) -> Self {
         let (code, message) = errors::of_append(&refusal);
         let records = match refusal {
             AppendRefusal::KeyMissing { record } => vec![record],
             _ => Vec::new(),
         };
-        Failure { code, message, records }
+        AppendFailure { code, message, records }
     }
 }
 
@@ -84,7 +84,7 @@ pub(crate) fn blank(body: &ProduceRequest) -> ProduceResponse {
     ProduceResponse { responses: topics.collect(), ..Default::default() }
 }
 
-pub(crate) fn fill(response: &mut ProduceResponse, results: impl IntoIterator<Item = (Place, ItemResult)>) {
+pub(crate) fn fill(response: &mut ProduceResponse, results: impl IntoIterator<Item = (RequestPosition, ItemResult)>) {
     for ((topic, partition), result) in results {
         let answer = &mut response.responses[topic].partition_responses[partition];
         match result {

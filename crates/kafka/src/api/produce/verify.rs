@@ -15,12 +15,12 @@ use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{ProduceRequest, ProduceResponse};
 use bytes::Bytes;
 
-use super::response::{Failure, Place, fill};
+use super::response::{AppendFailure, RequestPosition, fill};
 use crate::request::Request;
 
 /// One partition of the request, with its verified batch.
-pub(crate) struct Item {
-    pub(crate) place: Place,
+pub(crate) struct ProduceItem {
+    pub(crate) place: RequestPosition,
     pub(crate) target: TopicIdPartition,
     pub(crate) batch: VerifiedBatch,
     /// The permission to open a transaction in the partition.
@@ -42,7 +42,7 @@ pub(crate) async fn accept(
     transactional_id: Option<&str>,
     acks: Option<Acks>,
     response: &mut ProduceResponse,
-) -> Vec<Item> {
+) -> Vec<ProduceItem> {
     let cluster = request.cluster();
     let mut items = Vec::new();
     let may_transact =
@@ -52,13 +52,13 @@ pub(crate) async fn accept(
         for (partition, data) in data.partition_data.into_iter().enumerate() {
             let place = (topic, partition);
             let accepted = match acks {
-                None if !is_denied(&found) => Err(Failure::of(ErrorCode::InvalidRequiredAcks)),
+                None if !is_denied(&found) => Err(AppendFailure::of(ErrorCode::InvalidRequiredAcks)),
                 _ => accept_batch(request.version(), &found, data.index, data.records).await,
             };
             match accepted {
                 Ok((target, batch)) => {
                     let has_own_codec = found.as_ref().is_ok_and(|found| found.has_own_codec);
-                    items.push(Item { place, target, batch, confirmed: None, has_own_codec });
+                    items.push(ProduceItem { place, target, batch, confirmed: None, has_own_codec });
                 }
                 Err(failure) => fill(response, [(place, Err(failure))]),
             }
@@ -81,12 +81,12 @@ fn check_transaction(request: &Request, id: &str, body: &ProduceRequest) -> Resu
     }
 }
 
-fn is_denied(found: &Result<Target, ErrorCode>) -> bool {
+fn is_denied(found: &Result<TargetTopic, ErrorCode>) -> bool {
     matches!(found, Err(ErrorCode::TopicAuthorizationFailed | ErrorCode::TransactionalIdAuthorizationFailed))
 }
 
 /// The properties of a topic that are needed to accept a batch for it.
-struct Target {
+struct TargetTopic {
     topic: TopicId,
     partitions: usize,
     /// See [`batch_bytes_max`].
@@ -111,17 +111,17 @@ pub(super) fn batch_bytes_max(topic: &Topic, config: &TopicConfig) -> (usize, Li
 
 /// Logs and returns the refusal of a batch that exceeds [`batch_bytes_max`].
 #[cold]
-pub(super) fn too_large((bytes_max, limit): (usize, Limit), batch: impl Display) -> Failure {
+pub(super) fn too_large((bytes_max, limit): (usize, Limit), batch: impl Display) -> AppendFailure {
     let reason = match limit {
         Limit::BatchBytes => format!("{batch} is too large, the topic's max.message.bytes is {bytes_max}"),
         _ => format!("{batch} is too large, the topic can store batches of {bytes_max} bytes"),
     };
     limit.reached(&reason);
-    Failure::because(ErrorCode::MessageTooLarge, reason)
+    AppendFailure::because(ErrorCode::MessageTooLarge, reason)
 }
 
 /// Finds the topic by its name, or from version 13 on by its id, if the client may write to it.
-fn topic_for(cluster: &ClusterShard, request: &Request, name: &str, id: TopicId) -> Result<Target, ErrorCode> {
+fn topic_for(cluster: &ClusterShard, request: &Request, name: &str, id: TopicId) -> Result<TargetTopic, ErrorCode> {
     let state = cluster.state();
     let topic = match request.version() {
         ..13 => state.topic(name),
@@ -135,7 +135,7 @@ fn topic_for(cluster: &ClusterShard, request: &Request, name: &str, id: TopicId)
         return Err(ErrorCode::InvalidTopicException);
     }
     let config = cluster.topic_config(topic);
-    Ok(Target {
+    Ok(TargetTopic {
         topic: topic.id,
         partitions: topic.partitions.len(),
         bytes_max: batch_bytes_max(topic, &config),
@@ -146,27 +146,30 @@ fn topic_for(cluster: &ClusterShard, request: &Request, name: &str, id: TopicId)
 
 async fn accept_batch(
     version: i16,
-    found: &Result<Target, ErrorCode>,
+    found: &Result<TargetTopic, ErrorCode>,
     index: i32,
     records: Option<Bytes>,
-) -> Result<(TopicIdPartition, VerifiedBatch), Failure> {
-    let Target { topic, partitions, bytes_max, record_bytes_max, .. } =
-        found.as_ref().map_err(|code| Failure::of(*code))?;
+) -> Result<(TopicIdPartition, VerifiedBatch), AppendFailure> {
+    let TargetTopic { topic, partitions, bytes_max, record_bytes_max, .. } =
+        found.as_ref().map_err(|code| AppendFailure::of(*code))?;
     if !(0..*partitions as i32).contains(&index) {
-        return Err(Failure::of(ErrorCode::UnknownTopicOrPartition));
+        return Err(AppendFailure::of(ErrorCode::UnknownTopicOrPartition));
     }
     let records = records.filter(|records| !records.is_empty());
-    let records =
-        records.ok_or_else(|| Failure::because(ErrorCode::InvalidRecord, "the request contains no record batch"))?;
+    let records = records
+        .ok_or_else(|| AppendFailure::because(ErrorCode::InvalidRecord, "the request contains no record batch"))?;
     // This is checked before the batch is decompressed, because the owner would refuse the batch
     // anyway.
     if records.len() > bytes_max.0 {
         return Err(too_large(*bytes_max, format_args!("the batch of {} bytes", records.len())));
     }
     let limits = Limits { record_bytes_max: *record_bytes_max, ..Limits::PRODUCE };
-    let batch = verify_in(records, &limits, &ForProducer).await.map_err(Failure::from)?;
+    let batch = verify_in(records, &limits, &ForProducer).await.map_err(AppendFailure::from)?;
     if version < 7 && batch.codec == Codec::Zstd {
-        return Err(Failure::because(ErrorCode::UnsupportedCompressionType, "zstd needs Produce version 7 or above"));
+        return Err(AppendFailure::because(
+            ErrorCode::UnsupportedCompressionType,
+            "zstd needs Produce version 7 or above",
+        ));
     }
     Ok((TopicIdPartition { topic: *topic, partition: PartitionId(index) }, batch))
 }

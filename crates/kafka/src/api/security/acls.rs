@@ -32,21 +32,21 @@ const COMMANDS_MAX: usize = 250;
 
 /// An error code with its message. A clone does not allocate, so a large request that is refused as
 /// a whole has a cheap response.
-type Failure = (ErrorCode, Option<Str>);
+type AclApiError = (ErrorCode, Option<Str>);
 
-const SUCCESS: Failure = (ErrorCode::None, None);
+const SUCCESS: AclApiError = (ErrorCode::None, None);
 
-fn invalid(text: impl Into<Str>) -> Failure {
+fn invalid(text: impl Into<Str>) -> AclApiError {
     (ErrorCode::InvalidRequest, Some(text.into()))
 }
 
-fn refused(refusal: &SecurityRefusal) -> Failure {
+fn refused(refusal: &SecurityRefusal) -> AclApiError {
     errors::fields(Some(errors::of_security(refusal)))
 }
 
 /// Checks the conditions of all requests in this module: the right on the cluster, an authorizer,
 /// and a limited number of entries.
-fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), Failure> {
+fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), AclApiError> {
     if !request.allows_cluster(operation) {
         Err((ErrorCode::ClusterAuthorizationFailed, None))
     } else if !request.has_authorizer() {
@@ -67,7 +67,7 @@ fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), 
 /// The commands are sent in steps, which end when the controller is unavailable or full. Commands
 /// that grant rights come last, so that an ACL never allows something without the denials of the
 /// same request that limit it.
-async fn submit(request: &Request, commands: Vec<AclAlteration>) -> Vec<Result<(), Failure>> {
+async fn submit(request: &Request, commands: Vec<AclAlteration>) -> Vec<Result<(), AclApiError>> {
     let (grants, limits): (Vec<usize>, Vec<usize>) = (0..commands.len()).partition(|place| commands[*place].grants());
     let mut results = vec![Ok(()); commands.len()];
     let mut stop = None;
@@ -88,16 +88,16 @@ async fn submit(request: &Request, commands: Vec<AclAlteration>) -> Vec<Result<(
 }
 
 /// Decodes a code that must have a meaning.
-fn known<T>(field: &str, code: i8, decode: fn(i8) -> Option<T>) -> Result<T, Failure> {
+fn known<T>(field: &str, code: i8, decode: fn(i8) -> Option<T>) -> Result<T, AclApiError> {
     decode(code).ok_or_else(|| invalid(format!("{code} is not a valid {field}")))
 }
 
 /// Decodes a code of a filter, which may also stand for any value.
-fn known_or_any<T>(field: &str, code: i8, decode: fn(i8) -> Option<T>) -> Result<Option<T>, Failure> {
+fn known_or_any<T>(field: &str, code: i8, decode: fn(i8) -> Option<T>) -> Result<Option<T>, AclApiError> {
     if code == codes::ANY { Ok(None) } else { known(field, code, decode).map(Some) }
 }
 
-fn filter_of(wire: &DeleteAclsFilter) -> Result<AclFilter<'_>, Failure> {
+fn filter_of(wire: &DeleteAclsFilter) -> Result<AclFilter<'_>, AclApiError> {
     Ok(AclFilter {
         resource_type: known_or_any("resource type", wire.resource_type_filter, ResourceType::from_code)?,
         name: wire.resource_name_filter.as_deref(),
@@ -158,7 +158,7 @@ pub(crate) async fn create_acls(request: &mut Request, body: CreateAclsRequest) 
     CreateAclsResponse { results: outcomes.into_iter().map(result).collect(), ..Default::default() }
 }
 
-async fn create(request: &Request, creations: &[AclCreation]) -> Vec<Failure> {
+async fn create(request: &Request, creations: &[AclCreation]) -> Vec<AclApiError> {
     let acls: Vec<_> = creations.iter().map(|wire| acl_of(wire, request.shard().name_limit())).collect();
     let mut decided =
         submit(request, acls.iter().flatten().cloned().map(AclAlteration::Create).collect()).await.into_iter();
@@ -166,7 +166,7 @@ async fn create(request: &Request, creations: &[AclCreation]) -> Vec<Failure> {
     acls.into_iter().map(|acl| acl.and_then(&mut next).err().unwrap_or(SUCCESS)).collect()
 }
 
-fn acl_of(wire: &AclCreation, names: NameLimit) -> Result<Acl, Failure> {
+fn acl_of(wire: &AclCreation, names: NameLimit) -> Result<Acl, AclApiError> {
     let acl = Acl {
         resource_type: known("resource type", wire.resource_type, ResourceType::from_code)?,
         name: wire.resource_name.to_string(),
@@ -205,7 +205,10 @@ pub(crate) async fn delete_acls(request: &mut Request, body: DeleteAclsRequest) 
 
 /// Returns the ACLs that each filter selects. As in Kafka, several filters may select the same ACL.
 /// The search runs here, so that the controller is not delayed by it.
-async fn select(request: &Request, filters: &[DeleteAclsFilter]) -> Result<Vec<Result<Vec<Acl>, Failure>>, Failure> {
+async fn select(
+    request: &Request,
+    filters: &[DeleteAclsFilter],
+) -> Result<Vec<Result<Vec<Acl>, AclApiError>>, AclApiError> {
     admit(request, Operation::Alter, filters.len())?;
     // With an outdated state, the response could report success for an ACL that remains.
     request.submit(ClusterCommand::CatchUp).await.map_err(|_| refused(&SecurityRefusal::Unavailable))?;
@@ -228,7 +231,7 @@ async fn select(request: &Request, filters: &[DeleteAclsFilter]) -> Result<Vec<R
     Ok(selections)
 }
 
-fn deleted((acl, result): (Acl, Result<(), Failure>)) -> DeleteAclsMatchingAcl {
+fn deleted((acl, result): (Acl, Result<(), AclApiError>)) -> DeleteAclsMatchingAcl {
     let (error_code, error_message) = result.err().unwrap_or(SUCCESS);
     DeleteAclsMatchingAcl {
         error_code,
@@ -266,7 +269,7 @@ pub(crate) async fn alter_roles(request: &mut Request, body: AlterRolesRequest) 
 }
 
 /// Changes nothing if a member is malformed. A limit refuses only the members that exceed it.
-async fn alter(request: &Request, body: &AlterRolesRequest) -> Result<(), Failure> {
+async fn alter(request: &Request, body: &AlterRolesRequest) -> Result<(), AclApiError> {
     admit(request, Operation::Alter, body.added.len() + body.removed.len())?;
     let membership = |member: &Str| {
         let membership = RoleMembership { role: body.role.to_string(), member: member.to_string() };
@@ -286,7 +289,7 @@ pub(crate) async fn explain_access(request: &mut Request, body: ExplainAccessReq
     })
 }
 
-fn explain(request: &Request, body: &ExplainAccessRequest) -> Result<ExplainAccessResponse, Failure> {
+fn explain(request: &Request, body: &ExplainAccessRequest) -> Result<ExplainAccessResponse, AclApiError> {
     admit(request, Operation::Describe, 1)?;
     let host = body.host.parse().map_err(|_| invalid("the host is not an IP address"))?;
     let operation = known("operation", body.operation, |code| {

@@ -85,10 +85,10 @@ pub(crate) async fn alter_user_scram_credentials(
 }
 
 /// The code of a mechanism, and the new credential for it. Without one, the credential is deleted.
-type Alteration<'a> = (i8, Option<&'a ScramCredentialUpsertion>);
+type CredentialAlteration<'a> = (i8, Option<&'a ScramCredentialUpsertion>);
 
 /// Returns the alterations of each user, in the order in which the request first names the users.
-fn by_user(body: &AlterUserScramCredentialsRequest) -> Vec<(Str, Vec<Alteration<'_>>)> {
+fn by_user(body: &AlterUserScramCredentialsRequest) -> Vec<(Str, Vec<CredentialAlteration<'_>>)> {
     let deletions = body.deletions.iter().map(|deletion| (&deletion.name, (deletion.mechanism, None)));
     let upsertions = body.upsertions.iter().map(|new| (&new.name, (new.mechanism, Some(new))));
     let (mut users, mut places) = (Vec::new(), HashMap::default());
@@ -103,7 +103,7 @@ fn by_user(body: &AlterUserScramCredentialsRequest) -> Vec<(Str, Vec<Alteration<
 }
 
 /// Carries out the alterations, and returns the refusal of each user, if there is one.
-async fn alter(request: &Request, users: &[(Str, Vec<Alteration<'_>>)]) -> Vec<Option<Refused>> {
+async fn alter(request: &Request, users: &[(Str, Vec<CredentialAlteration<'_>>)]) -> Vec<Option<Refused>> {
     let checked: Vec<_> =
         users.iter().map(|(user, alterations)| command(user, alterations, request.shard().name_limit())).collect();
     let commands = checked.iter().flatten().cloned().map(SecurityCommand::User).collect();
@@ -112,7 +112,11 @@ async fn alter(request: &Request, users: &[(Str, Vec<Alteration<'_>>)]) -> Vec<O
     checked.into_iter().map(|checked| checked.err().or_else(&mut next)).collect()
 }
 
-fn command(user: &str, alterations: &[Alteration<'_>], names: NameLimit) -> Result<users::UserAlteration, Refused> {
+fn command(
+    user: &str,
+    alterations: &[CredentialAlteration<'_>],
+    names: NameLimit,
+) -> Result<users::UserAlteration, Refused> {
     users::check_name(user, names).map_err(translate)?;
     let (mut set, mut remove) = (Vec::<Credential>::new(), Vec::new());
     for (mechanism, new) in alterations {

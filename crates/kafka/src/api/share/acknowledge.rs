@@ -16,7 +16,7 @@ use ailurus_wire::share_acknowledge::{
 };
 
 use super::leaders::{Hints, Owners, check_count, partition_id};
-use super::session::{Session, key_of};
+use super::session::{ShareSessionHandle, key_of};
 use super::table::{CLOSE, OPEN};
 use crate::api::fetch::calls::OwnerCall;
 use crate::errors::{self, Explained};
@@ -70,7 +70,11 @@ impl Acknowledgements {
 
     /// Sends the acknowledgements to the owners of their partitions. Later calls of this shard
     /// arrive behind them. The returned future waits for their commit.
-    pub(super) fn send(self, request: &Request, session: &Session) -> impl Future<Output = Outcomes> + use<> {
+    pub(super) fn send(
+        self,
+        request: &Request,
+        session: &ShareSessionHandle,
+    ) -> impl Future<Output = Outcomes> + use<> {
         let (mut owners, mut outcomes) = (Owners::new(request), Outcomes::new());
         let owned = self.partitions.into_iter().filter_map(|(id, parsed)| {
             let parsed = parsed.map_err(|defect| (ErrorCode::InvalidRequest, defect.to_owned()));
@@ -159,7 +163,7 @@ async fn acknowledge(
             }
         }
     }
-    let (session, _) = Session::enter(request, key, epoch, None).await?;
+    let (session, _) = ShareSessionHandle::enter(request, key, epoch, None).await?;
     outcomes.extend(acknowledgements.send(request, &session).await);
     if epoch == CLOSE {
         session.close().await;

@@ -19,12 +19,12 @@ use ailurus_wire::{ErrorCode, Records};
 
 use super::acknowledge::{Acknowledgements, Outcomes, failures};
 use super::leaders::{Hints, Owners, check_count, partition_id, partitions_max};
-use super::owner::{OwnerFetch, acquire_here, wait_here};
-use super::session::{Session, key_of};
-use super::table::{CLOSE, OPEN, Update, Wanted};
+use super::owner::{OwnerShareFetch, acquire_here, wait_here};
+use super::session::{ShareSessionHandle, key_of};
+use super::table::{CLOSE, OPEN, SessionPartition, Update};
 use crate::api::fetch::calls::{OwnerCall, first_ends_the_others};
 use crate::api::fetch::owner::KEPT_PER_PARTITION;
-use crate::api::fetch::waits::Waiting;
+use crate::api::fetch::waits::WaitingFetch;
 use crate::api::fetch::{WAIT_WITHOUT_MEMORY, has_relocated};
 use crate::errors::{self, Explained};
 use crate::request::Request;
@@ -40,7 +40,7 @@ type Deliveries = BTreeMap<TopicIdPartition, Result<Delivery, Explained>>;
 
 /// The limits of a fetch.
 #[derive(Clone, Copy)]
-struct Limits {
+struct ShareFetchLimits {
     mode: AcquireMode,
     /// 0 if the request only acknowledges.
     records_max: i64,
@@ -50,7 +50,7 @@ struct Limits {
     deadline: Instant,
 }
 
-impl Limits {
+impl ShareFetchLimits {
     fn of(request: &Request, body: &ShareFetchRequest) -> Result<Self, Explained> {
         let invalid = |reason: &str| Err((ErrorCode::InvalidRequest, reason.to_owned()));
         if body.is_renew_ack && [body.max_wait_ms, body.min_bytes, body.max_bytes, body.max_records] != [0; 4] {
@@ -62,7 +62,7 @@ impl Limits {
             _ => return invalid("the acquire mode is unknown"),
         };
         let bytes_max = body.max_bytes.clamp(0, request.shard().settings().fetch_max_bytes);
-        Ok(Limits {
+        Ok(ShareFetchLimits {
             mode,
             records_max: if bytes_max > 0 { body.max_records.max(0).into() } else { 0 },
             range_length: body.batch_size.into(),
@@ -83,7 +83,7 @@ pub(crate) async fn share_fetch(request: &mut Request, body: ShareFetchRequest) 
 
 async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFetchResponse, Explained> {
     let (key, epoch) = (key_of(request, body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
-    let mut limits = Limits::of(request, &body)?;
+    let mut limits = ShareFetchLimits::of(request, &body)?;
     let session_end = request.origin().session_end();
     limits.deadline = session_end.map_or(limits.deadline, |end| end.min(limits.deadline));
     check_count(request.cluster(), body.topics.iter().map(|topic| topic.partitions.len()).sum())?;
@@ -91,7 +91,7 @@ async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFe
     if epoch == OPEN && !acknowledgements.is_empty() {
         return Err((ErrorCode::InvalidRequest, "the request that opens a share session cannot acknowledge".into()));
     }
-    let (session, wanted) = match Session::enter(request, key, epoch, Some(update)).await {
+    let (session, wanted) = match ShareSessionHandle::enter(request, key, epoch, Some(update)).await {
         Err(refusal) if refusal.0 == ErrorCode::ShareSessionLimitReached => {
             request
                 .log_refusal("there are group.share.max.share.sessions sessions, or groups have used up their memory");
@@ -155,7 +155,12 @@ fn parse(body: ShareFetchRequest, partitions_max: usize) -> (Update, Acknowledge
 
 /// Acquires records, and waits for some if there are none. Partitions that the request has added to
 /// the session are always in the result.
-async fn poll(request: &mut Request, session: &Session, mut wanted: Vec<Wanted>, limits: Limits) -> Deliveries {
+async fn poll(
+    request: &mut Request,
+    session: &ShareSessionHandle,
+    mut wanted: Vec<SessionPartition>,
+    limits: ShareFetchLimits,
+) -> Deliveries {
     let shard = request.shard().clone();
     let added: Vec<_> = wanted.iter().filter(|wanted| wanted.is_new).map(|wanted| wanted.id).collect();
     let may_wait = limits.records_max > 0 && !wanted.is_empty();
@@ -204,7 +209,7 @@ async fn poll(request: &mut Request, session: &Session, mut wanted: Vec<Wanted>,
 
 /// Divides the partitions among their owners, in the order of each owner's first partition. Returns
 /// the errors of those that are denied or have no owner.
-fn by_owner(request: &Request, wanted: &[Wanted]) -> (Vec<(ShardId, Vec<Wanted>)>, Deliveries) {
+fn by_owner(request: &Request, wanted: &[SessionPartition]) -> (Vec<(ShardId, Vec<SessionPartition>)>, Deliveries) {
     let (mut owners, mut errors) = (Owners::new(request), Deliveries::new());
     let owned = wanted.iter().enumerate().filter_map(|(place, wanted)| {
         let owner = owners.of(wanted.id).map_err(|error| errors.insert(wanted.id, Err(error)));
@@ -216,11 +221,16 @@ fn by_owner(request: &Request, wanted: &[Wanted]) -> (Vec<(ShardId, Vec<Wanted>)
 }
 
 /// Waits until an owner has its share of the wanted bytes.
-async fn wait_at_owners(shard: &Rc<KafkaShard>, session: &Session, owners: &[(ShardId, Vec<Wanted>)], limits: Limits) {
+async fn wait_at_owners(
+    shard: &Rc<KafkaShard>,
+    session: &ShareSessionHandle,
+    owners: &[(ShardId, Vec<SessionPartition>)],
+    limits: ShareFetchLimits,
+) {
     let goal = (limits.bytes_min.div_ceil(owners.len() as u64), limits.deadline);
-    let call = |(owner, partitions): &(ShardId, Vec<Wanted>)| {
+    let call = |(owner, partitions): &(ShardId, Vec<SessionPartition>)| {
         let (group_id, holder, partitions) = (session.group_id().clone(), session.holder(), partitions.clone());
-        let wait = async move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| {
+        let wait = async move |owner: Rc<KafkaShard>, waiting: Rc<WaitingFetch>| {
             wait_here(&owner, &group_id, holder, &partitions, goal, &waiting).await;
         };
         OwnerCall::start(shard, *owner, wait)
@@ -231,11 +241,11 @@ async fn wait_at_owners(shard: &Rc<KafkaShard>, session: &Session, owners: &[(Sh
 /// Returns the partitions with records or with an error.
 async fn acquire_at_owners(
     request: &mut Request,
-    session: &Session,
-    owners: Vec<(ShardId, Vec<Wanted>)>,
-    limits: Limits,
+    session: &ShareSessionHandle,
+    owners: Vec<(ShardId, Vec<SessionPartition>)>,
+    limits: ShareFetchLimits,
 ) -> Deliveries {
-    let Limits { mode, records_max: records, range_length, .. } = limits;
+    let ShareFetchLimits { mode, records_max: records, range_length, .. } = limits;
     let mut demand = FetchDemand { holder: session.holder(), mode, records, range_length };
     let (mut deliveries, mut bytes) = (Deliveries::new(), 0);
     for (owner, partitions) in owners {
@@ -244,9 +254,9 @@ async fn acquire_at_owners(
             continue;
         }
         let (group_id, bytes_max) = (session.group_id().clone(), limits.bytes_max.saturating_sub(bytes));
-        let fetch = OwnerFetch { group_id, partitions, demand, bytes_max, at_least_one: bytes == 0 };
+        let fetch = OwnerShareFetch { group_id, partitions, demand, bytes_max, at_least_one: bytes == 0 };
         let acquire =
-            async move |owner: Rc<KafkaShard>, waiting: Rc<Waiting>| acquire_here(&owner, fetch, &waiting).await;
+            async move |owner: Rc<KafkaShard>, waiting: Rc<WaitingFetch>| acquire_here(&owner, fetch, &waiting).await;
         let got = OwnerCall::start(request.shard(), owner, acquire).answer().await;
         (demand, bytes) = (got.demand, bytes + got.bytes);
         request.hold(got.held.into_iter().collect());

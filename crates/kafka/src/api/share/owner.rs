@@ -9,9 +9,9 @@ use ailurus_coordinator::share::{Delivery, FetchDemand, LockHolder, ShareError, 
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 
-use super::table::Wanted;
+use super::table::SessionPartition;
 use crate::api::fetch::owner::MEAGRE_BYTES;
-use crate::api::fetch::waits::Waiting;
+use crate::api::fetch::waits::WaitingFetch;
 use crate::shard::KafkaShard;
 
 /// Even a fetch that does not want to wait gives its share-partitions this long to be loaded or
@@ -22,9 +22,9 @@ const SETTLE_TIME_MAX: Duration = Duration::from_millis(250);
 type ForPartition<T> = (TopicIdPartition, Result<T, ShareError>);
 
 /// The part of a ShareFetch that concerns one owner.
-pub(super) struct OwnerFetch {
+pub(super) struct OwnerShareFetch {
     pub(super) group_id: Arc<str>,
-    pub(super) partitions: Vec<Wanted>,
+    pub(super) partitions: Vec<SessionPartition>,
     pub(super) demand: FetchDemand,
     pub(super) bytes_max: usize,
     /// Whether the first batch is returned even if it exceeds `bytes_max`.
@@ -42,10 +42,12 @@ pub(super) struct OwnerDelivery {
 }
 
 /// Acquires the records that are available now, in the order of the partitions.
-pub(super) async fn acquire_here(shard: &KafkaShard, fetch: OwnerFetch, waiting: &Waiting) -> OwnerDelivery {
-    let OwnerFetch { group_id, partitions, mut demand, bytes_max, at_least_one } = fetch;
+pub(super) async fn acquire_here(shard: &KafkaShard, fetch: OwnerShareFetch, waiting: &WaitingFetch) -> OwnerDelivery {
+    let OwnerShareFetch { group_id, partitions, mut demand, bytes_max, at_least_one } = fetch;
     let holder = demand.holder;
-    let open = |wanted: Wanted| (wanted.id, shard.share_partitions().open(&group_id, wanted.id, holder, wanted.is_new));
+    let open = |wanted: SessionPartition| {
+        (wanted.id, shard.share_partitions().open(&group_id, wanted.id, holder, wanted.is_new))
+    };
     let opened: Vec<_> = partitions.into_iter().map(open).collect();
     if demand.records > 0 {
         let settled = async {
@@ -98,13 +100,13 @@ pub(super) async fn wait_here(
     shard: &KafkaShard,
     group_id: &str,
     holder: LockHolder,
-    partitions: &[Wanted],
+    partitions: &[SessionPartition],
     (min_bytes, deadline): (u64, Instant),
-    waiting: &Waiting,
+    waiting: &WaitingFetch,
 ) {
     let logs = partitions.iter().filter_map(|wanted| shard.cluster().partition(wanted.id));
     let _registered: Vec<_> = logs.map(|partition| partition.register(waiting.waiter())).collect();
-    let look = |wanted: &Wanted| {
+    let look = |wanted: &SessionPartition| {
         let share = shard.share_partitions().open(group_id, wanted.id, holder, false)?;
         share.register(waiting.waiter());
         available_bytes(&share, holder, min_bytes)

@@ -14,17 +14,17 @@ use ailurus_rt::{self as rt, Foreign, Lane, Sharded};
 use ailurus_security::acl::Operation;
 use ailurus_wire::{ErrorCode, Str};
 
-use super::table::{OPEN, Opening, SessionKey, Update, Wanted};
+use super::table::{OPEN, SessionKey, SessionOpening, SessionPartition, Update};
 use crate::errors::{self, Explained};
 use crate::request::Request;
 use crate::shard::KafkaShard;
 
 /// A share session, as one request uses it.
-pub(super) struct Session {
+pub(super) struct ShareSessionHandle {
     shards: Sharded<KafkaShard>,
     home: ShardId,
     key: SessionKey,
-    opening: Opening,
+    opening: SessionOpening,
 }
 
 /// Returns the key of the session that a request names, if the client may read its group. The key
@@ -48,7 +48,7 @@ pub(super) fn key_of(
     })
 }
 
-impl Session {
+impl ShareSessionHandle {
     /// Applies a request to its session, and returns the session's partitions if there is an
     /// `update`. The epoch 0 opens the session.
     pub(super) async fn enter(
@@ -56,7 +56,7 @@ impl Session {
         key: SessionKey,
         epoch: i32,
         update: Option<Update>,
-    ) -> Result<(Session, Vec<Wanted>), Explained> {
+    ) -> Result<(ShareSessionHandle, Vec<SessionPartition>), Explained> {
         let shards = request.shard().sharded();
         let home = if request.nodes().is_direct() { rt::this_shard() } else { home_of(&key) };
         let take_place = |first: &Rc<KafkaShard>| first.share_session_places().try_acquire(1).map(Foreign::new);
@@ -74,7 +74,7 @@ impl Session {
         };
         let entered = shards.on(home, Lane::Kafka, enter).await;
         let (opening, wanted) = entered.map_err(errors::explained)?;
-        Ok((Session { shards, home, key, opening }, wanted))
+        Ok((ShareSessionHandle { shards, home, key, opening }, wanted))
     }
 
     pub(super) fn group_id(&self) -> &Arc<str> {
@@ -110,7 +110,7 @@ impl Session {
         }
     }
 
-    async fn current_opening(&self) -> Option<Opening> {
+    async fn current_opening(&self) -> Option<SessionOpening> {
         let key = self.key.clone();
         self.shards.on(self.home, Lane::Kafka, move |home: &Rc<KafkaShard>| home.share_sessions().opening(&key)).await
     }

@@ -42,7 +42,7 @@ pub(super) struct Update {
 
 /// A partition of a session.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Wanted {
+pub(super) struct SessionPartition {
     pub(super) id: TopicIdPartition,
     /// Whether the current request has added the partition.
     pub(super) is_new: bool,
@@ -50,14 +50,14 @@ pub(super) struct Wanted {
 
 /// One opening of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Opening {
+pub(super) struct SessionOpening {
     pub(super) holder: LockHolder,
     /// How often the holder has opened the session before.
     count: u64,
 }
 
-struct Session {
-    opening: Opening,
+struct CachedShareSession {
+    opening: SessionOpening,
     /// The epoch of the next request.
     epoch: i32,
     /// The tag of the connection that opened the session.
@@ -71,7 +71,7 @@ struct Session {
 /// The share sessions of one shard.
 pub(crate) struct SessionTable {
     budget: GroupBudget,
-    sessions: BTreeMap<SessionKey, Session>,
+    sessions: BTreeMap<SessionKey, CachedShareSession>,
 }
 
 fn bytes(key: &SessionKey, partitions: usize) -> u64 {
@@ -104,8 +104,9 @@ impl SessionTable {
         }
         let place =
             place.filter(|_| self.budget.has_space(bytes(key, 0))).ok_or(ErrorCode::ShareSessionLimitReached)?;
-        let (opening, charge) = (Opening { holder, count: 0 }, self.budget.charge(bytes(key, 0)));
-        let session = Session { opening, epoch: OPEN, connection, partitions: BTreeSet::new(), charge, _place: place };
+        let (opening, charge) = (SessionOpening { holder, count: 0 }, self.budget.charge(bytes(key, 0)));
+        let session =
+            CachedShareSession { opening, epoch: OPEN, connection, partitions: BTreeSet::new(), charge, _place: place };
         self.sessions.insert(key.clone(), session);
         Ok(())
     }
@@ -117,7 +118,7 @@ impl SessionTable {
         key: &SessionKey,
         epoch: i32,
         update: Option<Update>,
-    ) -> Result<(Opening, Vec<Wanted>), ErrorCode> {
+    ) -> Result<(SessionOpening, Vec<SessionPartition>), ErrorCode> {
         let session = self.sessions.get_mut(key).ok_or(ErrorCode::ShareSessionNotFound)?;
         if epoch == CLOSE {
             return Ok((session.opening, Vec::new()));
@@ -133,12 +134,12 @@ impl SessionTable {
     }
 
     /// Returns the current opening of a session.
-    pub(super) fn opening(&self, key: &SessionKey) -> Option<Opening> {
+    pub(super) fn opening(&self, key: &SessionKey) -> Option<SessionOpening> {
         self.sessions.get(key).map(|session| session.opening)
     }
 
     /// Removes a session, unless it was opened again. Returns whether it did.
-    pub(super) fn close(&mut self, key: &SessionKey, opening: Opening) -> bool {
+    pub(super) fn close(&mut self, key: &SessionKey, opening: SessionOpening) -> bool {
         self.opening(key) == Some(opening) && self.sessions.remove(key).is_some()
     }
 
@@ -149,8 +150,8 @@ impl SessionTable {
     }
 }
 
-impl Session {
-    fn apply(&mut self, key: &SessionKey, update: Update) -> Result<Vec<Wanted>, ErrorCode> {
+impl CachedShareSession {
+    fn apply(&mut self, key: &SessionKey, update: Update) -> Result<Vec<SessionPartition>, ErrorCode> {
         let new: BTreeSet<_> = update.added.into_iter().filter(|id| !self.partitions.contains(id)).collect();
         let count = self.partitions.len() + new.len();
         let why = "a share session has many more partitions than there are";
@@ -163,6 +164,6 @@ impl Session {
             self.partitions.remove(forgotten);
         }
         self.charge.set(bytes(key, self.partitions.len()));
-        Ok(self.partitions.iter().map(|id| Wanted { id: *id, is_new: new.contains(id) }).collect())
+        Ok(self.partitions.iter().map(|id| SessionPartition { id: *id, is_new: new.contains(id) }).collect())
     }
 }

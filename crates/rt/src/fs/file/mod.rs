@@ -8,10 +8,10 @@
 pub(crate) mod options;
 
 use crate::memory::dma::{DmaBuf, PAGE};
-use crate::memory::parts::Parts;
+use crate::memory::parts::UnwrittenParts;
 use crate::reactor::driver::Driver;
 use crate::reactor::shard::Shard;
-use crate::stats::counters::{Counter, record};
+use crate::stats::counters::{ShardCounter, record};
 use crate::task::blocking::{run_blocking, run_blocking_as};
 use bytes::Bytes;
 use compio::BufResult;
@@ -31,9 +31,9 @@ pub use options::OpenOptions;
 
 /// An open file of this shard. Clones refer to the same open file.
 #[derive(Clone)]
-pub struct File(Rc<Inside>);
+pub struct File(Rc<FileBackend>);
 
-enum Inside {
+enum FileBackend {
     Real(Real),
     #[cfg(feature = "sim")]
     Sim(crate::sim::SimFile),
@@ -59,7 +59,7 @@ impl File {
         #[cfg(feature = "sim")]
         if let crate::reactor::shard::Machine::Sim(machine) = &shard.machine {
             let file = crate::sim::SimFile::open(machine.clone(), path, options).await?;
-            return Ok(File(Rc::new(Inside::Sim(file))));
+            return Ok(File(Rc::new(FileBackend::Sim(file))));
         }
         let driver = shard.driver().expect("a machine that is not simulated has a driver").clone();
         let hub = shard.hub.clone();
@@ -74,16 +74,16 @@ impl File {
         })
         .await?;
         let counted = counted.then(|| Cell::new(size));
-        Ok(File(Rc::new(Inside::Real(Real { fd: Arc::new(fd), driver, direct, alignment, counted }))))
+        Ok(File(Rc::new(FileBackend::Real(Real { fd: Arc::new(fd), driver, direct, alignment, counted }))))
     }
 
     /// Returns true if the file bypasses the page cache. Offsets, lengths and buffers must then be
     /// multiples of [`File::alignment`].
     pub fn is_direct(&self) -> bool {
         match &*self.0 {
-            Inside::Real(file) => file.direct,
+            FileBackend::Real(file) => file.direct,
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => file.direct,
+            FileBackend::Sim(file) => file.direct,
         }
     }
 
@@ -91,9 +91,9 @@ impl File {
     /// to 4096, or 1 for files that use the page cache.
     pub fn alignment(&self) -> usize {
         match &*self.0 {
-            Inside::Real(file) => file.alignment,
+            FileBackend::Real(file) => file.alignment,
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => file.alignment(),
+            FileBackend::Sim(file) => file.alignment(),
         }
     }
 
@@ -108,8 +108,8 @@ impl File {
             return (Err(error), buf);
         }
         let len = buf.len();
-        let (result, buf) = self.timed(class, Kind::Write, move |file| file.write(class, offset, buf)).await;
-        count(class, Kind::Write, if result.is_ok() { len } else { 0 });
+        let (result, buf) = self.timed(class, FileOperation::Write, move |file| file.write(class, offset, buf)).await;
+        count(class, FileOperation::Write, if result.is_ok() { len } else { 0 });
         (result, buf)
     }
 
@@ -126,16 +126,16 @@ impl File {
         assert!(parts.iter().all(is_whole), "direct I/O needs whole pages");
         let len = parts.iter().map(Bytes::len).sum();
         self.check_aligned(offset, len)?;
-        let write = async move |file: &Inside| {
+        let write = async move |file: &FileBackend| {
             if let Err(error) = file.grow(offset + len as u64) {
                 return (Err(error), ());
             }
-            let result = file.write_parts(class, offset, Parts::new(parts)).await;
+            let result = file.write_parts(class, offset, UnwrittenParts::new(parts)).await;
             file.correct_size(offset + len as u64, result.is_ok());
             (result, ())
         };
-        let (result, ()) = self.timed(class, Kind::Write, write).await;
-        count(class, Kind::Write, if result.is_ok() { len } else { 0 });
+        let (result, ()) = self.timed(class, FileOperation::Write, write).await;
+        count(class, FileOperation::Write, if result.is_ok() { len } else { 0 });
         result
     }
 
@@ -179,9 +179,9 @@ impl File {
         if let Err(error) = self.check_aligned(offset, buf.capacity()) {
             return (Err(error), buf);
         }
-        let (result, mut buf) = self.timed(class, Kind::Read, move |file| file.read(class, offset, buf)).await;
+        let (result, mut buf) = self.timed(class, FileOperation::Read, move |file| file.read(class, offset, buf)).await;
         buf.set_filled(*result.as_ref().unwrap_or(&0));
-        count(class, Kind::Read, buf.len());
+        count(class, FileOperation::Read, buf.len());
         (result, buf)
     }
 
@@ -192,8 +192,9 @@ impl File {
     /// Returns the error of the operating system. After an error, the content of the disk is
     /// unknown. Never retry a failed flush.
     pub async fn sync_data(&self, class: IoClass) -> io::Result<()> {
-        let (result, ()) = self.timed(class, Kind::Flush, |file| async move { (file.sync(class).await, ()) }).await;
-        count(class, Kind::Flush, 0);
+        let (result, ()) =
+            self.timed(class, FileOperation::Flush, |file| async move { (file.sync(class).await, ()) }).await;
+        count(class, FileOperation::Flush, 0);
         result
     }
 
@@ -204,7 +205,7 @@ impl File {
     /// Returns the error of the operating system, or ENOSPC if the space limit would be exceeded.
     pub async fn allocate(&self, offset: u64, len: u64) -> io::Result<()> {
         match &*self.0 {
-            Inside::Real(file) => {
+            FileBackend::Real(file) => {
                 file.grow(offset + len)?;
                 let fd = file.fd.clone();
                 let allocated = run_blocking(move || allocate_real(&fd, offset, len)).await;
@@ -212,7 +213,7 @@ impl File {
                 allocated
             }
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => file.allocate(offset, len).await,
+            FileBackend::Sim(file) => file.allocate(offset, len).await,
         }
     }
 
@@ -222,7 +223,7 @@ impl File {
     /// Returns the error of the operating system, or ENOSPC if the space limit would be exceeded.
     pub async fn set_len(&self, len: u64) -> io::Result<()> {
         match &*self.0 {
-            Inside::Real(file) => {
+            FileBackend::Real(file) => {
                 file.grow(len)?;
                 let fd = file.fd.clone();
                 let cut = run_blocking(move || rustix::fs::ftruncate(&*fd, len)).await;
@@ -233,7 +234,7 @@ impl File {
                 Ok(cut?)
             }
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => file.set_len(len).await,
+            FileBackend::Sim(file) => file.set_len(len).await,
         }
     }
 
@@ -243,9 +244,9 @@ impl File {
     /// Returns the error of the operating system.
     pub async fn len(&self) -> io::Result<u64> {
         match &*self.0 {
-            Inside::Real(file) => Ok(rustix::fs::fstat(&*file.fd)?.st_size as u64),
+            FileBackend::Real(file) => Ok(rustix::fs::fstat(&*file.fd)?.st_size as u64),
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => file.len(),
+            FileBackend::Sim(file) => file.len(),
         }
     }
 
@@ -257,9 +258,9 @@ impl File {
     pub async fn close(self) -> io::Result<()> {
         let Some(inside) = Rc::into_inner(self.0) else { return Ok(()) };
         match inside {
-            Inside::Real(file) => run_blocking(move || drop(file.fd)).await,
+            FileBackend::Real(file) => run_blocking(move || drop(file.fd)).await,
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => drop(file),
+            FileBackend::Sim(file) => drop(file),
         }
         Ok(())
     }
@@ -277,8 +278,8 @@ impl File {
     async fn timed<'a, T, B, F>(
         &'a self,
         class: IoClass,
-        kind: Kind,
-        run: impl FnOnce(&'a Inside) -> F,
+        kind: FileOperation,
+        run: impl FnOnce(&'a FileBackend) -> F,
     ) -> (io::Result<T>, B)
     where
         F: Future<Output = (io::Result<T>, B)> + 'a,
@@ -290,9 +291,9 @@ impl File {
         let _flight = InFlight(&counters.in_flight);
         let outcome = run(&self.0).await;
         let histogram = match kind {
-            Kind::Read => &counters.read_ns,
-            Kind::Write => &counters.write_ns,
-            Kind::Flush => &counters.flush_ns,
+            FileOperation::Read => &counters.read_ns,
+            FileOperation::Write => &counters.write_ns,
+            FileOperation::Flush => &counters.flush_ns,
         };
         record(histogram, shard.now_ns() - begun);
         if outcome.0.is_err() {
@@ -302,7 +303,7 @@ impl File {
     }
 }
 
-struct InFlight<'a>(&'a Counter);
+struct InFlight<'a>(&'a ShardCounter);
 
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
@@ -311,30 +312,30 @@ impl Drop for InFlight<'_> {
 }
 
 #[derive(Clone, Copy)]
-enum Kind {
+enum FileOperation {
     Read,
     Write,
     Flush,
 }
 
-fn count(class: IoClass, kind: Kind, bytes: usize) {
+fn count(class: IoClass, kind: FileOperation, bytes: usize) {
     Shard::with(|shard| {
         let counters = &shard.stats.disk[class as usize];
         match kind {
-            Kind::Read => {
+            FileOperation::Read => {
                 counters.reads.add(1);
                 counters.read_bytes.add(bytes as u64);
             }
-            Kind::Write => {
+            FileOperation::Write => {
                 counters.writes.add(1);
                 counters.write_bytes.add(bytes as u64);
             }
-            Kind::Flush => counters.flushes.add(1),
+            FileOperation::Flush => counters.flushes.add(1),
         }
     });
 }
 
-impl Inside {
+impl FileBackend {
     async fn write(&self, class: IoClass, offset: u64, buf: DmaBuf) -> (io::Result<()>, DmaBuf) {
         let end = offset + buf.len() as u64;
         if let Err(error) = self.grow(end) {
@@ -348,22 +349,22 @@ impl Inside {
     /// See [`Real::grow`].
     fn grow(&self, end: u64) -> io::Result<()> {
         match self {
-            Inside::Real(file) => file.grow(end),
+            FileBackend::Real(file) => file.grow(end),
             #[cfg(feature = "sim")]
-            Inside::Sim(_) => Ok(()),
+            FileBackend::Sim(_) => Ok(()),
         }
     }
 
     /// See [`Real::correct_size`].
     fn correct_size(&self, end: u64, went_well: bool) {
         match self {
-            Inside::Real(file) => file.correct_size(end, went_well),
+            FileBackend::Real(file) => file.correct_size(end, went_well),
             #[cfg(feature = "sim")]
-            Inside::Sim(_) => {}
+            FileBackend::Sim(_) => {}
         }
     }
 
-    async fn write_parts(&self, class: IoClass, mut offset: u64, mut rest: Parts) -> io::Result<()> {
+    async fn write_parts(&self, class: IoClass, mut offset: u64, mut rest: UnwrittenParts) -> io::Result<()> {
         while !rest.is_done() {
             let _turn = Shard::with(|shard| shard.disk.turn(class)).await;
             match self.write_vectored(class, offset, rest.first(class.piece_bytes())).await {
@@ -379,12 +380,12 @@ impl Inside {
         Ok(())
     }
 
-    async fn write_vectored(&self, class: IoClass, offset: u64, parts: Parts) -> io::Result<usize> {
+    async fn write_vectored(&self, class: IoClass, offset: u64, parts: UnwrittenParts) -> io::Result<usize> {
         match self {
-            Inside::Real(file) if file.driver.is_uring() => {
+            FileBackend::Real(file) if file.driver.is_uring() => {
                 file.driver.submit(op::WriteVectoredAt::new(file.driver.hold(file.fd.clone()), offset, parts)).await.0
             }
-            Inside::Real(file) => {
+            FileBackend::Real(file) => {
                 let fd = file.fd.clone();
                 let write = move || {
                     let slices: Vec<_> = parts.slices().map(io::IoSlice::new).collect();
@@ -393,7 +394,7 @@ impl Inside {
                 Ok(run_blocking_as(class.urgency(), write).await?)
             }
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => {
+            FileBackend::Sim(file) => {
                 let slices: Vec<_> = parts.slices().collect();
                 file.write(offset, &slices).await.map(|()| parts.bytes_up_to(usize::MAX))
             }
@@ -432,7 +433,7 @@ impl Inside {
             }
             // Direct I/O returns an unaligned length only at the end of the file. Continuing from
             // there would fail.
-            if let Inside::Real(file) = self
+            if let FileBackend::Real(file) = self
                 && !done.is_multiple_of(file.alignment)
             {
                 break;
@@ -450,12 +451,13 @@ impl Inside {
     ) -> (io::Result<usize>, DmaBuf) {
         let place = offset + from as u64;
         match self {
-            Inside::Real(file) if file.driver.is_uring() => {
-                let operation = op::WriteAt::new(file.driver.hold(file.fd.clone()), place, Piece { buf, from, to });
+            FileBackend::Real(file) if file.driver.is_uring() => {
+                let operation =
+                    op::WriteAt::new(file.driver.hold(file.fd.clone()), place, BufferPiece { buf, from, to });
                 let BufResult(result, piece) = file.driver.submit(operation).await.into_inner();
                 (result, piece.buf)
             }
-            Inside::Real(file) => {
+            FileBackend::Real(file) => {
                 let fd = file.fd.clone();
                 run_blocking_as(class.urgency(), move || {
                     let result = rustix::io::pwrite(&*fd, &buf[from..to], place);
@@ -464,7 +466,7 @@ impl Inside {
                 .await
             }
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => {
+            FileBackend::Sim(file) => {
                 let result = file.write(place, &[&buf[from..to]]).await;
                 (result.map(|()| to - from), buf)
             }
@@ -480,12 +482,13 @@ impl Inside {
     ) -> (io::Result<usize>, DmaBuf) {
         let place = offset + from as u64;
         match self {
-            Inside::Real(file) if file.driver.is_uring() => {
-                let operation = op::ReadAt::new(file.driver.hold(file.fd.clone()), place, Piece { buf, from, to });
+            FileBackend::Real(file) if file.driver.is_uring() => {
+                let operation =
+                    op::ReadAt::new(file.driver.hold(file.fd.clone()), place, BufferPiece { buf, from, to });
                 let BufResult(result, piece) = file.driver.submit(operation).await.into_inner();
                 (result, piece.buf)
             }
-            Inside::Real(file) => {
+            FileBackend::Real(file) => {
                 let fd = file.fd.clone();
                 run_blocking_as(class.urgency(), move || {
                     let result = rustix::io::pread(&*fd, &mut buf.whole_mut()[from..to], place);
@@ -494,7 +497,7 @@ impl Inside {
                 .await
             }
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => {
+            FileBackend::Sim(file) => {
                 let result = file.read(place, &mut buf.whole_mut()[from..to]).await;
                 (result, buf)
             }
@@ -504,15 +507,15 @@ impl Inside {
     async fn sync(&self, class: IoClass) -> io::Result<()> {
         let _turn = Shard::with(|shard| shard.disk.turn(class)).await;
         match self {
-            Inside::Real(file) if file.driver.is_uring() => {
+            FileBackend::Real(file) if file.driver.is_uring() => {
                 file.driver.submit(op::Sync::new(file.driver.hold(file.fd.clone()), true)).await.0.map(drop)
             }
-            Inside::Real(file) => {
+            FileBackend::Real(file) => {
                 let fd = file.fd.clone();
                 run_blocking_as(class.urgency(), move || rustix::fs::fdatasync(&*fd)).await.map_err(io::Error::from)
             }
             #[cfg(feature = "sim")]
-            Inside::Sim(file) => file.sync().await,
+            FileBackend::Sim(file) => file.sync().await,
         }
     }
 }
@@ -555,26 +558,26 @@ impl Real {
 }
 
 /// The part of a buffer that one operation uses.
-struct Piece {
+struct BufferPiece {
     buf: DmaBuf,
     from: usize,
     to: usize,
 }
 
-impl IoBuf for Piece {
+impl IoBuf for BufferPiece {
     fn as_init(&self) -> &[u8] {
         self.buf.whole().get(self.from..self.to).expect("a piece lies inside its buffer")
     }
 }
 
-impl SetLen for Piece {
+impl SetLen for BufferPiece {
     // SAFETY: all bytes of a piece are initialized and its length is fixed, so the new length can
     // be ignored.
     #[allow(unsafe_code, reason = "see SAFETY")]
     unsafe fn set_len(&mut self, _: usize) {}
 }
 
-impl IoBufMut for Piece {
+impl IoBufMut for BufferPiece {
     fn as_uninit(&mut self) -> &mut [MaybeUninit<u8>] {
         crate::net::as_uninit(&mut self.buf.whole_mut()[self.from..self.to])
     }

@@ -12,10 +12,10 @@
 pub(crate) mod slab;
 
 use crate::calls::crossing::Return;
-use crate::calls::hub::{Inbound, Inbox};
+use crate::calls::hub::{HubMessage, Inbox};
 use crate::reactor::shard::Shard;
 use bytes::Bytes;
-use slab::{Block, class, rounded};
+use slab::{PageBlock, class, rounded};
 use std::ops::{Deref, DerefMut};
 use std::ptr::NonNull;
 use std::slice;
@@ -27,7 +27,7 @@ pub use slab::PAGE;
 /// A buffer for direct I/O, aligned to 4 KiB. Its length can change up to its capacity.
 pub struct DmaBuf {
     /// `None` only while the buffer is being dropped.
-    block: Option<Block>,
+    block: Option<PageBlock>,
     len: usize,
     home: Option<Arc<Inbox>>,
 }
@@ -39,7 +39,7 @@ impl DmaBuf {
     pub fn new(capacity: usize) -> DmaBuf {
         let capacity = rounded(capacity);
         let (block, home) = Shard::try_with(|shard| (shard.slab.take_or_make(capacity), Some(shard.inbox.clone())))
-            .unwrap_or_else(|| (Block::new(capacity), None));
+            .unwrap_or_else(|| (PageBlock::new(capacity), None));
         DmaBuf { block: Some(block), len: 0, home }
     }
 
@@ -51,14 +51,14 @@ impl DmaBuf {
         let (kept, home) =
             Shard::try_with(|shard| (shard.slab.take_or_join_growth(capacity), Some(shard.inbox.clone())))
                 .unwrap_or((None, None));
-        DmaBuf { block: Some(kept.unwrap_or_else(|| Block::new(capacity))), len: 0, home }
+        DmaBuf { block: Some(kept.unwrap_or_else(|| PageBlock::new(capacity))), len: 0, home }
     }
 
     /// Like [`DmaBuf::announced`], but never reuses a kept block. All pages of a kept block use
     /// memory, even those that are not needed.
     pub(crate) fn untouched(capacity: usize) -> DmaBuf {
         let home = Shard::try_with(|shard| shard.inbox.clone());
-        DmaBuf { block: Some(Block::new(rounded(capacity))), len: 0, home }
+        DmaBuf { block: Some(PageBlock::new(rounded(capacity))), len: 0, home }
     }
 
     /// Creates a buffer with a copy of `bytes`.
@@ -143,7 +143,7 @@ impl DmaBuf {
         self.block().start()
     }
 
-    fn block(&self) -> &Block {
+    fn block(&self) -> &PageBlock {
         self.block.as_ref().expect("a buffer has its block until it is dropped")
     }
 
@@ -207,7 +207,7 @@ pub(crate) fn go_home(home: &Arc<Inbox>, value: Return) {
     if home.closed.load(Ordering::Acquire) {
         value.home_is_gone();
     } else {
-        home.push(Inbound::Home(value));
+        home.push(HubMessage::Home(value));
     }
 }
 

@@ -58,7 +58,7 @@ impl Mapping {
         };
         match start.ok().and_then(|start| NonNull::new(start.cast())) {
             Some(start) => Mapping { start, len },
-            None => handle_alloc_error(Block::layout(len)),
+            None => handle_alloc_error(PageBlock::layout(len)),
         }
     }
 
@@ -101,7 +101,7 @@ impl Drop for Mapping {
 
 /// A number of contiguous pages, initially zero. The memory is freed when the block is dropped, on
 /// any thread.
-pub(crate) struct Block {
+pub(crate) struct PageBlock {
     start: NonNull<u8>,
     capacity: usize,
     /// The mapping that contains the pages, or `None` if they are on the heap.
@@ -111,37 +111,37 @@ pub(crate) struct Block {
 // SAFETY: a block is the only owner of its memory, and the global allocator accepts freed memory on
 // any thread.
 #[allow(unsafe_code, reason = "see SAFETY above")]
-unsafe impl Send for Block {}
-// SAFETY: `&Block` gives access only to the address and the size.
+unsafe impl Send for PageBlock {}
+// SAFETY: `&PageBlock` gives access only to the address and the size.
 #[allow(unsafe_code, reason = "see SAFETY above")]
-unsafe impl Sync for Block {}
+unsafe impl Sync for PageBlock {}
 
-impl Block {
+impl PageBlock {
     /// Creates a block that shares no mapping with other blocks.
-    pub(super) fn new(capacity: usize) -> Block {
+    pub(super) fn new(capacity: usize) -> PageBlock {
         if capacity >= MAPPED_MIN {
             let mapping = Mapping::new(capacity);
-            return Block { start: mapping.start, capacity, mapping: Some(Arc::new(mapping)) };
+            return PageBlock { start: mapping.start, capacity, mapping: Some(Arc::new(mapping)) };
         }
-        let layout = Block::layout(capacity);
+        let layout = PageBlock::layout(capacity);
         // SAFETY: the layout's size is not zero, because `DmaBuf::new` rounds up to at least one
         // page.
         #[allow(unsafe_code, reason = "see SAFETY")]
         let start = unsafe { alloc_zeroed(layout) };
         match NonNull::new(start) {
-            Some(start) => Block { start, capacity, mapping: None },
+            Some(start) => PageBlock { start, capacity, mapping: None },
             None => handle_alloc_error(layout),
         }
     }
 
     /// Creates an arena and returns the blocks that fill it.
-    fn arena(capacity: usize) -> impl Iterator<Item = Block> {
+    fn arena(capacity: usize) -> impl Iterator<Item = PageBlock> {
         let arena = Arc::new(Mapping::arena());
         (0..ARENA / capacity).map(move |place| {
             // SAFETY: `place * capacity` lies inside the arena.
             #[allow(unsafe_code, reason = "see SAFETY")]
             let start = unsafe { arena.start.add(place * capacity) };
-            Block { start, capacity, mapping: Some(arena.clone()) }
+            PageBlock { start, capacity, mapping: Some(arena.clone()) }
         })
     }
 
@@ -160,14 +160,14 @@ impl Block {
     }
 }
 
-impl Drop for Block {
+impl Drop for PageBlock {
     fn drop(&mut self) {
         let Some(mapping) = &self.mapping else {
             // SAFETY: the memory was allocated in `new` with this layout. It is freed only once,
             // and no other code has the address.
             #[allow(unsafe_code, reason = "see SAFETY")]
             unsafe {
-                dealloc(self.start.as_ptr(), Block::layout(self.capacity));
+                dealloc(self.start.as_ptr(), PageBlock::layout(self.capacity));
             }
             return;
         };
@@ -192,14 +192,14 @@ impl Drop for Block {
 
 /// The free blocks that a shard keeps for its next buffers.
 pub(crate) struct Slab {
-    classes: RefCell<[Class; CLASSES]>,
+    classes: RefCell<[SizeClass; CLASSES]>,
     kept_bytes: Cell<u64>,
     budget: u64,
 }
 
 #[derive(Default)]
-struct Class {
-    kept: Vec<Block>,
+struct SizeClass {
+    kept: Vec<PageBlock>,
     /// The lowest number of kept blocks since the last trim. This many blocks were not needed.
     spare: usize,
     /// Number of requests since the last trim for which no block was kept.
@@ -208,7 +208,7 @@ struct Class {
     is_used: bool,
 }
 
-impl Class {
+impl SizeClass {
     /// Frees `count` kept blocks, and returns their size in bytes.
     fn free(&mut self, count: usize) -> u64 {
         // Blocks of one arena are freed together, because the remaining part of an arena loses its
@@ -229,7 +229,7 @@ impl Slab {
         Slab { classes: RefCell::default(), kept_bytes: Cell::new(0), budget }
     }
 
-    pub(super) fn take(&self, capacity: usize) -> Option<Block> {
+    pub(super) fn take(&self, capacity: usize) -> Option<PageBlock> {
         let mut classes = self.classes.borrow_mut();
         let class = &mut classes[class(capacity)?];
         let block = class.kept.pop()?;
@@ -240,7 +240,7 @@ impl Slab {
 
     /// Returns a kept block if there is one. Otherwise creates a block, or an arena whose other
     /// blocks are then kept.
-    pub(super) fn take_or_make(&self, capacity: usize) -> Block {
+    pub(super) fn take_or_make(&self, capacity: usize) -> PageBlock {
         if let Some(kept) = self.take(capacity) {
             return kept;
         }
@@ -248,9 +248,9 @@ impl Slab {
             self.free_from_fullest();
         }
         if !self.wants_arena(capacity) {
-            return Block::new(capacity);
+            return PageBlock::new(capacity);
         }
-        let mut blocks = Block::arena(capacity);
+        let mut blocks = PageBlock::arena(capacity);
         let first = blocks.next().expect("an arena has space for two of the largest kept blocks");
         blocks.for_each(|block| self.put(block));
         first
@@ -258,7 +258,7 @@ impl Slab {
 
     /// Like [`Slab::take`], but makes a block if the class is growing by arenas. Single blocks
     /// would join the class as well, and cost a page fault for each of their pages.
-    pub(super) fn take_or_join_growth(&self, capacity: usize) -> Option<Block> {
+    pub(super) fn take_or_join_growth(&self, capacity: usize) -> Option<PageBlock> {
         let grows = |class: usize| capacity >= MAPPED_MIN && self.classes.borrow()[class].missed * capacity > ARENA;
         if class(capacity).is_some_and(grows) { Some(self.take_or_make(capacity)) } else { self.take(capacity) }
     }
@@ -283,7 +283,7 @@ impl Slab {
     }
 
     /// Takes back a block. The block is kept if the budget allows, and freed otherwise.
-    pub(crate) fn put(&self, block: Block) {
+    pub(crate) fn put(&self, block: PageBlock) {
         let Some(class) = class(block.capacity) else { return };
         let bytes = self.kept_bytes.get() + block.capacity as u64;
         if bytes <= self.budget {
@@ -328,14 +328,14 @@ mod tests {
     #[test]
     fn large_blocks_share_an_arena_and_return_their_pages() {
         let slab = Slab::new(4 << 20);
-        let plain: Vec<Block> = (0..ARENA / MAPPED_MIN).map(|_| slab.take_or_make(MAPPED_MIN)).collect();
+        let plain: Vec<PageBlock> = (0..ARENA / MAPPED_MIN).map(|_| slab.take_or_make(MAPPED_MIN)).collect();
         assert!(plain.iter().all(|block| block.mapping.as_ref().is_some_and(|mapping| mapping.len == MAPPED_MIN)));
         assert_eq!(slab.kept_bytes(), 0, "a few are no reason for an arena");
         let first = slab.take_or_make(MAPPED_MIN);
         assert_eq!(slab.kept_bytes() as usize, ARENA - MAPPED_MIN);
         let arena = first.mapping.clone().expect("not of the heap");
         assert_eq!(arena.start.as_ptr() as usize % ARENA, 0);
-        let blocks: Vec<Block> = (1..ARENA / MAPPED_MIN).map(|_| slab.take(MAPPED_MIN).expect("kept")).collect();
+        let blocks: Vec<PageBlock> = (1..ARENA / MAPPED_MIN).map(|_| slab.take(MAPPED_MIN).expect("kept")).collect();
         assert!(blocks.iter().all(|block| Arc::ptr_eq(block.mapping.as_ref().expect("mapped"), &arena)));
         assert!(slab.take(MAPPED_MIN).is_none());
         let mut places: Vec<usize> = blocks.iter().map(|block| block.start.as_ptr() as usize).collect();
@@ -353,7 +353,7 @@ mod tests {
     fn announced_blocks_come_from_an_arena_only_while_their_class_grows() {
         let slab = Slab::new(16 << 20);
         assert!((0..100).all(|_| slab.take_or_join_growth(KEPT_MAX).is_none()));
-        let _in_use: Vec<Block> = (0..4).map(|_| slab.take_or_make(KEPT_MAX)).collect();
+        let _in_use: Vec<PageBlock> = (0..4).map(|_| slab.take_or_make(KEPT_MAX)).collect();
         assert_eq!(slab.kept_bytes(), 0);
         let joined = slab.take_or_join_growth(KEPT_MAX).expect("the class grows");
         assert!(joined.mapping.as_ref().is_some_and(|mapping| mapping.len == ARENA));
@@ -367,12 +367,12 @@ mod tests {
     fn a_slab_keeps_up_to_its_budget() {
         let slab = Slab::new(5 * PAGE as u64);
         for _ in 0..7 {
-            slab.put(Block::new(PAGE));
+            slab.put(PageBlock::new(PAGE));
         }
         assert_eq!(slab.kept_bytes(), 5 * PAGE as u64);
         assert!(slab.take(PAGE).is_some());
         assert!(slab.take(2 * PAGE).is_none());
-        slab.put(Block::new(PAGE));
+        slab.put(PageBlock::new(PAGE));
         slab.trim();
         assert_eq!(slab.kept_bytes(), 5 * PAGE as u64, "there was a moment when none was spare");
         let used = slab.take(PAGE).expect("kept");
@@ -386,8 +386,8 @@ mod tests {
     #[test]
     fn blocks_of_one_size_give_way_to_those_of_another() {
         let slab = Slab::new(1 << 30);
-        (0..24).for_each(|_| slab.put(Block::new(KEPT_MAX)));
-        let small: Vec<Block> = (0..10).map(|_| slab.take_or_make(PAGE)).collect();
+        (0..24).for_each(|_| slab.put(PageBlock::new(KEPT_MAX)));
+        let small: Vec<PageBlock> = (0..10).map(|_| slab.take_or_make(PAGE)).collect();
         assert_eq!((small.len(), slab.kept_bytes()), (10, KEPT_WHILE_GROWING_MAX));
     }
 }

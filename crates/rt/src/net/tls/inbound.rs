@@ -18,19 +18,19 @@ const TYPES: std::ops::RangeInclusive<u8> = 20..=23;
 
 /// A buffer for received records.
 #[derive(Default)]
-pub(super) struct Inbound {
+pub(super) struct InboundRecords {
     /// `None` before the first receive operation, and while one is in progress.
     buffer: Option<Frame>,
     /// The start of the first record that was not taken.
     from: usize,
 }
 
-impl Inbound {
+impl InboundRecords {
     /// Creates a buffer that contains `bytes`.
-    pub(super) fn with(bytes: &[u8]) -> Inbound {
+    pub(super) fn with(bytes: &[u8]) -> InboundRecords {
         let mut buffer = Frame::new(bytes.len().max(READ_AHEAD));
         buffer.append(bytes);
-        Inbound { buffer: Some(buffer), from: 0 }
+        InboundRecords { buffer: Some(buffer), from: 0 }
     }
 
     /// Returns the bytes that were not taken.

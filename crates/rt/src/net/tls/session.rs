@@ -4,9 +4,9 @@
 //! calls, so the sending half can encrypt while the kernel fills that buffer.
 
 use super::error::TlsError;
-use super::inbound::{BUFFER_BYTES_MAX, Inbound, OVERHEAD_BYTES_MAX, PLAINTEXT_BYTES_MAX};
+use super::inbound::{BUFFER_BYTES_MAX, InboundRecords, OVERHEAD_BYTES_MAX, PLAINTEXT_BYTES_MAX};
 use crate::memory::dma::DmaBuf;
-use crate::memory::parts::Parts;
+use crate::memory::parts::UnwrittenParts;
 use bytes::Bytes;
 use rustls::client::UnbufferedClientConnection;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -43,7 +43,7 @@ pub struct TlsInfo {
 
 /// The result of an attempt to process the next record.
 #[derive(PartialEq, Eq)]
-pub(super) enum Progress {
+pub(super) enum TlsProgress {
     /// A record of this many bytes was processed.
     Record(usize),
     /// More bytes must be received.
@@ -52,7 +52,7 @@ pub(super) enum Progress {
     Closed,
 }
 
-enum Side {
+enum TlsSide {
     Client(UnbufferedClientConnection),
     Server(UnbufferedServerConnection),
 }
@@ -61,11 +61,11 @@ enum Side {
 macro_rules! process {
     ($side:expr, $input:expr, |$status:ident| $handle:expr) => {
         match $side {
-            Side::Client(client) => {
+            TlsSide::Client(client) => {
                 let $status = client.process_tls_records($input);
                 $handle
             }
-            Side::Server(server) => {
+            TlsSide::Server(server) => {
                 let $status = server.process_tls_records($input);
                 $handle
             }
@@ -74,13 +74,13 @@ macro_rules! process {
 }
 
 /// The TLS state that both halves of a connection share.
-pub(in crate::net) struct Session {
-    side: Side,
-    pub(super) inbound: Inbound,
+pub(in crate::net) struct TlsSession {
+    side: TlsSide,
+    pub(super) inbound: InboundRecords,
     /// The records of a message of the protocol whose end has not arrived. rustls joins them in
     /// place, so each call must pass them again.
     fragments: Vec<u8>,
-    output: Output,
+    output: TlsOutput,
     /// Nothing more may be encrypted: the session has failed, or close_notify was sent.
     is_over: bool,
     /// A send operation has not completed, so no other bytes may enter the socket.
@@ -89,39 +89,46 @@ pub(in crate::net) struct Session {
 
 /// The results of processing records, apart from plaintext.
 #[derive(Default)]
-struct Output {
+struct TlsOutput {
     /// Records of the protocol. They are sent before the next data.
     records: Vec<u8>,
     is_peer_closed: bool,
 }
 
-impl Session {
-    pub(in crate::net) fn server(config: Arc<ServerConfig>, received: &[u8]) -> Result<Session, TlsError> {
-        Ok(Session::new(Side::Server(UnbufferedServerConnection::new(config)?), Inbound::with(received)))
+impl TlsSession {
+    pub(in crate::net) fn server(config: Arc<ServerConfig>, received: &[u8]) -> Result<TlsSession, TlsError> {
+        Ok(TlsSession::new(TlsSide::Server(UnbufferedServerConnection::new(config)?), InboundRecords::with(received)))
     }
 
-    pub(in crate::net) fn client(config: Arc<ClientConfig>, host: &str) -> Result<Session, TlsError> {
+    pub(in crate::net) fn client(config: Arc<ClientConfig>, host: &str) -> Result<TlsSession, TlsError> {
         let name = ServerName::try_from(host.to_owned()).map_err(|_| TlsError::Host(host.to_owned()))?;
         let mut session =
-            Session::new(Side::Client(UnbufferedClientConnection::new(config, name)?), Inbound::default());
+            TlsSession::new(TlsSide::Client(UnbufferedClientConnection::new(config, name)?), InboundRecords::default());
         // This produces the ClientHello.
         run(&mut session.side, &mut [], &mut session.output, &mut |_| {})?;
         Ok(session)
     }
 
-    fn new(side: Side, inbound: Inbound) -> Session {
-        Session { side, inbound, fragments: Vec::new(), output: Output::default(), is_over: false, is_sending: false }
+    fn new(side: TlsSide, inbound: InboundRecords) -> TlsSession {
+        TlsSession {
+            side,
+            inbound,
+            fragments: Vec::new(),
+            output: TlsOutput::default(),
+            is_over: false,
+            is_sending: false,
+        }
     }
 
     fn state(&self) -> &CommonState {
         match &self.side {
-            Side::Client(client) => client,
-            Side::Server(server) => server,
+            TlsSide::Client(client) => client,
+            TlsSide::Server(server) => server,
         }
     }
 
     pub(super) fn is_client(&self) -> bool {
-        matches!(self.side, Side::Client(_))
+        matches!(self.side, TlsSide::Client(_))
     }
 
     /// Returns the outcome of the handshake, or `None` while it is in progress.
@@ -141,16 +148,16 @@ impl Session {
     }
 
     /// Processes the next received record, and passes its plaintext to `deliver`. After an error,
-    /// [`Session::take_records`] has the alert for the other end.
-    pub(super) fn open(&mut self, deliver: &mut dyn FnMut(&[u8])) -> Result<Progress, TlsError> {
+    /// [`TlsSession::take_records`] has the alert for the other end.
+    pub(super) fn open(&mut self, deliver: &mut dyn FnMut(&[u8])) -> Result<TlsProgress, TlsError> {
         if self.output.is_peer_closed {
-            return Ok(Progress::Closed);
+            return Ok(TlsProgress::Closed);
         }
         self.open_next(deliver).inspect_err(|_| self.fail())
     }
 
-    fn open_next(&mut self, deliver: &mut dyn FnMut(&[u8])) -> Result<Progress, TlsError> {
-        let Some(record) = self.inbound.take_record().map_err(Error::from)? else { return Ok(Progress::Incomplete) };
+    fn open_next(&mut self, deliver: &mut dyn FnMut(&[u8])) -> Result<TlsProgress, TlsError> {
+        let Some(record) = self.inbound.take_record().map_err(Error::from)? else { return Ok(TlsProgress::Incomplete) };
         if self.fragments.is_empty() {
             let used = run(&mut self.side, record, &mut self.output, deliver)?;
             self.fragments = record[used..].to_vec();
@@ -164,7 +171,7 @@ impl Session {
                 self.fragments = self.fragments.split_off(used);
             }
         }
-        Ok(Progress::Record(record.len()))
+        Ok(TlsProgress::Record(record.len()))
     }
 
     fn fail(&mut self) {
@@ -182,7 +189,7 @@ impl Session {
 
     /// Encrypts the beginning of `parts`, and returns the bytes for one send operation. Small parts
     /// share a record.
-    pub(super) fn seal(&mut self, parts: &mut Parts) -> Result<Bytes, TlsError> {
+    pub(super) fn seal(&mut self, parts: &mut UnwrittenParts) -> Result<Bytes, TlsError> {
         let mut left = parts.bytes_up_to(SEND_BYTES_MAX);
         let overhead = left.div_ceil(PLAINTEXT_BYTES_MAX) * OVERHEAD_BYTES_MAX + CONTROL_BYTES_MAX;
         let mut sealed = DmaBuf::announced(self.output.records.len() + left + overhead);
@@ -231,7 +238,12 @@ impl Session {
 }
 
 /// Lets rustls process `input` until it needs more. Returns the number of used bytes.
-fn run(side: &mut Side, input: &mut [u8], output: &mut Output, deliver: &mut dyn FnMut(&[u8])) -> Result<usize, Error> {
+fn run(
+    side: &mut TlsSide,
+    input: &mut [u8],
+    output: &mut TlsOutput,
+    deliver: &mut dyn FnMut(&[u8]),
+) -> Result<usize, Error> {
     let mut used = 0;
     loop {
         let (discard, is_done) = process!(&mut *side, &mut input[used..], |status| step(status, output, deliver))?;
@@ -245,7 +257,7 @@ fn run(side: &mut Side, input: &mut [u8], output: &mut Output, deliver: &mut dyn
 /// Does what `status` asks for. Returns the number of used bytes, and whether rustls needs more.
 fn step<Data>(
     status: UnbufferedStatus<'_, '_, Data>,
-    output: &mut Output,
+    output: &mut TlsOutput,
     deliver: &mut dyn FnMut(&[u8]),
 ) -> Result<(usize, bool), Error> {
     let mut discard = status.discard;

@@ -1,8 +1,8 @@
 //! Moves the records of a session between rustls and a socket.
 
 use super::error::TlsError;
-use super::session::{HANDSHAKE_BYTES_MAX, Progress, Session, TlsInfo};
-use crate::memory::parts::Parts;
+use super::session::{HANDSHAKE_BYTES_MAX, TlsInfo, TlsProgress, TlsSession};
+use crate::memory::parts::UnwrittenParts;
 use crate::net::frame::Frame;
 use crate::net::wire::Wire;
 use crate::task::yield_if_needed;
@@ -18,12 +18,12 @@ const NOT_TLS_ALERT: [u8; 7] = [21, 3, 3, 0, 2, 2, 10];
 
 /// A socket with its session. The session is never borrowed across an await.
 #[derive(Clone, Copy)]
-pub(in crate::net) struct Stream<'a> {
+pub(in crate::net) struct SessionSocket<'a> {
     pub(in crate::net) wire: &'a Rc<Wire>,
-    pub(in crate::net) session: &'a RefCell<Session>,
+    pub(in crate::net) session: &'a RefCell<TlsSession>,
 }
 
-impl Stream<'_> {
+impl SessionSocket<'_> {
     /// Performs the handshake. Bytes that arrive behind it stay in the session.
     pub(in crate::net) async fn handshake(self) -> Result<TlsInfo, TlsError> {
         let mut processed = 0;
@@ -38,12 +38,12 @@ impl Stream<'_> {
             yield_if_needed().await;
             let progress = self.session.borrow_mut().open(&mut |_| unreachable!("data follows the handshake"));
             match progress {
-                Ok(Progress::Record(bytes)) if processed + bytes > HANDSHAKE_BYTES_MAX => {
+                Ok(TlsProgress::Record(bytes)) if processed + bytes > HANDSHAKE_BYTES_MAX => {
                     return Err(TlsError::too_large());
                 }
-                Ok(Progress::Record(bytes)) => processed += bytes,
-                Ok(Progress::Incomplete) => self.exchange(processed).await?,
-                Ok(Progress::Closed) => return Err(TlsError::Abandoned),
+                Ok(TlsProgress::Record(bytes)) => processed += bytes,
+                Ok(TlsProgress::Incomplete) => self.exchange(processed).await?,
+                Ok(TlsProgress::Closed) => return Err(TlsError::Abandoned),
                 Err(TlsError::Refused(Error::InvalidMessage(InvalidMessage::InvalidContentType))) if processed == 0 => {
                     _ = self.send(Bytes::from_static(&NOT_TLS_ALERT)).await;
                     return Err(TlsError::Plaintext);
@@ -80,7 +80,7 @@ impl Stream<'_> {
 
     async fn send(self, records: Bytes) -> io::Result<()> {
         self.session.borrow_mut().is_sending = true;
-        self.wire.send_all(Parts::new(vec![records])).await?;
+        self.wire.send_all(UnwrittenParts::new(vec![records])).await?;
         self.session.borrow_mut().is_sending = false;
         Ok(())
     }
@@ -106,9 +106,9 @@ impl Stream<'_> {
                 rest.extend_from_slice(beyond);
             })?;
             match progress {
-                Progress::Record(_) => yield_if_needed().await,
-                Progress::Incomplete if self.receive(frame.wanted()).await? > 0 => {}
-                Progress::Incomplete | Progress::Closed => break,
+                TlsProgress::Record(_) => yield_if_needed().await,
+                TlsProgress::Incomplete if self.receive(frame.wanted()).await? > 0 => {}
+                TlsProgress::Incomplete | TlsProgress::Closed => break,
             }
         }
         self.session.borrow_mut().inbound.shrink();
@@ -116,7 +116,7 @@ impl Stream<'_> {
     }
 
     /// Encrypts and sends all of `parts`.
-    pub(in crate::net) async fn send_all(self, mut parts: Parts) -> io::Result<()> {
+    pub(in crate::net) async fn send_all(self, mut parts: UnwrittenParts) -> io::Result<()> {
         while !parts.is_done() {
             let sealed = self.session.borrow_mut().seal(&mut parts)?;
             self.send(sealed).await?;

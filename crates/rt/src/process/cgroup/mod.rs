@@ -24,7 +24,7 @@ static MOUNTS: LazyLock<Vec<Mount>> =
 /// Returns the memory in bytes that the process and its buffers in the kernel can use without being
 /// killed or throttled: that of the machine, or the lowest limit of its cgroups.
 pub fn memory_bytes() -> Option<u64> {
-    Files { mounts: &MOUNTS, read: &read }.memory_bytes()
+    MachineFiles { mounts: &MOUNTS, read: &read }.memory_bytes()
 }
 
 /// Returns the number of CPUs that the calling thread may use at the same time, given its affinity
@@ -35,7 +35,7 @@ pub fn cpus() -> usize {
         // The machine has more CPUs than the set can hold.
         Err(_) => std::thread::available_parallelism().map_or(1, usize::from),
     };
-    Files { mounts: &MOUNTS, read: &read }.cpus(allowed)
+    MachineFiles { mounts: &MOUNTS, read: &read }.cpus(allowed)
 }
 
 fn read(path: &Path) -> Option<String> {
@@ -54,12 +54,12 @@ struct Mount {
 }
 
 /// The files of a machine.
-struct Files<'a> {
+struct MachineFiles<'a> {
     mounts: &'a [Mount],
     read: &'a dyn Fn(&Path) -> Option<String>,
 }
 
-impl Files<'_> {
+impl MachineFiles<'_> {
     fn memory_bytes(&self) -> Option<u64> {
         let machine = self.field("/proc/meminfo".as_ref(), "MemTotal:").map(|kib| kib << 10);
         let groups = self.text("/proc/self/cgroup".as_ref());

@@ -28,7 +28,7 @@ fn limits(mountinfo: &str, groups: &str, files: &[(&str, &str)]) -> (u64, usize)
             (path == wanted || is_group).then(|| format!("{text}\n"))
         }),
     };
-    let files = Files { mounts: &mounts(mountinfo), read: &read };
+    let files = MachineFiles { mounts: &mounts(mountinfo), read: &read };
     (files.memory_bytes().unwrap() >> 20, files.cpus(8))
 }
 
@@ -125,5 +125,5 @@ fn no_limit_is_not_an_amount_of_memory() {
         "memory.limit_in_bytes" => Some(NO_LIMIT.to_owned()),
         _ => None,
     };
-    assert_eq!(Files { mounts: &[], read: &read }.memory_bytes(), None);
+    assert_eq!(MachineFiles { mounts: &[], read: &read }.memory_bytes(), None);
 }

@@ -13,7 +13,7 @@ use crate::config::Pinning;
 use crate::reactor::shard::Shard;
 use crate::time::kernel::{monotonic_ns, process_cpu_ns};
 use rustix::thread::{CpuSet, Pid};
-use sharing::{Sharing, Usage, ticks_without_process};
+use sharing::{CpuUsage, Sharing, ticks_without_process};
 use std::sync::atomic::Ordering;
 
 pub use state::PinState;
@@ -82,7 +82,7 @@ pub(crate) fn only(cpu: usize) -> CpuSet {
 pub(crate) struct Pinner {
     ids: Vec<usize>,
     all: CpuSet,
-    usage: Usage,
+    usage: CpuUsage,
     sharing: Sharing,
 }
 
@@ -151,18 +151,18 @@ fn set_cpus(inbox: &Inbox, cpus: &CpuSet) -> bool {
 }
 
 /// Returns the use of `cpus` so far, or `None` if the kernel does not report it.
-fn usage(cpus: &[usize]) -> Option<Usage> {
+fn usage(cpus: &[usize]) -> Option<CpuUsage> {
     #[allow(clippy::disallowed_methods, reason = "counters of the kernel, read on a thread that is no shard")]
     let stat = std::fs::read_to_string("/proc/stat").ok()?;
     let not_external_ns = ticks_without_process(&stat, cpus)? * TICK_NS + process_cpu_ns();
-    Some(Usage { total_ns: monotonic_ns() * cpus.len() as u64, not_external_ns })
+    Some(CpuUsage { total_ns: monotonic_ns() * cpus.len() as u64, not_external_ns })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::config::RuntimeConfig;
-    use crate::fs::space::Space;
+    use crate::fs::space::SpaceLimit;
 
     #[test]
     fn shards_start_pinned_only_if_they_fill_the_cpus() {
@@ -179,7 +179,7 @@ mod tests {
     /// of this thread.
     fn with_pinned_thread(case: impl FnOnce(&Hub, Pinner, &dyn Fn() -> CpuSet)) {
         let Cpus { ids, set, .. } = Cpus::of_process();
-        let hub = Hub::new(RuntimeConfig::small(), 1, 0, Space::unlimited(), set).unwrap();
+        let hub = Hub::new(RuntimeConfig::small(), 1, 0, SpaceLimit::unlimited(), set).unwrap();
         let (stop, stopped) = std::sync::mpsc::channel::<()>();
         let (tell, told) = std::sync::mpsc::channel();
         let shard = crate::reactor::thread::start_thread_on(Some(only(ids[0])), "shard", move || {

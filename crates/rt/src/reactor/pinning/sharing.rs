@@ -17,16 +17,16 @@ const OWN_SAMPLES: u64 = 30;
 
 /// The use of the process's CPUs since an arbitrary moment, in nanoseconds of all CPUs together.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Usage {
+pub(super) struct CpuUsage {
     /// All time that has passed.
     pub(super) total_ns: u64,
     /// The time in which the CPUs ran this process, or no process.
     pub(super) not_external_ns: u64,
 }
 
-impl Usage {
+impl CpuUsage {
     /// Returns the external load since `earlier`, in thousandths.
-    pub(super) fn external_since(self, earlier: Usage) -> u64 {
+    pub(super) fn external_since(self, earlier: CpuUsage) -> u64 {
         let total_ns = self.total_ns.saturating_sub(earlier.total_ns);
         let external_ns = total_ns.saturating_sub(self.not_external_ns.saturating_sub(earlier.not_external_ns));
         external_ns / (total_ns / 1000).max(1)
@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn the_external_load_is_the_time_that_nothing_else_explains() {
-        let usage = |total_ms: u64, ms: u64| Usage { total_ns: total_ms * 1_000_000, not_external_ns: ms * 1_000_000 };
+        let usage =
+            |total_ms: u64, ms: u64| CpuUsage { total_ns: total_ms * 1_000_000, not_external_ns: ms * 1_000_000 };
         assert_eq!(usage(3000, 2400).external_since(usage(1000, 900)), 250);
         // Interrupts may be counted twice: by the kernel, and as CPU time of this process.
         assert_eq!(usage(3000, 3100).external_since(usage(1000, 900)), 0);

@@ -5,11 +5,11 @@ use std::time::Duration;
 /// The SplitMix64 generator. It has one word of state, every seed is equally good, and the numbers
 /// are the same on every platform. Not suitable for secrets.
 #[derive(Clone, Debug)]
-pub(super) struct Dice(u64);
+pub(super) struct DiskRandom(u64);
 
-impl Dice {
-    pub(super) fn new(seed: u64) -> Dice {
-        Dice(seed)
+impl DiskRandom {
+    pub(super) fn new(seed: u64) -> DiskRandom {
+        DiskRandom(seed)
     }
 
     pub(super) fn word(&mut self) -> u64 {
@@ -48,7 +48,7 @@ pub(super) struct CrashOdds {
 }
 
 impl CrashOdds {
-    pub(super) fn draw(dice: &mut Dice) -> CrashOdds {
+    pub(super) fn draw(dice: &mut DiskRandom) -> CrashOdds {
         let kept_ppm = [0, 100_000, 500_000, 900_000, 1_000_000][dice.below(5) as usize];
         let reordered_ppm = [0, 0, 100_000, 500_000][dice.below(4) as usize];
         CrashOdds { kept_ppm, reordered_ppm }

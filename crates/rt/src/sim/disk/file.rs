@@ -12,13 +12,13 @@
 
 use std::collections::BTreeMap;
 
-use super::dice::{CrashOdds, Dice};
+use super::dice::{CrashOdds, DiskRandom};
 
 /// Size of a page in bytes: the unit in which the disk caches, allocates and loses data.
 pub const PAGE_BYTES: usize = 4096;
 
 /// The content of a page. `None` reads as zeros.
-type Block = Option<Box<[u8; PAGE_BYTES]>>;
+type PageContent = Option<Box<[u8; PAGE_BYTES]>>;
 
 /// Maximum number of unflushed versions that are kept per page or size. This is enough to simulate
 /// reordered writes, and it limits the memory for values that are overwritten forever without a
@@ -36,12 +36,12 @@ struct Version<T> {
 
 /// A durable value and its unflushed versions.
 #[derive(Debug, Default)]
-struct History<T> {
+struct VersionHistory<T> {
     durable: T,
     unflushed: Vec<Version<T>>,
 }
 
-impl<T> History<T> {
+impl<T> VersionHistory<T> {
     fn live(&self) -> &T {
         self.unflushed.last().map_or(&self.durable, |version| &version.value)
     }
@@ -66,7 +66,7 @@ impl<T> History<T> {
 
     /// Chooses the version that survives a crash: 0 is the durable value, and `n` is the n-th
     /// unflushed version.
-    fn survivor(&self, dice: &mut Dice, odds: CrashOdds) -> usize {
+    fn survivor(&self, dice: &mut DiskRandom, odds: CrashOdds) -> usize {
         let newest = self.unflushed.len();
         if newest == 0 || !dice.chance(odds.kept_ppm) {
             0
@@ -84,7 +84,7 @@ impl<T> History<T> {
 
 #[derive(Debug, Default)]
 struct Page {
-    history: History<Block>,
+    history: VersionHistory<PageContent>,
     /// True if the page uses disk space. This is the case if it was written or reserved and is
     /// below the live size.
     allocated: bool,
@@ -93,7 +93,7 @@ struct Page {
 #[derive(Debug, Default)]
 pub(super) struct FileState {
     pages: BTreeMap<u64, Page>,
-    size: History<u64>,
+    size: VersionHistory<u64>,
     allocated: u64,
     /// Number of flushes in progress. Until they complete, the versions that they cover must be
     /// kept.
@@ -201,11 +201,12 @@ impl FileState {
 
     /// Simulates a power failure. The result is chosen separately for each unflushed page, and
     /// within a page for each unit of `sector` bytes.
-    pub(super) fn crash(&mut self, dice: &mut Dice, odds: CrashOdds, sector: usize) {
+    pub(super) fn crash(&mut self, dice: &mut DiskRandom, odds: CrashOdds, sector: usize) {
         let size = *self.size.version(self.size.survivor(dice, odds));
-        self.size = History { durable: size, unflushed: Vec::new() };
+        self.size = VersionHistory { durable: size, unflushed: Vec::new() };
         for page in self.pages.values_mut().filter(|page| !page.history.unflushed.is_empty()) {
-            page.history = History { durable: resolve(&page.history, dice, odds, sector), unflushed: Vec::new() };
+            page.history =
+                VersionHistory { durable: resolve(&page.history, dice, odds, sector), unflushed: Vec::new() };
         }
         self.pages.split_off(&size.div_ceil(PAGE_BYTES as u64));
         self.zero_beyond(size);
@@ -249,8 +250,13 @@ impl FileState {
 
 /// Combines a page's versions into the block that survives a crash, sector by sector. If a sector
 /// is a whole page, a single version is chosen.
-fn resolve(history: &History<Block>, dice: &mut Dice, odds: CrashOdds, sector: usize) -> Block {
-    let mut result: Block = None;
+fn resolve(
+    history: &VersionHistory<PageContent>,
+    dice: &mut DiskRandom,
+    odds: CrashOdds,
+    sector: usize,
+) -> PageContent {
+    let mut result: PageContent = None;
     for at in (0..PAGE_BYTES).step_by(sector) {
         let survivor = history.version(history.survivor(dice, odds));
         if let Some(block) = survivor {
@@ -262,7 +268,7 @@ fn resolve(history: &History<Block>, dice: &mut Dice, odds: CrashOdds, sector: u
 }
 
 /// The part of a byte range that lies in one page.
-pub(super) struct Part {
+pub(super) struct PageRange {
     pub(super) page: u64,
     /// Position within the page.
     pub(super) within: usize,
@@ -272,12 +278,13 @@ pub(super) struct Part {
 }
 
 /// Splits `offset..offset + len` at page boundaries.
-pub(super) fn parts(offset: u64, len: usize) -> impl Iterator<Item = Part> {
+pub(super) fn parts(offset: u64, len: usize) -> impl Iterator<Item = PageRange> {
     let mut at = 0;
     std::iter::from_fn(move || {
         let position = offset + at as u64;
         let within = (position % PAGE_BYTES as u64) as usize;
-        let part = Part { page: position / PAGE_BYTES as u64, within, at, len: (len - at).min(PAGE_BYTES - within) };
+        let part =
+            PageRange { page: position / PAGE_BYTES as u64, within, at, len: (len - at).min(PAGE_BYTES - within) };
         at += part.len;
         (part.len > 0).then_some(part)
     })

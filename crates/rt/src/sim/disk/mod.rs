@@ -41,9 +41,9 @@ use std::io;
 use std::path::{Component, Path};
 use std::time::Duration;
 
-use dice::{CrashOdds, Dice};
+use dice::{CrashOdds, DiskRandom};
 use file::FileState;
-use names::{Ino, Names, ROOT};
+use names::{Ino, Namespace, ROOT};
 
 pub use file::PAGE_BYTES;
 
@@ -134,13 +134,13 @@ pub struct FileId(u64);
 #[derive(Debug)]
 #[must_use = "a flush that never ends makes nothing durable"]
 pub struct Flush {
-    scope: Scope,
+    scope: FlushScope,
     upto: u64,
     boot: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Scope {
+enum FlushScope {
     File(Ino),
     Dir(Ino),
     All,
@@ -177,7 +177,7 @@ pub struct OpenMode {
 }
 
 #[derive(Debug)]
-enum Node {
+enum Inode {
     Dir,
     File { state: FileState, linked: bool, opens: u32 },
 }
@@ -186,9 +186,9 @@ enum Node {
 #[derive(Debug)]
 pub struct SimDisk {
     faults: DiskFaults,
-    dice: Dice,
-    nodes: BTreeMap<Ino, Node>,
-    names: Names,
+    dice: DiskRandom,
+    nodes: BTreeMap<Ino, Inode>,
+    names: Namespace,
     handles: BTreeMap<FileId, Ino>,
     /// The number of the latest change. A flush covers all changes up to a number. These numbers
     /// also identify nodes and open files.
@@ -209,9 +209,9 @@ impl SimDisk {
         check(&faults);
         SimDisk {
             faults,
-            dice: Dice::new(seed),
-            nodes: BTreeMap::from([(ROOT, Node::Dir)]),
-            names: Names::default(),
+            dice: DiskRandom::new(seed),
+            nodes: BTreeMap::from([(ROOT, Inode::Dir)]),
+            names: Namespace::default(),
             handles: BTreeMap::new(),
             seq: 0,
             boot: 0,
@@ -307,28 +307,28 @@ impl SimDisk {
         let known = self.names.known();
         self.nodes.retain(|ino, _| known.contains(ino));
         for node in self.nodes.values_mut() {
-            if let Node::File { state, linked, opens } = node {
+            if let Inode::File { state, linked, opens } = node {
                 state.crash(&mut self.dice, odds, self.faults.sector_bytes);
                 (*linked, *opens) = (true, 0);
             }
         }
         self.handles.clear();
         self.boot += 1;
-        self.used_pages = self.nodes.values().map(Node::pages_counted).sum();
+        self.used_pages = self.nodes.values().map(Inode::pages_counted).sum();
     }
 
     /// Ends all uses of the disk by a process that was killed. All data remains, flushed or not. A
     /// file that was removed remains as long as a crash can undo its removal.
     pub(crate) fn process_killed(&mut self) {
         for node in self.nodes.values_mut() {
-            if let Node::File { opens, .. } = node {
+            if let Inode::File { opens, .. } = node {
                 *opens = 0;
             }
         }
         self.handles.clear();
         self.boot += 1;
         self.forget_lost_nodes();
-        self.used_pages = self.nodes.values().map(Node::pages_counted).sum();
+        self.used_pages = self.nodes.values().map(Inode::pages_counted).sum();
     }
 
     /// Counts one operation. Returns true if the operation must fail.
@@ -368,7 +368,7 @@ impl SimDisk {
     pub fn unflushed_pages(&self) -> u64 {
         self.nodes
             .values()
-            .map(|node| if let Node::File { state, .. } = node { state.pages_unflushed() } else { 0 })
+            .map(|node| if let Inode::File { state, .. } = node { state.pages_unflushed() } else { 0 })
             .sum()
     }
 
@@ -386,7 +386,7 @@ impl SimDisk {
         let ino = match self.names.lookup(place.0, &place.1) {
             Some(_) if mode.create_new => return Err(EEXIST.into()),
             Some(ino) => ino,
-            None if mode.create || mode.create_new => self.make(place, Node::new_file())?,
+            None if mode.create || mode.create_new => self.make(place, Inode::new_file())?,
             None => return Err(ENOENT.into()),
         };
         self.file_mut(ino)?;
@@ -395,7 +395,7 @@ impl SimDisk {
         }
         let id = FileId(self.next_seq());
         self.handles.insert(id, ino);
-        if let Some(Node::File { opens, .. }) = self.nodes.get_mut(&ino) {
+        if let Some(Inode::File { opens, .. }) = self.nodes.get_mut(&ino) {
             *opens += 1;
         }
         Ok(id)
@@ -405,7 +405,7 @@ impl SimDisk {
     pub fn close(&mut self, id: FileId) {
         if let Some(ino) = self.handles.remove(&id) {
             self.recount(ino, |linked, opens| (linked, opens - 1));
-            if matches!(self.nodes.get(&ino), Some(Node::File { linked: false, opens: 0, .. })) {
+            if matches!(self.nodes.get(&ino), Some(Inode::File { linked: false, opens: 0, .. })) {
                 self.forget_lost_nodes();
             }
         }
@@ -414,7 +414,7 @@ impl SimDisk {
     /// Returns the size in bytes.
     pub fn len(&self, id: FileId) -> io::Result<u64> {
         match self.nodes.get(self.handles.get(&id).ok_or(EBADF)?) {
-            Some(Node::File { state, .. }) => Ok(state.size()),
+            Some(Inode::File { state, .. }) => Ok(state.size()),
             _ => Err(EBADF.into()),
         }
     }
@@ -510,7 +510,7 @@ impl SimDisk {
 
     fn resize(&mut self, ino: Ino, len: u64) {
         let seq = self.next_seq();
-        if let Some(Node::File { state, .. }) = self.nodes.get_mut(&ino) {
+        if let Some(Inode::File { state, .. }) = self.nodes.get_mut(&ino) {
             let before = state.pages_allocated();
             state.set_size(len, seq);
             self.used_pages -= before - state.pages_allocated();
@@ -547,7 +547,7 @@ impl SimDisk {
     pub fn flush_begin(&mut self, id: FileId) -> io::Result<Flush> {
         let ino = self.handle(id)?;
         self.file_mut(ino)?.flushing += 1;
-        Ok(self.flush_of(Scope::File(ino)))
+        Ok(self.flush_of(FlushScope::File(ino)))
     }
 
     /// Begins a flush of the names in a directory.
@@ -555,7 +555,7 @@ impl SimDisk {
         self.take_handle()?;
         let ino = self.resolve(path.as_ref())?;
         match self.nodes.get(&ino) {
-            Some(Node::Dir) => Ok(self.flush_of(Scope::Dir(ino))),
+            Some(Inode::Dir) => Ok(self.flush_of(FlushScope::Dir(ino))),
             _ => Err(ENOTDIR.into()),
         }
     }
@@ -563,11 +563,11 @@ impl SimDisk {
     /// Begins a flush of the whole disk.
     pub fn flush_all_begin(&mut self) -> io::Result<Flush> {
         for node in self.nodes.values_mut() {
-            if let Node::File { state, .. } = node {
+            if let Inode::File { state, .. } = node {
                 state.flushing += 1;
             }
         }
-        Ok(self.flush_of(Scope::All))
+        Ok(self.flush_of(FlushScope::All))
     }
 
     /// Completes a flush, which makes the covered changes durable.
@@ -580,23 +580,25 @@ impl SimDisk {
         if flush.boot != self.boot {
             return Err(EBADF.into());
         }
-        let is_supported = self.faults.honour_flush_all || !matches!(flush.scope, Scope::All);
+        let is_supported = self.faults.honour_flush_all || !matches!(flush.scope, FlushScope::All);
         let outcome = match (self.strike(DiskOp::Flush), self.faults.honour_flush && is_supported) {
             (true, _) => FlushOutcome::Failed,
             (false, true) => FlushOutcome::Done,
             (false, false) => FlushOutcome::Ignored,
         };
         match flush.scope {
-            Scope::File(ino) => self.nodes.get_mut(&ino).into_iter().for_each(|node| node.flushed(flush.upto, outcome)),
-            Scope::All => self.nodes.values_mut().for_each(|node| node.flushed(flush.upto, outcome)),
-            Scope::Dir(_) => {}
+            FlushScope::File(ino) => {
+                self.nodes.get_mut(&ino).into_iter().for_each(|node| node.flushed(flush.upto, outcome))
+            }
+            FlushScope::All => self.nodes.values_mut().for_each(|node| node.flushed(flush.upto, outcome)),
+            FlushScope::Dir(_) => {}
         }
         match (outcome, flush.scope) {
             (FlushOutcome::Failed, _) if self.faults.flushes_lack_space => return Err(ENOSPC.into()),
             (FlushOutcome::Failed, _) => return Err(EIO.into()),
-            (FlushOutcome::Ignored, _) | (_, Scope::File(_)) => return Ok(()),
-            (FlushOutcome::Done, Scope::Dir(ino)) => self.names.flush(Some(ino), flush.upto),
-            (FlushOutcome::Done, Scope::All) => self.names.flush(None, flush.upto),
+            (FlushOutcome::Ignored, _) | (_, FlushScope::File(_)) => return Ok(()),
+            (FlushOutcome::Done, FlushScope::Dir(ino)) => self.names.flush(Some(ino), flush.upto),
+            (FlushOutcome::Done, FlushScope::All) => self.names.flush(None, flush.upto),
         }
         self.forget_lost_nodes();
         Ok(())
@@ -620,7 +622,7 @@ impl SimDisk {
         self.flush_end(flush)
     }
 
-    fn flush_of(&self, scope: Scope) -> Flush {
+    fn flush_of(&self, scope: FlushScope) -> Flush {
         Flush { scope, upto: self.seq, boot: self.boot }
     }
 
@@ -632,7 +634,7 @@ impl SimDisk {
         if self.names.lookup(place.0, &place.1).is_some() {
             return Err(EEXIST.into());
         }
-        self.make(place, Node::Dir).map(drop)
+        self.make(place, Inode::Dir).map(drop)
     }
 
     /// Creates a directory and all missing parent directories.
@@ -641,9 +643,9 @@ impl SimDisk {
         for name in names_of(path.as_ref())? {
             dir = match self.names.lookup(dir, &name) {
                 Some(ino) => ino,
-                None => self.make((dir, name), Node::Dir)?,
+                None => self.make((dir, name), Inode::Dir)?,
             };
-            if !matches!(self.nodes.get(&dir), Some(Node::Dir)) {
+            if !matches!(self.nodes.get(&dir), Some(Inode::Dir)) {
                 return Err(ENOTDIR.into());
             }
         }
@@ -664,8 +666,8 @@ impl SimDisk {
         let place = self.place(path.as_ref())?;
         let ino = self.names.lookup(place.0, &place.1).ok_or(ENOENT)?;
         match self.nodes.get(&ino) {
-            Some(Node::Dir) if self.names.entries(ino).next().is_some() => Err(ENOTEMPTY.into()),
-            Some(Node::Dir) => self.unlink(place, ino),
+            Some(Inode::Dir) if self.names.entries(ino).next().is_some() => Err(ENOTEMPTY.into()),
+            Some(Inode::Dir) => self.unlink(place, ino),
             _ => Err(ENOTDIR.into()),
         }
     }
@@ -675,7 +677,7 @@ impl SimDisk {
         let place = self.place(path.as_ref())?;
         let ino = self.names.lookup(place.0, &place.1).ok_or(ENOENT)?;
         match self.nodes.get(&ino) {
-            Some(Node::Dir) => self.remove_tree(place, ino),
+            Some(Inode::Dir) => self.remove_tree(place, ino),
             _ => Err(ENOTDIR.into()),
         }
     }
@@ -703,7 +705,7 @@ impl SimDisk {
         let (from, to) = (self.place(from.as_ref())?, self.place(to.as_ref())?);
         let moved = self.names.lookup(from.0, &from.1).ok_or(ENOENT)?;
         let replaced = self.names.lookup(to.0, &to.1).filter(|ino| *ino != moved);
-        if replaced.is_some_and(|ino| matches!(self.nodes.get(&ino), Some(Node::Dir))) {
+        if replaced.is_some_and(|ino| matches!(self.nodes.get(&ino), Some(Inode::Dir))) {
             return Err(EISDIR.into());
         }
         if self.strike(DiskOp::Name) {
@@ -720,7 +722,7 @@ impl SimDisk {
     /// Returns the entries of a directory, sorted by name.
     pub fn read_dir(&self, path: impl AsRef<Path>) -> io::Result<Vec<DirEntry>> {
         let dir = self.resolve(path.as_ref())?;
-        if !matches!(self.nodes.get(&dir), Some(Node::Dir)) {
+        if !matches!(self.nodes.get(&dir), Some(Inode::Dir)) {
             return Err(ENOTDIR.into());
         }
         Ok(self.names.entries(dir).map(|(name, ino)| self.entry(name.clone(), ino)).collect())
@@ -735,12 +737,12 @@ impl SimDisk {
 
     fn entry(&self, name: OsString, ino: Ino) -> DirEntry {
         match self.nodes.get(&ino) {
-            Some(Node::File { state, .. }) => DirEntry { name, is_dir: false, len: state.size() },
+            Some(Inode::File { state, .. }) => DirEntry { name, is_dir: false, len: state.size() },
             _ => DirEntry { name, is_dir: true, len: 0 },
         }
     }
 
-    fn make(&mut self, place: (Ino, OsString), node: Node) -> io::Result<Ino> {
+    fn make(&mut self, place: (Ino, OsString), node: Inode) -> io::Result<Ino> {
         if self.strike(DiskOp::Name) {
             return Err(EIO.into());
         }
@@ -756,7 +758,7 @@ impl SimDisk {
         let name = names.pop().ok_or(EEXIST)?;
         let dir = self.walk(names)?;
         match self.nodes.get(&dir) {
-            Some(Node::Dir) => Ok((dir, name)),
+            Some(Inode::Dir) => Ok((dir, name)),
             _ => Err(ENOTDIR.into()),
         }
     }
@@ -783,8 +785,8 @@ impl SimDisk {
 
     fn file_mut(&mut self, ino: Ino) -> io::Result<&mut FileState> {
         match self.nodes.get_mut(&ino) {
-            Some(Node::File { state, .. }) => Ok(state),
-            Some(Node::Dir) => Err(EISDIR.into()),
+            Some(Inode::File { state, .. }) => Ok(state),
+            Some(Inode::Dir) => Err(EISDIR.into()),
             None => Err(EBADF.into()),
         }
     }
@@ -794,7 +796,7 @@ impl SimDisk {
     fn recount(&mut self, ino: Ino, change: impl FnOnce(bool, u32) -> (bool, u32)) {
         let Some(node) = self.nodes.get_mut(&ino) else { return };
         self.used_pages -= node.pages_counted();
-        if let Node::File { linked, opens, .. } = node {
+        if let Inode::File { linked, opens, .. } = node {
             (*linked, *opens) = change(*linked, *opens);
         }
         self.used_pages += node.pages_counted();
@@ -807,13 +809,13 @@ impl SimDisk {
     }
 }
 
-impl Node {
-    fn new_file() -> Node {
-        Node::File { state: FileState::default(), linked: true, opens: 0 }
+impl Inode {
+    fn new_file() -> Inode {
+        Inode::File { state: FileState::default(), linked: true, opens: 0 }
     }
 
     fn flushed(&mut self, upto: u64, outcome: FlushOutcome) {
-        let Node::File { state, .. } = self else { return };
+        let Inode::File { state, .. } = self else { return };
         // A file that was created during a flush of the whole disk was not counted by that flush.
         state.flushing = state.flushing.saturating_sub(1);
         match outcome {
@@ -824,12 +826,12 @@ impl Node {
     }
 
     fn is_open(&self) -> bool {
-        matches!(self, Node::File { opens: 1.., .. })
+        matches!(self, Inode::File { opens: 1.., .. })
     }
 
     fn pages_counted(&self) -> u64 {
         match self {
-            Node::File { state, linked, opens } if *linked || *opens > 0 => state.pages_allocated(),
+            Inode::File { state, linked, opens } if *linked || *opens > 0 => state.pages_allocated(),
             _ => 0,
         }
     }

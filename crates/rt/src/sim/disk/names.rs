@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 
-use super::dice::{CrashOdds, Dice};
+use super::dice::{CrashOdds, DiskRandom};
 
 /// The id of a file or directory, independent of its names. Ids are never reused.
 pub(super) type Ino = u64;
@@ -17,30 +17,30 @@ pub(super) type Ino = u64;
 /// The root directory, which has no name and no parent.
 pub(super) const ROOT: Ino = 0;
 
-type Place = (Ino, OsString);
+type EntryPath = (Ino, OsString);
 type Tree = BTreeMap<Ino, BTreeMap<OsString, Ino>>;
 
 #[derive(Debug)]
-enum Change {
-    Link { place: Place, ino: Ino },
-    Unlink { place: Place },
-    Rename { from: Place, to: Place },
+enum NameChange {
+    Link { place: EntryPath, ino: Ino },
+    Unlink { place: EntryPath },
+    Rename { from: EntryPath, to: EntryPath },
 }
 
-impl Change {
-    fn places(&self) -> impl Iterator<Item = &Place> {
+impl NameChange {
+    fn places(&self) -> impl Iterator<Item = &EntryPath> {
         let (one, two) = match self {
-            Change::Link { place, .. } | Change::Unlink { place } => (place, None),
-            Change::Rename { from, to } => (from, Some(to)),
+            NameChange::Link { place, .. } | NameChange::Unlink { place } => (place, None),
+            NameChange::Rename { from, to } => (from, Some(to)),
         };
         std::iter::once(one).chain(two)
     }
 
     fn apply(&self, tree: &mut Tree) {
         match self {
-            Change::Link { place, ino } => insert(tree, place, *ino),
-            Change::Unlink { place } => drop(remove(tree, place)),
-            Change::Rename { from, to } => {
+            NameChange::Link { place, ino } => insert(tree, place, *ino),
+            NameChange::Unlink { place } => drop(remove(tree, place)),
+            NameChange::Rename { from, to } => {
                 if let Some(ino) = remove(tree, from) {
                     insert(tree, to, ino);
                 }
@@ -49,22 +49,22 @@ impl Change {
     }
 }
 
-fn insert(tree: &mut Tree, (dir, name): &Place, ino: Ino) {
+fn insert(tree: &mut Tree, (dir, name): &EntryPath, ino: Ino) {
     tree.entry(*dir).or_default().insert(name.clone(), ino);
 }
 
-fn remove(tree: &mut Tree, (dir, name): &Place) -> Option<Ino> {
+fn remove(tree: &mut Tree, (dir, name): &EntryPath) -> Option<Ino> {
     tree.get_mut(dir)?.remove(name)
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Names {
+pub(super) struct Namespace {
     live: Tree,
     durable: Tree,
-    pending: Vec<(u64, Change)>,
+    pending: Vec<(u64, NameChange)>,
 }
 
-impl Names {
+impl Namespace {
     pub(super) fn lookup(&self, dir: Ino, name: &OsStr) -> Option<Ino> {
         self.live.get(&dir)?.get(name).copied()
     }
@@ -74,19 +74,19 @@ impl Names {
         self.live.get(&dir).into_iter().flatten().map(|(name, ino)| (name, *ino))
     }
 
-    pub(super) fn link(&mut self, seq: u64, place: Place, ino: Ino) {
-        self.change(seq, Change::Link { place, ino });
+    pub(super) fn link(&mut self, seq: u64, place: EntryPath, ino: Ino) {
+        self.change(seq, NameChange::Link { place, ino });
     }
 
-    pub(super) fn unlink(&mut self, seq: u64, place: Place) {
-        self.change(seq, Change::Unlink { place });
+    pub(super) fn unlink(&mut self, seq: u64, place: EntryPath) {
+        self.change(seq, NameChange::Unlink { place });
     }
 
-    pub(super) fn rename(&mut self, seq: u64, from: Place, to: Place) {
-        self.change(seq, Change::Rename { from, to });
+    pub(super) fn rename(&mut self, seq: u64, from: EntryPath, to: EntryPath) {
+        self.change(seq, NameChange::Rename { from, to });
     }
 
-    fn change(&mut self, seq: u64, change: Change) {
+    fn change(&mut self, seq: u64, change: NameChange) {
         change.apply(&mut self.live);
         self.pending.push((seq, change));
     }
@@ -115,8 +115,8 @@ impl Names {
     }
 
     /// Simulates a power failure. Each unflushed change is either kept or lost.
-    pub(super) fn crash(&mut self, dice: &mut Dice, odds: CrashOdds) {
-        let mut lost: BTreeSet<Place> = BTreeSet::new();
+    pub(super) fn crash(&mut self, dice: &mut DiskRandom, odds: CrashOdds) {
+        let mut lost: BTreeSet<EntryPath> = BTreeSet::new();
         for (_, change) in std::mem::take(&mut self.pending) {
             if change.places().all(|place| !lost.contains(place)) && dice.chance(odds.kept_ppm) {
                 change.apply(&mut self.durable);
@@ -133,8 +133,8 @@ impl Names {
     /// change could restore.
     pub(super) fn known(&self) -> BTreeSet<Ino> {
         let linked = self.pending.iter().filter_map(|(_, change)| match change {
-            Change::Link { ino, .. } => Some(*ino),
-            Change::Unlink { .. } | Change::Rename { .. } => None,
+            NameChange::Link { ino, .. } => Some(*ino),
+            NameChange::Unlink { .. } | NameChange::Rename { .. } => None,
         });
         let named = [&self.live, &self.durable].into_iter().flat_map(|tree| tree.values().flat_map(BTreeMap::values));
         named.copied().chain(linked).chain([ROOT]).collect()

@@ -1,7 +1,7 @@
 //! The operations that a process performs on its end of a simulated connection.
 
-use super::state::{Connection, Content, End, Reading, Side, SocketId, State};
-use super::{CONNECT_MAX, Event, KEEPALIVE, SimNetwork};
+use super::state::{ConnectionEnd, ConnectionSide, EndState, PacketContent, ReadMode, SimConnection, SocketId};
+use super::{CONNECT_MAX, KEEPALIVE, NetworkEvent, SimNetwork};
 use crate::sim::MachineId;
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
@@ -20,25 +20,25 @@ impl SimNetwork {
         let port = self.free_port(from);
         let local = if target == from { ip } else { self.host(from).address };
         let buffer_bytes = self.faults.buffer_bytes;
-        let mut client = End::new(from, SocketAddr::new(local, port), State::Opening, buffer_bytes);
+        let mut client = ConnectionEnd::new(from, SocketAddr::new(local, port), EndState::Opening, buffer_bytes);
         client.reading = self.draw_reading();
-        let server = End::new(target, SocketAddr::new(ip, to.port()), State::Closed, buffer_bytes);
-        let id = SocketId { connection: self.number(), side: Side::Client };
-        self.connections.insert(id.connection, Connection { client, server });
+        let server = ConnectionEnd::new(target, SocketAddr::new(ip, to.port()), EndState::Closed, buffer_bytes);
+        let id = SocketId { connection: self.number(), side: ConnectionSide::Client };
+        self.connections.insert(id.connection, SimConnection { client, server });
         if !self.dice.chance(self.faults.unanswered_ppm) {
-            self.send(id, Content::Connect);
+            self.send(id, PacketContent::Connect);
         }
-        self.after(CONNECT_MAX, Event::ConnectTimeout(id));
+        self.after(CONNECT_MAX, NetworkEvent::ConnectTimeout(id));
         Ok(id)
     }
 
-    fn draw_reading(&mut self) -> Reading {
+    fn draw_reading(&mut self) -> ReadMode {
         if self.dice.chance(self.faults.stopped_reader_ppm) {
-            Reading::Stopped
+            ReadMode::Stopped
         } else if self.dice.chance(self.faults.slow_reader_ppm) {
-            Reading::Slow
+            ReadMode::Slow
         } else {
-            Reading::Usual
+            ReadMode::Usual
         }
     }
 
@@ -46,7 +46,7 @@ impl SimNetwork {
         let Some(end) = self.end(id) else { return Poll::Ready(Err(ErrorKind::ConnectionReset.into())) };
         match (end.error, end.state) {
             (Some(error), _) => Poll::Ready(Err(error.into())),
-            (None, State::Opening) => {
+            (None, EndState::Opening) => {
                 end.writer = Some(context.waker().clone());
                 Poll::Pending
             }
@@ -75,7 +75,7 @@ impl SimNetwork {
             let bytes = self.draw_transfer(most);
             self.end(id).expect("the end was just found").read(&mut into[..bytes]);
             self.note(bytes as u64);
-            self.send(id, Content::Window(bytes));
+            self.send(id, PacketContent::Window(bytes));
             return Poll::Ready(Ok(bytes));
         }
         if end.is_complete || end.receiving_closed || into.is_empty() {
@@ -130,7 +130,7 @@ impl SimNetwork {
         if self.dice.chance(self.faults.reset_ppm) {
             self.reset(id.connection);
         } else {
-            self.send(id, Content::Data(copy(parts, bytes)));
+            self.send(id, PacketContent::Data(copy(parts, bytes)));
         }
         Poll::Ready(Ok(bytes))
     }
@@ -153,7 +153,7 @@ impl SimNetwork {
         let woken = end.take_wakers();
         self.woken.extend(woken);
         if ends_sending {
-            self.send(id, Content::End);
+            self.send(id, PacketContent::End);
         }
     }
 
@@ -162,12 +162,12 @@ impl SimNetwork {
     pub(super) fn close(&mut self, id: SocketId) {
         let Some(end) = self.end(id).filter(|end| end.is_in_use()) else { return };
         let farewell = match (end.unread, end.sending_closed) {
-            (1.., _) => Some(Content::Reset),
-            (0, false) => Some(Content::End),
+            (1.., _) => Some(PacketContent::Reset),
+            (0, false) => Some(PacketContent::End),
             (0, true) => None,
         };
-        let tells = end.state == State::Open && end.error.is_none();
-        end.state = State::Closed;
+        let tells = end.state == EndState::Open && end.error.is_none();
+        end.state = EndState::Closed;
         (end.received, end.unread) = (VecDeque::new(), 0);
         if self.end(id.other()).is_none_or(|other| !other.is_in_use()) {
             self.connections.remove(&id.connection);
@@ -191,13 +191,13 @@ impl SimNetwork {
         self.listeners.retain(|_, listener| listener.machine != machine);
         for id in self.ends_of(machine) {
             if self.dice.below(2) == 0 {
-                self.events.retain(|_, event| !matches!(event, Event::Arrival(packet) if packet.from == id));
+                self.events.retain(|_, event| !matches!(event, NetworkEvent::Arrival(packet) if packet.from == id));
             }
             let end = self.end(id).expect("the end was just listed");
-            end.state = State::Lost;
+            end.state = EndState::Lost;
             end.held.clear();
             if self.end(id.other()).is_some_and(|other| other.is_in_use()) {
-                self.after(KEEPALIVE, Event::Keepalive(id.other()));
+                self.after(KEEPALIVE, NetworkEvent::Keepalive(id.other()));
             } else {
                 self.connections.remove(&id.connection);
             }
@@ -208,7 +208,7 @@ impl SimNetwork {
     fn ends_of(&mut self, machine: MachineId) -> Vec<SocketId> {
         let mut found = Vec::new();
         for (connection, it) in &mut self.connections {
-            for side in [Side::Client, Side::Server] {
+            for side in [ConnectionSide::Client, ConnectionSide::Server] {
                 if it.end(side).machine == machine && it.end(side).is_in_use() {
                     found.push(SocketId { connection: *connection, side });
                 }
@@ -217,7 +217,7 @@ impl SimNetwork {
         found
     }
 
-    pub(super) fn end(&mut self, id: SocketId) -> Option<&mut End> {
+    pub(super) fn end(&mut self, id: SocketId) -> Option<&mut ConnectionEnd> {
         self.connections.get_mut(&id.connection).map(|connection| connection.end(id.side))
     }
 }

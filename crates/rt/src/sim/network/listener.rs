@@ -1,6 +1,6 @@
 //! The listeners of the simulated network.
 
-use super::state::{Content, ListenerId, Listening, SocketId};
+use super::state::{ListenerId, Listening, PacketContent, SocketId};
 use super::{SimNetwork, with_port};
 use crate::sim::MachineId;
 use std::collections::VecDeque;
@@ -51,7 +51,7 @@ impl SimNetwork {
         let Some(listener) = self.listeners.remove(&id) else { return };
         for waiting in listener.queue {
             if self.end(waiting).is_some() {
-                self.send(waiting, Content::Reset);
+                self.send(waiting, PacketContent::Reset);
                 self.close(waiting);
             }
         }

@@ -36,7 +36,7 @@ mod state;
 
 use crate::random::generator::mix;
 use crate::sim::{Dice, MachineId};
-use state::{Connection, ListenerId, Listening, Packet, SocketId};
+use state::{ListenerId, Listening, Packet, SimConnection, SocketId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -120,9 +120,9 @@ pub struct SimNetwork {
     /// The paths that deliver nothing, as pairs of sender and receiver.
     cuts: BTreeSet<(MachineId, MachineId)>,
     listeners: BTreeMap<ListenerId, Listening>,
-    connections: BTreeMap<u64, Connection>,
+    connections: BTreeMap<u64, SimConnection>,
     /// Future events by time. Events of the same time happen in the order of their numbers.
-    events: BTreeMap<(u64, u64), Event>,
+    events: BTreeMap<(u64, u64), NetworkEvent>,
     /// The next number of an event, a connection or a listener.
     next_number: u64,
     trace: u64,
@@ -138,7 +138,7 @@ struct Host {
 }
 
 /// An event of the network.
-enum Event {
+enum NetworkEvent {
     /// A packet arrives at the machine of the other end.
     Arrival(Packet),
     /// The end sends its held packets again.
@@ -213,7 +213,7 @@ impl SimNetwork {
 
     /// Resets all connections between two machines, as a firewall or a router between them can do.
     pub fn reset_connections(&mut self, a: MachineId, b: MachineId) {
-        let between = |connection: &Connection| connection.is_between(a, b);
+        let between = |connection: &SimConnection| connection.is_between(a, b);
         let found: Vec<u64> = self.connections.iter().filter(|(_, it)| between(it)).map(|(id, _)| *id).collect();
         for connection in found {
             self.reset(connection);
@@ -254,11 +254,11 @@ impl SimNetwork {
                 return;
             }
             match next.remove() {
-                Event::Arrival(packet) => self.arrive(packet),
-                Event::Retry(end) => self.retry(end),
-                Event::GiveUp(end) => self.give_up(end),
-                Event::ConnectTimeout(end) => self.connect_timeout(end),
-                Event::Keepalive(end) => self.keepalive(end),
+                NetworkEvent::Arrival(packet) => self.arrive(packet),
+                NetworkEvent::Retry(end) => self.retry(end),
+                NetworkEvent::GiveUp(end) => self.give_up(end),
+                NetworkEvent::ConnectTimeout(end) => self.connect_timeout(end),
+                NetworkEvent::Keepalive(end) => self.keepalive(end),
             }
         }
     }
@@ -328,12 +328,12 @@ impl SimNetwork {
         self.next_number
     }
 
-    fn at(&mut self, due_ns: u64, event: Event) {
+    fn at(&mut self, due_ns: u64, event: NetworkEvent) {
         let number = self.number();
         self.events.insert((due_ns, number), event);
     }
 
-    fn after(&mut self, delay: Duration, event: Event) {
+    fn after(&mut self, delay: Duration, event: NetworkEvent) {
         self.at(self.now_ns + delay.as_nanos() as u64, event);
     }
 

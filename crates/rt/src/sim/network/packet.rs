@@ -1,8 +1,8 @@
 //! Packets between the two ends of a connection: their delays, their delivery, and what happens
 //! when they cannot be delivered.
 
-use super::state::{Content, Packet, Reading, Side, SocketId, State};
-use super::{Event, RETRANSMIT_MAX, RETRY_PAUSE_MAX, SimNetwork};
+use super::state::{ConnectionSide, EndState, Packet, PacketContent, ReadMode, SocketId};
+use super::{NetworkEvent, RETRANSMIT_MAX, RETRY_PAUSE_MAX, SimNetwork};
 use std::collections::VecDeque;
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -13,23 +13,23 @@ const FULL_QUEUE_PAUSE: Duration = Duration::from_secs(1);
 impl SimNetwork {
     /// Sends a packet from one end of a connection to the other. Packets arrive in the order in
     /// which they were sent, except that a window update neither waits nor delays others.
-    pub(super) fn send(&mut self, from: SocketId, content: Content) {
+    pub(super) fn send(&mut self, from: SocketId, content: PacketContent) {
         let delay = self.draw_delay();
         let now_ns = self.now_ns;
         let latency_slow = self.faults.latency_slow;
         let end = self.end(from).expect("the sender has the connection");
         let mut arrival_ns = now_ns + delay.as_nanos() as u64;
-        if matches!(content, Content::Window(_)) {
+        if matches!(content, PacketContent::Window(_)) {
             match end.reading {
-                Reading::Usual => {}
-                Reading::Slow => arrival_ns += latency_slow.as_nanos() as u64,
-                Reading::Stopped => return,
+                ReadMode::Usual => {}
+                ReadMode::Slow => arrival_ns += latency_slow.as_nanos() as u64,
+                ReadMode::Stopped => return,
             }
         } else {
             arrival_ns = arrival_ns.max(end.last_arrival_ns);
             end.last_arrival_ns = arrival_ns;
         }
-        self.at(arrival_ns, Event::Arrival(Packet { from, content }));
+        self.at(arrival_ns, NetworkEvent::Arrival(Packet { from, content }));
     }
 
     fn draw_delay(&mut self) -> Duration {
@@ -53,7 +53,7 @@ impl SimNetwork {
         sender.held.push_back(packet);
         if !waits {
             sender.held_since_ns = now_ns;
-            self.after(RETRANSMIT_MAX, Event::GiveUp(from));
+            self.after(RETRANSMIT_MAX, NetworkEvent::GiveUp(from));
         }
     }
 
@@ -62,35 +62,35 @@ impl SimNetwork {
         let to = from.other();
         self.note(content.fact() ^ from.connection << 16);
         let Some(end) = self.end(to) else { return };
-        let is_alive = end.state == State::Open && end.error.is_none();
+        let is_alive = end.state == EndState::Open && end.error.is_none();
         match content {
-            Content::Connect => self.deliver_connect(from),
-            Content::Connected if end.state == State::Opening => {
-                end.state = State::Open;
+            PacketContent::Connect => self.deliver_connect(from),
+            PacketContent::Connected if end.state == EndState::Opening => {
+                end.state = EndState::Open;
                 self.wake(to);
             }
-            Content::Refused => self.fail(to, ErrorKind::ConnectionRefused),
-            Content::Reset => self.fail(to, ErrorKind::ConnectionReset),
-            Content::Data(bytes) if is_alive && !end.receiving_closed => {
+            PacketContent::Refused => self.fail(to, ErrorKind::ConnectionRefused),
+            PacketContent::Reset => self.fail(to, ErrorKind::ConnectionReset),
+            PacketContent::Data(bytes) if is_alive && !end.receiving_closed => {
                 end.receive(bytes);
                 self.wake(to);
             }
             // The process has shut the connection down, so the bytes can never be read.
-            Content::Data(_) if is_alive => {
+            PacketContent::Data(_) if is_alive => {
                 self.fail(to, ErrorKind::ConnectionReset);
-                self.send(to, Content::Reset);
+                self.send(to, PacketContent::Reset);
             }
-            Content::End if end.state != State::Lost => {
+            PacketContent::End if end.state != EndState::Lost => {
                 end.is_complete = true;
                 self.wake(to);
             }
-            Content::Window(bytes) if end.state != State::Lost => {
+            PacketContent::Window(bytes) if end.state != EndState::Lost => {
                 end.window += bytes;
                 self.wake(to);
             }
             // The process has closed its end, or the machine has restarted.
-            Content::Connected | Content::Data(_) | Content::End | Content::Window(_) => {
-                self.send(to, Content::Reset);
+            PacketContent::Connected | PacketContent::Data(_) | PacketContent::End | PacketContent::Window(_) => {
+                self.send(to, PacketContent::Reset);
             }
         }
     }
@@ -99,14 +99,17 @@ impl SimNetwork {
     fn deliver_connect(&mut self, client: SocketId) {
         let server = client.other();
         let Some(listener) = self.listener_for(server).filter(|_| !self.dice.chance(self.faults.refused_ppm)) else {
-            return self.send(server, Content::Refused);
+            return self.send(server, PacketContent::Refused);
         };
         if !self.listeners[&listener].has_space() {
-            return self.after(FULL_QUEUE_PAUSE, Event::Arrival(Packet { from: client, content: Content::Connect }));
+            return self.after(
+                FULL_QUEUE_PAUSE,
+                NetworkEvent::Arrival(Packet { from: client, content: PacketContent::Connect }),
+            );
         }
-        self.end(server).expect("a connection has two ends").state = State::Open;
+        self.end(server).expect("a connection has two ends").state = EndState::Open;
         self.enqueue(listener, server);
-        self.send(server, Content::Connected);
+        self.send(server, PacketContent::Connected);
     }
 
     /// Ends a connection at one end with an error.
@@ -121,8 +124,8 @@ impl SimNetwork {
     /// Ends a connection at both ends. Packets in transit are lost.
     pub(super) fn reset(&mut self, connection: u64) {
         self.note(connection);
-        self.events.retain(|_, event| !matches!(event, Event::Arrival(it) if it.from.connection == connection));
-        for side in [Side::Client, Side::Server] {
+        self.events.retain(|_, event| !matches!(event, NetworkEvent::Arrival(it) if it.from.connection == connection));
+        for side in [ConnectionSide::Client, ConnectionSide::Server] {
             self.fail(SocketId { connection, side }, ErrorKind::ConnectionReset);
         }
     }
@@ -137,7 +140,7 @@ impl SimNetwork {
     pub(super) fn retry_held(&mut self) {
         let mut retries = Vec::new();
         for (connection, it) in &mut self.connections {
-            for side in [Side::Client, Side::Server] {
+            for side in [ConnectionSide::Client, ConnectionSide::Server] {
                 if !it.end(side).held.is_empty() {
                     let id = SocketId { connection: *connection, side };
                     retries.push((id, it.end(side).held_since_ns));
@@ -147,7 +150,7 @@ impl SimNetwork {
         for (id, since_ns) in retries {
             let pause_max = (self.now_ns - since_ns).clamp(1, RETRY_PAUSE_MAX.as_nanos() as u64);
             let pause = Duration::from_nanos(self.dice.below(pause_max));
-            self.after(pause, Event::Retry(id));
+            self.after(pause, NetworkEvent::Retry(id));
         }
     }
 
@@ -171,13 +174,13 @@ impl SimNetwork {
             return;
         }
         // Window updates have the role of acknowledgements, for which the other end waits.
-        let only_window = end.held.iter().all(|packet| matches!(packet.content, Content::Window(_)));
+        let only_window = end.held.iter().all(|packet| matches!(packet.content, PacketContent::Window(_)));
         end.held.clear();
         self.fail(if only_window { id.other() } else { id }, ErrorKind::TimedOut);
     }
 
     pub(super) fn connect_timeout(&mut self, id: SocketId) {
-        if self.end(id).is_some_and(|end| end.state == State::Opening) {
+        if self.end(id).is_some_and(|end| end.state == EndState::Opening) {
             self.fail(id, ErrorKind::TimedOut);
         }
     }

@@ -15,11 +15,11 @@ const QUEUE_MAX: usize = 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SocketId {
     pub(super) connection: u64,
-    pub(super) side: Side,
+    pub(super) side: ConnectionSide,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Side {
+pub(super) enum ConnectionSide {
     Client,
     Server,
 }
@@ -27,21 +27,21 @@ pub(super) enum Side {
 impl SocketId {
     pub(super) fn other(self) -> SocketId {
         let side = match self.side {
-            Side::Client => Side::Server,
-            Side::Server => Side::Client,
+            ConnectionSide::Client => ConnectionSide::Server,
+            ConnectionSide::Server => ConnectionSide::Client,
         };
         SocketId { side, ..self }
     }
 }
 
-pub(super) struct Connection {
-    pub(super) client: End,
-    pub(super) server: End,
+pub(super) struct SimConnection {
+    pub(super) client: ConnectionEnd,
+    pub(super) server: ConnectionEnd,
 }
 
 /// The state of one end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum EndState {
     /// A client waits for the answer to its connection attempt.
     Opening,
     Open,
@@ -53,17 +53,17 @@ pub(super) enum State {
 
 /// How the process at one end reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reading {
+pub(super) enum ReadMode {
     Usual,
     Slow,
     Stopped,
 }
 
-pub(super) struct End {
+pub(super) struct ConnectionEnd {
     pub(super) machine: MachineId,
     pub(super) addr: SocketAddr,
-    pub(super) state: State,
-    pub(super) reading: Reading,
+    pub(super) state: EndState,
+    pub(super) reading: ReadMode,
     /// The error of all later operations. Bytes that arrived before the error can still be read.
     pub(super) error: Option<ErrorKind>,
     pub(super) received: VecDeque<Bytes>,
@@ -88,13 +88,13 @@ pub(super) struct End {
     pub(super) writer: Option<Waker>,
 }
 
-impl End {
-    pub(super) fn new(machine: MachineId, addr: SocketAddr, state: State, buffer_bytes: usize) -> Self {
-        End {
+impl ConnectionEnd {
+    pub(super) fn new(machine: MachineId, addr: SocketAddr, state: EndState, buffer_bytes: usize) -> Self {
+        ConnectionEnd {
             machine,
             addr,
             state,
-            reading: Reading::Usual,
+            reading: ReadMode::Usual,
             error: None,
             received: VecDeque::new(),
             unread: 0,
@@ -113,7 +113,7 @@ impl End {
 
     /// Returns whether the process still has this end.
     pub(super) fn is_in_use(&self) -> bool {
-        matches!(self.state, State::Opening | State::Open)
+        matches!(self.state, EndState::Opening | EndState::Open)
     }
 
     /// Adds bytes to the receive buffer.
@@ -144,11 +144,11 @@ impl End {
     }
 }
 
-impl Connection {
-    pub(super) fn end(&mut self, side: Side) -> &mut End {
+impl SimConnection {
+    pub(super) fn end(&mut self, side: ConnectionSide) -> &mut ConnectionEnd {
         match side {
-            Side::Client => &mut self.client,
-            Side::Server => &mut self.server,
+            ConnectionSide::Client => &mut self.client,
+            ConnectionSide::Server => &mut self.server,
         }
     }
 
@@ -161,10 +161,10 @@ impl Connection {
 /// A message from one end of a connection to the other.
 pub(super) struct Packet {
     pub(super) from: SocketId,
-    pub(super) content: Content,
+    pub(super) content: PacketContent,
 }
 
-pub(super) enum Content {
+pub(super) enum PacketContent {
     /// The client wants to connect.
     Connect,
     /// The server's machine has accepted the connection.
@@ -180,17 +180,17 @@ pub(super) enum Content {
     Window(usize),
 }
 
-impl Content {
+impl PacketContent {
     /// Returns a number for the trace hash.
     pub(super) fn fact(&self) -> u64 {
         match self {
-            Content::Connect => 1,
-            Content::Connected => 2,
-            Content::Refused => 3,
-            Content::End => 4,
-            Content::Reset => 5,
-            Content::Data(bytes) => 0xda7a << 32 | bytes.len() as u64,
-            Content::Window(bytes) => 0x3d0 << 32 | *bytes as u64,
+            PacketContent::Connect => 1,
+            PacketContent::Connected => 2,
+            PacketContent::Refused => 3,
+            PacketContent::End => 4,
+            PacketContent::Reset => 5,
+            PacketContent::Data(bytes) => 0xda7a << 32 | bytes.len() as u64,
+            PacketContent::Window(bytes) => 0x3d0 << 32 | *bytes as u64,
         }
     }
 }

@@ -44,7 +44,7 @@ pub(crate) struct Pool {
     idle: AtomicU64,
     /// Whether threads end as soon as they find no job.
     is_closed: AtomicBool,
-    running: Mutex<Running>,
+    running: Mutex<RunningJobs>,
     rest: Condvar,
     /// Number of threads that may run jobs of the urgency `Usual`. The pool has one more thread.
     threads_max: usize,
@@ -63,7 +63,7 @@ pub(crate) enum Urgency {
 
 /// The number of running jobs.
 #[derive(Default)]
-struct Running {
+struct RunningJobs {
     all: usize,
     /// Number of running jobs of the urgency `Usual`.
     usual: usize,
@@ -216,7 +216,7 @@ impl Pool {
         }
     }
 
-    fn is_startable(&self, running: &Running) -> bool {
+    fn is_startable(&self, running: &RunningJobs) -> bool {
         !self.urgent.is_empty() || (!self.usual.is_empty() && running.usual < self.threads_max)
     }
 
@@ -238,7 +238,7 @@ impl Pool {
     }
 
     #[allow(clippy::disallowed_types, reason = "see above")]
-    fn lock(&self) -> MutexGuard<'_, Running> {
+    fn lock(&self) -> MutexGuard<'_, RunningJobs> {
         // No job runs while the lock is held, so the data is consistent even if the lock is
         // poisoned.
         self.running.lock().unwrap_or_else(PoisonError::into_inner)

@@ -8,8 +8,8 @@ use x509_cert::der::asn1::BitString;
 use x509_cert::der::{Decode, Encode};
 
 use super::*;
-use crate::tls::certificate::Fields;
-use crate::tls::trust::{Role, Trust};
+use crate::tls::certificate::CertificateFields;
+use crate::tls::trust::{TlsRole, Trust};
 
 /// Written by `chains.sh` beside it.
 const CHAINS: &str = include_str!("../../../testdata/chains.txt");
@@ -20,7 +20,7 @@ const POLICIES: [u64; 4] = [2, 5, 29, 32];
 fn verify(chain: &[CertificateDer<'static>], trusted: &[CertificateDer<'static>]) -> Result<(), String> {
     let now = UnixTime::since_unix_epoch(std::time::Duration::from_millis(NOW_MS as u64));
     let verify = |role| Trust::new(trusted).unwrap().verify(role, &chain[0], &chain[1..], now);
-    verify(Role::Client).and_then(|()| verify(Role::Server)).map_err(|error| match error {
+    verify(TlsRole::Client).and_then(|()| verify(TlsRole::Server)).map_err(|error| match error {
         rustls::Error::InvalidCertificate(CertificateError::Other(reason)) => reason.to_string(),
         other => format!("{other:?}"),
     })
@@ -49,7 +49,7 @@ fn changed(change: impl FnOnce(&mut CertificateParams)) -> CertificateParams {
 
 fn of_version_1(ca: &Holder, params: CertificateParams) -> Holder {
     let holder = ca.issue(params);
-    let mut fields = Fields::from_der(&holder.trusted()[0]).unwrap();
+    let mut fields = CertificateFields::from_der(&holder.trusted()[0]).unwrap();
     (fields.tbs_certificate.version, fields.tbs_certificate.extensions) = (x509_cert::Version::V1, None);
     let signature = ca.key.sign(&fields.tbs_certificate.to_der().unwrap()).unwrap();
     fields.signature = BitString::from_bytes(&signature).unwrap();

@@ -36,7 +36,7 @@ pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use consumer::consumer_member::ConsumerMember;
 pub use consumer::fetcher::{Fetched, Fetcher, FetcherConfig};
 pub use consumer::member::{Member, MemberConfig, Sign};
-pub use consumer::offsets::{FoundOffset, Isolation, When};
+pub use consumer::offsets::{FoundOffset, Isolation, TopicPartition, When};
 pub use error::ClientError;
 pub use metadata::{BrokerMetadata, Metadata, PartitionMetadata, TopicMetadata};
 pub use producer::transactional::{TransactionProtocol, TransactionalConfig, TransactionalProducer};

@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::{Client, ClientError, Isolation, When, no_partition};
+use ailurus_client::{Client, ClientError, Isolation, TopicPartition, When, no_partition};
 
 use crate::args::position::Position;
 use crate::output::report::tell;
 
-/// A topic name with a partition number.
-pub(crate) type TopicPartition = (String, i32);
 /// An offset for each of several partitions.
 pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 

@@ -10,7 +10,8 @@ use std::time::Duration;
 use ailurus_base::text::escaped_json;
 use ailurus_client::error::plain;
 use ailurus_client::{
-    ClientError, ConnectionChange, Fetched, Fetcher, FetcherConfig, Isolation, Member, MemberConfig, Sign, When,
+    ClientError, ConnectionChange, Fetched, Fetcher, FetcherConfig, Isolation, Member, MemberConfig, Sign,
+    TopicPartition, When,
 };
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
@@ -19,7 +20,7 @@ use indicatif::ProgressBar;
 
 use crate::args::names;
 use crate::args::position::{Position, Range};
-use crate::args::resolve::{Offsets, TopicPartition, bounds, partitions_of, resolve, tell_replaced};
+use crate::args::resolve::{Offsets, bounds, partitions_of, resolve, tell_replaced};
 use crate::args::units::show_time_beside;
 use crate::output::error::CommandError;
 use crate::output::message::{ConsumedRecord, to_json};

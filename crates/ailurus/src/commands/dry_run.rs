@@ -4,12 +4,11 @@
 //! If the client may not read a fact that a prediction needs, a warning says so.
 
 use ailurus_client::admin::Resource;
-use ailurus_client::{ClientError, Rights, TopicMetadata};
+use ailurus_client::{ClientError, Rights, TopicMetadata, TopicPartition};
 use ailurus_security::acl::Operation;
 use ailurus_security::audit;
 use ailurus_wire::ErrorCode;
 
-use crate::args::resolve::TopicPartition;
 use crate::output::error::CommandError;
 use crate::output::report::tell;
 use crate::session::Session;

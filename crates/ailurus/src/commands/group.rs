@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_client::TopicPartition;
 use ailurus_client::admin::groups::{Committed, GroupDescription, GroupListing, GroupMember};
 use ailurus_client::{ClientError, Isolation};
 use ailurus_wire::ErrorCode;
@@ -9,9 +10,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::args::position::Position;
-use crate::args::resolve::{
-    Bounds, Offsets, TopicPartition, bounds, parse_topic_partitions, partitions_of, resolve, tell_replaced,
-};
+use crate::args::resolve::{Bounds, Offsets, bounds, parse_topic_partitions, partitions_of, resolve, tell_replaced};
 use crate::args::units::{counted, parse_time, show_time_beside};
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;

@@ -63,7 +63,7 @@ pub struct FoundOffset {
 }
 
 /// A topic name with a partition number.
-pub(crate) type TopicPartition = (String, i32);
+pub type TopicPartition = (String, i32);
 
 impl Client {
     /// Looks up an offset in each of these partitions, at the partition's leader.

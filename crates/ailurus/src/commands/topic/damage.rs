@@ -1,11 +1,11 @@
 //! `ailurus topic skip-damage`: removes damaged records.
 
-use ailurus_client::ClientError;
 use ailurus_client::admin::damage::ReportedDamage;
+use ailurus_client::{ClientError, TopicPartition};
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::args::resolve::{TopicPartition, partitions_of};
+use crate::args::resolve::partitions_of;
 use crate::args::units::counted;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;

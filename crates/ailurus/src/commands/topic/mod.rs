@@ -6,7 +6,7 @@ mod damage;
 use std::collections::BTreeMap;
 
 use ailurus_client::admin::{DescribedConfig, DescribedSource, Resource, TopicSpec};
-use ailurus_client::{ClientError, Isolation, TopicMetadata};
+use ailurus_client::{ClientError, Isolation, TopicMetadata, TopicPartition};
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_wire::ErrorCode;
 use clap::{Args, Subcommand};
@@ -16,7 +16,7 @@ use self::damage::SkipDamage;
 use crate::args::flags::parse_pair;
 use crate::args::names;
 use crate::args::position::Position;
-use crate::args::resolve::{Bounds, TopicPartition, bounds, partitions_of, resolve};
+use crate::args::resolve::{Bounds, bounds, partitions_of, resolve};
 use crate::args::units::{counted, show_time_beside};
 use crate::commands::config::{ConfigEdits, alter, in_units, source};
 use crate::output::consent::Consent;

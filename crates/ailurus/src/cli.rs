@@ -106,7 +106,7 @@ mod tests {
     use clap::CommandFactory;
 
     use super::*;
-    use crate::output::report::Format;
+    use crate::output::report::OutputFormat;
 
     #[test]
     fn the_command_line_is_consistent() {
@@ -194,7 +194,7 @@ mod tests {
     fn flags_may_follow_the_subcommand() {
         let cli = Cli::try_parse_from(["ailurus", "topic", "list", "-b", "a:1,b:2", "--format", "json"]).unwrap();
         assert_eq!(cli.global.bootstrap(None), ["a:1", "b:2"]);
-        assert_eq!(cli.global.format, Format::Json);
+        assert_eq!(cli.global.format, OutputFormat::Json);
     }
 
     #[test]

@@ -10,13 +10,13 @@ use crate::api::coordinator::{consumer_groups, find_coordinator, groups, offsets
 use crate::api::logs::{damage, delete_records, list_offsets, log_dirs};
 use crate::api::security::{acls, quotas, sasl, users};
 use crate::api::{api_versions, fetch, produce, share, telemetry};
-use crate::request::{Answer, Request};
+use crate::request::{Answer, RequestContext};
 use crate::sasl::exchange;
 use crate::throttling::payer::paid_by;
 
 /// Calls the handler of a request and returns its outcome. This never fails: a request that cannot
 /// be decoded closes its connection.
-pub(crate) async fn answer(mut request: Request) -> Answer {
+pub(crate) async fn answer(mut request: RequestContext) -> Answer {
     let origin = request.origin();
     if origin.has_sasl() && !exchange::admits(request.shard(), origin, request.header().api(), request.received()) {
         return Answer::Close;
@@ -44,7 +44,7 @@ pub(crate) async fn answer(mut request: Request) -> Answer {
 
 /// Holds an answer back until the audit records of its request are durable. If they cannot be
 /// written, the connection is closed instead: no error code means this to all APIs and clients.
-async fn once_audited(request: &mut Request, answer: Answer) -> Answer {
+async fn once_audited(request: &mut RequestContext, answer: Answer) -> Answer {
     request.let_go_of_frame();
     if request.until_audited().await {
         return answer;
@@ -92,7 +92,7 @@ fn served_api(header: &RequestHeader) -> Option<ApiKey> {
 /// Answers a request whose API or version is not served. An ApiVersions request of an unknown
 /// version is answered in version 0, with an error (KIP-511). Any other such request closes the
 /// connection, because the layout of its response is unknown.
-fn unsupported(request: &Request) -> Answer {
+fn unsupported(request: &RequestContext) -> Answer {
     let header = request.header();
     if header.api() != Some(ApiKey::ApiVersions) {
         let (api, version) = (header.api_key, header.api_version);
@@ -109,7 +109,7 @@ fn unsupported(request: &Request) -> Answer {
 }
 
 #[expect(clippy::too_many_lines, reason = "a flat table of all APIs")]
-async fn handle(api: ApiKey, request: &mut Request) -> Result<Answer, WireError> {
+async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, WireError> {
     // Handlers are boxed, so that the task of each produce and fetch request stays small.
     macro_rules! handle {
         ($handler:path) => {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use crate::connection::client_context::ClientContext;
 use crate::dispatch;
 use crate::listener::ClientListener;
-use crate::request::{Answer, Request};
+use crate::request::{Answer, RequestContext};
 use crate::shard::KafkaShard;
 
 thread_local! {
@@ -38,7 +38,7 @@ pub(crate) async fn answer_for(origin: Rc<ClientContext>, shard: Rc<KafkaShard>,
     let length = frame.len() - LENGTH_BYTES;
     let memory = shard.admission().for_frame(length as u64).all().clone();
     let permit = memory.acquire((rt::net::footprint(length) as u64).min(memory.largest())).await;
-    let request = Request::new(shard, frame.slice(LENGTH_BYTES..), permit, origin, Rc::default());
+    let request = RequestContext::new(shard, frame.slice(LENGTH_BYTES..), permit, origin, Rc::default());
     let (request, order) = request.expect("the caller made a valid frame");
     // No earlier response has to be sent first.
     drop(order);

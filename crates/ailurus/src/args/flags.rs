@@ -6,7 +6,7 @@ use clap::Args;
 
 use crate::args::client_options::{SECURITY, SecurityFlags};
 use crate::args::units;
-use crate::output::report::Format;
+use crate::output::report::OutputFormat;
 
 /// The flags of every command that talks to a broker.
 #[derive(Clone, Debug, Args)]
@@ -39,7 +39,7 @@ pub(crate) struct Global {
     pub(crate) security: SecurityFlags,
     /// Output format.
     #[arg(long, value_enum, default_value = "table", global = true, help_heading = "Output")]
-    pub(crate) format: Format,
+    pub(crate) format: OutputFormat,
     /// Log to standard error; -vv logs more. AILURUS_LOG takes a filter like
     /// `info,ailurus_rt=debug`.
     #[arg(short, long, action = clap::ArgAction::Count, global = true, help_heading = "Output")]

@@ -39,7 +39,7 @@ pub(crate) enum PartitionCommand {
     /// Move partitions to other brokers, and pin them there.
     Move(MovePartitionArgs),
     /// Let the cluster move pinned partitions by itself again.
-    Release(Release),
+    Release(ReleasePartitionArgs),
     /// Let partitions that have lost most of their replicas for good continue with one.
     Recover(Recover),
 }
@@ -106,7 +106,7 @@ pub(crate) struct MovePartitionArgs {
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus partition release orders")]
-pub(crate) struct Release {
+pub(crate) struct ReleasePartitionArgs {
     /// A topic, or some of its partitions like orders:0,2.
     #[arg(value_name = "TOPIC[:N,...]", value_parser = parse_topic_partitions)]
     choice: PartitionSelection,
@@ -287,7 +287,7 @@ impl MovePartitionArgs {
     }
 }
 
-impl Release {
+impl ReleasePartitionArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let partitions = chosen(&session.client, Some(&self.choice), true).await?;
         let (topic, partition_indexes) = (self.choice.0.into(), partitions.iter().map(|(_, p)| p.partition).collect());

@@ -12,7 +12,7 @@ use super::measuring::{ANSWER_TIME_MAX, INTERVAL};
 use super::report::{self, BalanceReport};
 use crate::controller::Unavailable;
 use crate::controller::orders::{self, Order};
-use crate::peers::messages::{ReplicaPosition, Request, call};
+use crate::peers::messages::{PeerRequest, ReplicaPosition, call};
 use crate::shard::ClusterShard;
 
 /// The shortest time between two rounds.
@@ -84,7 +84,7 @@ async fn tell_pace(cluster: &ClusterShard, broker: NodeId, bytes_per_second: u64
         set_pace(cluster, bytes_per_second).await;
     } else if let Some(peer) = cluster.reachable_peers().get(&broker) {
         // The next round tells the pace again.
-        let _ = call::<u64>(peer, &Request::Pace(bytes_per_second), ANSWER_TIME_MAX).await;
+        let _ = call::<u64>(peer, &PeerRequest::Pace(bytes_per_second), ANSWER_TIME_MAX).await;
     }
 }
 

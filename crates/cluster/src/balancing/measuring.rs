@@ -9,7 +9,7 @@ use ailurus_model::NodeId;
 use ailurus_rpc::Peer;
 use ailurus_rt::{self as rt, Lane, TaskClass};
 
-use crate::peers::messages::{ITEMS_MAX, Request, call};
+use crate::peers::messages::{ITEMS_MAX, PeerRequest, call};
 use crate::planner::load::{BrokerLoad, LoadReport, ReplicaLoad, ShardLoad};
 use crate::shard::ClusterShard;
 
@@ -53,7 +53,7 @@ async fn read_meters(local: Rc<ClusterShard>) -> (ShardLoad, Vec<ReplicaLoad>) {
     local.balancing().meters.borrow_mut().read(rt::this_shard(), (rt::now(), rt::cpu_time()), counts)
 }
 
-/// Answers [`Request::Load`].
+/// Answers [`PeerRequest::Load`].
 pub(crate) async fn answer(cluster: &ClusterShard, age_max: Duration, skip: usize) -> LoadReport {
     let report = own(cluster, if skip == 0 { age_max } else { Duration::MAX }).await;
     let replicas = report.replicas.iter().filter(|replica| !replica.is_blank()).skip(skip).take(ITEMS_MAX / 2);
@@ -75,7 +75,7 @@ async fn ask(peer: Rc<Peer>, age_max: Duration) -> Option<LoadReport> {
     let mut replicas = Vec::new();
     loop {
         let part: LoadReport =
-            call(&peer, &Request::Load { age_max, skip: replicas.len() }, ANSWER_TIME_MAX).await.ok()?;
+            call(&peer, &PeerRequest::Load { age_max, skip: replicas.len() }, ANSWER_TIME_MAX).await.ok()?;
         replicas.extend(&part.replicas);
         if part.replicas.len() < ITEMS_MAX / 2 {
             return Some(LoadReport { replicas, ..part });

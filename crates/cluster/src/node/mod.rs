@@ -41,7 +41,7 @@ use crate::metadata::state::ClusterState;
 use crate::node::options::ClusterOptions;
 use crate::peers::gateway::{ReplicaService, Services, Stage};
 pub use crate::peers::joining::JoinRefused;
-use crate::peers::messages::{Request, encode};
+use crate::peers::messages::{PeerRequest, encode};
 use crate::peers::transport::Transport;
 use crate::shard::leading;
 use crate::shard::status::Presence;
@@ -132,13 +132,13 @@ async fn activate_shards(options: &ClusterOptions, state: &ClusterState, node: N
 }
 
 /// Answers a request of another broker about the replicas of this one.
-async fn serve(cluster: Rc<ClusterShard>, request: Request) -> Option<Content> {
+async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Content> {
     match request {
-        Request::Positions(partitions) => {
+        PeerRequest::Positions(partitions) => {
             Some(encode(&ClusterShard::own_positions(cluster.sharded(), partitions).await))
         }
-        Request::Load { age_max, skip } => Some(encode(&measuring::answer(&cluster, age_max, skip).await)),
-        Request::Pace(bytes_per_second) => {
+        PeerRequest::Load { age_max, skip } => Some(encode(&measuring::answer(&cluster, age_max, skip).await)),
+        PeerRequest::Pace(bytes_per_second) => {
             balancer::set_pace(&cluster, bytes_per_second).await;
             Some(encode(&bytes_per_second))
         }

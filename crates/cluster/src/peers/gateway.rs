@@ -15,7 +15,7 @@ use ailurus_settings::BrokerSettings;
 
 use super::addresses::{Addresses, anonymous, to_rpc};
 use super::gossip;
-use super::messages::{MemberBroker, Outcome, ProbeResponse, Request, Standing, call, encode};
+use super::messages::{MemberBroker, PeerRequest, ProbeResponse, Standing, SubmitOutcome, call, encode};
 use crate::controller::command::{Command, Reply};
 use crate::controller::membership;
 use crate::controller::{Controller, Unavailable};
@@ -34,7 +34,7 @@ pub(crate) const CONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
 const RETRY_AFTER: Duration = Duration::from_millis(25);
 
 /// A function that answers the requests about the replicas of this broker.
-pub(crate) type ReplicaService = Rc<dyn Fn(Request) -> LocalBoxFuture<Option<Content>>>;
+pub(crate) type ReplicaService = Rc<dyn Fn(PeerRequest) -> LocalBoxFuture<Option<Content>>>;
 
 /// The gateway of a broker, on shard 0.
 pub(crate) struct Gateway {
@@ -46,7 +46,7 @@ pub(crate) struct Gateway {
     /// Opens connections without an identity, which any broker accepts, even this one.
     visitor: Rpc,
     stage: RefCell<Stage>,
-    /// The content of the latest [`Request::Invite`].
+    /// The content of the latest [`PeerRequest::Invite`].
     invitation: RefCell<Option<(NodeId, Vec<Address>)>>,
     invited: Notify,
     refusals: rt::LogLimit<&'static str>,
@@ -127,8 +127,8 @@ impl Gateway {
     }
 
     /// Decodes a request, or logs why it is refused.
-    fn accept(&self, request: &Received, is_member: bool) -> Option<Request> {
-        let reason = match postcard::from_bytes::<Request>(&request.head) {
+    fn accept(&self, request: &Received, is_member: bool) -> Option<PeerRequest> {
+        let reason = match postcard::from_bytes::<PeerRequest>(&request.head) {
             Ok(request) if request.is_allowed(is_member) => return Some(request),
             Ok(_) => "the sender is not authorized",
             Err(_) => "it cannot be decoded",
@@ -141,20 +141,24 @@ impl Gateway {
 
     async fn serve(&self, request: Received, is_member: bool) -> Option<Content> {
         Some(match self.accept(&request, is_member)? {
-            Request::Probe => encode(&self.profile()?),
-            Request::Invite { broker, seeds } => {
+            PeerRequest::Probe => encode(&self.profile()?),
+            PeerRequest::Invite { broker, seeds } => {
                 self.invitation.replace(Some((broker, seeds)));
                 self.invited.notify_all();
                 encode(&self.profile()?)
             }
-            Request::Command { command, forward: true } => encode(&self.deliver(&*self.services()?, &command).await),
-            Request::Command { command, forward: false } => encode(&self.decide(&*self.services()?, &command).await),
-            Request::Status(known) => {
+            PeerRequest::Command { command, forward: true } => {
+                encode(&self.deliver(&*self.services()?, &command).await)
+            }
+            PeerRequest::Command { command, forward: false } => {
+                encode(&self.decide(&*self.services()?, &command).await)
+            }
+            PeerRequest::Status(known) => {
                 let (view, _) = self.services()?.running.clone()?;
                 encode(&gossip::answer(&view, self.process, known).await)
             }
-            Request::StatusOf(broker, known) => encode(&gossip::relay(&self.addresses, broker, known).await?),
-            request @ (Request::Positions(_) | Request::Load { .. } | Request::Pace(_)) => {
+            PeerRequest::StatusOf(broker, known) => encode(&gossip::relay(&self.addresses, broker, known).await?),
+            request @ (PeerRequest::Positions(_) | PeerRequest::Load { .. } | PeerRequest::Pace(_)) => {
                 let (_, service) = self.services()?.running.clone()?;
                 service(request).await?
             }
@@ -184,51 +188,53 @@ impl Gateway {
         loop {
             let services = self.services().ok_or(Unavailable)?;
             match self.deliver(&services, &command).await {
-                Outcome::Decided(reply, revision) => {
+                SubmitOutcome::Decided(reply, revision) => {
                     let applied = rt::timeout(COMMAND_TIME_MAX, services.controller.until_revision(revision));
                     return applied.await.map(|()| reply).map_err(|_| Unavailable);
                 }
-                Outcome::NotDelivered if rt::now() < deadline && !services.controller.is_offline() => {
+                SubmitOutcome::NotDelivered if rt::now() < deadline && !services.controller.is_offline() => {
                     rt::sleep(RETRY_AFTER).await;
                 }
-                Outcome::NotDelivered | Outcome::Unknown => return Err(Unavailable),
+                SubmitOutcome::NotDelivered | SubmitOutcome::Unknown => return Err(Unavailable),
             }
         }
     }
 
     /// Makes one attempt to have `command` decided by the controller, here or on another broker.
-    pub(crate) async fn deliver(&self, services: &Services, command: &Command) -> Outcome {
+    pub(crate) async fn deliver(&self, services: &Services, command: &Command) -> SubmitOutcome {
         match services.controller.leader() {
-            None => Outcome::NotDelivered,
+            None => SubmitOutcome::NotDelivered,
             Some(leader) if leader == services.identity.node => self.decide(services, command).await,
             Some(leader) => send_command(&self.addresses.peer(leader), command, false).await,
         }
     }
 
     /// Decides a command, if this broker is the controller.
-    async fn decide(&self, services: &Services, command: &Command) -> Outcome {
+    async fn decide(&self, services: &Services, command: &Command) -> SubmitOutcome {
         let controller = &services.controller;
         if !controller.accepts() {
-            return Outcome::NotDelivered;
+            return SubmitOutcome::NotDelivered;
         }
         let (settings, unreachable) = match &services.running {
             Some((view, _)) => (view.layers(), view.unreachable()),
             // These commands do not depend on settings.
             None if command.is_of_start() => (Rc::new(BrokerSettings::default()), Vec::new()),
-            None => return Outcome::NotDelivered,
+            None => return SubmitOutcome::NotDelivered,
         };
         let decided = async {
             if controller.state().nodes().len() == 0 && !services.identity.founders.is_empty() {
                 controller.submit(Command::Found(services.identity.founders.clone()), &settings, &[]).await?;
             }
             if let Some(reason) = self.rival(controller, command).await {
-                return Ok(Outcome::Decided(Reply::Refused(reason), Revision(0)));
+                return Ok(SubmitOutcome::Decided(Reply::Refused(reason), Revision(0)));
             }
             let reply = controller.try_submit(command.clone(), &settings, &unreachable).await?;
             let revision = controller.state().revision();
-            Ok::<_, Unavailable>(reply.map_or(Outcome::NotDelivered, |reply| Outcome::Decided(reply, revision)))
+            Ok::<_, Unavailable>(
+                reply.map_or(SubmitOutcome::NotDelivered, |reply| SubmitOutcome::Decided(reply, revision)),
+            )
         };
-        decided.await.unwrap_or(Outcome::Unknown)
+        decided.await.unwrap_or(SubmitOutcome::Unknown)
     }
 
     /// Returns the reason for a refusal if `command` claims a broker id or an address that another
@@ -260,21 +266,21 @@ impl Gateway {
 
     /// Returns the id and the process of the broker of this cluster that answers at `address`.
     async fn member_at(&self, address: &Address) -> Option<(NodeId, u64)> {
-        let profile: ProbeResponse = call(&self.visit(address), &Request::Probe, PROBE_TIME_MAX).await.ok()?;
+        let profile: ProbeResponse = call(&self.visit(address), &PeerRequest::Probe, PROBE_TIME_MAX).await.ok()?;
         let Standing::Member(member) = profile.standing else { return None };
         (member.cluster_id == self.services()?.identity.cluster_id).then_some((member.broker, profile.process))
     }
 }
 
 /// Sends a command to another broker, if there is a connection to it.
-pub(crate) async fn send_command(peer: &Peer, command: &Command, forward: bool) -> Outcome {
+pub(crate) async fn send_command(peer: &Peer, command: &Command, forward: bool) -> SubmitOutcome {
     // Waiting for a connection to a controller that has failed would outlast the next election.
     if peer.connection().is_none() {
-        return Outcome::NotDelivered;
+        return SubmitOutcome::NotDelivered;
     }
-    match call(peer, &Request::Command { command: command.clone(), forward }, COMMAND_TIME_MAX).await {
+    match call(peer, &PeerRequest::Command { command: command.clone(), forward }, COMMAND_TIME_MAX).await {
         Ok(outcome) => outcome,
-        Err(CallError::Unconnected(_) | CallError::Unserved) => Outcome::NotDelivered,
-        Err(CallError::Unanswered(_) | CallError::TooLarge) => Outcome::Unknown,
+        Err(CallError::Unconnected(_) | CallError::Unserved) => SubmitOutcome::NotDelivered,
+        Err(CallError::Unanswered(_) | CallError::TooLarge) => SubmitOutcome::Unknown,
     }
 }

@@ -14,7 +14,7 @@ use ailurus_rpc::CallError;
 use ailurus_rt::{self as rt, Lane, Sharded, TaskClass};
 
 use super::addresses::Addresses;
-use super::messages::{ITEMS_MAX, Request, StatusMark, StatusUpdate, call};
+use super::messages::{ITEMS_MAX, PeerRequest, StatusMark, StatusUpdate, call};
 use crate::shard::status::{OwnerReport, Presence};
 use crate::shard::view::View;
 
@@ -66,9 +66,9 @@ async fn ask(
     known: Option<StatusMark>,
 ) -> Result<StatusUpdate, CallError> {
     let Some(relay) = relay else {
-        return call(&addresses.peer(broker), &Request::Status(known), ANSWER_TIME_MAX).await;
+        return call(&addresses.peer(broker), &PeerRequest::Status(known), ANSWER_TIME_MAX).await;
     };
-    let update = call(&addresses.peer(relay), &Request::StatusOf(broker, known), ANSWER_TIME_MAX).await;
+    let update = call(&addresses.peer(relay), &PeerRequest::StatusOf(broker, known), ANSWER_TIME_MAX).await;
     update.map_err(|error| CallError::Unconnected(error.to_string()))
 }
 

@@ -12,7 +12,7 @@ use ailurus_model::NodeId;
 use ailurus_rt::{self as rt, TaskClass};
 
 use super::gateway::{CONNECT_PAUSE_MAX, Gateway, PROBE_TIME_MAX};
-use super::messages::{ProbeResponse, Request, Standing, call};
+use super::messages::{PeerRequest, ProbeResponse, Standing, call};
 use crate::metadata::brokers::Address;
 use crate::node::identity::Identity;
 use crate::shard::view::View;
@@ -45,7 +45,7 @@ pub(crate) async fn check_membership(gateway: Rc<Gateway>, view: Rc<View>) {
         rt::sleep_coarse(PROBE_TIME_MAX).await;
         for other in gateway.addresses.all().iter().filter(|it| it.broker != view.node() && view.controller().is_none())
         {
-            if let Ok(profile) = call(&gateway.addresses.peer(other.broker), &Request::Probe, PROBE_TIME_MAX).await
+            if let Ok(profile) = call(&gateway.addresses.peer(other.broker), &PeerRequest::Probe, PROBE_TIME_MAX).await
                 && let Some(services) = gateway.services()
             {
                 exit_if_replaced(&services.identity, &profile);
@@ -58,7 +58,7 @@ async fn invite(gateway: Rc<Gateway>, broker: NodeId, address: Address) {
     let peer = gateway.visit(&address);
     loop {
         let seeds = gateway.addresses.all().into_iter().map(|known| known.address).collect();
-        if let Ok(profile) = call(&peer, &Request::Invite { broker, seeds }, PROBE_TIME_MAX).await
+        if let Ok(profile) = call(&peer, &PeerRequest::Invite { broker, seeds }, PROBE_TIME_MAX).await
             && let Some(services) = gateway.services()
         {
             exit_if_replaced(&services.identity, &profile);

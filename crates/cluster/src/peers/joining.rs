@@ -14,7 +14,7 @@ use ailurus_rt::{self as rt, TaskClass};
 
 use super::founding::{self, FoundingDecision};
 use super::gateway::{Gateway, PROBE_TIME_MAX, Services, Stage, send_command};
-use super::messages::{MemberBroker, Outcome, ProbeResponse, Request, Standing, call};
+use super::messages::{MemberBroker, PeerRequest, ProbeResponse, Standing, SubmitOutcome, call};
 use crate::controller::command::{Command, Reply};
 use crate::metadata::brokers::{Address, Candidate, Founder};
 use crate::node::identity::{Identity, new_cluster_id};
@@ -43,7 +43,7 @@ struct Contact {
 impl Contact {
     async fn probe(self: Rc<Self>, retry_pause: Duration) {
         loop {
-            let answer = call(&self.peer, &Request::Probe, PROBE_TIME_MAX).await;
+            let answer = call(&self.peer, &PeerRequest::Probe, PROBE_TIME_MAX).await;
             self.answer.replace(Some(answer.map_err(|error| error.to_string())));
             rt::sleep(retry_pause).await;
         }
@@ -146,11 +146,11 @@ async fn join(
             return Ok(Some(identity));
         }
         match send_command(peer, &Command::Admit(candidate.clone()), true).await {
-            Outcome::Decided(Reply::Admitted { broker: node, replica: controller_replica }, _) => {
+            SubmitOutcome::Decided(Reply::Admitted { broker: node, replica: controller_replica }, _) => {
                 let (cluster_id, directory) = (cluster_id.clone(), candidate.directory);
                 return Ok(Some(Identity { cluster_id, node, directory, controller_replica, founders: Vec::new() }));
             }
-            Outcome::Decided(Reply::Refused(reason), _) => return Err(JoinRefused(reason)),
+            SubmitOutcome::Decided(Reply::Refused(reason), _) => return Err(JoinRefused(reason)),
             _ => {}
         }
     }
@@ -180,8 +180,8 @@ pub(crate) async fn register(
     let mut contacts = Contacts::new(gateway, gateway.addresses.guessed().into_iter().chain(seeds.iter().cloned()));
     let revision = loop {
         match try_register(gateway, services, registration, &contacts).await? {
-            Outcome::Decided(Reply::Refused(reason), _) => return Err(JoinRefused(reason)),
-            Outcome::Decided(_, revision) => break revision,
+            SubmitOutcome::Decided(Reply::Refused(reason), _) => return Err(JoinRefused(reason)),
+            SubmitOutcome::Decided(_, revision) => break revision,
             _ => contacts.pause("the cluster has no controller; a majority of its voters must run").await,
         }
     };
@@ -197,16 +197,16 @@ async fn try_register(
     services: &Services,
     registration: &Command,
     contacts: &Contacts,
-) -> Result<Outcome, JoinRefused> {
+) -> Result<SubmitOutcome, JoinRefused> {
     let fellows = fellows(gateway, &services.identity, contacts)?;
     if fellows.is_empty() && contacts.answers().is_none() {
         // A pending probe may still show that this broker must not start.
-        return Ok(Outcome::NotDelivered);
+        return Ok(SubmitOutcome::NotDelivered);
     }
     let mut outcome = gateway.deliver(services, registration).await;
     // The controller does not reach this broker before it knows its address, which may be new.
     for peer in fellows {
-        if matches!(outcome, Outcome::NotDelivered) {
+        if matches!(outcome, SubmitOutcome::NotDelivered) {
             outcome = send_command(peer, registration, true).await;
         }
     }

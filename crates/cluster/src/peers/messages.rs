@@ -22,11 +22,11 @@ pub(crate) const ITEMS_MAX: usize = RESPONSE_BYTES_MAX as usize / 128;
 
 /// A request to another broker. An empty response says that the broker cannot answer yet.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Request {
+pub(crate) enum PeerRequest {
     /// Asks who the broker is. The response is a [`ProbeResponse`].
     Probe,
     /// A command, which the broker decides if it is the controller. With `forward`, it otherwise
-    /// forwards the command to the controller. The response is an [`Outcome`].
+    /// forwards the command to the controller. The response is an [`SubmitOutcome`].
     Command { command: Command, forward: bool },
     /// Asks for news since the [`StatusMark`]. The response is a [`StatusUpdate`]. Without news it
     /// is sent after a while.
@@ -34,9 +34,9 @@ pub(crate) enum Request {
     /// Asks where the broker's replicas of these partitions end. The response is a list of
     /// [`ReplicaPosition`].
     Positions(Vec<TopicIdPartition>),
-    /// Like [`Request::Status`], for a third broker that the sender does not reach.
+    /// Like [`PeerRequest::Status`], for a third broker that the sender does not reach.
     StatusOf(NodeId, Option<StatusMark>),
-    /// Like [`Request::Probe`]. The sender expects the unreachable `broker` at this address. A
+    /// Like [`PeerRequest::Probe`]. The sender expects the unreachable `broker` at this address. A
     /// receiver with an empty data directory can join the cluster through `seeds`.
     Invite { broker: NodeId, seeds: Vec<Address> },
     /// Asks for a `LoadReport` that is at most `age_max` old, without its first `skip` replicas.
@@ -45,18 +45,18 @@ pub(crate) enum Request {
     Pace(u64),
 }
 
-impl Request {
+impl PeerRequest {
     /// Returns whether the request is served. `is_member` says that the sender has presented the
     /// cluster id.
     pub(crate) fn is_allowed(&self, is_member: bool) -> bool {
         match self {
-            Request::Probe | Request::Invite { .. } => true,
-            Request::Command { command, .. } => command.is_of_start() || is_member && command.is_forwarded(),
-            Request::Status(_)
-            | Request::Positions(_)
-            | Request::StatusOf(..)
-            | Request::Load { .. }
-            | Request::Pace(_) => is_member,
+            PeerRequest::Probe | PeerRequest::Invite { .. } => true,
+            PeerRequest::Command { command, .. } => command.is_of_start() || is_member && command.is_forwarded(),
+            PeerRequest::Status(_)
+            | PeerRequest::Positions(_)
+            | PeerRequest::StatusOf(..)
+            | PeerRequest::Load { .. }
+            | PeerRequest::Pace(_) => is_member,
         }
     }
 }
@@ -104,7 +104,7 @@ impl MemberBroker {
 
 /// The result of sending a command to the controller.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Outcome {
+pub(crate) enum SubmitOutcome {
     /// The command was decided. The state of this revision contains the result.
     Decided(Reply, Revision),
     /// The command has not reached the controller, and may be sent again.
@@ -167,7 +167,7 @@ pub(crate) fn encode(value: &impl Serialize) -> Content {
 /// Sends a request, and waits at most `time_max` for its response.
 pub(crate) async fn call<T: DeserializeOwned>(
     peer: &Peer,
-    request: &Request,
+    request: &PeerRequest,
     time_max: Duration,
 ) -> Result<T, CallError> {
     let request = encode(request);

@@ -51,7 +51,7 @@ use crate::metadata::state::{ClusterState, PartitionState, Topic};
 use crate::node::identity::Identity;
 use crate::node::options::ClusterOptions;
 use crate::peers::gateway::Gateway;
-use crate::peers::messages::{ITEMS_MAX, ReplicaPosition, Request, call};
+use crate::peers::messages::{ITEMS_MAX, PeerRequest, ReplicaPosition, call};
 use crate::peers::transport::Transport;
 use crate::shard::limits::ClientLimits;
 use crate::shard::reconciler::Reconciler;
@@ -272,7 +272,7 @@ impl ClusterShard {
             let mut positions = ClusterShard::own_positions(cluster.sharded(), partitions.clone()).await;
             for peer in cluster.reachable_peers().into_values() {
                 for part in partitions.chunks(ITEMS_MAX) {
-                    let Ok(told) = call(&peer, &Request::Positions(part.to_vec()), POSITIONS_TIME_MAX).await else {
+                    let Ok(told) = call(&peer, &PeerRequest::Positions(part.to_vec()), POSITIONS_TIME_MAX).await else {
                         break;
                     };
                     positions.extend::<Vec<ReplicaPosition>>(told);

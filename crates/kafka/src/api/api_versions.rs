@@ -7,7 +7,7 @@ use ailurus_wire::api_versions::{
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
 use crate::connection::client_context::ClientContext;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::shard::KafkaShard;
 
 /// Returns the APIs that the response lists. The requests that only Ailurus has are left out: only
@@ -90,7 +90,7 @@ fn finalized_features(transaction_version: i16) -> Vec<FinalizedFeatureKey> {
     levels.map(feature).collect()
 }
 
-pub(crate) async fn api_versions(request: &mut Request, body: ApiVersionsRequest) -> ApiVersionsResponse {
+pub(crate) async fn api_versions(request: &mut RequestContext, body: ApiVersionsRequest) -> ApiVersionsResponse {
     respond(request.shard(), request.origin(), request.version(), &body)
 }
 

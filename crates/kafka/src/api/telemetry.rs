@@ -12,7 +12,7 @@ use ailurus_wire::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
 
 use crate::api::produce::verify::ForProducer;
 use crate::connection::client_context::shortened;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::shard::KafkaShard;
 use crate::telemetry::effective::EffectiveSubscription;
 use crate::telemetry::protobuf::Unreadable;
@@ -26,7 +26,7 @@ const CODECS: [Codec; 4] = [Codec::Zstd, Codec::Lz4, Codec::Gzip, Codec::Snappy]
 const INSTANCE_MIN: u128 = 2;
 
 pub(crate) async fn get_subscriptions(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: GetTelemetrySubscriptionsRequest,
 ) -> GetTelemetrySubscriptionsResponse {
     let id = if body.client_instance_id < INSTANCE_MIN {
@@ -57,7 +57,7 @@ pub(crate) async fn get_subscriptions(
     }
 }
 
-pub(crate) async fn push(request: &mut Request, body: PushTelemetryRequest) -> PushTelemetryResponse {
+pub(crate) async fn push(request: &mut RequestContext, body: PushTelemetryRequest) -> PushTelemetryResponse {
     // Clients send telemetry on the connections that carry their records, which must not wait.
     request.end_turn();
     let id = body.client_instance_id;
@@ -77,7 +77,7 @@ pub(crate) async fn push(request: &mut Request, body: PushTelemetryRequest) -> P
 }
 
 /// Checks a push and returns its metrics. A push that comes too early is not decoded.
-async fn receive(request: &Request, body: PushTelemetryRequest) -> Result<Report, ErrorCode> {
+async fn receive(request: &RequestContext, body: PushTelemetryRequest) -> Result<Report, ErrorCode> {
     let (id, is_terminating) = (body.client_instance_id, body.terminating);
     if id < INSTANCE_MIN {
         return Err(ErrorCode::InvalidRequest);
@@ -97,7 +97,7 @@ async fn receive(request: &Request, body: PushTelemetryRequest) -> Result<Report
 }
 
 async fn decode(
-    request: &Request,
+    request: &RequestContext,
     codec: Codec,
     bytes: &[u8],
     effective: &EffectiveSubscription,
@@ -119,7 +119,7 @@ async fn decode(
 }
 
 /// Returns what the current subscriptions ask of the request's client, which has the instance `id`.
-async fn effective(request: &Request, id: u128) -> EffectiveSubscription {
+async fn effective(request: &RequestContext, id: u128) -> EffectiveSubscription {
     let (client_id, instance) = (shortened(request.client_id()), instance_text(id));
     let (software, version) = request.origin().software();
     let source = request.origin().address();
@@ -143,6 +143,9 @@ async fn effective(request: &Request, id: u128) -> EffectiveSubscription {
     EffectiveSubscription::of(&matching)
 }
 
-async fn at_owner<R: Send + 'static>(request: &Request, call: impl FnOnce(&mut Instances) -> R + Send + 'static) -> R {
+async fn at_owner<R: Send + 'static>(
+    request: &RequestContext,
+    call: impl FnOnce(&mut Instances) -> R + Send + 'static,
+) -> R {
     request.shard().sharded().on(OWNER, Lane::Kafka, move |owner: &Rc<KafkaShard>| call(&mut owner.telemetry())).await
 }

@@ -7,16 +7,16 @@ use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType, WILDC
 use ailurus_security::audit::{AccessDecision, AuditAction};
 
 use crate::authorization::denials::Denial;
-use crate::request::Request;
+use crate::request::RequestContext;
 
-impl Request {
+impl RequestContext {
     /// Returns whether rights are checked at all.
     #[inline]
     pub(crate) fn has_authorizer(&self) -> bool {
         self.cluster().authorizer().is_some()
     }
 
-    /// Returns whether [`Request::allows`] has anything to decide or to record.
+    /// Returns whether [`RequestContext::allows`] has anything to decide or to record.
     #[inline]
     pub(crate) fn is_watched(&self) -> bool {
         self.has_authorizer() || self.shard().recorder().is_some()
@@ -30,25 +30,25 @@ impl Request {
         !self.is_watched() || self.check(operation, resource_type, Some(name))
     }
 
-    /// Like [`Request::allows`], for an operation on the cluster.
+    /// Like [`RequestContext::allows`], for an operation on the cluster.
     pub(crate) fn allows_cluster(&self, operation: Operation) -> bool {
         self.allows(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
-    /// Like [`Request::allows`], but any one resource of the type is sufficient.
+    /// Like [`RequestContext::allows`], but any one resource of the type is sufficient.
     pub(crate) fn allows_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
         self.check(operation, resource_type, None)
     }
 
-    /// Like [`Request::allows`], but a denial is not logged or audited. Use this to filter a list
-    /// of resources that the client has not named.
+    /// Like [`RequestContext::allows`], but a denial is not logged or audited. Use this to filter a
+    /// list of resources that the client has not named.
     pub(crate) fn allows_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         !self.has_authorizer() || self.as_caller(|caller| self.cluster().allows(caller, operation, resource_type, name))
     }
 
-    /// Like [`Request::allows_quietly`], but false for a missing right even if `authorizer.mode` is
-    /// `observe`. Use this for the first of two alternative rights, so that the second is checked
-    /// and reported in either mode.
+    /// Like [`RequestContext::allows_quietly`], but false for a missing right even if
+    /// `authorizer.mode` is `observe`. Use this for the first of two alternative rights, so that
+    /// the second is checked and reported in either mode.
     pub(crate) fn is_granted(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.cluster().authorizer().is_none_or(|authorizer| {
             let state = self.cluster().state();

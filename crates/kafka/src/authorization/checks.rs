@@ -1,4 +1,5 @@
-//! The forms in which handlers check rights. All of them ask [`Request::allows`] or its siblings.
+//! The forms in which handlers check rights. All of them ask [`RequestContext::allows`] or its
+//! siblings.
 //!
 //! - A resource on which a request or a part of it depends is *checked*. The error code of a
 //!   denial follows from the type of the resource.
@@ -13,9 +14,9 @@
 use ailurus_security::acl::{CLUSTER_NAME, Operation, ResourceType};
 use ailurus_wire::ErrorCode;
 
-use crate::request::Request;
+use crate::request::RequestContext;
 
-impl Request {
+impl RequestContext {
     /// Checks a right, and returns Kafka's error code if it is denied.
     fn require(&self, operation: Operation, resource_type: ResourceType, name: &str) -> Result<(), ErrorCode> {
         if self.allows(operation, resource_type, name) { Ok(()) } else { Err(denial(resource_type)) }

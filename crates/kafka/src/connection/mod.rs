@@ -63,7 +63,7 @@ use crate::connection::liveness::Liveness;
 use crate::connection::moves::MovePlanner;
 use crate::dispatch;
 use crate::listener::ClientListener;
-use crate::request::{Answer, Request, RequestOrder};
+use crate::request::{Answer, RequestContext, RequestOrder};
 use crate::shard::KafkaShard;
 use crate::throttling::arrivals;
 
@@ -125,7 +125,7 @@ impl Replies {
     /// that completes when the request's turn has ended.
     fn start(
         self: &Rc<Self>,
-        request: Request,
+        request: RequestContext,
         RequestOrder { turn_end, earlier }: RequestOrder,
     ) -> oneshot::Receiver<()> {
         let produced = if request.header().api() == Some(ApiKey::Produce) { request.frame_bytes() } else { 0 };
@@ -330,7 +330,7 @@ async fn read(
     let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
     while let Some((frame, permit)) = frame_reader::next_frame(shard, &mut rx, liveness, origin).await? {
         let turn_end = {
-            let request = Request::new(shard.clone(), frame, permit, origin.clone(), lasting_waits.clone());
+            let request = RequestContext::new(shard.clone(), frame, permit, origin.clone(), lasting_waits.clone());
             let (request, order) = request.map_err(|_| ReadEnd::Refused("the request header is malformed"))?;
             replies.start(request, order)
         };
@@ -355,7 +355,7 @@ async fn read(
     Ok(None)
 }
 
-async fn answer(replies: Rc<Replies>, request: Request) -> Answer {
+async fn answer(replies: Rc<Replies>, request: RequestContext) -> Answer {
     let answer = dispatch::answer(request).await;
     replies.unsent.set(replies.unsent.get() + answer.len());
     answer

@@ -64,7 +64,7 @@ impl Answer {
 }
 
 /// A request that is being handled.
-pub(crate) struct Request {
+pub(crate) struct RequestContext {
     shard: Rc<KafkaShard>,
     header: RequestHeader,
     origin: Rc<ClientContext>,
@@ -83,7 +83,7 @@ pub(crate) struct Request {
     turn: Option<oneshot::Sender<()>>,
     /// Completes when all responses before this one have been sent.
     next: oneshot::Receiver<()>,
-    /// See [`Request::close`].
+    /// See [`RequestContext::close`].
     closes: Cell<bool>,
     frame_bytes: usize,
     throttled: Cell<Throttled>,
@@ -98,7 +98,7 @@ pub(crate) struct RequestOrder {
     pub(crate) earlier: oneshot::Sender<()>,
 }
 
-impl Request {
+impl RequestContext {
     /// Decodes the header of a frame that has just been read. `frame` does not include the length
     /// prefix. `permit` is the memory that was granted for it.
     ///
@@ -110,12 +110,12 @@ impl Request {
         permit: Permit,
         origin: Rc<ClientContext>,
         lasting_waits: Rc<LastingWaits>,
-    ) -> Result<(Request, RequestOrder), WireError> {
+    ) -> Result<(RequestContext, RequestOrder), WireError> {
         let (frame_bytes, mut body) = (frame.len(), frame);
         let header = RequestHeader::decode(&mut body)?;
         let (turn, turn_end) = oneshot::channel();
         let (earlier, next) = oneshot::channel();
-        let request = Request {
+        let request = RequestContext {
             shard,
             header,
             origin,
@@ -281,14 +281,15 @@ impl Request {
         }
     }
 
-    /// Like [`Request::submit`], for orders that change the plan. Returns the result of each.
+    /// Like [`RequestContext::submit`], for orders that change the plan. Returns the result of
+    /// each.
     pub(crate) async fn order(&self, orders: Vec<orders::Order>) -> Vec<Result<(), TopicRefusal>> {
         let unavailable = vec![Err(TopicRefusal::Unavailable); orders.len()];
         order_through(orders, |command| self.submit(command)).await.unwrap_or(unavailable)
     }
 
-    /// Like [`Request::submit`], for changes of ACLs, roles, users and quotas. Returns the changes
-    /// that each command has caused.
+    /// Like [`RequestContext::submit`], for changes of ACLs, roles, users and quotas. Returns the
+    /// changes that each command has caused.
     pub(crate) async fn submit_security(
         &self,
         commands: Vec<security::SecurityCommand>,
@@ -389,7 +390,7 @@ impl Request {
 
 /// Runs `work` and ends the request's turn at the first point where `work` waits. By then, `work`
 /// must have enqueued everything that has to keep its order.
-pub(crate) async fn enqueued<F: Future>(request: &mut Request, work: F) -> F::Output {
+pub(crate) async fn enqueued<F: Future>(request: &mut RequestContext, work: F) -> F::Output {
     let mut work = pin!(work);
     let first = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await;
     request.end_turn();

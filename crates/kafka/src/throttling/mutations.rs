@@ -5,11 +5,11 @@ use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::command::{Command, MorePartitions, Reply, TopicRef};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 
-impl Request {
-    /// Like [`Request::submit`], for a command that creates or deletes partitions. The topics that
-    /// exceed the client's quota get [`TopicRefusal::Throttled`].
+impl RequestContext {
+    /// Like [`RequestContext::submit`], for a command that creates or deletes partitions. The
+    /// topics that exceed the client's quota get [`TopicRefusal::Throttled`].
     pub(crate) async fn submit_mutations(&self, command: Command) -> Result<Reply, Unavailable> {
         if !self.has_mutation_quota() {
             return self.submit(command).await;

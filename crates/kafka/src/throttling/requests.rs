@@ -19,12 +19,12 @@ use ailurus_wire::{ApiKey, LENGTH_BYTES, Response};
 
 use super::accounts::{Accounts, Payer, ledger_time};
 use super::throttle::{RequestKindsSeen, Throttled};
-use crate::request::{Answer, Request};
+use crate::request::{Answer, RequestContext};
 
 /// The CPU time that each request is charged for its socket and its task, which are not measured.
 const REQUEST_OVERHEAD: Duration = Duration::from_micros(10);
 
-impl Request {
+impl RequestContext {
     /// Charges a request that has just arrived. Returns the payer of its CPU time.
     pub(crate) fn charge_arrival(&self, api: ApiKey) -> Option<Arc<Payer>> {
         let budgets = self.budgets();

@@ -89,8 +89,8 @@ impl SharedWorld {
         mix(self.hash.get() ^ self.network.borrow().trace_hash())
     }
 
-    /// Returns the network at the current time. The next call of [`SharedWorld::advance_network`] wakes
-    /// the tasks that can continue.
+    /// Returns the network at the current time. The next call of [`SharedWorld::advance_network`]
+    /// wakes the tasks that can continue.
     pub(crate) fn network(&self) -> RefMut<'_, SimNetwork> {
         let mut network = self.network.borrow_mut();
         network.set_now(self.now_ns.get());

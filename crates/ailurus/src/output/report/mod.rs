@@ -22,7 +22,7 @@ use crate::output::error::CommandError;
 
 /// The output format, chosen with `--format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Format {
+pub(crate) enum OutputFormat {
     /// Tables and sentences for people.
     Table,
     /// One JSON value for programs.
@@ -54,23 +54,23 @@ impl Section {
 /// The output of reports in the chosen format.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Output {
-    format: Format,
+    format: OutputFormat,
 }
 
 impl Output {
-    pub(crate) fn new(format: Format) -> Self {
+    pub(crate) fn new(format: OutputFormat) -> Self {
         Output { format }
     }
 
     pub(crate) fn is_json(self) -> bool {
-        self.format == Format::Json
+        self.format == OutputFormat::Json
     }
 
     /// Writes the JSON value or the sections, depending on the format.
     pub(crate) fn show(self, json: &Value, sections: &[Section]) -> Result<(), CommandError> {
         let text = match self.format {
-            Format::Json => escaped_json(&format!("{json:#}\n")).into_owned(),
-            Format::Table => render(sections),
+            OutputFormat::Json => escaped_json(&format!("{json:#}\n")).into_owned(),
+            OutputFormat::Table => render(sections),
         };
         print(text.as_bytes())
     }

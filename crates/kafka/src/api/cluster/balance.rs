@@ -22,10 +22,13 @@ use ailurus_wire::describe_balance::{
 };
 
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::partitions;
 
-pub(crate) async fn describe_balance(request: &mut Request, body: DescribeBalanceRequest) -> DescribeBalanceResponse {
+pub(crate) async fn describe_balance(
+    request: &mut RequestContext,
+    body: DescribeBalanceRequest,
+) -> DescribeBalanceResponse {
     let cluster = request.cluster();
     let refused = |error_code| DescribeBalanceResponse { error_code, ..Default::default() };
     if let Err(denial) = request.check_cluster(acl::Operation::Describe) {
@@ -183,7 +186,7 @@ fn replicas(cluster: &ClusterShard, report: &BalanceReport, id: TopicIdPartition
     cluster.state().partition(id).into_iter().flat_map(|placed| placed.brokers()).map(replica).collect()
 }
 
-pub(crate) async fn alter_balance(request: &mut Request, body: AlterBalanceRequest) -> AlterBalanceResponse {
+pub(crate) async fn alter_balance(request: &mut RequestContext, body: AlterBalanceRequest) -> AlterBalanceResponse {
     if let Err(error_code) = request.check_cluster(acl::Operation::Alter) {
         return AlterBalanceResponse { error_code, ..Default::default() };
     }
@@ -192,7 +195,7 @@ pub(crate) async fn alter_balance(request: &mut Request, body: AlterBalanceReque
     AlterBalanceResponse { error_code, error_message: text.map(Into::into), ..Default::default() }
 }
 
-async fn alter(request: &Request, body: &AlterBalanceRequest) -> Result<(), TopicRefusal> {
+async fn alter(request: &RequestContext, body: &AlterBalanceRequest) -> Result<(), TopicRefusal> {
     let (cluster, broker) = (request.cluster(), NodeId(body.broker_id));
     let release = |index: &i32| partitions::find(cluster, &body.topic, *index).map(Order::Release);
     let orders = match &*body.action {
@@ -215,7 +218,7 @@ async fn alter(request: &Request, body: &AlterBalanceRequest) -> Result<(), Topi
     request.order(orders).await.into_iter().collect()
 }
 
-async fn set_shards(request: &Request, broker: NodeId, shards: i32) -> Result<(), TopicRefusal> {
+async fn set_shards(request: &RequestContext, broker: NodeId, shards: i32) -> Result<(), TopicRefusal> {
     let refuse = |text| Err(TopicRefusal::InvalidRequest(text));
     match report::loads(request.cluster()).await.get(&broker).map(|load| load.broker.shards.len()) {
         None if request.cluster().state().broker(broker).is_none() => {

@@ -20,7 +20,7 @@ use ailurus_wire::list_config_resources::{
 use ailurus_wire::{ErrorCode, Str};
 
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::{once, repeated};
 use crate::shard::KafkaShard;
 
@@ -61,7 +61,7 @@ const AUTHORIZER_MODE: &str = "authorizer.mode";
 
 /// Checks the right to describe or alter the settings of a resource. An unknown type needs none,
 /// because it is refused anyway.
-fn check(request: &Request, operation: acl::Operation, kind: i8, name: &str) -> Result<(), Explained> {
+fn check(request: &RequestContext, operation: acl::Operation, kind: i8, name: &str) -> Result<(), Explained> {
     let right = match kind {
         TOPIC => request.check_topic(operation, name),
         GROUP => request.check_group(operation, name),
@@ -72,7 +72,7 @@ fn check(request: &Request, operation: acl::Operation, kind: i8, name: &str) -> 
 }
 
 /// Checks that a client that may change [`AUTHORIZER_MODE`] has the right to change ACLs.
-fn check_authorizer_mode(request: &Request, change: &ConfigChange) -> Result<(), Explained> {
+fn check_authorizer_mode(request: &RequestContext, change: &ConfigChange) -> Result<(), Explained> {
     let ConfigResource::Broker(broker) = change.resource else { return Ok(()) };
     let is_changed = match &change.how {
         HowToAlter::Incremental(alterations) => alterations.iter().any(|it| it.name == AUTHORIZER_MODE),
@@ -131,7 +131,10 @@ fn node_id(name: &str) -> Option<i32> {
     name.parse().ok().filter(|id: &i32| id.to_string() == name)
 }
 
-pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfigsRequest) -> DescribeConfigsResponse {
+pub(crate) async fn describe_configs(
+    request: &mut RequestContext,
+    body: DescribeConfigsRequest,
+) -> DescribeConfigsResponse {
     let (shard, mut named) = (request.shard().clone(), NamedCount::default());
     let mut describe = |wanted: DescribeConfigsResource| {
         let right = check(request, acl::Operation::DescribeConfigs, wanted.resource_type, &wanted.resource_name);
@@ -168,7 +171,7 @@ pub(crate) async fn describe_configs(request: &mut Request, body: DescribeConfig
 }
 
 pub(crate) async fn list_config_resources(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ListConfigResourcesRequest,
 ) -> ListConfigResourcesResponse {
     if let Err(error_code) = request.check_cluster(acl::Operation::DescribeConfigs) {
@@ -271,7 +274,13 @@ struct AlteredResource {
 }
 
 impl AlteredResource {
-    fn new(request: &Request, named: &mut NamedCount, kind: i8, name: Str, how: Result<HowToAlter, Explained>) -> Self {
+    fn new(
+        request: &RequestContext,
+        named: &mut NamedCount,
+        kind: i8,
+        name: Str,
+        how: Result<HowToAlter, Explained>,
+    ) -> Self {
         let change = || {
             check(request, acl::Operation::AlterConfigs, kind, &name)?;
             let how = how?;
@@ -288,7 +297,7 @@ impl AlteredResource {
 
 /// Returns Kafka's error for a change of a topic that does not exist. Kafka checks the form of the
 /// change, then the topic's name, then the values, and only then looks for the topic.
-fn refusal_without_topic(request: &Request, name: &str, how: &HowToAlter, missing: Explained) -> Explained {
+fn refusal_without_topic(request: &RequestContext, name: &str, how: &HowToAlter, missing: Explained) -> Explained {
     let layers = request.cluster().layers();
     let altered = match how {
         HowToAlter::Incremental(changes) => ailurus_settings::alter_topic(&Default::default(), changes, &layers),
@@ -312,7 +321,11 @@ async fn all_wanted<T>(resources: Vec<T>, mut wanted: impl FnMut(T) -> AlteredRe
 }
 
 /// Applies all valid changes. Returns the result for each resource, in order.
-async fn alter(request: &Request, wanted: &[AlteredResource], validate_only: bool) -> Vec<Result<(), Explained>> {
+async fn alter(
+    request: &RequestContext,
+    wanted: &[AlteredResource],
+    validate_only: bool,
+) -> Vec<Result<(), Explained>> {
     let twice = repeated(wanted.iter().map(|wanted| (wanted.kind, &wanted.name)));
     let mut results: Vec<Result<(), Explained>> = Vec::new();
     let mut changes = Vec::new();
@@ -354,7 +367,7 @@ fn told(result: Result<(), Explained>) -> (ErrorCode, Option<Str>) {
     }
 }
 
-pub(crate) async fn alter_configs(request: &mut Request, body: AlterConfigsRequest) -> AlterConfigsResponse {
+pub(crate) async fn alter_configs(request: &mut RequestContext, body: AlterConfigsRequest) -> AlterConfigsResponse {
     let mut named = NamedCount::default();
     let wanted = |resource: alter_configs::AlterConfigsResource| {
         let pair = |config: alter_configs::AlterableConfig| {
@@ -378,7 +391,7 @@ pub(crate) async fn alter_configs(request: &mut Request, body: AlterConfigsReque
 }
 
 pub(crate) async fn incremental_alter_configs(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let mut named = NamedCount::default();

@@ -19,10 +19,13 @@ use ailurus_wire::recover_partition::{RecoverPartitionRequest, RecoverPartitionR
 
 use crate::api::cluster::balance::blocked_decommissions;
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::partitions;
 
-pub(crate) async fn describe_health(request: &mut Request, body: DescribeHealthRequest) -> DescribeHealthResponse {
+pub(crate) async fn describe_health(
+    request: &mut RequestContext,
+    body: DescribeHealthRequest,
+) -> DescribeHealthResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {
         return DescribeHealthResponse { error_code, ..Default::default() };
     }
@@ -98,7 +101,7 @@ async fn replicas(cluster: &ClusterShard, health: &Health, topic: &str) -> Vec<R
 }
 
 pub(crate) async fn recover_partition(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: RecoverPartitionRequest,
 ) -> RecoverPartitionResponse {
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
@@ -113,7 +116,7 @@ pub(crate) async fn recover_partition(
 
 /// Plans the recovery, and performs it if the request contains the same plan.
 async fn recover(
-    request: &Request,
+    request: &RequestContext,
     body: &RecoverPartitionRequest,
 ) -> Result<RecoverPartitionResponse, (ErrorCode, Option<String>)> {
     let cluster = request.cluster();

@@ -23,7 +23,7 @@ use ailurus_wire::{ErrorCode, Str, TopicId};
 
 use crate::api::cluster::topics::{copies_by_default, total_partitions};
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::once;
 use crate::routing::brokers::{BrokerDirectory, Node};
 use crate::routing::leader_wait::until_succeeded;
@@ -39,7 +39,7 @@ enum RequestedTopic {
     Id(TopicId),
 }
 
-pub(crate) async fn metadata(request: &mut Request, body: MetadataRequest) -> MetadataResponse {
+pub(crate) async fn metadata(request: &mut RequestContext, body: MetadataRequest) -> MetadataResponse {
     let create = body.allow_auto_topic_creation || request.version() < 4;
     let mut topics = match wanted(request.version(), &body) {
         Err(error) => vec![MetadataResponseTopic { error_code: error, ..Default::default() }],
@@ -83,7 +83,7 @@ pub(crate) async fn metadata(request: &mut Request, body: MetadataRequest) -> Me
 
 /// Returns the value of a field `cluster_authorized_operations`. As in Kafka, it is empty for a
 /// client that may not describe the cluster.
-fn cluster_operations(request: &Request, is_asked: bool) -> i32 {
+fn cluster_operations(request: &RequestContext, is_asked: bool) -> i32 {
     match is_asked && !request.may_see(ResourceType::Cluster, CLUSTER_NAME) {
         true => 0,
         false => request.operations_if(is_asked, ResourceType::Cluster, CLUSTER_NAME),
@@ -92,7 +92,7 @@ fn cluster_operations(request: &Request, is_asked: bool) -> i32 {
 
 /// Removes the names that the client may not describe, and returns their answers. This happens
 /// first, so that not even the time of the response shows whether these topics exist.
-fn take_denied(request: &Request, wanted: &mut Vec<RequestedTopic>) -> Vec<MetadataResponseTopic> {
+fn take_denied(request: &RequestContext, wanted: &mut Vec<RequestedTopic>) -> Vec<MetadataResponseTopic> {
     let mut denied = Vec::new();
     wanted.retain(|wanted| {
         let RequestedTopic::Name(name) = wanted else { return true };
@@ -115,7 +115,7 @@ fn refused(wanted: &RequestedTopic, error_code: ErrorCode) -> MetadataResponseTo
 /// Describes the `wanted` topics, whose names have been checked, or all topics that the client may
 /// describe.
 async fn describe_topics(
-    request: &Request,
+    request: &RequestContext,
     wanted: Option<&[RequestedTopic]>,
     create: bool,
 ) -> Vec<MetadataResponseTopic> {
@@ -174,7 +174,7 @@ fn wanted(version: i16, body: &MetadataRequest) -> Result<Option<Vec<RequestedTo
 
 /// Creates the named topics that do not exist, if this is allowed. Returns the errors of the topics
 /// that still do not exist.
-async fn auto_create(request: &Request, wanted: &[RequestedTopic], allowed: bool) -> HashMap<Str, ErrorCode> {
+async fn auto_create(request: &RequestContext, wanted: &[RequestedTopic], allowed: bool) -> HashMap<Str, ErrorCode> {
     let cluster = request.cluster();
     let settings = cluster.settings();
     let name = |wanted: &RequestedTopic| match wanted {
@@ -234,7 +234,7 @@ fn auto_created(shard: &KafkaShard, name: &str) -> NewTopic {
 }
 
 fn describe_wanted(
-    request: &Request,
+    request: &RequestContext,
     wanted: &RequestedTopic,
     missing: &HashMap<Str, ErrorCode>,
 ) -> MetadataResponseTopic {
@@ -296,7 +296,7 @@ fn broker(node: Node) -> MetadataResponseBroker {
 }
 
 pub(crate) async fn describe_topic_partitions(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let brokers = request.brokers();
@@ -384,7 +384,10 @@ fn paged(mut partition: MetadataResponsePartition, lacking: &[i32]) -> DescribeT
     }
 }
 
-pub(crate) async fn describe_cluster(request: &mut Request, body: DescribeClusterRequest) -> DescribeClusterResponse {
+pub(crate) async fn describe_cluster(
+    request: &mut RequestContext,
+    body: DescribeClusterRequest,
+) -> DescribeClusterResponse {
     let cluster = request.cluster();
     let refused = |error_code, text: &'static str| DescribeClusterResponse {
         error_code,

@@ -14,11 +14,14 @@ use ailurus_wire::describe_quorum::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::once;
 use crate::routing::brokers::BrokerDirectory;
 
-pub(crate) async fn describe_quorum(request: &mut Request, body: DescribeQuorumRequest) -> DescribeQuorumResponse {
+pub(crate) async fn describe_quorum(
+    request: &mut RequestContext,
+    body: DescribeQuorumRequest,
+) -> DescribeQuorumResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {
         return DescribeQuorumResponse { error_code, ..Default::default() };
     }

@@ -27,7 +27,7 @@ use ailurus_wire::list_partition_reassignments::{
 use ailurus_wire::{ErrorCode, Str};
 
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::leader_wait::is_changing;
 use crate::routing::partitions;
 use crate::shard::KafkaShard;
@@ -39,7 +39,7 @@ const UNCLEAN: i8 = 1;
 /// The longest wait for the end of a cancelled move. In Kafka, it ends at once.
 const CANCEL_WAIT_MAX: Duration = Duration::from_secs(3);
 
-pub(crate) async fn elect_leaders(request: &mut Request, body: ElectLeadersRequest) -> ElectLeadersResponse {
+pub(crate) async fn elect_leaders(request: &mut RequestContext, body: ElectLeadersRequest) -> ElectLeadersResponse {
     if let Err(denial) = request.check_cluster(Operation::Alter) {
         return refused_elections(request.version(), body, denial);
     }
@@ -144,7 +144,7 @@ async fn until_preferred_leads(
 }
 
 pub(crate) async fn alter_partition_reassignments(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
     if let Err(denial) = request.check_cluster(Operation::Alter) {
@@ -254,7 +254,7 @@ fn check_disk(loads: &Loads, partition: TopicIdPartition, broker: NodeId) -> Res
 }
 
 pub(crate) async fn list_partition_reassignments(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ListPartitionReassignmentsRequest,
 ) -> ListPartitionReassignmentsResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {
@@ -277,7 +277,7 @@ pub(crate) async fn list_partition_reassignments(
     ListPartitionReassignmentsResponse { error_message: None, topics, ..Default::default() }
 }
 
-fn ongoing(request: &Request, id: TopicIdPartition, under_way: &Move) -> OngoingPartitionReassignment {
+fn ongoing(request: &RequestContext, id: TopicIdPartition, under_way: &Move) -> OngoingPartitionReassignment {
     let node = |broker: NodeId| request.brokers().node_of(broker, id);
     // As in Kafka, the added and the removed replicas are in the order of their ids.
     let removed = BTreeSet::from_iter(under_way.origin.iter().copied().filter(|it| !under_way.target.contains(it)));

@@ -19,12 +19,12 @@ use ailurus_wire::delete_topics::{DeletableTopicResult, DeleteTopicState, Delete
 use ailurus_wire::{ErrorCode, Str, TopicId};
 
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::repeated;
 use crate::shard::KafkaShard;
 
 /// Sends a command about `count` topics or partitions, and returns the result for each.
-async fn submit(request: &Request, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
+async fn submit(request: &RequestContext, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
     if count == 0 {
         return Vec::new();
     }
@@ -34,7 +34,7 @@ async fn submit(request: &Request, command: Command, count: usize) -> Vec<Result
     }
 }
 
-pub(crate) async fn create_topics(request: &mut Request, body: CreateTopicsRequest) -> CreateTopicsResponse {
+pub(crate) async fn create_topics(request: &mut RequestContext, body: CreateTopicsRequest) -> CreateTopicsResponse {
     let cluster = request.cluster().clone();
     let deadline = request.deadline(body.timeout_ms);
     let twice = repeated(body.topics.iter().map(|topic| topic.name.clone()));
@@ -154,7 +154,7 @@ fn denied_topic(topic: &CreatableTopic) -> CreatableTopicResult {
 }
 
 /// Removes the name of a colliding topic from a refusal, unless the client may describe that topic.
-fn without_hidden_name(request: &Request, name: &str, refusal: TopicRefusal) -> TopicRefusal {
+fn without_hidden_name(request: &RequestContext, name: &str, refusal: TopicRefusal) -> TopicRefusal {
     let state = request.cluster().state();
     let is_visible = state.colliding(name).is_some_and(|other| request.may_see(ResourceType::Topic, &other.name));
     match refusal {
@@ -166,7 +166,7 @@ fn without_hidden_name(request: &Request, name: &str, refusal: TopicRefusal) -> 
 }
 
 /// Returns the result for a new topic. Its settings and numbers need the right to describe them.
-fn created_topic(request: &Request, name: &Str, wanted: &NewTopic, id: TopicId) -> CreatableTopicResult {
+fn created_topic(request: &RequestContext, name: &Str, wanted: &NewTopic, id: TopicId) -> CreatableTopicResult {
     let created = CreatableTopicResult { name: name.clone(), topic_id: id, error_message: None, ..Default::default() };
     if !request.allows_quietly(Operation::DescribeConfigs, ResourceType::Topic, name) {
         return CreatableTopicResult { topic_config_error_code: ErrorCode::TopicAuthorizationFailed, ..created };
@@ -201,7 +201,7 @@ fn created_topic(request: &Request, name: &Str, wanted: &NewTopic, id: TopicId) 
     }
 }
 
-pub(crate) async fn delete_topics(request: &mut Request, body: DeleteTopicsRequest) -> DeleteTopicsResponse {
+pub(crate) async fn delete_topics(request: &mut RequestContext, body: DeleteTopicsRequest) -> DeleteTopicsResponse {
     let cluster = request.cluster().clone();
     let mut wanted = body.topics;
     wanted.extend(body.topic_names.into_iter().map(|name| DeleteTopicState { name: Some(name), ..Default::default() }));
@@ -288,7 +288,7 @@ fn take_named_both_ways(
 
 /// Removes the topics that the client may not delete, and returns their results.
 async fn take_undeletable(
-    request: &Request,
+    request: &RequestContext,
     topics: &mut Vec<(DeleteTopicState, TopicRef)>,
 ) -> Vec<DeletableTopicResult> {
     let mut refused = Vec::new();
@@ -310,7 +310,7 @@ async fn take_undeletable(
 
 /// Checks the right to delete a topic. As in Kafka, a client that may describe a name is told that
 /// the topic does not exist, even if it may not delete it.
-fn check_deletion(request: &Request, reference: &TopicRef) -> Result<(), ErrorCode> {
+fn check_deletion(request: &RequestContext, reference: &TopicRef) -> Result<(), ErrorCode> {
     let state = request.cluster().state();
     match reference {
         TopicRef::Id(id) => {
@@ -327,7 +327,7 @@ fn check_deletion(request: &Request, reference: &TopicRef) -> Result<(), ErrorCo
 }
 
 /// Returns the result for an entry. The name of an id is added if the client may describe it.
-fn deleted(request: &Request, topic: &DeleteTopicState, error_code: ErrorCode) -> DeletableTopicResult {
+fn deleted(request: &RequestContext, topic: &DeleteTopicState, error_code: ErrorCode) -> DeletableTopicResult {
     let known = request.cluster().state().topic_by_id(topic.topic_id).map(|topic| Str::from(&*topic.name));
     let known = known.filter(|name| request.may_see(ResourceType::Topic, name));
     DeletableTopicResult {
@@ -339,7 +339,7 @@ fn deleted(request: &Request, topic: &DeleteTopicState, error_code: ErrorCode) -
 }
 
 pub(crate) async fn create_partitions(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: CreatePartitionsRequest,
 ) -> CreatePartitionsResponse {
     let cluster = request.cluster().clone();

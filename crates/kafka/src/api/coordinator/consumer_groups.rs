@@ -18,14 +18,14 @@ use ailurus_wire::{ErrorCode, Str};
 
 use crate::errors::{self, Explained};
 use crate::request::duplicates::once;
-use crate::request::{Request, enqueued};
+use crate::request::{RequestContext, enqueued};
 
 /// Number of topics and partitions that a heartbeat may name beyond those of the cluster, which has
 /// at most one topic per partition. Sorting any number would occupy the shard.
 const ENTRIES_MAX: usize = 200_000;
 
 pub(crate) async fn consumer_group_heartbeat(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerGroupHeartbeatResponse {
     let denied = |error_code| ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
@@ -65,14 +65,14 @@ pub(crate) async fn consumer_group_heartbeat(
 }
 
 /// Checks that the client may describe all topics to which a heartbeat subscribes by name.
-pub(crate) fn check_subscription(request: &Request, names: Option<&[Str]>) -> Result<(), ErrorCode> {
+pub(crate) fn check_subscription(request: &RequestContext, names: Option<&[Str]>) -> Result<(), ErrorCode> {
     names.into_iter().flatten().try_for_each(|name| request.check_topic(Operation::Describe, name))
 }
 
 /// Refuses the description of a group whose members have `topics`, unless the client may describe
 /// all of them.
 pub(crate) fn check_visible<'a>(
-    request: &Request,
+    request: &RequestContext,
     mut topics: impl Iterator<Item = &'a String>,
 ) -> Result<(), Explained> {
     match !request.has_authorizer() || topics.all(|topic| request.may_see(ResourceType::Topic, topic)) {
@@ -83,7 +83,7 @@ pub(crate) fn check_visible<'a>(
     }
 }
 
-fn translated(request: &Request, body: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
+fn translated(request: &RequestContext, body: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
     let text = |text: Str| text.to_string();
     let partitions = |TopicPartitions { topic_id: topic, partitions }| {
         partitions.into_iter().map(move |number| TopicIdPartition { topic, partition: PartitionId(number) })
@@ -108,7 +108,7 @@ fn translated(request: &Request, body: ConsumerGroupHeartbeatRequest) -> Consume
 }
 
 /// Returns the response for a refusal, and logs it unless the member recovers by joining again.
-fn refused(request: &Request, group_id: &str, refusal: GroupRefusal) -> ConsumerGroupHeartbeatResponse {
+fn refused(request: &RequestContext, group_id: &str, refusal: GroupRefusal) -> ConsumerGroupHeartbeatResponse {
     let GroupRefusal { error, message } = refusal;
     if let Some(why) = message.as_ref().filter(|_| error != CoordinatorError::FencedMemberEpoch) {
         request.log_refusal(format!("cannot be a member of group {}: {why}", rt::log_excerpt(group_id)));
@@ -118,7 +118,7 @@ fn refused(request: &Request, group_id: &str, refusal: GroupRefusal) -> Consumer
 }
 
 pub(crate) async fn consumer_group_describe(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ConsumerGroupDescribeRequest,
 ) -> ConsumerGroupDescribeResponse {
     let mut ids = once(body.group_ids, Str::clone);

@@ -11,7 +11,7 @@ use ailurus_security::acl::Operation;
 use ailurus_wire::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 
 /// Longest time that FindCoordinator waits until the coordinators of all requested keys are
 /// available, if their internal topic has to be created first.
@@ -24,7 +24,10 @@ const FIND_TIME_THERE: Duration = Duration::from_millis(500);
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 
-pub(crate) async fn find_coordinator(request: &mut Request, body: FindCoordinatorRequest) -> FindCoordinatorResponse {
+pub(crate) async fn find_coordinator(
+    request: &mut RequestContext,
+    body: FindCoordinatorRequest,
+) -> FindCoordinatorResponse {
     let batched = request.version() >= 4;
     let keys = if batched { body.coordinator_keys } else { vec![body.key] };
     let there = partition_of(request, body.key_type, "").is_some();
@@ -58,7 +61,7 @@ pub(crate) async fn find_coordinator(request: &mut Request, body: FindCoordinato
 }
 
 /// Checks the type of a key, and the client's right to describe it.
-fn check(request: &Request, key_type: i8, key: &str) -> Result<(), ErrorCode> {
+fn check(request: &RequestContext, key_type: i8, key: &str) -> Result<(), ErrorCode> {
     match key_type {
         GROUP => request.check_group(Operation::Describe, key),
         TRANSACTION => request.check_transactional_id(Operation::Describe, key),
@@ -71,7 +74,7 @@ fn not_found(key: Str, error_code: ErrorCode) -> Coordinator {
     Coordinator { key, node_id: -1, port: -1, error_code, error_message, ..Default::default() }
 }
 
-async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) -> Coordinator {
+async fn find(request: &RequestContext, key_type: i8, key: Str, deadline: rt::Instant) -> Coordinator {
     let refused = |error_code| not_found(key.clone(), error_code);
     let Some(partition) = partition_of(request, key_type, &key) else {
         return refused(ErrorCode::CoordinatorNotAvailable);
@@ -94,7 +97,7 @@ async fn find(request: &Request, key_type: i8, key: Str, deadline: rt::Instant) 
 }
 
 /// Returns the partition whose leader coordinates `key`, or `None` if its topic does not exist.
-fn partition_of(request: &Request, key_type: i8, key: &str) -> Option<TopicIdPartition> {
+fn partition_of(request: &RequestContext, key_type: i8, key: &str) -> Option<TopicIdPartition> {
     match key_type {
         TRANSACTION => request.transactions().partition_of(key),
         _ => request.groups().partition_of(key),
@@ -102,7 +105,7 @@ fn partition_of(request: &Request, key_type: i8, key: &str) -> Option<TopicIdPar
 }
 
 /// Creates the topic of a coordinator, unless it exists.
-pub(crate) async fn create_internal(request: &Request, topic: NewTopic) {
+pub(crate) async fn create_internal(request: &RequestContext, topic: NewTopic) {
     let name = topic.name.clone();
     // Without a controller, the client is told to ask again.
     let Ok(Reply::Topics(results)) = request.submit(Command::CreateTopics(vec![topic])).await else { return };

@@ -17,7 +17,7 @@ use bytes::Bytes;
 
 use crate::errors;
 use crate::request::duplicates::once;
-use crate::request::{Request, enqueued};
+use crate::request::{RequestContext, enqueued};
 
 /// Copies bytes, so that they do not keep the request's frame in memory.
 fn owned(bytes: &Bytes) -> Bytes {
@@ -33,7 +33,7 @@ fn maybe(text: &Option<Str>) -> Option<String> {
 }
 
 pub(crate) async fn join_group(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: join_group::JoinGroupRequest,
 ) -> join_group::JoinGroupResponse {
     let version = request.version();
@@ -102,7 +102,7 @@ fn why_refused(error: CoordinatorError) -> Option<&'static str> {
 }
 
 pub(crate) async fn sync_group(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: sync_group::SyncGroupRequest,
 ) -> sync_group::SyncGroupResponse {
     if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
@@ -139,7 +139,7 @@ pub(crate) async fn sync_group(
 }
 
 pub(crate) async fn heartbeat(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: heartbeat::HeartbeatRequest,
 ) -> heartbeat::HeartbeatResponse {
     if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
@@ -156,7 +156,7 @@ pub(crate) async fn heartbeat(
 }
 
 pub(crate) async fn leave_group(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: leave_group::LeaveGroupRequest,
 ) -> leave_group::LeaveGroupResponse {
     if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
@@ -189,7 +189,7 @@ pub(crate) async fn leave_group(
 }
 
 pub(crate) async fn describe_groups(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: describe_groups::DescribeGroupsRequest,
 ) -> describe_groups::DescribeGroupsResponse {
     let mut ids = once(body.groups, Str::clone);
@@ -206,7 +206,7 @@ pub(crate) async fn describe_groups(
 }
 
 fn described_group(
-    request: &Request,
+    request: &RequestContext,
     mut group: GroupSummary,
     with_operations: bool,
 ) -> describe_groups::DescribedGroup {
@@ -241,7 +241,7 @@ fn described_group(
 }
 
 pub(crate) async fn list_groups(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: list_groups::ListGroupsRequest,
 ) -> list_groups::ListGroupsResponse {
     let filter = ListFilter {
@@ -271,7 +271,7 @@ pub(crate) async fn list_groups(
 }
 
 pub(crate) async fn delete_groups(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: delete_groups::DeleteGroupsRequest,
 ) -> delete_groups::DeleteGroupsResponse {
     let mut ids = once(body.groups_names, Str::clone);

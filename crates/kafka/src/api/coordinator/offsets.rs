@@ -15,7 +15,7 @@ use ailurus_wire::{offset_commit, offset_delete, offset_fetch, txn_offset_commit
 use crate::api::coordinator::transactions;
 use crate::errors;
 use crate::request::duplicates::{distinct, once};
-use crate::request::{Request, enqueued};
+use crate::request::{RequestContext, enqueued};
 use crate::routing::partitions;
 
 /// The first version of TxnOffsetCommit whose clients know TRANSACTION_ABORTABLE.
@@ -34,7 +34,7 @@ impl Answers {
     /// Enters the errors of the partitions that are denied or do not exist. `right` is the result
     /// of the checks that concern the whole request.
     fn new<'a>(
-        request: &Request,
+        request: &RequestContext,
         right: Result<(), ErrorCode>,
         topics: impl Iterator<Item = (&'a Str, Vec<i32>)>,
     ) -> Self {
@@ -79,12 +79,12 @@ impl Answers {
 }
 
 /// Checks a right on a topic. The empty name, which stands for an unknown id, needs none.
-fn check_topic(request: &Request, operation: Operation, name: &str) -> Result<(), ErrorCode> {
+fn check_topic(request: &RequestContext, operation: Operation, name: &str) -> Result<(), ErrorCode> {
     if name.is_empty() { Ok(()) } else { request.check_topic(operation, name) }
 }
 
 pub(crate) async fn offset_commit(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: offset_commit::OffsetCommitRequest,
 ) -> offset_commit::OffsetCommitResponse {
     let (cluster, has_ids) = (request.cluster(), request.version() >= 10);
@@ -169,7 +169,7 @@ fn commit_partition(partition: &offset_commit::OffsetCommitRequestPartition) -> 
 }
 
 pub(crate) async fn txn_offset_commit(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: txn_offset_commit::TxnOffsetCommitRequest,
 ) -> txn_offset_commit::TxnOffsetCommitResponse {
     let partitions = |topic: &txn_offset_commit::TxnOffsetCommitRequestTopic| {
@@ -227,7 +227,7 @@ fn txn_response(results: ByPartition<ErrorCode>) -> txn_offset_commit::TxnOffset
 /// Returns the answers for the partitions that are denied or do not exist, and the offsets of the
 /// others. See [`Answers::new`] for `right`.
 async fn accepted(
-    request: &Request,
+    request: &RequestContext,
     right: Result<(), ErrorCode>,
     topics: Vec<(Str, Vec<CommitPartition>)>,
 ) -> (Answers, Vec<(String, Vec<CommitPartition>)>) {
@@ -248,7 +248,7 @@ async fn accepted(
 }
 
 pub(crate) async fn offset_fetch(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: offset_fetch::OffsetFetchRequest,
 ) -> offset_fetch::OffsetFetchResponse {
     if request.version() >= 8 {
@@ -315,7 +315,7 @@ fn nowhere(asked: Vec<(String, Vec<i32>)>, error_code: ErrorCode) -> Vec<ShownTo
 
 /// Removes the offsets of the topics that the client may not describe. Such a topic gets an error
 /// and keeps its place if the client has named it. Otherwise it is left out.
-fn shown(request: &Request, mut fetched: FetchedTopics, is_named: bool) -> Vec<ShownTopic> {
+fn shown(request: &RequestContext, mut fetched: FetchedTopics, is_named: bool) -> Vec<ShownTopic> {
     if !is_named {
         request.retain_visible(ResourceType::Topic, &mut fetched, |(name, _)| name);
     }
@@ -328,7 +328,7 @@ fn shown(request: &Request, mut fetched: FetchedTopics, is_named: bool) -> Vec<S
 }
 
 async fn fetch_groups(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: offset_fetch::OffsetFetchRequest,
 ) -> offset_fetch::OffsetFetchResponse {
     let (cluster, has_ids) = (request.cluster(), request.version() >= 10);
@@ -407,7 +407,7 @@ fn with_ids(
 }
 
 pub(crate) async fn offset_delete(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: offset_delete::OffsetDeleteRequest,
 ) -> offset_delete::OffsetDeleteResponse {
     if let Err(error_code) = request.check_group(Operation::Delete, &body.group_id) {

@@ -15,13 +15,16 @@ use ailurus_wire::init_producer_id::{InitProducerIdRequest, InitProducerIdRespon
 
 use crate::api::coordinator::transactions;
 use crate::request::duplicates::once;
-use crate::request::{Request, enqueued};
+use crate::request::{RequestContext, enqueued};
 use crate::routing::partitions::{self, ask_replicas};
 
 /// The first version of InitProducerId whose clients know PRODUCER_FENCED.
 const FENCED_VERSION_MIN: i16 = 4;
 
-pub(crate) async fn init_producer_id(request: &mut Request, body: InitProducerIdRequest) -> InitProducerIdResponse {
+pub(crate) async fn init_producer_id(
+    request: &mut RequestContext,
+    body: InitProducerIdRequest,
+) -> InitProducerIdResponse {
     request.end_turn();
     match init(request, body).await {
         Ok(ProducerIdAndEpoch { id, epoch }) => {
@@ -31,7 +34,7 @@ pub(crate) async fn init_producer_id(request: &mut Request, body: InitProducerId
     }
 }
 
-async fn init(request: &Request, body: InitProducerIdRequest) -> Result<ProducerIdAndEpoch, ErrorCode> {
+async fn init(request: &RequestContext, body: InitProducerIdRequest) -> Result<ProducerIdAndEpoch, ErrorCode> {
     let Some(id) = body.transactional_id else { return without_transactions(request).await };
     request.check_transactional_id(Operation::Write, &id)?;
     let resumes = match (body.producer_id, body.producer_epoch) {
@@ -44,7 +47,7 @@ async fn init(request: &Request, body: InitProducerIdRequest) -> Result<Producer
     assigned.map_err(|error| transactions::refusal(request, error, request.version() >= FENCED_VERSION_MIN))
 }
 
-async fn without_transactions(request: &Request) -> Result<ProducerIdAndEpoch, ErrorCode> {
+async fn without_transactions(request: &RequestContext) -> Result<ProducerIdAndEpoch, ErrorCode> {
     // The right to write to any topic is enough (KIP-679).
     if !request.has_cluster_right(Operation::IdempotentWrite)
         && !request.allows_any(Operation::Write, ResourceType::Topic)
@@ -61,7 +64,7 @@ async fn without_transactions(request: &Request) -> Result<ProducerIdAndEpoch, E
 }
 
 pub(crate) async fn describe_producers(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: DescribeProducersRequest,
 ) -> DescribeProducersResponse {
     let cluster = request.cluster().clone();

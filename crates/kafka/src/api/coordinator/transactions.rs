@@ -31,7 +31,7 @@ use ailurus_wire::write_txn_markers::{
 use ailurus_wire::{ErrorCode, Str};
 
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::{distinct, once};
 use crate::routing::partitions;
 
@@ -55,13 +55,13 @@ const STATES: [&str; 8] = [
 
 /// Calls [`note_refusal`], and returns the code of the refusal. `knows_fenced` says whether the
 /// client's version knows PRODUCER_FENCED.
-pub(crate) fn refusal(request: &Request, error: TransactionError, knows_fenced: bool) -> ErrorCode {
+pub(crate) fn refusal(request: &RequestContext, error: TransactionError, knows_fenced: bool) -> ErrorCode {
     note_refusal(request, error);
     errors::of_transaction(error, knows_fenced)
 }
 
 /// Logs a refusal that operators must know of, and closes the connection if the refusal needs that.
-pub(crate) fn note_refusal(request: &Request, error: TransactionError) {
+pub(crate) fn note_refusal(request: &RequestContext, error: TransactionError) {
     match error {
         TransactionError::OldConnection => request.close(
             "the request may belong to an earlier transaction, so the client must send it over a new connection",
@@ -74,7 +74,7 @@ pub(crate) fn note_refusal(request: &Request, error: TransactionError) {
 }
 
 pub(crate) async fn add_partitions_to_txn(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: AddPartitionsToTxnRequest,
 ) -> AddPartitionsToTxnResponse {
     let topics = distinct(body.v3_and_below_topics.into_iter().map(|topic| (topic.name, topic.partitions)));
@@ -114,14 +114,17 @@ pub(crate) async fn add_partitions_to_txn(
 
 /// Checks that the client may add a topic to a transaction. As in Kafka, nobody may add an internal
 /// one: that would bypass the right on the group.
-fn check_addition(request: &Request, topic: &str) -> Result<(), ErrorCode> {
+fn check_addition(request: &RequestContext, topic: &str) -> Result<(), ErrorCode> {
     match is_internal(topic) {
         true => Err(ErrorCode::TopicAuthorizationFailed),
         false => request.check_topic(Operation::Write, topic),
     }
 }
 
-pub(crate) async fn add_offsets_to_txn(request: &mut Request, body: AddOffsetsToTxnRequest) -> AddOffsetsToTxnResponse {
+pub(crate) async fn add_offsets_to_txn(
+    request: &mut RequestContext,
+    body: AddOffsetsToTxnRequest,
+) -> AddOffsetsToTxnResponse {
     let right = request.check_transactional_id(Operation::Write, &body.transactional_id);
     if let Err(error_code) = right.and_then(|()| request.check_group(Operation::Read, &body.group_id)) {
         return AddOffsetsToTxnResponse { error_code, ..Default::default() };
@@ -143,7 +146,7 @@ pub(crate) async fn add_offsets_to_txn(request: &mut Request, body: AddOffsetsTo
 }
 
 async fn add(
-    request: &Request,
+    request: &RequestContext,
     id: &str,
     producer: ProducerIdAndEpoch,
     partitions: TransactionPartitions,
@@ -157,7 +160,7 @@ async fn add(
     added.map_or_else(|error| refusal(request, error, request.version() >= FENCED_VERSION_MIN), |()| ErrorCode::None)
 }
 
-pub(crate) async fn end_txn(request: &mut Request, body: EndTxnRequest) -> EndTxnResponse {
+pub(crate) async fn end_txn(request: &mut RequestContext, body: EndTxnRequest) -> EndTxnResponse {
     if let Err(error_code) = request.check_transactional_id(Operation::Write, &body.transactional_id) {
         return EndTxnResponse { error_code, ..Default::default() };
     }
@@ -181,7 +184,10 @@ fn outcome(commits: bool) -> TransactionOutcome {
     if commits { TransactionOutcome::Commit } else { TransactionOutcome::Abort }
 }
 
-pub(crate) async fn write_txn_markers(request: &mut Request, body: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
+pub(crate) async fn write_txn_markers(
+    request: &mut RequestContext,
+    body: WriteTxnMarkersRequest,
+) -> WriteTxnMarkersResponse {
     // Kafka's brokers have the second right, and operators who abort a transaction have the first.
     let right = match request.has_cluster_right(Operation::Alter) {
         true => Ok(()),
@@ -195,7 +201,7 @@ pub(crate) async fn write_txn_markers(request: &mut Request, body: WriteTxnMarke
 }
 
 async fn write_marker(
-    request: &Request,
+    request: &RequestContext,
     right: Result<(), ErrorCode>,
     marker: WritableTxnMarker,
 ) -> WritableTxnMarkerResult {
@@ -225,7 +231,7 @@ async fn write_marker(
 }
 
 pub(crate) async fn list_transactions(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ListTransactionsRequest,
 ) -> ListTransactionsResponse {
     let refused = |error_code| ListTransactionsResponse { error_code, ..Default::default() };
@@ -267,7 +273,7 @@ pub(crate) async fn list_transactions(
 }
 
 pub(crate) async fn describe_transactions(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: DescribeTransactionsRequest,
 ) -> DescribeTransactionsResponse {
     let mut transaction_states = Vec::new();
@@ -280,7 +286,7 @@ pub(crate) async fn describe_transactions(
 }
 
 /// Returns a transaction without the topics that the client may not describe.
-async fn describe(request: &Request, id: &str) -> Result<TransactionMetadata, ErrorCode> {
+async fn describe(request: &RequestContext, id: &str) -> Result<TransactionMetadata, ErrorCode> {
     request.check_transactional_id(Operation::Describe, id)?;
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest);

@@ -41,7 +41,7 @@ use ailurus_wire::fetch::{
 };
 use ailurus_wire::{ErrorCode, Records, Str, TopicId};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::brokers::{Node, Redirects};
 use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
@@ -84,7 +84,7 @@ impl FetchItem {
 
 /// Handles a fetch request. Returns `None` if the connection must be closed, because there is no
 /// memory for a waiting fetch and earlier responses were not sent in time.
-pub(crate) async fn fetch(request: &mut Request, body: FetchRequest) -> Option<FetchResponse> {
+pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> Option<FetchResponse> {
     let shard = request.shard().clone();
     let limits = FetchLimits::of(&body, shard.settings().fetch_max_bytes as usize);
     let locality = Locality::of(shard.cluster(), &body.rack_id, &request.listener().name);
@@ -184,7 +184,7 @@ impl FetchLimits {
 
 /// Applies the request to its fetch session, and returns the partitions to fetch. Nothing of the
 /// request's frame is kept.
-fn begin(request: &Request, body: FetchRequest) -> Result<Fetchable, ErrorCode> {
+fn begin(request: &RequestContext, body: FetchRequest) -> Result<Fetchable, ErrorCode> {
     let (version, principal) = (request.version(), &*request.origin().principal());
     let asked =
         SessionRequest { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
@@ -236,7 +236,7 @@ fn kept_bytes(items: &[FetchItem]) -> u64 {
 
 /// Finds the partitions that the client may read. As in Kafka, a client that claims to be a replica
 /// needs a right on the cluster in place of those on the topics.
-fn plan(request: &Request, fetchable: &Fetchable, is_replica: bool) -> Vec<FetchItem> {
+fn plan(request: &RequestContext, fetchable: &Fetchable, is_replica: bool) -> Vec<FetchItem> {
     let state = request.cluster().state();
     let as_replica = is_replica.then(|| request.allows_cluster(Operation::ClusterAction));
     let find = |key: &TopicKey| -> Result<&Topic, ErrorCode> {
@@ -309,7 +309,7 @@ fn by_owner(cluster: &ClusterShard, items: &[FetchItem]) -> BTreeMap<ShardId, Ow
 }
 
 async fn read_at_owners(
-    request: &Request,
+    request: &RequestContext,
     items: &[FetchItem],
     mut limits: FetchLimits,
     locality: &Locality,
@@ -347,7 +347,7 @@ async fn read_at_owners(
 /// Reads at each owner, as soon as one of them has `min_bytes`. The fetch has `count` partitions.
 /// The results of an owner have the order in which its places are afterwards.
 async fn call_owners(
-    request: &Request,
+    request: &RequestContext,
     owners: &mut BTreeMap<ShardId, Owned>,
     count: usize,
     FetchLimits { min_bytes, max_bytes, wait, read_committed }: FetchLimits,
@@ -437,7 +437,7 @@ fn trimmed(mut reads: Vec<PartitionRead>, limit: usize) -> Vec<PartitionRead> {
 }
 
 fn respond(
-    request: &Request,
+    request: &RequestContext,
     fetchable: &Fetchable,
     items: &[FetchItem],
     reads: Vec<PartitionRead>,

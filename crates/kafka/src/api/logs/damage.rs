@@ -11,13 +11,13 @@ use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::skip_damage::{Damage as DamageAnswer, SkipDamageRequest, SkipDamageResponse};
 
-use crate::request::{Request, enqueued};
+use crate::request::{RequestContext, enqueued};
 use crate::routing::partitions::{self, ask_leaders};
 
 /// The damage that was found or removed, or the reason of a failure as text.
 type DamageResult = Result<Vec<DamagedRange>, String>;
 
-pub(crate) async fn skip_damage(request: &mut Request, body: SkipDamageRequest) -> SkipDamageResponse {
+pub(crate) async fn skip_damage(request: &mut RequestContext, body: SkipDamageRequest) -> SkipDamageResponse {
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
         return SkipDamageResponse { error_code, ..Default::default() };
     }

@@ -15,14 +15,14 @@ use ailurus_wire::delete_records::{
 };
 
 use crate::errors;
-use crate::request::{Request, enqueued};
+use crate::request::{RequestContext, enqueued};
 use crate::routing::partitions::ask_leaders;
 
 /// Minimum time that DeleteRecords waits for the disk, even if the client's timeout is shorter. In
 /// Kafka, this timeout limits only the wait for other replicas.
 const FLUSH_TIME: Duration = Duration::from_secs(1);
 
-pub(crate) async fn delete_records(request: &mut Request, body: DeleteRecordsRequest) -> DeleteRecordsResponse {
+pub(crate) async fn delete_records(request: &mut RequestContext, body: DeleteRecordsRequest) -> DeleteRecordsResponse {
     let cluster = request.cluster().clone();
     let deadline = request.deadline(body.timeout_ms).max(rt::now() + FLUSH_TIME);
     let mut wanted = Vec::new();

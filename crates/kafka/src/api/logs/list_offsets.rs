@@ -19,7 +19,7 @@ use ailurus_wire::offset_for_leader_epoch::{
 use crate::api::fetch::READ_COMMITTED;
 use crate::errors;
 use crate::request::duplicates::repeated_numbers;
-use crate::request::{Request, enqueued};
+use crate::request::{RequestContext, enqueued};
 use crate::routing::partitions::{self, ask_leaders};
 
 /// The end of the log for consumers: the high watermark, or the last stable offset with
@@ -47,7 +47,7 @@ struct Query {
     read_committed: bool,
 }
 
-pub(crate) async fn list_offsets(request: &mut Request, body: ListOffsetsRequest) -> ListOffsetsResponse {
+pub(crate) async fn list_offsets(request: &mut RequestContext, body: ListOffsetsRequest) -> ListOffsetsResponse {
     let cluster = request.cluster().clone();
     let version = request.version();
     let read_committed = body.isolation_level == READ_COMMITTED;
@@ -154,7 +154,7 @@ async fn locate(partition: Rc<Partition>, query: Query) -> Result<Option<OffsetA
 }
 
 pub(crate) async fn offset_for_leader_epoch(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
     let cluster = request.cluster().clone();

@@ -20,10 +20,13 @@ use ailurus_wire::describe_log_dirs::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::partitions;
 
-pub(crate) async fn describe_log_dirs(request: &mut Request, body: DescribeLogDirsRequest) -> DescribeLogDirsResponse {
+pub(crate) async fn describe_log_dirs(
+    request: &mut RequestContext,
+    body: DescribeLogDirsRequest,
+) -> DescribeLogDirsResponse {
     if let Err(error_code) = request.check_cluster(Operation::Describe) {
         return DescribeLogDirsResponse { error_code, ..Default::default() };
     }
@@ -94,7 +97,7 @@ fn journal_bytes_here(cluster: &ClusterShard) -> u64 {
 }
 
 pub(crate) async fn alter_replica_log_dirs(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: AlterReplicaLogDirsRequest,
 ) -> AlterReplicaLogDirsResponse {
     let (cluster, right) = (request.cluster(), request.check_cluster(Operation::Alter));

@@ -24,7 +24,7 @@ use super::response::{AppendFailure, RequestPosition, fill};
 use super::verify::ProduceItem;
 use crate::api::coordinator::transactions;
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::partitions::ask_leaders;
 
 /// The first version whose clients know TRANSACTION_ABORTABLE.
@@ -35,7 +35,7 @@ const ADDS_VERSION_MIN: i16 = 12;
 /// Obtains the permissions that the transactional batches among `items` need. Enters the refused
 /// batches in `response`, and returns the others.
 pub(crate) async fn add_partitions(
-    request: &Request,
+    request: &RequestContext,
     id: Option<&str>,
     mut items: Vec<ProduceItem>,
     response: &mut ProduceResponse,
@@ -92,7 +92,7 @@ async fn unverified(
 /// Asks the coordinator about the `unverified` batches. They get their permissions, or are moved
 /// from `items` to `response`.
 async fn verify(
-    request: &Request,
+    request: &RequestContext,
     id: &str,
     producer: ProducerIdAndEpoch,
     unverified: &[(usize, VerificationGuard)],

@@ -25,7 +25,7 @@ use ailurus_rt::{self as rt, Foreign, Lane, Permit};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{LeaderIdAndEpoch, NodeEndpoint, ProduceRequest, ProduceResponse};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::brokers::{Leader, Node, Redirects};
 use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
@@ -47,7 +47,7 @@ pub(crate) enum Produced {
     Close,
 }
 
-pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> Produced {
+pub(crate) async fn produce(request: &mut RequestContext, mut body: ProduceRequest) -> Produced {
     let acks = Acks::from_wire(body.acks);
     let mut response = response::blank(&body);
     let timeout = Duration::from_millis(u64::try_from(body.timeout_ms).unwrap_or(0));
@@ -96,7 +96,7 @@ pub(crate) async fn produce(request: &mut Request, mut body: ProduceRequest) -> 
 
 /// Names the leaders of the partitions that another broker leads (KIP-951). The client can then
 /// send the batches there without asking for metadata first.
-async fn name_leaders(request: &Request, response: &mut ProduceResponse) {
+async fn name_leaders(request: &RequestContext, response: &mut ProduceResponse) {
     let (cluster, brokers) = (request.cluster(), request.brokers());
     let mut not_led = Vec::new();
     for topic in &mut response.responses {

@@ -16,7 +16,7 @@ use ailurus_wire::produce::{ProduceRequest, ProduceResponse};
 use bytes::Bytes;
 
 use super::response::{AppendFailure, RequestPosition, fill};
-use crate::request::Request;
+use crate::request::RequestContext;
 
 /// One partition of the request, with its verified batch.
 pub(crate) struct ProduceItem {
@@ -37,7 +37,7 @@ const STORED_BYTES_MAX: usize = 256 << 20;
 /// Checks the client's rights and verifies all batches. Enters the refused ones in `response` and
 /// returns the others.
 pub(crate) async fn accept(
-    request: &Request,
+    request: &RequestContext,
     body: ProduceRequest,
     transactional_id: Option<&str>,
     acks: Option<Acks>,
@@ -72,7 +72,7 @@ pub(crate) async fn accept(
 
 /// Checks the right on the transactional id, if any batch belongs to a transaction. As in Kafka, a
 /// denial concerns all partitions of the request.
-fn check_transaction(request: &Request, id: &str, body: &ProduceRequest) -> Result<(), ErrorCode> {
+fn check_transaction(request: &RequestContext, id: &str, body: &ProduceRequest) -> Result<(), ErrorCode> {
     let partitions = body.topic_data.iter().flat_map(|topic| &topic.partition_data);
     let mut headers = partitions.filter_map(|partition| BatchHeader::parse(partition.records.as_ref()?).ok());
     match headers.any(|header| header.is_transactional()) {
@@ -121,7 +121,12 @@ pub(super) fn too_large((bytes_max, limit): (usize, Limit), batch: impl Display)
 }
 
 /// Finds the topic by its name, or from version 13 on by its id, if the client may write to it.
-fn topic_for(cluster: &ClusterShard, request: &Request, name: &str, id: TopicId) -> Result<TargetTopic, ErrorCode> {
+fn topic_for(
+    cluster: &ClusterShard,
+    request: &RequestContext,
+    name: &str,
+    id: TopicId,
+) -> Result<TargetTopic, ErrorCode> {
     let state = cluster.state();
     let topic = match request.version() {
         ..13 => state.topic(name),

@@ -20,7 +20,7 @@ use ailurus_wire::explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 use ailurus_wire::{ErrorCode, Str};
 
 use crate::errors;
-use crate::request::Request;
+use crate::request::RequestContext;
 
 /// Maximum number of ACLs, filters or members in one request, and of the ACLs that one request
 /// deletes. Kafka has the same limit.
@@ -46,7 +46,7 @@ fn refused(refusal: &SecurityRefusal) -> AclApiError {
 
 /// Checks the conditions of all requests in this module: the right on the cluster, an authorizer,
 /// and a limited number of entries.
-fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), AclApiError> {
+fn admit(request: &RequestContext, operation: Operation, entries: usize) -> Result<(), AclApiError> {
     if !request.allows_cluster(operation) {
         Err((ErrorCode::ClusterAuthorizationFailed, None))
     } else if !request.has_authorizer() {
@@ -67,7 +67,7 @@ fn admit(request: &Request, operation: Operation, entries: usize) -> Result<(), 
 /// The commands are sent in steps, which end when the controller is unavailable or full. Commands
 /// that grant rights come last, so that an ACL never allows something without the denials of the
 /// same request that limit it.
-async fn submit(request: &Request, commands: Vec<AclAlteration>) -> Vec<Result<(), AclApiError>> {
+async fn submit(request: &RequestContext, commands: Vec<AclAlteration>) -> Vec<Result<(), AclApiError>> {
     let (grants, limits): (Vec<usize>, Vec<usize>) = (0..commands.len()).partition(|place| commands[*place].grants());
     let mut results = vec![Ok(()); commands.len()];
     let mut stop = None;
@@ -109,7 +109,7 @@ fn filter_of(wire: &DeleteAclsFilter) -> Result<AclFilter<'_>, AclApiError> {
     })
 }
 
-pub(crate) async fn describe_acls(request: &mut Request, body: DescribeAclsRequest) -> DescribeAclsResponse {
+pub(crate) async fn describe_acls(request: &mut RequestContext, body: DescribeAclsRequest) -> DescribeAclsResponse {
     // Both requests have the same filter.
     let filter = DeleteAclsFilter {
         resource_type_filter: body.resource_type_filter,
@@ -149,7 +149,7 @@ fn described(acls: &[&Acl]) -> DescribeAclsResource {
     }
 }
 
-pub(crate) async fn create_acls(request: &mut Request, body: CreateAclsRequest) -> CreateAclsResponse {
+pub(crate) async fn create_acls(request: &mut RequestContext, body: CreateAclsRequest) -> CreateAclsResponse {
     let outcomes = match admit(request, Operation::Alter, body.creations.len()) {
         Ok(()) => create(request, &body.creations).await,
         Err(failure) => vec![failure; body.creations.len()],
@@ -158,7 +158,7 @@ pub(crate) async fn create_acls(request: &mut Request, body: CreateAclsRequest) 
     CreateAclsResponse { results: outcomes.into_iter().map(result).collect(), ..Default::default() }
 }
 
-async fn create(request: &Request, creations: &[AclCreation]) -> Vec<AclApiError> {
+async fn create(request: &RequestContext, creations: &[AclCreation]) -> Vec<AclApiError> {
     let acls: Vec<_> = creations.iter().map(|wire| acl_of(wire, request.shard().name_limit())).collect();
     let mut decided =
         submit(request, acls.iter().flatten().cloned().map(AclAlteration::Create).collect()).await.into_iter();
@@ -180,7 +180,7 @@ fn acl_of(wire: &AclCreation, names: NameLimit) -> Result<Acl, AclApiError> {
     acl.validate(names).map(|()| acl).map_err(invalid)
 }
 
-pub(crate) async fn delete_acls(request: &mut Request, body: DeleteAclsRequest) -> DeleteAclsResponse {
+pub(crate) async fn delete_acls(request: &mut RequestContext, body: DeleteAclsRequest) -> DeleteAclsResponse {
     let failed =
         |(error_code, error_message)| DeleteAclsFilterResult { error_code, error_message, ..Default::default() };
     let selections = match select(request, &body.filters).await {
@@ -206,7 +206,7 @@ pub(crate) async fn delete_acls(request: &mut Request, body: DeleteAclsRequest) 
 /// Returns the ACLs that each filter selects. As in Kafka, several filters may select the same ACL.
 /// The search runs here, so that the controller is not delayed by it.
 async fn select(
-    request: &Request,
+    request: &RequestContext,
     filters: &[DeleteAclsFilter],
 ) -> Result<Vec<Result<Vec<Acl>, AclApiError>>, AclApiError> {
     admit(request, Operation::Alter, filters.len())?;
@@ -246,7 +246,7 @@ fn deleted((acl, result): (Acl, Result<(), AclApiError>)) -> DeleteAclsMatchingA
     }
 }
 
-pub(crate) async fn describe_roles(request: &mut Request, body: DescribeRolesRequest) -> DescribeRolesResponse {
+pub(crate) async fn describe_roles(request: &mut RequestContext, body: DescribeRolesRequest) -> DescribeRolesResponse {
     if let Err((error_code, error_message)) = admit(request, Operation::Describe, 1) {
         return DescribeRolesResponse { error_code, error_message, ..Default::default() };
     }
@@ -263,13 +263,13 @@ pub(crate) async fn describe_roles(request: &mut Request, body: DescribeRolesReq
     }
 }
 
-pub(crate) async fn alter_roles(request: &mut Request, body: AlterRolesRequest) -> AlterRolesResponse {
+pub(crate) async fn alter_roles(request: &mut RequestContext, body: AlterRolesRequest) -> AlterRolesResponse {
     let (error_code, error_message) = alter(request, &body).await.err().unwrap_or(SUCCESS);
     AlterRolesResponse { error_code, error_message, ..Default::default() }
 }
 
 /// Changes nothing if a member is malformed. A limit refuses only the members that exceed it.
-async fn alter(request: &Request, body: &AlterRolesRequest) -> Result<(), AclApiError> {
+async fn alter(request: &RequestContext, body: &AlterRolesRequest) -> Result<(), AclApiError> {
     admit(request, Operation::Alter, body.added.len() + body.removed.len())?;
     let membership = |member: &Str| {
         let membership = RoleMembership { role: body.role.to_string(), member: member.to_string() };
@@ -281,7 +281,7 @@ async fn alter(request: &Request, body: &AlterRolesRequest) -> Result<(), AclApi
     submit(request, commands).await.into_iter().collect()
 }
 
-pub(crate) async fn explain_access(request: &mut Request, body: ExplainAccessRequest) -> ExplainAccessResponse {
+pub(crate) async fn explain_access(request: &mut RequestContext, body: ExplainAccessRequest) -> ExplainAccessResponse {
     explain(request, &body).unwrap_or_else(|(error_code, error_message)| ExplainAccessResponse {
         error_code,
         error_message,
@@ -289,7 +289,7 @@ pub(crate) async fn explain_access(request: &mut Request, body: ExplainAccessReq
     })
 }
 
-fn explain(request: &Request, body: &ExplainAccessRequest) -> Result<ExplainAccessResponse, AclApiError> {
+fn explain(request: &RequestContext, body: &ExplainAccessRequest) -> Result<ExplainAccessResponse, AclApiError> {
     admit(request, Operation::Describe, 1)?;
     let host = body.host.parse().map_err(|_| invalid("the host is not an IP address"))?;
     let operation = known("operation", body.operation, |code| {

@@ -19,7 +19,7 @@ use ailurus_wire::describe_throttling::{DescribeThrottlingRequest, DescribeThrot
 use ailurus_wire::{ErrorCode, Str};
 
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::repeated;
 use crate::throttling::accounts::ledger_time;
 
@@ -40,7 +40,7 @@ fn denied() -> Explained {
 }
 
 pub(crate) async fn describe_client_quotas(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: DescribeClientQuotasRequest,
 ) -> DescribeClientQuotasResponse {
     let filter = if request.allows_cluster(Operation::DescribeConfigs) { parse_filter(&body) } else { Err(denied()) };
@@ -84,7 +84,7 @@ fn entry((entity, values): (&Entity, &BTreeMap<Key, Rate>)) -> describe::EntryDa
 }
 
 pub(crate) async fn alter_client_quotas(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: AlterClientQuotasRequest,
 ) -> AlterClientQuotasResponse {
     let count = body.entries.len();
@@ -105,7 +105,7 @@ pub(crate) async fn alter_client_quotas(
 }
 
 /// Validates the entries and carries out the valid ones. Returns the result of each.
-async fn alter(request: &Request, body: &AlterClientQuotasRequest) -> Vec<Result<(), SecurityRefusal>> {
+async fn alter(request: &RequestContext, body: &AlterClientQuotasRequest) -> Vec<Result<(), SecurityRefusal>> {
     let parsed: Vec<_> = body.entries.iter().map(|entry| parse_command(entry, request.shard().name_limit())).collect();
     let twice = repeated(parsed.iter().flatten().map(|command| command.entity().clone()));
     let unique = |command: QuotaAlteration| match twice.contains(command.entity()) {
@@ -137,7 +137,7 @@ fn parse_command(entry: &alter::EntryData, names: NameLimit) -> Result<QuotaAlte
 }
 
 pub(crate) async fn describe_throttling(
-    request: &mut Request,
+    request: &mut RequestContext,
     _: DescribeThrottlingRequest,
 ) -> DescribeThrottlingResponse {
     if !request.allows_cluster(Operation::DescribeConfigs) {

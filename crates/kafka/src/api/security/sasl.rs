@@ -9,14 +9,14 @@ use ailurus_wire::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateR
 use ailurus_wire::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::sasl::exchange;
 
 /// After a closed connection, the command line sends this mechanism to learn whether the listener
 /// requires SASL. Such a client does not use SASL.
 const PROBE: &str = "NONE";
 
-pub(crate) async fn sasl_handshake(request: &mut Request, body: SaslHandshakeRequest) -> SaslHandshakeResponse {
+pub(crate) async fn sasl_handshake(request: &mut RequestContext, body: SaslHandshakeRequest) -> SaslHandshakeResponse {
     let reason = if !request.origin().has_sasl() {
         "the client uses SASL, and this listener does not"
     } else if request.version() == 0 {
@@ -31,7 +31,7 @@ pub(crate) async fn sasl_handshake(request: &mut Request, body: SaslHandshakeReq
 }
 
 pub(crate) async fn sasl_authenticate(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: SaslAuthenticateRequest,
 ) -> SaslAuthenticateResponse {
     if request.origin().has_sasl() {

@@ -16,7 +16,7 @@ use ailurus_wire::describe_user_scram_credentials::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::{once, repeated};
 
 /// Number of users in one command to the controller. It keeps an entry of its log below 300 KiB.
@@ -26,7 +26,7 @@ const USERS_PER_COMMAND: usize = 250;
 type Refused = (ErrorCode, Str);
 
 pub(crate) async fn describe_user_scram_credentials(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: DescribeUserScramCredentialsRequest,
 ) -> DescribeUserScramCredentialsResponse {
     if !request.allows_cluster(Operation::Describe) {
@@ -63,7 +63,7 @@ fn credential_infos(users: &Users, user: &str, is_repeated: bool) -> Result<Vec<
 
 /// Changes the credentials of each user as a whole or not at all.
 pub(crate) async fn alter_user_scram_credentials(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: AlterUserScramCredentialsRequest,
 ) -> AlterUserScramCredentialsResponse {
     let is_allowed = request.allows_cluster(Operation::Alter);
@@ -103,7 +103,7 @@ fn by_user(body: &AlterUserScramCredentialsRequest) -> Vec<(Str, Vec<CredentialA
 }
 
 /// Carries out the alterations, and returns the refusal of each user, if there is one.
-async fn alter(request: &Request, users: &[(Str, Vec<CredentialAlteration<'_>>)]) -> Vec<Option<Refused>> {
+async fn alter(request: &RequestContext, users: &[(Str, Vec<CredentialAlteration<'_>>)]) -> Vec<Option<Refused>> {
     let checked: Vec<_> =
         users.iter().map(|(user, alterations)| command(user, alterations, request.shard().name_limit())).collect();
     let commands = checked.iter().flatten().cloned().map(SecurityCommand::User).collect();

@@ -20,7 +20,7 @@ use super::session::{ShareSessionHandle, key_of};
 use super::table::{CLOSE, OPEN};
 use crate::api::fetch::calls::OwnerCall;
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::brokers::Node;
 use crate::shard::KafkaShard;
 
@@ -72,7 +72,7 @@ impl Acknowledgements {
     /// arrive behind them. The returned future waits for their commit.
     pub(super) fn send(
         self,
-        request: &Request,
+        request: &RequestContext,
         session: &ShareSessionHandle,
     ) -> impl Future<Output = Outcomes> + use<> {
         let (mut owners, mut outcomes) = (Owners::new(request), Outcomes::new());
@@ -132,7 +132,7 @@ pub(super) fn failures(outcomes: &Outcomes) -> impl Iterator<Item = (TopicIdPart
 }
 
 pub(crate) async fn share_acknowledge(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ShareAcknowledgeRequest,
 ) -> ShareAcknowledgeResponse {
     acknowledge(request, body).await.unwrap_or_else(|(error_code, message)| ShareAcknowledgeResponse {
@@ -143,7 +143,7 @@ pub(crate) async fn share_acknowledge(
 }
 
 async fn acknowledge(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ShareAcknowledgeRequest,
 ) -> Result<ShareAcknowledgeResponse, Explained> {
     let (key, epoch) = (key_of(request, body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);

@@ -27,7 +27,7 @@ use crate::api::fetch::owner::KEPT_PER_PARTITION;
 use crate::api::fetch::waits::WaitingFetch;
 use crate::api::fetch::{WAIT_WITHOUT_MEMORY, has_relocated};
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::brokers::Node;
 use crate::shard::KafkaShard;
 
@@ -51,7 +51,7 @@ struct ShareFetchLimits {
 }
 
 impl ShareFetchLimits {
-    fn of(request: &Request, body: &ShareFetchRequest) -> Result<Self, Explained> {
+    fn of(request: &RequestContext, body: &ShareFetchRequest) -> Result<Self, Explained> {
         let invalid = |reason: &str| Err((ErrorCode::InvalidRequest, reason.to_owned()));
         if body.is_renew_ack && [body.max_wait_ms, body.min_bytes, body.max_bytes, body.max_records] != [0; 4] {
             return invalid("with IsRenewAck, the wait and the limits of bytes and records must be 0");
@@ -73,7 +73,7 @@ impl ShareFetchLimits {
     }
 }
 
-pub(crate) async fn share_fetch(request: &mut Request, body: ShareFetchRequest) -> ShareFetchResponse {
+pub(crate) async fn share_fetch(request: &mut RequestContext, body: ShareFetchRequest) -> ShareFetchResponse {
     fetch(request, body).await.unwrap_or_else(|(error_code, message)| ShareFetchResponse {
         error_code,
         error_message: Some(message.into()),
@@ -81,7 +81,7 @@ pub(crate) async fn share_fetch(request: &mut Request, body: ShareFetchRequest) 
     })
 }
 
-async fn fetch(request: &mut Request, body: ShareFetchRequest) -> Result<ShareFetchResponse, Explained> {
+async fn fetch(request: &mut RequestContext, body: ShareFetchRequest) -> Result<ShareFetchResponse, Explained> {
     let (key, epoch) = (key_of(request, body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
     let mut limits = ShareFetchLimits::of(request, &body)?;
     let session_end = request.origin().session_end();
@@ -156,7 +156,7 @@ fn parse(body: ShareFetchRequest, partitions_max: usize) -> (Update, Acknowledge
 /// Acquires records, and waits for some if there are none. Partitions that the request has added to
 /// the session are always in the result.
 async fn poll(
-    request: &mut Request,
+    request: &mut RequestContext,
     session: &ShareSessionHandle,
     mut wanted: Vec<SessionPartition>,
     limits: ShareFetchLimits,
@@ -209,7 +209,10 @@ async fn poll(
 
 /// Divides the partitions among their owners, in the order of each owner's first partition. Returns
 /// the errors of those that are denied or have no owner.
-fn by_owner(request: &Request, wanted: &[SessionPartition]) -> (Vec<(ShardId, Vec<SessionPartition>)>, Deliveries) {
+fn by_owner(
+    request: &RequestContext,
+    wanted: &[SessionPartition],
+) -> (Vec<(ShardId, Vec<SessionPartition>)>, Deliveries) {
     let (mut owners, mut errors) = (Owners::new(request), Deliveries::new());
     let owned = wanted.iter().enumerate().filter_map(|(place, wanted)| {
         let owner = owners.of(wanted.id).map_err(|error| errors.insert(wanted.id, Err(error)));
@@ -240,7 +243,7 @@ async fn wait_at_owners(
 
 /// Returns the partitions with records or with an error.
 async fn acquire_at_owners(
-    request: &mut Request,
+    request: &mut RequestContext,
     session: &ShareSessionHandle,
     owners: Vec<(ShardId, Vec<SessionPartition>)>,
     limits: ShareFetchLimits,

@@ -10,11 +10,11 @@ use ailurus_wire::{ErrorCode, Str};
 
 use crate::api::coordinator::consumer_groups::{check_subscription, check_visible};
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::once;
 
 pub(crate) async fn share_group_heartbeat(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ShareGroupHeartbeatRequest,
 ) -> ShareGroupHeartbeatResponse {
     heartbeat(request, body).await.unwrap_or_else(|(error_code, message)| ShareGroupHeartbeatResponse {
@@ -25,7 +25,7 @@ pub(crate) async fn share_group_heartbeat(
 }
 
 async fn heartbeat(
-    request: &Request,
+    request: &RequestContext,
     body: ShareGroupHeartbeatRequest,
 ) -> Result<ShareGroupHeartbeatResponse, Explained> {
     request.check_group(Operation::Read, &body.group_id).map_err(errors::explained)?;
@@ -59,7 +59,7 @@ async fn heartbeat(
 }
 
 pub(crate) async fn share_group_describe(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: ShareGroupDescribeRequest,
 ) -> ShareGroupDescribeResponse {
     let mut groups = Vec::new();
@@ -73,7 +73,7 @@ pub(crate) async fn share_group_describe(
     ShareGroupDescribeResponse { groups, ..Default::default() }
 }
 
-async fn describe(request: &Request, group_id: &str) -> Result<DescribedShareGroup, Explained> {
+async fn describe(request: &RequestContext, group_id: &str) -> Result<DescribedShareGroup, Explained> {
     request.check_group(Operation::Describe, group_id).map_err(errors::explained)?;
     let group = request.groups().describe_share_group(group_id).await.map_err(errors::of_share_group)?;
     // Members are assigned only topics to which they subscribe by name.

@@ -8,7 +8,7 @@ use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::routing::brokers::{Node, Redirects};
 use crate::routing::leader_wait::until_succeeded;
 
@@ -38,12 +38,12 @@ pub(super) fn partition_id(topic: TopicId, partition: i32) -> TopicIdPartition {
 /// Finds the shards that own partitions, if the client may read their topics. Must not be kept
 /// across an await, because it remembers the result for the latest topic.
 pub(super) struct Owners<'a> {
-    request: &'a Request,
+    request: &'a RequestContext,
     latest: Option<(TopicId, Result<(), ErrorCode>)>,
 }
 
 impl<'a> Owners<'a> {
-    pub(super) fn new(request: &'a Request) -> Self {
+    pub(super) fn new(request: &'a RequestContext) -> Self {
         Owners { request, latest: None }
     }
 
@@ -79,7 +79,10 @@ pub(super) struct Hints {
 impl Hints {
     /// Looks up the leaders of the partitions with the error NOT_LEADER_OR_FOLLOWER. Waits a moment
     /// for those that are being elected.
-    pub(super) async fn find(request: &Request, errors: impl Iterator<Item = (TopicIdPartition, ErrorCode)>) -> Self {
+    pub(super) async fn find(
+        request: &RequestContext,
+        errors: impl Iterator<Item = (TopicIdPartition, ErrorCode)>,
+    ) -> Self {
         let shard = request.shard();
         let refused = errors.filter(|(_, code)| *code == ErrorCode::NotLeaderOrFollower);
         let refused: Vec<_> = refused.map(|(id, _)| id).collect();

@@ -24,7 +24,7 @@ use ailurus_wire::{ErrorCode, Str};
 
 use super::leaders::partition_id;
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::request::duplicates::{distinct, once};
 use crate::routing::partitions::find;
 
@@ -40,7 +40,7 @@ fn id_of(cluster: &ClusterShard, name: &str) -> TopicId {
 }
 
 pub(crate) async fn describe_share_group_offsets(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: DescribeShareGroupOffsetsRequest,
 ) -> DescribeShareGroupOffsetsResponse {
     let mut groups = Vec::new();
@@ -55,7 +55,7 @@ pub(crate) async fn describe_share_group_offsets(
 }
 
 async fn describe(
-    request: &Request,
+    request: &RequestContext,
     asked: DescribeShareGroupOffsetsRequestGroup,
 ) -> Result<Vec<DescribeShareGroupOffsetsResponseTopic>, Explained> {
     let cluster = request.cluster();
@@ -131,7 +131,7 @@ async fn logs(cluster: &ClusterShard, progress: &GroupProgress) -> Logs {
 }
 
 pub(crate) async fn alter_share_group_offsets(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: AlterShareGroupOffsetsRequest,
 ) -> AlterShareGroupOffsetsResponse {
     if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
@@ -175,7 +175,7 @@ pub(crate) async fn alter_share_group_offsets(
 }
 
 pub(crate) async fn delete_share_group_offsets(
-    request: &mut Request,
+    request: &mut RequestContext,
     body: DeleteShareGroupOffsetsRequest,
 ) -> DeleteShareGroupOffsetsResponse {
     if let Err(error_code) = request.check_group(Operation::Delete, &body.group_id) {

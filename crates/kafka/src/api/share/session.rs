@@ -16,7 +16,7 @@ use ailurus_wire::{ErrorCode, Str};
 
 use super::table::{OPEN, SessionKey, SessionOpening, SessionPartition, Update};
 use crate::errors::{self, Explained};
-use crate::request::Request;
+use crate::request::RequestContext;
 use crate::shard::KafkaShard;
 
 /// A share session, as one request uses it.
@@ -30,7 +30,7 @@ pub(super) struct ShareSessionHandle {
 /// Returns the key of the session that a request names, if the client may read its group. The key
 /// keeps nothing of the request's frame.
 pub(super) fn key_of(
-    request: &Request,
+    request: &RequestContext,
     group_id: Option<&Str>,
     member_id: Option<&Str>,
 ) -> Result<SessionKey, Explained> {
@@ -52,7 +52,7 @@ impl ShareSessionHandle {
     /// Applies a request to its session, and returns the session's partitions if there is an
     /// `update`. The epoch 0 opens the session.
     pub(super) async fn enter(
-        request: &Request,
+        request: &RequestContext,
         key: SessionKey,
         epoch: i32,
         update: Option<Update>,

@@ -13,11 +13,21 @@ fn sources() -> Vec<(String, String)> {
     files(&[".rs"]).iter().map(|path| (short(path), read(path))).filter(|(name, _)| is_source(name)).collect()
 }
 
-/// Returns the name of the type that `line` declares with `pub`.
-fn public_type(line: &str) -> Option<&str> {
-    let (keyword, rest) = line.strip_prefix("pub ")?.split_once(' ')?;
-    let name = rest.split(|letter: char| !letter.is_alphanumeric()).next();
-    name.filter(|_| ["struct", "enum", "trait", "type"].contains(&keyword))
+/// Returns the name of the type that `line` declares, with any visibility.
+fn declared_type(line: &str) -> Option<&str> {
+    let mut words = line.split_whitespace().skip_while(|word| *word == "unsafe" || word.starts_with("pub"));
+    let (keyword, rest) = (words.next()?, words.next()?);
+    // An indented alias without a visibility is an associated type, whose name its trait gives.
+    let is_associated = line.starts_with(' ') && line.trim_start().starts_with("type ");
+    let is_type = ["struct", "enum", "union", "trait", "type"].contains(&keyword) && !is_associated;
+    let name = rest.split(|letter: char| !letter.is_alphanumeric()).next()?;
+    (is_type && name.starts_with(char::is_uppercase)).then_some(name)
+}
+
+/// Returns the lines of a file that are outside its tests.
+fn lines_outside_tests<'a>(file: &str, text: &'a str) -> impl Iterator<Item = &'a str> {
+    let is_test_file = file.ends_with("/tests.rs") || file.contains("/tests/");
+    text.lines().take_while(move |line| !is_test_file && !line.ends_with("mod tests {"))
 }
 
 #[test]
@@ -35,15 +45,18 @@ fn a_crate_has_few_files_outside_its_folders() {
 }
 
 #[test]
-fn no_two_public_types_have_the_same_name() {
+fn no_two_types_have_the_same_name() {
     let (sources, mut places) = (sources(), BTreeMap::<&str, Vec<&str>>::new());
     for (file, text) in &sources {
-        text.lines().filter_map(public_type).for_each(|name| places.entry(name).or_default().push(file));
+        let names = lines_outside_tests(file, text).filter_map(declared_type);
+        names.for_each(|name| places.entry(name).or_default().push(file));
     }
-    assert!(places.contains_key("Sharded"), "the test does not see the types");
+    for name in ["Sharded", "FetchSession", "SizeClass"] {
+        assert!(places.contains_key(name), "the test does not see types with the visibility of {name}");
+    }
     let repeated = places.iter().filter(|(_, files)| files.len() > 1);
     let complaints: Vec<String> = repeated.map(|(name, files)| format!("{name}: {}", files.join(", "))).collect();
-    no_complaints("the name of a public type says which one is meant", &complaints);
+    no_complaints("the name of a type says which one is meant", &complaints);
 }
 
 #[test]

@@ -56,50 +56,54 @@ impl Broker {
     /// Clients can connect only after everything else has started, because some of them treat a
     /// connection that ends without an answer as a different protocol. A member of a cluster waits
     /// for a controller, however long that takes.
-    pub async fn start(options: BrokerOptions) -> Result<Broker, StartError> {
-        let Prepared { cluster_options, listeners, admin, cluster_ip, certificates } =
-            prepare(&options, Rescue::No).await?;
-        let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
-        let cluster = node::start(cluster_options).await?;
-        if config.shard_direct
-            && let Err(error) = have_ids(cluster.local().node(), rt::shard_count())
-        {
-            node::stop(cluster).await;
-            return Err(error);
-        }
-        let groups = Groups::start(cluster).await;
-        let refused = |listener: &rt::Listener| Some((listener.local_addr(), listener.listen().err()?));
-        if let Some((addr, error)) = listeners.iter().flat_map(|bound| &bound.sockets).find_map(refused) {
-            groups.stop().await;
-            node::stop(cluster).await;
-            return Err(cannot_listen(addr, &error, "--kafka-addr"));
-        }
-        let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
-        let transactions = Transactions::start(groups).await;
-        let services = KafkaServices { groups, transactions, audit: AuditLog::start(cluster).await };
-        let kafka = KafkaServer::start(cluster, services, listeners, config.shard_direct).await;
-        kafka.load_token_keys(admin::download);
-        let files = data_dir::files(config, &data_dir).await;
-        if let Some(admin) = &admin {
-            admin.attach(cluster, kafka.shards(), &certificates);
-        }
-        Ok(Broker {
-            cluster,
-            services,
-            kafka,
-            companion,
-            admin,
-            data_dir,
-            files,
-            cluster_ip,
-            _certificates: certificates,
+    pub fn start(options: BrokerOptions) -> rt::LocalBoxFuture<Result<Broker, StartError>> {
+        Box::pin(async move {
+            let Prepared { cluster_options, listeners, admin, cluster_ip, certificates } =
+                prepare(&options, Rescue::No).await?;
+            let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
+            let cluster = node::start(cluster_options).await?;
+            if config.shard_direct
+                && let Err(error) = have_ids(cluster.local().node(), rt::shard_count())
+            {
+                node::stop(cluster).await;
+                return Err(error);
+            }
+            let groups = Groups::start(cluster).await;
+            let refused = |listener: &rt::Listener| Some((listener.local_addr(), listener.listen().err()?));
+            if let Some((addr, error)) = listeners.iter().flat_map(|bound| &bound.sockets).find_map(refused) {
+                groups.stop().await;
+                node::stop(cluster).await;
+                return Err(cannot_listen(addr, &error, "--kafka-addr"));
+            }
+            let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
+            let transactions = Transactions::start(groups).await;
+            let services = KafkaServices { groups, transactions, audit: AuditLog::start(cluster).await };
+            let kafka = KafkaServer::start(cluster, services, listeners, config.shard_direct).await;
+            kafka.load_token_keys(admin::download);
+            let files = data_dir::files(config, &data_dir).await;
+            if let Some(admin) = &admin {
+                admin.attach(cluster, kafka.shards(), &certificates);
+            }
+            Ok(Broker {
+                cluster,
+                services,
+                kafka,
+                companion,
+                admin,
+                data_dir,
+                files,
+                cluster_ip,
+                _certificates: certificates,
+            })
         })
     }
 
     /// Stops all parts in reverse order. Acknowledged records are flushed, and the data directory
     /// is marked as cleanly closed.
-    pub async fn stop(self) {
-        self.stop_as(StoppingBrokers::Alone).await;
+    pub fn stop(self) -> rt::LocalBoxFuture<()> {
+        Box::pin(async move {
+            self.stop_as(StoppingBrokers::Alone).await;
+        })
     }
 
     pub(crate) async fn stop_as(self, departure: StoppingBrokers) {

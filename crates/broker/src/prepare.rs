@@ -44,33 +44,35 @@ pub struct Prepared {
 
 /// Reserves the ports, so that a wrong or used address is reported before the data directory is
 /// changed. From here on, the admin server answers the liveness probe.
-pub async fn prepare(options: &BrokerOptions, rescue: Rescue) -> Result<Prepared, StartError> {
-    let config = &options.config;
-    if config.shard_direct {
-        have_ids(NodeId(config.node_id), rt::shard_count())?;
-    }
-    let settings = with_unauthenticated_max(options)?;
-    let certificates = Certificates::default();
-    sasl::startup::check(&settings).await.map_err(StartError::settings)?;
-    let listeners = listeners::open(&settings, options.mode, connections_max(options), &certificates).await?;
-    let admin = match &config.admin_listener {
-        Some(addr) => Some(AdminServer::start(addr, &settings, &certificates).await?),
-        None => None,
-    };
-    let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
-    let cluster_ip = peering.listen.ip();
-    let files = ailurus_kafka::audit::files::check(config).await;
-    files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
-    let data_dir = data_dir::create(config).await?;
-    let mut cluster_options = ClusterOptions {
-        settings: Arc::new(settings),
-        storage: storage(options, &data_dir),
-        limits: limits(&options.memory),
-        peering: Some(peering),
-        endpoints: registration(&listeners, config.shard_direct),
-    };
-    (options.adjust)(&mut cluster_options);
-    Ok(Prepared { cluster_options, listeners, admin, cluster_ip, certificates })
+pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'_, Result<Prepared, StartError>> {
+    Box::pin(async move {
+        let config = &options.config;
+        if config.shard_direct {
+            have_ids(NodeId(config.node_id), rt::shard_count())?;
+        }
+        let settings = with_unauthenticated_max(options)?;
+        let certificates = Certificates::default();
+        sasl::startup::check(&settings).await.map_err(StartError::settings)?;
+        let listeners = listeners::open(&settings, options.mode, connections_max(options), &certificates).await?;
+        let admin = match &config.admin_listener {
+            Some(addr) => Some(AdminServer::start(addr, &settings, &certificates).await?),
+            None => None,
+        };
+        let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
+        let cluster_ip = peering.listen.ip();
+        let files = ailurus_kafka::audit::files::check(config).await;
+        files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
+        let data_dir = data_dir::create(config).await?;
+        let mut cluster_options = ClusterOptions {
+            settings: Arc::new(settings),
+            storage: storage(options, &data_dir),
+            limits: limits(&options.memory),
+            peering: Some(peering),
+            endpoints: registration(&listeners, config.shard_direct),
+        };
+        (options.adjust)(&mut cluster_options);
+        Ok(Prepared { cluster_options, listeners, admin, cluster_ip, certificates })
+    })
 }
 
 /// Checks that each shard of this broker can have its own node id.

@@ -47,31 +47,33 @@ impl KafkaServer {
     ///
     /// # Panics
     /// If a listener lacks the socket or the address of a node, or the certificates for its TLS.
-    pub async fn start(
+    pub fn start(
         cluster: Sharded<ClusterShard>,
         services: KafkaServices,
         bound: Vec<BoundListener>,
         is_direct: bool,
-    ) -> KafkaServer {
-        let (mut listeners, mut sockets, mut endpoints) = (Vec::new(), Vec::new(), Vec::new());
-        for (index, BoundListener { listener, sockets: own, advertised }) in bound.into_iter().enumerate() {
-            assert_eq!((listener.index, own.len()), (index, advertised.len()), "clients connect to every node");
-            assert_eq!(listener.protocol.has_tls(), listener.tls.is_some(), "TLS needs certificates");
-            listeners.push(Arc::new(listener));
-            sockets.push(own);
-            endpoints.push(advertised);
-        }
-        let nodes = Arc::new(Nodes::new(cluster.local().node(), is_direct, endpoints));
-        let shards = start_shards(cluster, services, nodes.clone(), listeners.clone()).await;
-        sasl::startup::start(&shards.local()).await;
-        let local_addrs = sockets.iter().map(|sockets| sockets[0].local_addr()).collect();
-        for (listener, sockets) in listeners.into_iter().zip(sockets) {
-            for (shard, socket) in (0..).map(ShardId).zip(sockets) {
-                let listener = listener.clone();
-                shards.on(shard, Lane::Kafka, move |shard: &Rc<KafkaShard>| accept(shard, listener, socket)).await;
+    ) -> rt::LocalBoxFuture<KafkaServer> {
+        Box::pin(async move {
+            let (mut listeners, mut sockets, mut endpoints) = (Vec::new(), Vec::new(), Vec::new());
+            for (index, BoundListener { listener, sockets: own, advertised }) in bound.into_iter().enumerate() {
+                assert_eq!((listener.index, own.len()), (index, advertised.len()), "clients connect to every node");
+                assert_eq!(listener.protocol.has_tls(), listener.tls.is_some(), "TLS needs certificates");
+                listeners.push(Arc::new(listener));
+                sockets.push(own);
+                endpoints.push(advertised);
             }
-        }
-        KafkaServer { shards, nodes, local_addrs }
+            let nodes = Arc::new(Nodes::new(cluster.local().node(), is_direct, endpoints));
+            let shards = start_shards(cluster, services, nodes.clone(), listeners.clone()).await;
+            sasl::startup::start(&shards.local()).await;
+            let local_addrs = sockets.iter().map(|sockets| sockets[0].local_addr()).collect();
+            for (listener, sockets) in listeners.into_iter().zip(sockets) {
+                for (shard, socket) in (0..).map(ShardId).zip(sockets) {
+                    let listener = listener.clone();
+                    shards.on(shard, Lane::Kafka, move |shard: &Rc<KafkaShard>| accept(shard, listener, socket)).await;
+                }
+            }
+            KafkaServer { shards, nodes, local_addrs }
+        })
     }
 
     /// Starts to load the public keys for bearer tokens. Until then, OAUTHBEARER accepts no client.
@@ -98,20 +100,23 @@ impl KafkaServer {
     /// Stops accepting connections, closes all open ones and waits until they have ended, for at
     /// most `patience`. Then waits as long again, at most, for fetches between shards to end.
     /// Afterwards the server makes no more calls to its [`KafkaServices`].
-    pub async fn close(&self, patience: Duration) {
-        let stop_accepting = |shard: Rc<KafkaShard>| async move { shard.connections().stop_accepting().await };
-        self.shards.map_async(Lane::Kafka, stop_accepting).await;
-        let close = move |shard: Rc<KafkaShard>| async move { close_connections(&shard, patience).await };
-        self.shards.map_async(Lane::Kafka, close).await;
-        self.shards.local().sasl().stop().await;
-        // A fetch that is dropped sends the owners of its partitions a message that ends the waits
-        // there, and nothing waits for that message to arrive. The shards must still exist when it
-        // does, so a call from each shard to all shards is sent behind these messages.
-        let shards = self.shards;
-        let behind = move |_: Rc<KafkaShard>| async move { shards.map(Lane::Kafka, |_: &Rc<KafkaShard>| ()).await };
-        self.shards.map_async(Lane::Kafka, behind).await;
-        let finish = move |shard: Rc<KafkaShard>| async move { finish_waits(&shard, patience).await };
-        self.shards.map_async(Lane::Kafka, finish).await;
+    pub fn close(&self, patience: Duration) -> rt::BorrowingFuture<'_, ()> {
+        Box::pin(async move {
+            let stop_accepting = |shard: Rc<KafkaShard>| async move { shard.connections().stop_accepting().await };
+            self.shards.map_async(Lane::Kafka, stop_accepting).await;
+            let close = move |shard: Rc<KafkaShard>| async move { close_connections(&shard, patience).await };
+            self.shards.map_async(Lane::Kafka, close).await;
+            self.shards.local().sasl().stop().await;
+            // A fetch that is dropped sends the owners of its partitions a message that ends the
+            // waits there, and nothing waits for that message to arrive. The shards must still
+            // exist when it does, so a call from each shard to all shards is sent behind these
+            // messages.
+            let shards = self.shards;
+            let behind = move |_: Rc<KafkaShard>| async move { shards.map(Lane::Kafka, |_: &Rc<KafkaShard>| ()).await };
+            self.shards.map_async(Lane::Kafka, behind).await;
+            let finish = move |shard: Rc<KafkaShard>| async move { finish_waits(&shard, patience).await };
+            self.shards.map_async(Lane::Kafka, finish).await;
+        })
     }
 
     /// Drops the parts of a closed server.

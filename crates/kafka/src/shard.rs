@@ -270,8 +270,8 @@ impl KafkaShard {
     }
 
     /// Returns the lag of the consumer groups that this shard serves.
-    pub async fn group_lags(&self, readable: &Readable) -> Vec<GroupLag> {
-        self.groups.lag_here(readable).await
+    pub fn group_lags<'a>(&'a self, readable: &'a Readable) -> rt::BorrowingFuture<'a, Vec<GroupLag>> {
+        Box::pin(async move { self.groups.lag_here(readable).await })
     }
 
     /// Returns the free bytes of this shard's memory for requests, by what they are reserved for.

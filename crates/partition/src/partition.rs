@@ -162,22 +162,24 @@ impl Partition {
     ///
     /// # Errors
     /// [`PartitionOpenError`].
-    pub async fn open(
+    pub fn open<'a>(
         log: Rc<Log>,
-        host: &ReplicaHost,
-        founders: &[Voter],
+        host: &'a ReplicaHost,
+        founders: &'a [Voter],
         config: Rc<TopicConfig>,
-    ) -> Result<Rc<Partition>, PartitionOpenError> {
-        let (producers, is_news) = rebuild(&log).await?;
-        let state = LogObserver::attach(producers, &log);
-        if is_news {
-            // The checkpoint must record that batches may be missing, because the next start may
-            // not detect it.
-            log.checkpointer().save_state().await;
-        }
-        let replica = host.open(log, founders);
-        replica.observe(state.clone());
-        Ok(Partition::assemble(replica, state, config, PartitionStats::default()))
+    ) -> rt::BorrowingFuture<'a, Result<Rc<Partition>, PartitionOpenError>> {
+        Box::pin(async move {
+            let (producers, is_news) = rebuild(&log).await?;
+            let state = LogObserver::attach(producers, &log);
+            if is_news {
+                // The checkpoint must record that batches may be missing, because the next start
+                // may not detect it.
+                log.checkpointer().save_state().await;
+            }
+            let replica = host.open(log, founders);
+            replica.observe(state.clone());
+            Ok(Partition::assemble(replica, state, config, PartitionStats::default()))
+        })
     }
 
     fn assemble(

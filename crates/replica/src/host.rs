@@ -211,25 +211,29 @@ impl ReplicaHost {
 
     /// Answers a request for a piece of a log. Returns `None` if the replica that is asked is not
     /// open on this shard.
-    pub async fn serve(&self, request: &Received) -> Option<Content> {
-        let response = match PieceRequest::decode(request) {
-            Ok(request) => source::answer(&*self.replicas.get(request.source)?, request).await,
-            Err(error) => PieceResponse::Unavailable(error.to_string()),
-        };
-        Some(response.encode())
+    pub fn serve<'a>(&'a self, request: &'a Received) -> rt::BorrowingFuture<'a, Option<Content>> {
+        Box::pin(async move {
+            let response = match PieceRequest::decode(request) {
+                Ok(request) => source::answer(&*self.replicas.get(request.source)?, request).await,
+                Err(error) => PieceResponse::Unavailable(error.to_string()),
+            };
+            Some(response.encode())
+        })
     }
 
     /// Replaces the damaged records that are found in `storage` by those of other replicas. Runs
     /// until the future is dropped.
-    pub async fn repair_damage(&self, storage: &Storage) {
-        self.links.is_used.until(|is_used| is_used).await;
-        loop {
-            storage.damage_noted().until(|| (!storage.damages().is_empty()).then_some(())).await;
-            let damaged =
-                self.replicas.all().into_iter().filter(|replica| !replica.log().repair().known_damage().is_empty());
-            damaged.for_each(|replica| self.copies.start(replica, CopyPurpose::Repair, repair));
-            rt::sleep_coarse(RETRY_AFTER).await;
-        }
+    pub fn repair_damage<'a>(&'a self, storage: &'a Storage) -> rt::BorrowingFuture<'a, ()> {
+        Box::pin(async move {
+            self.links.is_used.until(|is_used| is_used).await;
+            loop {
+                storage.damage_noted().until(|| (!storage.damages().is_empty()).then_some(())).await;
+                let damaged =
+                    self.replicas.all().into_iter().filter(|replica| !replica.log().repair().known_damage().is_empty());
+                damaged.for_each(|replica| self.copies.start(replica, CopyPurpose::Repair, repair));
+                rt::sleep_coarse(RETRY_AFTER).await;
+            }
+        })
     }
 
     /// Closes all replicas, and stops the timer and the links.

@@ -28,14 +28,18 @@ pub fn refoundings(log: &Log) -> u16 {
 ///
 /// # Errors
 /// The log is offline.
-pub async fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> Result<(), StorageError> {
-    if refoundings(log) >= count {
-        return Ok(());
-    }
-    assert!(count <= REFOUNDINGS_MAX, "no terms are left for refounding {count}");
-    let own = Voter { node, replica: log.id().replica };
-    let term = Term(i32::from(count) * TERMS_PER_FOUNDING).max(log.hard_state().term);
-    log.writer()
-        .append(term, LogEntry::Control { payload: ControlEntry::Members(ReplicaSet::of_voters(&[own])).encode() })?;
-    log.until_durable(log.writer().save_hard_state(StoredHardState { term, vote: Some(own) })).await
+pub fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> ailurus_rt::BorrowingFuture<'_, Result<(), StorageError>> {
+    Box::pin(async move {
+        if refoundings(log) >= count {
+            return Ok(());
+        }
+        assert!(count <= REFOUNDINGS_MAX, "no terms are left for refounding {count}");
+        let own = Voter { node, replica: log.id().replica };
+        let term = Term(i32::from(count) * TERMS_PER_FOUNDING).max(log.hard_state().term);
+        log.writer().append(
+            term,
+            LogEntry::Control { payload: ControlEntry::Members(ReplicaSet::of_voters(&[own])).encode() },
+        )?;
+        log.until_durable(log.writer().save_hard_state(StoredHardState { term, vote: Some(own) })).await
+    })
 }

@@ -51,7 +51,7 @@ pub mod time;
 
 pub use calls::foreign::Foreign;
 pub use calls::notice::{Notice, Posted};
-pub use calls::outside::{CallRefused, LocalBoxFuture, Outside, OutsideCall, start_thread};
+pub use calls::outside::{BorrowingFuture, CallRefused, LocalBoxFuture, Outside, OutsideCall, start_thread};
 pub use calls::owners::{Share, by_owner};
 pub use calls::sharded::{Call, Lane, Overloaded, Sharded};
 pub use config::{Backend, Pinning, RuntimeConfig, RuntimeError, Spin};

@@ -64,20 +64,22 @@ impl Departure {
     ///
     /// # Errors
     /// The log is offline, or its segments cannot be flushed.
-    pub async fn begin(storage: &Storage, log: Rc<Log>) -> Result<Departure, StorageError> {
-        let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
-        log.segments().files().end_compaction().await;
-        drain::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
-        log.maintenance().set_frozen(true);
-        let locks = [log.maintenance().lock().await, log.segments().files().lock().await?];
-        if log.failed() {
-            return Err(StorageError::Offline);
-        }
-        let checkpoint = log.drainer().flush_segments().await?;
-        log.checkpointer().finish_drain(checkpoint.clone());
-        storage.flush_all().await;
-        let frozen = FrozenSegments { id: log.id(), config: log.config(), checkpoint, start: log.log_start() };
-        Ok(Departure { logs, log: frozen_log, frozen, _locks: locks })
+    pub fn begin(storage: &Storage, log: Rc<Log>) -> ailurus_rt::BorrowingFuture<'_, Result<Departure, StorageError>> {
+        Box::pin(async move {
+            let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
+            log.segments().files().end_compaction().await;
+            drain::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
+            log.maintenance().set_frozen(true);
+            let locks = [log.maintenance().lock().await, log.segments().files().lock().await?];
+            if log.failed() {
+                return Err(StorageError::Offline);
+            }
+            let checkpoint = log.drainer().flush_segments().await?;
+            log.checkpointer().finish_drain(checkpoint.clone());
+            storage.flush_all().await;
+            let frozen = FrozenSegments { id: log.id(), config: log.config(), checkpoint, start: log.log_start() };
+            Ok(Departure { logs, log: frozen_log, frozen, _locks: locks })
+        })
     }
 
     /// Returns the argument for [`Arrival::prepare`].
@@ -131,12 +133,17 @@ impl Arrival {
     ///
     /// # Errors
     /// An I/O error, or files are missing.
-    pub async fn prepare(storage: &Storage, frozen: FrozenSegments) -> Result<Arrival, StorageError> {
-        let (FrozenSegments { id, config, checkpoint, start }, shared) = (frozen, storage.logs.shared());
-        let (shard, dir) = (shared.segments.clone(), datadir::log_dir(&shared.config.dir, id.topic, id.replica));
-        let segments = SegmentSet::open_frozen(shard, dir, id.replica, config, (&checkpoint, start)).await?;
-        let checkpoint = segments.flusher().flush().await?;
-        Ok(Arrival((segments, checkpoint)))
+    pub fn prepare(
+        storage: &Storage,
+        frozen: FrozenSegments,
+    ) -> ailurus_rt::BorrowingFuture<'_, Result<Arrival, StorageError>> {
+        Box::pin(async move {
+            let (FrozenSegments { id, config, checkpoint, start }, shared) = (frozen, storage.logs.shared());
+            let (shard, dir) = (shared.segments.clone(), datadir::log_dir(&shared.config.dir, id.topic, id.replica));
+            let segments = SegmentSet::open_frozen(shard, dir, id.replica, config, (&checkpoint, start)).await?;
+            let checkpoint = segments.flusher().flush().await?;
+            Ok(Arrival((segments, checkpoint)))
+        })
     }
 
     /// Takes the log over. It accepts appends at once.

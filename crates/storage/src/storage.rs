@@ -59,13 +59,18 @@ impl ScannedJournal {
     ///
     /// # Errors
     /// As [`Storage::open`].
-    pub async fn open(self, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<Rc<Storage>, StorageError> {
-        self.storage.open_logs(self.logs, outdated).await?;
-        self.storage.start(self.journaled);
-        if !outdated.is_empty() {
-            self.storage.flush_all().await;
-        }
-        Ok(self.storage)
+    pub fn open(
+        self,
+        outdated: &[(ReplicaId, OwnerEpoch)],
+    ) -> rt::BorrowingFuture<'_, Result<Rc<Storage>, StorageError>> {
+        Box::pin(async move {
+            self.storage.open_logs(self.logs, outdated).await?;
+            self.storage.start(self.journaled);
+            if !outdated.is_empty() {
+                self.storage.flush_all().await;
+            }
+            Ok(self.storage)
+        })
     }
 }
 
@@ -114,37 +119,39 @@ impl Storage {
     ///
     /// # Errors
     /// As [`Storage::open`].
-    pub async fn scan(config: StorageConfig, shard: ShardId) -> Result<ScannedJournal, StorageError> {
-        let config = Rc::new(config);
-        let layout = datadir::read_layout(&config.dir).await?;
-        let Some(layout) = layout.filter(|layout| shard.0 < layout.shards) else {
-            let found = layout.map_or(0, |layout| layout.shards);
-            return Err(StorageError::Layout { path: config.dir.clone(), found, expected: shard.0 + 1 });
-        };
-        let dir = datadir::journal_dir(&config.dir, shard.0);
-        let mut collector = Collector::default();
-        let mut scanned = scan(&config, &dir, layout.salt, &mut collector).await?;
-        let journaled = (!scanned.files.remnants().is_empty()).then(|| collector.journaled());
-        let logs = collector.finish().map_err(|error| StorageError::corrupt(&dir, error.to_string()))?;
-        first_file(&config, &dir, &mut scanned.files).await?;
-        tracing::debug!(
-            shard = shard.0,
-            commits = scanned.last,
-            clean = scanned.clean,
-            logs = logs.len(),
-            "journal read"
-        );
-        let journal = Journal::new(config.clone(), dir, layout.salt, scanned.files, scanned.last);
-        let (segments, volume) = (SegmentShard::new(&config), datadir::open_volume(&config.dir).await?);
-        let shared = SharedStorage::new(layout.shards, scanned.clean, config.clone(), journal, segments, volume);
-        let storage = Rc::new(Storage {
-            logs: ShardLogs::new(shared.clone()),
-            shared,
-            scrubber: Rc::default(),
-            writer: RefCell::new(None),
-            tasks: RefCell::default(),
-        });
-        Ok(ScannedJournal { storage, logs, journaled })
+    pub fn scan(config: StorageConfig, shard: ShardId) -> rt::LocalBoxFuture<Result<ScannedJournal, StorageError>> {
+        Box::pin(async move {
+            let config = Rc::new(config);
+            let layout = datadir::read_layout(&config.dir).await?;
+            let Some(layout) = layout.filter(|layout| shard.0 < layout.shards) else {
+                let found = layout.map_or(0, |layout| layout.shards);
+                return Err(StorageError::Layout { path: config.dir.clone(), found, expected: shard.0 + 1 });
+            };
+            let dir = datadir::journal_dir(&config.dir, shard.0);
+            let mut collector = Collector::default();
+            let mut scanned = scan(&config, &dir, layout.salt, &mut collector).await?;
+            let journaled = (!scanned.files.remnants().is_empty()).then(|| collector.journaled());
+            let logs = collector.finish().map_err(|error| StorageError::corrupt(&dir, error.to_string()))?;
+            first_file(&config, &dir, &mut scanned.files).await?;
+            tracing::debug!(
+                shard = shard.0,
+                commits = scanned.last,
+                clean = scanned.clean,
+                logs = logs.len(),
+                "journal read"
+            );
+            let journal = Journal::new(config.clone(), dir, layout.salt, scanned.files, scanned.last);
+            let (segments, volume) = (SegmentShard::new(&config), datadir::open_volume(&config.dir).await?);
+            let shared = SharedStorage::new(layout.shards, scanned.clean, config.clone(), journal, segments, volume);
+            let storage = Rc::new(Storage {
+                logs: ShardLogs::new(shared.clone()),
+                shared,
+                scrubber: Rc::default(),
+                writer: RefCell::new(None),
+                tasks: RefCell::default(),
+            });
+            Ok(ScannedJournal { storage, logs, journaled })
+        })
     }
 
     async fn open_logs(&self, logs: RecoveredLogs, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<(), StorageError> {
@@ -271,29 +278,35 @@ impl Storage {
     ///
     /// # Errors
     /// As [`Storage::create_log`].
-    pub async fn find_log(&self, id: LogId, config: LogConfig) -> Result<Option<Rc<Log>>, StorageError> {
-        if let Some(log) = self.log(id.replica) {
-            log.set_config(config);
-            return Ok(Some(log));
-        }
-        if self.logs.was_removed(id.replica) {
-            return Err(StorageError::NotHere(id.replica));
-        }
-        let dir = datadir::log_dir(&self.shared.config.dir, id.topic, id.replica);
-        if !rt::fs::exists(&dir).await.map_err(StorageError::io("a look", &dir))? {
-            return Ok(None);
-        }
-        if let Some(file) = datadir::read_checkpoint_file(&dir).await? {
-            if file.replica != id.replica || file.checkpoint.topic != id.topic {
-                return Err(StorageError::corrupt(&dir, "its checkpoint belongs to another log"));
+    pub fn find_log(
+        &self,
+        id: LogId,
+        config: LogConfig,
+    ) -> rt::BorrowingFuture<'_, Result<Option<Rc<Log>>, StorageError>> {
+        Box::pin(async move {
+            if let Some(log) = self.log(id.replica) {
+                log.set_config(config);
+                return Ok(Some(log));
             }
-            let owner_epoch = OwnerEpoch(file.owner_epoch.0 + 1);
-            let log = self.begin(CheckpointFile { owner_epoch, ..file }, config).await?;
-            self.shared.journal.flush_all().await;
-            datadir::remove_checkpoint_file(&dir).await?;
-            return Ok(Some(log));
-        }
-        Err(StorageError::NotHere(id.replica))
+            if self.logs.was_removed(id.replica) {
+                return Err(StorageError::NotHere(id.replica));
+            }
+            let dir = datadir::log_dir(&self.shared.config.dir, id.topic, id.replica);
+            if !rt::fs::exists(&dir).await.map_err(StorageError::io("a look", &dir))? {
+                return Ok(None);
+            }
+            if let Some(file) = datadir::read_checkpoint_file(&dir).await? {
+                if file.replica != id.replica || file.checkpoint.topic != id.topic {
+                    return Err(StorageError::corrupt(&dir, "its checkpoint belongs to another log"));
+                }
+                let owner_epoch = OwnerEpoch(file.owner_epoch.0 + 1);
+                let log = self.begin(CheckpointFile { owner_epoch, ..file }, config).await?;
+                self.shared.journal.flush_all().await;
+                datadir::remove_checkpoint_file(&dir).await?;
+                return Ok(Some(log));
+            }
+            Err(StorageError::NotHere(id.replica))
+        })
     }
 
     /// Adds the log that `file` describes to this shard's journal.

@@ -58,8 +58,13 @@ async fn round(cluster: &ClusterShard, vacated: &mut Vacated, age_max: Duration)
 ///
 /// # Errors
 /// [`Unavailable`]. Some of the moves may have begun.
-pub async fn begin(cluster: &ClusterShard, report: &BalanceReport) -> Result<(), Unavailable> {
-    cluster.order(report.proposal.steps.iter().cloned().map(Order::Begin).collect()).await.map(drop)
+pub fn begin<'a>(
+    cluster: &'a ClusterShard,
+    report: &'a BalanceReport,
+) -> rt::BorrowingFuture<'a, Result<(), Unavailable>> {
+    Box::pin(
+        async move { cluster.order(report.proposal.steps.iter().cloned().map(Order::Begin).collect()).await.map(drop) },
+    )
 }
 
 /// Returns the orders that record changed numbers of active shards, and that remove decommissioned

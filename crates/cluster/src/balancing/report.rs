@@ -42,9 +42,11 @@ pub struct BalanceReport {
 }
 
 /// Returns the current report. With `is_forced`, the planner ignores `balance.enable`.
-pub async fn present(cluster: &ClusterShard, is_forced: bool) -> BalanceReport {
-    let look = async move |first: Rc<ClusterShard>| take(&first, Duration::ZERO, is_forced).await;
-    cluster.sharded().on_async(ShardId(0), Lane::Cluster, look).await
+pub fn present(cluster: &ClusterShard, is_forced: bool) -> rt::BorrowingFuture<'_, BalanceReport> {
+    Box::pin(async move {
+        let look = async move |first: Rc<ClusterShard>| take(&first, Duration::ZERO, is_forced).await;
+        cluster.sharded().on_async(ShardId(0), Lane::Cluster, look).await
+    })
 }
 
 /// Returns the report as it would be if `leaving` were being decommissioned. It has only the
@@ -52,24 +54,28 @@ pub async fn present(cluster: &ClusterShard, is_forced: bool) -> BalanceReport {
 ///
 /// # Errors
 /// The reason for which the controller would refuse the decommission.
-pub async fn without(cluster: &ClusterShard, leaving: NodeId) -> Result<BalanceReport, String> {
-    orders::set_mode(&cluster.state(), leaving, Some(BrokerMode::Decommissioning))?;
-    let mut report = present(cluster, false).await;
-    for broker in &mut report.facts.brokers {
-        match broker.fitness {
-            _ if broker.id == leaving => broker.fitness = Fitness::Leaving,
-            // The probation ends long before a decommission counts as blocked.
-            Fitness::Away(Absence::JustStarted) => broker.fitness = Fitness::Fit,
-            _ => {}
+pub fn without(cluster: &ClusterShard, leaving: NodeId) -> rt::BorrowingFuture<'_, Result<BalanceReport, String>> {
+    Box::pin(async move {
+        orders::set_mode(&cluster.state(), leaving, Some(BrokerMode::Decommissioning))?;
+        let mut report = present(cluster, false).await;
+        for broker in &mut report.facts.brokers {
+            match broker.fitness {
+                _ if broker.id == leaving => broker.fitness = Fitness::Leaving,
+                // The probation ends long before a decommission counts as blocked.
+                Fitness::Away(Absence::JustStarted) => broker.fitness = Fitness::Fit,
+                _ => {}
+            }
         }
-    }
-    Ok(rt::run_blocking(move || BalanceReport { proposal: planner::forecast(&report.facts), ..report }).await)
+        Ok(rt::run_blocking(move || BalanceReport { proposal: planner::forecast(&report.facts), ..report }).await)
+    })
 }
 
 /// Returns the present load without planning.
-pub async fn loads(cluster: &ClusterShard) -> Loads {
-    let measure = async |first: Rc<ClusterShard>| measuring::all(&first, Duration::ZERO).await;
-    cluster.sharded().on_async(ShardId(0), Lane::Cluster, measure).await
+pub fn loads(cluster: &ClusterShard) -> rt::BorrowingFuture<'_, Loads> {
+    Box::pin(async move {
+        let measure = async |first: Rc<ClusterShard>| measuring::all(&first, Duration::ZERO).await;
+        cluster.sharded().on_async(ShardId(0), Lane::Cluster, measure).await
+    })
 }
 
 /// Like [`present`], but on shard 0 and with loads that are at most `age_max` old.

@@ -17,30 +17,32 @@ use crate::shard::status::{PartitionStatus, Presence};
 ///
 /// # Errors
 /// [`Unavailable`] if the broker is being stopped.
-pub async fn health(cluster: &ClusterShard) -> Result<Health, Unavailable> {
-    let quorum = cluster.quorum().await?;
-    let ids: Vec<TopicIdPartition> = {
-        let state = cluster.state();
-        let (internal, users): (Vec<&Topic>, Vec<&Topic>) = state.topics().partition(|topic| topic.is_internal());
-        users.into_iter().chain(internal).flat_map(Topic::iter).map(|(id, _)| id).collect()
-    };
-    let mut partitions = Vec::with_capacity(ids.len());
-    for id in ids {
-        partitions.extend(partition(cluster, id));
-        rt::yield_if_needed().await;
-    }
-    let recent = |first: &Rc<ClusterShard>| Some(first.controller()?.emptied().recent(rt::unix_ms()));
-    let emptied = cluster.sharded().on(ShardId(0), Lane::Cluster, recent).await.ok_or(Unavailable)?;
-    let brokers = cluster.state().nodes().map(|broker| (broker, presence(cluster, broker))).collect();
-    Ok(Health {
-        own: cluster.node(),
-        brokers,
-        modes: cluster.state().plan().modes.clone(),
-        relays: cluster.view().relays(),
-        controller: quorum.leader,
-        voters: quorum.voters,
-        partitions,
-        emptied,
+pub fn health(cluster: &ClusterShard) -> rt::BorrowingFuture<'_, Result<Health, Unavailable>> {
+    Box::pin(async move {
+        let quorum = cluster.quorum().await?;
+        let ids: Vec<TopicIdPartition> = {
+            let state = cluster.state();
+            let (internal, users): (Vec<&Topic>, Vec<&Topic>) = state.topics().partition(|topic| topic.is_internal());
+            users.into_iter().chain(internal).flat_map(Topic::iter).map(|(id, _)| id).collect()
+        };
+        let mut partitions = Vec::with_capacity(ids.len());
+        for id in ids {
+            partitions.extend(partition(cluster, id));
+            rt::yield_if_needed().await;
+        }
+        let recent = |first: &Rc<ClusterShard>| Some(first.controller()?.emptied().recent(rt::unix_ms()));
+        let emptied = cluster.sharded().on(ShardId(0), Lane::Cluster, recent).await.ok_or(Unavailable)?;
+        let brokers = cluster.state().nodes().map(|broker| (broker, presence(cluster, broker))).collect();
+        Ok(Health {
+            own: cluster.node(),
+            brokers,
+            modes: cluster.state().plan().modes.clone(),
+            relays: cluster.view().relays(),
+            controller: quorum.leader,
+            voters: quorum.voters,
+            partitions,
+            emptied,
+        })
     })
 }
 

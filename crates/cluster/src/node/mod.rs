@@ -69,18 +69,20 @@ const HAND_OVER_INTERVAL: Duration = Duration::from_millis(20);
 ///
 /// # Errors
 /// [`NodeStartError`].
-pub async fn start(options: ClusterOptions) -> Result<Sharded<ClusterShard>, NodeStartError> {
-    assert_eq!(rt::this_shard(), ShardId(0), "the controller runs on shard 0");
-    let peering = options.peering.as_ref();
-    let cannot_listen = |error| NodeStartError::Listen(peering.expect("only listening can fail").listen, error);
-    let transport = Transport::start(peering).await.map_err(cannot_listen)?;
-    match Box::pin(Bootstrap { options: &options, transport: &transport }.enter()).await {
-        Ok(entered) => Ok(Box::pin(run(options, transport, entered)).await),
-        Err(error) => {
-            transport.stop().await;
-            Err(error)
+pub fn start(options: ClusterOptions) -> rt::LocalBoxFuture<Result<Sharded<ClusterShard>, NodeStartError>> {
+    Box::pin(async move {
+        assert_eq!(rt::this_shard(), ShardId(0), "the controller runs on shard 0");
+        let peering = options.peering.as_ref();
+        let cannot_listen = |error| NodeStartError::Listen(peering.expect("only listening can fail").listen, error);
+        let transport = Transport::start(peering).await.map_err(cannot_listen)?;
+        match Box::pin(Bootstrap { options: &options, transport: &transport }.enter()).await {
+            Ok(entered) => Ok(Box::pin(run(options, transport, entered)).await),
+            Err(error) => {
+                transport.stop().await;
+                Err(error)
+            }
         }
-    }
+    })
 }
 
 /// The second half of a start: all shards take up the current state.
@@ -242,18 +244,20 @@ pub fn flush_now(cluster: Sharded<ClusterShard>) {
 
 /// Stops the service: first the partitions, then the controller and the connections, then the
 /// storage, which flushes its journals and marks them as cleanly closed.
-pub async fn stop(cluster: Sharded<ClusterShard>) {
-    let views = cluster.local().views();
-    // A relocation waits for flushes, which may never complete on a full disk.
-    let Ok(_no_relocations) = rt::timeout(RELOCATION_MAX, cluster.local().balancing().relocating.acquire(1)).await
-    else {
-        tracing::error!("the broker cannot stop cleanly, because the disk does not complete its writes");
-        rt::fatal(rt::Fatal::DiskFailed)
-    };
-    cluster.map_async(Lane::Cluster, |local: Rc<ClusterShard>| async move { local.close_partitions().await }).await;
-    cluster.local().close_transport().await;
-    let shut = |local: Rc<ClusterShard>| async move { local.storage().shutdown().await };
-    cluster.map_async(Lane::Cluster, shut).await;
-    cluster.stop().await;
-    views.stop().await;
+pub fn stop(cluster: Sharded<ClusterShard>) -> rt::LocalBoxFuture<()> {
+    Box::pin(async move {
+        let views = cluster.local().views();
+        // A relocation waits for flushes, which may never complete on a full disk.
+        let Ok(_no_relocations) = rt::timeout(RELOCATION_MAX, cluster.local().balancing().relocating.acquire(1)).await
+        else {
+            tracing::error!("the broker cannot stop cleanly, because the disk does not complete its writes");
+            rt::fatal(rt::Fatal::DiskFailed)
+        };
+        cluster.map_async(Lane::Cluster, |local: Rc<ClusterShard>| async move { local.close_partitions().await }).await;
+        cluster.local().close_transport().await;
+        let shut = |local: Rc<ClusterShard>| async move { local.storage().shutdown().await };
+        cluster.map_async(Lane::Cluster, shut).await;
+        cluster.stop().await;
+        views.stop().await;
+    })
 }

@@ -267,20 +267,23 @@ impl ClusterShard {
 
     /// Returns the positions of the open replicas of `partitions` on all brokers that answer. The
     /// partition [`CONTROLLER`] stands for the controller's log.
-    pub async fn positions(&self, partitions: Vec<TopicIdPartition>) -> Vec<ReplicaPosition> {
-        let ask_all = async move |cluster: Rc<ClusterShard>| {
-            let mut positions = ClusterShard::own_positions(cluster.sharded(), partitions.clone()).await;
-            for peer in cluster.reachable_peers().into_values() {
-                for part in partitions.chunks(ITEMS_MAX) {
-                    let Ok(told) = call(&peer, &PeerRequest::Positions(part.to_vec()), POSITIONS_TIME_MAX).await else {
-                        break;
-                    };
-                    positions.extend::<Vec<ReplicaPosition>>(told);
+    pub fn positions(&self, partitions: Vec<TopicIdPartition>) -> rt::BorrowingFuture<'_, Vec<ReplicaPosition>> {
+        Box::pin(async move {
+            let ask_all = async move |cluster: Rc<ClusterShard>| {
+                let mut positions = ClusterShard::own_positions(cluster.sharded(), partitions.clone()).await;
+                for peer in cluster.reachable_peers().into_values() {
+                    for part in partitions.chunks(ITEMS_MAX) {
+                        let Ok(told) = call(&peer, &PeerRequest::Positions(part.to_vec()), POSITIONS_TIME_MAX).await
+                        else {
+                            break;
+                        };
+                        positions.extend::<Vec<ReplicaPosition>>(told);
+                    }
                 }
-            }
-            positions
-        };
-        self.sharded().on_async(ShardId(0), Lane::Cluster, ask_all).await
+                positions
+            };
+            self.sharded().on_async(ShardId(0), Lane::Cluster, ask_all).await
+        })
     }
 
     /// Returns whether `broker` has answered this broker's latest request for its status.
@@ -353,9 +356,12 @@ impl ClusterShard {
     ///
     /// # Errors
     /// [`Unavailable`].
-    pub async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
-        let decide = async move |cluster: Rc<ClusterShard>| cluster.gateway().ok_or(Unavailable)?.submit(command).await;
-        self.sharded().on_async(ShardId(0), Lane::Cluster, decide).await
+    pub fn submit(&self, command: Command) -> rt::BorrowingFuture<'_, Result<Reply, Unavailable>> {
+        Box::pin(async move {
+            let decide =
+                async move |cluster: Rc<ClusterShard>| cluster.gateway().ok_or(Unavailable)?.submit(command).await;
+            self.sharded().on_async(ShardId(0), Lane::Cluster, decide).await
+        })
     }
 
     /// Sends `orders` to the controller, and returns the result of each.

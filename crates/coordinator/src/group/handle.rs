@@ -47,18 +47,22 @@ pub struct ListReply {
 impl Groups {
     /// Starts the coordinator on every shard. Each shard loads the partitions that it leads, as
     /// soon as it leads them.
-    pub async fn start(cluster: Sharded<ClusterShard>) -> Self {
-        let parts = Sharded::start(move |_| GroupCoordinator::new(cluster.local())).await;
-        parts.map(Lane::Cluster, |part: &Rc<GroupCoordinator>| part.start()).await;
-        parts.map(Lane::Cluster, move |_| routing::listen(parts)).await;
-        Groups { parts }
+    pub fn start(cluster: Sharded<ClusterShard>) -> ailurus_rt::LocalBoxFuture<Self> {
+        Box::pin(async move {
+            let parts = Sharded::start(move |_| GroupCoordinator::new(cluster.local())).await;
+            parts.map(Lane::Cluster, |part: &Rc<GroupCoordinator>| part.start()).await;
+            parts.map(Lane::Cluster, move |_| routing::listen(parts)).await;
+            Groups { parts }
+        })
     }
 
     /// Stops the coordinator and answers all parked requests with NOT_COORDINATOR. Must be called
     /// before the cluster is stopped.
-    pub async fn stop(self) {
-        self.parts.map_async(Lane::Cluster, |part: Rc<GroupCoordinator>| async move { part.close().await }).await;
-        routing::stop(self.parts).await;
+    pub fn stop(self) -> ailurus_rt::LocalBoxFuture<()> {
+        Box::pin(async move {
+            self.parts.map_async(Lane::Cluster, |part: Rc<GroupCoordinator>| async move { part.close().await }).await;
+            routing::stop(self.parts).await;
+        })
     }
 
     pub(crate) fn parts(&self) -> Sharded<GroupCoordinator> {

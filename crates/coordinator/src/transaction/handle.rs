@@ -36,16 +36,20 @@ pub type TransactionOverview = (String, i64, TransactionState);
 
 impl Transactions {
     /// Starts the coordinator on every shard.
-    pub async fn start(groups: Groups) -> Self {
-        let parts = Sharded::start(move |_| TransactionService::new(groups.here())).await;
-        parts.map(Lane::Cluster, move |part: &Rc<TransactionService>| part.start(parts)).await;
-        Transactions { parts, groups }
+    pub fn start(groups: Groups) -> rt::LocalBoxFuture<Self> {
+        Box::pin(async move {
+            let parts = Sharded::start(move |_| TransactionService::new(groups.here())).await;
+            parts.map(Lane::Cluster, move |part: &Rc<TransactionService>| part.start(parts)).await;
+            Transactions { parts, groups }
+        })
     }
 
     /// Stops the coordinator. Must be called before `groups` is stopped.
-    pub async fn stop(self) {
-        self.parts.map_async(Lane::Cluster, async |part: Rc<TransactionService>| part.close().await).await;
-        routing::stop(self.parts).await;
+    pub fn stop(self) -> rt::LocalBoxFuture<()> {
+        Box::pin(async move {
+            self.parts.map_async(Lane::Cluster, async |part: Rc<TransactionService>| part.close().await).await;
+            routing::stop(self.parts).await;
+        })
     }
 
     /// Returns the partition of `__transaction_state` that stores this id, or `None` if the topic

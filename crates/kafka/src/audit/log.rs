@@ -42,21 +42,23 @@ struct AuditShard {
 
 impl AuditLog {
     /// Starts the audit log. Must be called on shard 0.
-    pub async fn start(cluster: Sharded<ClusterShard>) -> AuditLog {
-        let appenders = Appender::start(cluster).await;
-        if !cluster.local().settings().audit_enable {
-            return AuditLog { appenders, parts: None };
-        }
-        let run = rt::random_u64();
-        let part = move |_| AuditShard {
-            recorder: Rc::new(Recorder::new(cluster.local(), run)),
-            files: AuditFiles::new(&cluster.local().settings()),
-            writers: RefCell::default(),
-        };
-        let parts = Sharded::start(part).await;
-        parts.map(Lane::Kafka, move |part| part.start_writers(appenders, parts)).await;
-        parts.local().note("started");
-        AuditLog { appenders, parts: Some(parts) }
+    pub fn start(cluster: Sharded<ClusterShard>) -> rt::LocalBoxFuture<AuditLog> {
+        Box::pin(async move {
+            let appenders = Appender::start(cluster).await;
+            if !cluster.local().settings().audit_enable {
+                return AuditLog { appenders, parts: None };
+            }
+            let run = rt::random_u64();
+            let part = move |_| AuditShard {
+                recorder: Rc::new(Recorder::new(cluster.local(), run)),
+                files: AuditFiles::new(&cluster.local().settings()),
+                writers: RefCell::default(),
+            };
+            let parts = Sharded::start(part).await;
+            parts.map(Lane::Kafka, move |part| part.start_writers(appenders, parts)).await;
+            parts.local().note("started");
+            AuditLog { appenders, parts: Some(parts) }
+        })
     }
 
     /// Returns the recorder of this shard, if auditing is enabled.
@@ -73,20 +75,22 @@ impl AuditLog {
 
     /// Writes all events, unless an output is stalled for `patience`. The note `stopped` follows
     /// only if nothing is lost. Must be called on shard 0, when no more events can come.
-    pub async fn stop(self, patience: Duration) {
-        self.flush_now().await;
-        if let Some(parts) = self.parts {
-            let flushed = parts.map_async(Lane::Kafka, move |part| async move { part.flush(patience).await }).await;
-            if !flushed.contains(&false) {
-                parts.local().note("stopped");
-                parts.local().flush(patience).await;
+    pub fn stop(self, patience: Duration) -> rt::LocalBoxFuture<()> {
+        Box::pin(async move {
+            self.flush_now().await;
+            if let Some(parts) = self.parts {
+                let flushed = parts.map_async(Lane::Kafka, move |part| async move { part.flush(patience).await }).await;
+                if !flushed.contains(&false) {
+                    parts.local().note("stopped");
+                    parts.local().flush(patience).await;
+                }
+                parts.map_async(Lane::Kafka, |part| async move { part.stop_writers().await }).await;
+                // The calls of cancelled writers arrive before these.
+                parts.map_async(Lane::Kafka, move |_| async move { parts.map(Lane::Kafka, |_| ()).await }).await;
+                parts.stop().await;
             }
-            parts.map_async(Lane::Kafka, |part| async move { part.stop_writers().await }).await;
-            // The calls of cancelled writers arrive before these.
-            parts.map_async(Lane::Kafka, move |_| async move { parts.map(Lane::Kafka, |_| ()).await }).await;
-            parts.stop().await;
-        }
-        Appender::stop(self.appenders).await;
+            Appender::stop(self.appenders).await;
+        })
     }
 }
 

@@ -17,7 +17,13 @@ use std::task::{Context, Poll};
 use std::thread::JoinHandle;
 
 /// A future that stays on its shard.
-pub type LocalBoxFuture<T> = Pin<Box<dyn Future<Output = T>>>;
+///
+/// The body of an `async fn` is compiled again in each crate that awaits it, together with all that
+/// it awaits or spawns. Large public functions off the hot paths therefore return a boxed future.
+pub type LocalBoxFuture<T> = BorrowingFuture<'static, T>;
+
+/// Like [`LocalBoxFuture`], for a future that borrows its arguments.
+pub type BorrowingFuture<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 
 /// A handle with which any thread can call services on all shards. Each shard has a bounded queue
 /// for these calls and checks it after the queues from other shards.

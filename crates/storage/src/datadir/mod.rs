@@ -60,57 +60,62 @@ impl DataDir {
     /// # Errors
     /// [`StorageError::InUse`], [`StorageError::Version`], [`StorageError::Corrupt`],
     /// [`StorageError::NoSpaceToMove`], or an I/O error.
-    pub async fn open(config: &StorageConfig, shards: u16) -> Result<DataDir, StorageError> {
-        let dir = &config.dir;
-        rt::fs::create_dir_all(dir).await.map_err(StorageError::io("a creation", dir))?;
-        let lock = lock(dir).await?;
-        set_aside::resume(dir).await?;
-        report_file_system(dir).await?;
-        match read_version(dir).await? {
-            None => {
-                furnish(dir, shards).await?;
-                return Ok(DataDir { dir: dir.clone(), _lock: lock });
-            }
-            Some(VERSION) => {}
-            Some(earlier) => {
-                // This must come first, because an earlier version of the broker must not open the
-                // directory once a file has the new format.
-                write_version(dir).await?;
-                tracing::info!(
-                    from = earlier,
-                    to = VERSION,
-                    "data directory upgraded: earlier versions of the broker refuse it now"
-                );
-            }
-        }
-        // A start that was killed may have left names that are not durable, here and in `journal`.
-        rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))?;
-        remove_dir(&dir.join("journal.retired")).await?;
-        match read_layout(dir).await? {
-            Some(layout) if layout.shards == shards => {
-                let journals = dir.join("journal");
-                rt::fs::sync_dir(&journals).await.map_err(StorageError::io("a flush", &journals))?;
-            }
-            Some(layout) => {
-                retire(config, layout).await.map_err(|error| match error.is_full() {
-                    true => StorageError::NoSpaceToMove { path: dir.clone(), found: layout.shards, expected: shards },
-                    false => error,
-                })?;
-                lay_out(dir, shards).await?;
-            }
-            None => {
-                // Without the salt, commits of this journal cannot be distinguished from older
-                // content of its files.
-                if let Some(file) = journal_file_in(dir).await? {
-                    let what = format!("it is missing, though there is {}", file.display());
-                    return Err(StorageError::corrupt(&layout_path(dir), what));
+    pub fn open(config: &StorageConfig, shards: u16) -> rt::BorrowingFuture<'_, Result<DataDir, StorageError>> {
+        Box::pin(async move {
+            let dir = &config.dir;
+            rt::fs::create_dir_all(dir).await.map_err(StorageError::io("a creation", dir))?;
+            let lock = lock(dir).await?;
+            set_aside::resume(dir).await?;
+            report_file_system(dir).await?;
+            match read_version(dir).await? {
+                None => {
+                    furnish(dir, shards).await?;
+                    return Ok(DataDir { dir: dir.clone(), _lock: lock });
                 }
-                lay_out(dir, shards).await?;
+                Some(VERSION) => {}
+                Some(earlier) => {
+                    // This must come first, because an earlier version of the broker must not open
+                    // the directory once a file has the new format.
+                    write_version(dir).await?;
+                    tracing::info!(
+                        from = earlier,
+                        to = VERSION,
+                        "data directory upgraded: earlier versions of the broker refuse it now"
+                    );
+                }
             }
-        }
-        sweep_topics(&dir.join("topics")).await?;
-        set_aside::remind(dir).await?;
-        Ok(DataDir { dir: dir.clone(), _lock: lock })
+            // A start that was killed may have left names that are not durable, here and in
+            // `journal`.
+            rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))?;
+            remove_dir(&dir.join("journal.retired")).await?;
+            match read_layout(dir).await? {
+                Some(layout) if layout.shards == shards => {
+                    let journals = dir.join("journal");
+                    rt::fs::sync_dir(&journals).await.map_err(StorageError::io("a flush", &journals))?;
+                }
+                Some(layout) => {
+                    retire(config, layout).await.map_err(|error| match error.is_full() {
+                        true => {
+                            StorageError::NoSpaceToMove { path: dir.clone(), found: layout.shards, expected: shards }
+                        }
+                        false => error,
+                    })?;
+                    lay_out(dir, shards).await?;
+                }
+                None => {
+                    // Without the salt, commits of this journal cannot be distinguished from older
+                    // content of its files.
+                    if let Some(file) = journal_file_in(dir).await? {
+                        let what = format!("it is missing, though there is {}", file.display());
+                        return Err(StorageError::corrupt(&layout_path(dir), what));
+                    }
+                    lay_out(dir, shards).await?;
+                }
+            }
+            sweep_topics(&dir.join("topics")).await?;
+            set_aside::remind(dir).await?;
+            Ok(DataDir { dir: dir.clone(), _lock: lock })
+        })
     }
 
     /// Moves the content of the directory, including the broker's identity, into a new
@@ -123,9 +128,11 @@ impl DataDir {
     ///
     /// # Errors
     /// [`StorageError::InUse`], or an I/O error.
-    pub async fn set_aside(config: &StorageConfig) -> Result<PathBuf, StorageError> {
-        let _lock = lock(&config.dir).await?;
-        set_aside::run(&config.dir).await
+    pub fn set_aside(config: &StorageConfig) -> rt::BorrowingFuture<'_, Result<PathBuf, StorageError>> {
+        Box::pin(async move {
+            let _lock = lock(&config.dir).await?;
+            set_aside::run(&config.dir).await
+        })
     }
 
     /// Returns the directories of all logs except `kept`. The caller passes the logs that should

@@ -54,23 +54,25 @@ impl SegmentCopy {
     /// # Errors
     /// [`SegmentError::InvalidCopy`] if the entries are out of order or outside the range; the copy
     /// is then unchanged. After any other error, and after a cancellation, it can only be dropped.
-    pub async fn append(&mut self, piece: &SegmentPiece) -> Result<(), StorageError> {
-        if let Some(until) = self.until().filter(|until| !piece.end.leads_to(*until)) {
-            return Err(self.file.invalid(format!("a piece ends at {}, the segment at {until}", piece.end)).into());
-        }
-        self.file.append(piece).await?;
-        if !piece.frames.is_empty() {
-            self.compacted_below = self.compacted_below.min(piece.compacted_below);
-        }
-        Ok(())
+    pub fn append<'a>(&'a mut self, piece: &'a SegmentPiece) -> rt::BorrowingFuture<'a, Result<(), StorageError>> {
+        Box::pin(async move {
+            if let Some(until) = self.until().filter(|until| !piece.end.leads_to(*until)) {
+                return Err(self.file.invalid(format!("a piece ends at {}, the segment at {until}", piece.end)).into());
+            }
+            self.file.append(piece).await?;
+            if !piece.frames.is_empty() {
+                self.compacted_below = self.compacted_below.min(piece.compacted_below);
+            }
+            Ok(())
+        })
     }
 
     /// Flushes the file. No piece can be appended afterwards.
     ///
     /// # Errors
     /// An error of the disk. The copy can then only be dropped.
-    pub async fn finish(&mut self) -> Result<(), StorageError> {
-        Ok(self.file.finish().await?)
+    pub fn finish(&mut self) -> rt::BorrowingFuture<'_, Result<(), StorageError>> {
+        Box::pin(async move { Ok(self.file.finish().await?) })
     }
 }
 
@@ -88,7 +90,7 @@ impl Log {
     }
 }
 
-impl CopyReceiver<'_> {
+impl<'a> CopyReceiver<'a> {
     /// Begins a copy for [`CopyReceiver::replace_segment`], for the segment that holds the offset
     /// `at`, or for the first segment if `at` is before it. The segment may be damaged. Committed
     /// entries are drained and the growing segment is closed if this is necessary. Returns `None`
@@ -96,35 +98,37 @@ impl CopyReceiver<'_> {
     ///
     /// # Errors
     /// [`StorageError::Offline`], or an error of the disk.
-    pub async fn begin_replacement(self, at: Offset) -> Result<Option<SegmentCopy>, StorageError> {
-        self.run_to_completion(async move |log| {
-            let offset = || at.max(log.segments().start_offset());
-            if offset() >= log.drained().offset {
-                log.drainer().drain_committed().await?;
-            }
-            while offset() < log.drained().offset {
-                let wanted = offset();
-                log.segments().writer().close_segment(wanted).await?;
-                let begun = log
-                    .segments()
-                    .replacer()
-                    .begin_replacement(wanted, &|offset| log.copy_receiver().boundary_from(offset))
-                    .await?;
-                match begun {
-                    Some((file, replaced)) => {
-                        log.checkpointer().checkpoint_below(replaced.until.offset).await?;
-                        return Ok(Some(log.copy_receiver().copy_of(file, Some(replaced))));
+    pub fn begin_replacement(self, at: Offset) -> rt::BorrowingFuture<'a, Result<Option<SegmentCopy>, StorageError>> {
+        Box::pin(async move {
+            self.run_to_completion(async move |log| {
+                let offset = || at.max(log.segments().start_offset());
+                if offset() >= log.drained().offset {
+                    log.drainer().drain_committed().await?;
+                }
+                while offset() < log.drained().offset {
+                    let wanted = offset();
+                    log.segments().writer().close_segment(wanted).await?;
+                    let begun = log
+                        .segments()
+                        .replacer()
+                        .begin_replacement(wanted, &|offset| log.copy_receiver().boundary_from(offset))
+                        .await?;
+                    match begun {
+                        Some((file, replaced)) => {
+                            log.checkpointer().checkpoint_below(replaced.until.offset).await?;
+                            return Ok(Some(log.copy_receiver().copy_of(file, Some(replaced))));
+                        }
+                        // Retention has removed the segment, or is about to.
+                        None => log.retention().drop_before_start().await?,
                     }
-                    // Retention has removed the segment, or is about to.
-                    None => log.retention().drop_before_start().await?,
+                    if offset() == wanted {
+                        break;
+                    }
                 }
-                if offset() == wanted {
-                    break;
-                }
-            }
-            Ok(None)
+                Ok(None)
+            })
+            .await
         })
-        .await
     }
 
     /// Replaces a segment by its copy, atomically and durably, while the log is in use. The copy
@@ -141,23 +145,25 @@ impl CopyReceiver<'_> {
     ///
     /// # Panics
     /// If the copy is not from [`CopyReceiver::begin_replacement`] of this log.
-    pub async fn replace_segment(self, copy: SegmentCopy) -> Result<bool, StorageError> {
-        let SegmentCopy { mut file, base, replaced, expired_before, compacted_below } = copy;
-        let old = replaced
-            .filter(|_| file.belongs_to(self.log.segments().files()))
-            .expect("the copy replaces a segment of this log");
-        if file.end() != old.until {
-            return Err(file.invalid(format!("it ends at {}, the segment at {}", file.end(), old.until)).into());
-        }
-        let expiry_max = expired_before.max(compacted_below).max(base.offset);
-        self.run_to_completion(async move |log| {
-            file.finish().await?;
-            let is_replaced = log.segments().replacer().replace(&old, &file, expiry_max).await?;
-            // The copy may have deleted records, and may lack records that the journal has.
-            log.erasure().erase_before_start_soon();
-            Ok(is_replaced)
+    pub fn replace_segment(self, copy: SegmentCopy) -> rt::BorrowingFuture<'a, Result<bool, StorageError>> {
+        Box::pin(async move {
+            let SegmentCopy { mut file, base, replaced, expired_before, compacted_below } = copy;
+            let old = replaced
+                .filter(|_| file.belongs_to(self.log.segments().files()))
+                .expect("the copy replaces a segment of this log");
+            if file.end() != old.until {
+                return Err(file.invalid(format!("it ends at {}, the segment at {}", file.end(), old.until)).into());
+            }
+            let expiry_max = expired_before.max(compacted_below).max(base.offset);
+            self.run_to_completion(async move |log| {
+                file.finish().await?;
+                let is_replaced = log.segments().replacer().replace(&old, &file, expiry_max).await?;
+                // The copy may have deleted records, and may lack records that the journal has.
+                log.erasure().erase_before_start_soon();
+                Ok(is_replaced)
+            })
+            .await
         })
-        .await
     }
 
     /// Returns the position of the segment boundary at `offset` according to the epoch table, or
@@ -172,23 +178,26 @@ impl CopyReceiver<'_> {
     ///
     /// # Errors
     /// [`StorageError::Offline`], or an error of the disk.
-    pub async fn begin_extension(self) -> Result<SegmentCopy, StorageError> {
-        self.run_to_completion(async |log| {
-            // A directory without a log in the journal would be taken for that of another shard.
-            let first_checkpoint = JournalTicket(1);
-            if !log.is_durable(first_checkpoint) {
-                log.flush_soon();
-                log.until_durable(first_checkpoint).await?;
-            }
-            log.drainer().drain_committed().await?;
-            let _maintenance = log.maintenance().lock().await;
-            log.check_open()?;
-            if log.segments().end() != log.drained() {
-                log.checkpointer().checkpoint().await?;
-            }
-            Ok(log.copy_receiver().copy_of(log.segments().extender().begin_extension().await?, None))
+    pub fn begin_extension(self) -> rt::BorrowingFuture<'a, Result<SegmentCopy, StorageError>> {
+        Box::pin(async move {
+            self.run_to_completion(async |log| {
+                // A directory without a log in the journal would be taken for that of another
+                // shard.
+                let first_checkpoint = JournalTicket(1);
+                if !log.is_durable(first_checkpoint) {
+                    log.flush_soon();
+                    log.until_durable(first_checkpoint).await?;
+                }
+                log.drainer().drain_committed().await?;
+                let _maintenance = log.maintenance().lock().await;
+                log.check_open()?;
+                if log.segments().end() != log.drained() {
+                    log.checkpointer().checkpoint().await?;
+                }
+                Ok(log.copy_receiver().copy_of(log.segments().extender().begin_extension().await?, None))
+            })
+            .await
         })
-        .await
     }
 
     /// Drops the whole tail and adds the copy to the segments, atomically and durably. The log then
@@ -203,32 +212,38 @@ impl CopyReceiver<'_> {
     ///
     /// # Panics
     /// If the copy is not from [`CopyReceiver::begin_extension`] of this log.
-    pub async fn extend(self, mut copy: SegmentCopy, state: CopiedState) -> Result<bool, StorageError> {
-        assert!(
-            copy.replaced.is_none() && copy.file.belongs_to(self.log.segments().files()),
-            "the copy extends this log"
-        );
-        self.log.check_open()?;
-        copy.finish().await?;
-        let _maintenance = self.log.maintenance().lock().await;
-        self.log.check_open()?;
-        let continues = self.log.drained() == copy.base && self.log.segments().end() == copy.base;
-        if !continues || copy.end().index <= self.log.last_committed().next() {
-            return Ok(false);
-        }
-        let staged = self.log.segments().extender().stage_extension(&copy.file).await;
-        let segments = staged.map_err(|error| self.log.failed_with_segments(error))?;
-        let epochs = self.log.state().epochs.continued(copy.base, copy.file.epochs());
-        let checkpoint = self.commit_copied(self.log.log_start(), &segments, epochs, state).await?;
-        let completed = self.log.segments().extender().complete_extension(&copy.file).await;
-        // Even a log that has failed must repeat the new checkpoint from now on.
-        self.adopt_copied(checkpoint, &segments)?;
-        completed.inspect_err(|error| self.log.fail(error))?;
-        self.log.segments().flusher().checkpoint_durable(&segments);
-        if self.log.is_loaded_whole() {
-            self.log.compact_soon();
-        }
-        Ok(true)
+    pub fn extend(
+        self,
+        mut copy: SegmentCopy,
+        state: CopiedState,
+    ) -> rt::BorrowingFuture<'a, Result<bool, StorageError>> {
+        Box::pin(async move {
+            assert!(
+                copy.replaced.is_none() && copy.file.belongs_to(self.log.segments().files()),
+                "the copy extends this log"
+            );
+            self.log.check_open()?;
+            copy.finish().await?;
+            let _maintenance = self.log.maintenance().lock().await;
+            self.log.check_open()?;
+            let continues = self.log.drained() == copy.base && self.log.segments().end() == copy.base;
+            if !continues || copy.end().index <= self.log.last_committed().next() {
+                return Ok(false);
+            }
+            let staged = self.log.segments().extender().stage_extension(&copy.file).await;
+            let segments = staged.map_err(|error| self.log.failed_with_segments(error))?;
+            let epochs = self.log.state().epochs.continued(copy.base, copy.file.epochs());
+            let checkpoint = self.commit_copied(self.log.log_start(), &segments, epochs, state).await?;
+            let completed = self.log.segments().extender().complete_extension(&copy.file).await;
+            // Even a log that has failed must repeat the new checkpoint from now on.
+            self.adopt_copied(checkpoint, &segments)?;
+            completed.inspect_err(|error| self.log.fail(error))?;
+            self.log.segments().flusher().checkpoint_durable(&segments);
+            if self.log.is_loaded_whole() {
+                self.log.compact_soon();
+            }
+            Ok(true)
+        })
     }
 
     /// Drops the tail and all segments, atomically and durably. The log is then empty and starts at
@@ -238,20 +253,26 @@ impl CopyReceiver<'_> {
     /// # Errors
     /// [`SegmentError::InvalidCopy`] if `start` is not after the committed entries. After an error
     /// the log is unchanged or offline.
-    pub async fn restart_at(self, start: LogPosition, state: CopiedState) -> Result<(), StorageError> {
-        let _maintenance = self.log.maintenance().lock().await;
-        self.log.check_open()?;
-        let committed = self.log.start_at(self.log.offset_after(self.log.last_committed()));
-        if start.index <= committed.index || !committed.leads_to(start) {
-            let what = format!("it starts at {start}, but the committed entries end at {committed}");
-            return Err(SegmentError::InvalidCopy { path: self.log.segments().dir().to_owned(), what }.into());
-        }
-        let segments = SegmentCheckpoint::empty(start);
-        let checkpoint = self.commit_copied(start, &segments, EpochTable::starting_at(start), state).await?;
-        self.adopt_copied(checkpoint, &segments)?;
-        self.log.segments().retention().truncate_prefix(start).await.inspect_err(|error| self.log.fail(error))?;
-        self.log.segments().flusher().checkpoint_durable(&segments);
-        Ok(())
+    pub fn restart_at(
+        self,
+        start: LogPosition,
+        state: CopiedState,
+    ) -> rt::BorrowingFuture<'a, Result<(), StorageError>> {
+        Box::pin(async move {
+            let _maintenance = self.log.maintenance().lock().await;
+            self.log.check_open()?;
+            let committed = self.log.start_at(self.log.offset_after(self.log.last_committed()));
+            if start.index <= committed.index || !committed.leads_to(start) {
+                let what = format!("it starts at {start}, but the committed entries end at {committed}");
+                return Err(SegmentError::InvalidCopy { path: self.log.segments().dir().to_owned(), what }.into());
+            }
+            let segments = SegmentCheckpoint::empty(start);
+            let checkpoint = self.commit_copied(start, &segments, EpochTable::starting_at(start), state).await?;
+            self.adopt_copied(checkpoint, &segments)?;
+            self.log.segments().retention().truncate_prefix(start).await.inspect_err(|error| self.log.fail(error))?;
+            self.log.segments().flusher().checkpoint_durable(&segments);
+            Ok(())
+        })
     }
 
     /// Writes the commit that replaces the log by one without a tail, and waits for its flush.

@@ -30,7 +30,7 @@ impl Log {
     }
 }
 
-impl CopySource<'_> {
+impl<'a> CopySource<'a> {
     /// Returns the latest control entry of each kind that has left the tail, with its index, in the
     /// order of the log. The kind is the first byte. Entries that start a term are not kept.
     pub fn kept_controls(self) -> Vec<(Index, Bytes)> {
@@ -58,26 +58,29 @@ impl CopySource<'_> {
     /// # Errors
     /// [`LogReadError::OutOfRange`] if `from` is before the stored entries, or if `from` or `until`
     /// lies inside an entry; [`LogReadError::Damaged`] if the next records are damaged.
-    pub async fn read_piece(
+    pub fn read_piece(
         self,
         from: LogPosition,
         until: Option<LogPosition>,
         max_bytes: usize,
-    ) -> Result<SegmentPiece, LogReadError> {
-        loop {
-            self.log.check_open_for_read()?;
-            let version = || (self.log.segments().revision(), self.tombstones_removed_below());
-            let (before, drained) = (version(), self.log.drained());
-            let until = until.filter(|until| until.index < drained.index).unwrap_or(drained);
-            let range = PieceRange { from, until, stored_from: self.log.first_boundary().index };
-            return match self.log.segments().pieces().try_piece(range, max_bytes).await {
-                _ if version() != before => continue,
-                Ok(piece) => {
-                    Ok(SegmentPiece { ends_segment: piece.ends_segment || piece.end.index >= drained.index, ..piece })
-                }
-                Err(SegmentError::Damaged(damage)) => Err(self.log.segments().pieces().damaged(*damage).into()),
-                Err(other) => Err(other.into()),
-            };
-        }
+    ) -> ailurus_rt::BorrowingFuture<'a, Result<SegmentPiece, LogReadError>> {
+        Box::pin(async move {
+            loop {
+                self.log.check_open_for_read()?;
+                let version = || (self.log.segments().revision(), self.tombstones_removed_below());
+                let (before, drained) = (version(), self.log.drained());
+                let until = until.filter(|until| until.index < drained.index).unwrap_or(drained);
+                let range = PieceRange { from, until, stored_from: self.log.first_boundary().index };
+                return match self.log.segments().pieces().try_piece(range, max_bytes).await {
+                    _ if version() != before => continue,
+                    Ok(piece) => Ok(SegmentPiece {
+                        ends_segment: piece.ends_segment || piece.end.index >= drained.index,
+                        ..piece
+                    }),
+                    Err(SegmentError::Damaged(damage)) => Err(self.log.segments().pieces().damaged(*damage).into()),
+                    Err(other) => Err(other.into()),
+                };
+            }
+        })
     }
 }

@@ -22,7 +22,7 @@ impl Log {
     }
 }
 
-impl DamageRepair<'_> {
+impl<'a> DamageRepair<'a> {
     /// Returns the damage that readers have found in this log and that ends after the log start.
     pub fn known_damage(self) -> Vec<DamagedRange> {
         let mut known = self.log.shared().segments.damages.of(self.log.id().replica);
@@ -35,16 +35,18 @@ impl DamageRepair<'_> {
     ///
     /// # Errors
     /// A read error of the disk.
-    pub async fn damage(self, at: Option<Offset>) -> Result<Vec<DamagedRange>, SegmentError> {
-        let mut found = Vec::<DamagedRange>::new();
-        for offset in self.damaged_offsets(at) {
-            if found.iter().all(|damage| damage.from > offset || damage.to <= offset) {
-                found.extend(self.log.segments().checker().damage_around(offset).await?);
+    pub fn damage(self, at: Option<Offset>) -> rt::BorrowingFuture<'a, Result<Vec<DamagedRange>, SegmentError>> {
+        Box::pin(async move {
+            let mut found = Vec::<DamagedRange>::new();
+            for offset in self.damaged_offsets(at) {
+                if found.iter().all(|damage| damage.from > offset || damage.to <= offset) {
+                    found.extend(self.log.segments().checker().damage_around(offset).await?);
+                }
             }
-        }
-        found.sort_by_key(|damage| damage.from);
-        found.dedup();
-        Ok(found)
+            found.sort_by_key(|damage| damage.from);
+            found.dedup();
+            Ok(found)
+        })
     }
 
     /// Removes the damage that [`DamageRepair::damage`] returns: rewrites the affected segments
@@ -53,27 +55,29 @@ impl DamageRepair<'_> {
     /// # Errors
     /// [`SegmentError::Full`] if there is no disk space for the new file. After any other error the
     /// log may be offline.
-    pub async fn skip_damage(self, at: Option<Offset>) -> Result<Vec<DamagedRange>, SegmentError> {
-        let offsets = self.damaged_offsets(at);
-        for offset in &offsets {
-            self.log.segments().writer().close_segment(*offset).await?;
-        }
-        while let Some(last) = offsets.last()
-            && !self.log.segments().files().is_checkpointed(*last)
-        {
-            self.log.segments().files().check_online()?;
-            self.log.checkpointer().checkpoint_closed().await?;
-            // Wait for a drain that is in progress.
-            rt::yield_now().await;
-        }
-        let mut skipped = Vec::new();
-        for offset in offsets {
-            // Damage in a segment that was already rewritten in this loop is no longer there.
-            skipped.extend(self.log.segments().damage_remover().skip_damage(offset).await?);
-        }
-        self.log.erasure().erase_before_start_soon();
-        skipped.sort_by_key(|damage: &DamagedRange| damage.from);
-        Ok(skipped)
+    pub fn skip_damage(self, at: Option<Offset>) -> rt::BorrowingFuture<'a, Result<Vec<DamagedRange>, SegmentError>> {
+        Box::pin(async move {
+            let offsets = self.damaged_offsets(at);
+            for offset in &offsets {
+                self.log.segments().writer().close_segment(*offset).await?;
+            }
+            while let Some(last) = offsets.last()
+                && !self.log.segments().files().is_checkpointed(*last)
+            {
+                self.log.segments().files().check_online()?;
+                self.log.checkpointer().checkpoint_closed().await?;
+                // Wait for a drain that is in progress.
+                rt::yield_now().await;
+            }
+            let mut skipped = Vec::new();
+            for offset in offsets {
+                // Damage in a segment that was already rewritten in this loop is no longer there.
+                skipped.extend(self.log.segments().damage_remover().skip_damage(offset).await?);
+            }
+            self.log.erasure().erase_before_start_soon();
+            skipped.sort_by_key(|damage: &DamagedRange| damage.from);
+            Ok(skipped)
+        })
     }
 
     fn damaged_offsets(self, at: Option<Offset>) -> BTreeSet<Offset> {

@@ -36,7 +36,7 @@ impl Log {
     }
 }
 
-impl LogReader<'_> {
+impl<'a> LogReader<'a> {
     /// Reads whole batches, beginning with the one that contains `from`. All batches end at or
     /// before the offset `below`, and together they have at most `max_bytes`. With `at_least_one`,
     /// the first batch is returned even if it is larger. The result is empty if `from` is at or
@@ -64,14 +64,8 @@ impl LogReader<'_> {
             let drained = self.log.drained().offset;
             let before = read.next;
             if read.next < drained {
-                // Boxed, because each read from the tail would otherwise copy the large future.
-                let part = Box::pin(self.log.segments().reader().read(
-                    read.next,
-                    below.min(drained),
-                    max_bytes - bytes,
-                    first,
-                ))
-                .await;
+                let part =
+                    self.log.segments().reader().read(read.next, below.min(drained), max_bytes - bytes, first).await;
                 let part = match part {
                     // The next read begins at the damage and returns the error.
                     Err(SegmentError::Damaged(_)) if !read.batches.is_empty() => break,
@@ -113,64 +107,79 @@ impl LogReader<'_> {
     ///
     /// # Errors
     /// As [`LogReader::read`], but damaged batches are skipped.
-    pub async fn find_by_time(self, timestamp: i64, below: Offset) -> Result<Option<FoundByTime>, LogReadError> {
-        self.log.check_open_for_read()?;
-        let start = self.log.log_start().offset;
-        let mut searched = start;
-        while let Some(drained) = self.drained_since(searched, below) {
-            if let Some(found) = self.log.segments().time_search().find_by_time(timestamp, searched, drained).await? {
-                return Ok(Some((found.offset, found.timestamp, found.term)));
+    pub fn find_by_time(
+        self,
+        timestamp: i64,
+        below: Offset,
+    ) -> ailurus_rt::BorrowingFuture<'a, Result<Option<FoundByTime>, LogReadError>> {
+        Box::pin(async move {
+            self.log.check_open_for_read()?;
+            let start = self.log.log_start().offset;
+            let mut searched = start;
+            while let Some(drained) = self.drained_since(searched, below) {
+                if let Some(found) =
+                    self.log.segments().time_search().find_by_time(timestamp, searched, drained).await?
+                {
+                    return Ok(Some((found.offset, found.timestamp, found.term)));
+                }
+                searched = drained;
             }
-            searched = drained;
-        }
-        self.log.check_open_for_read()?;
-        for (batch, _) in self.candidates(below, |max| max >= timestamp) {
-            let found = record::find_by_time(&batch, timestamp, start, &Limits::STORED, &Background).await;
-            if let Some(found) = or_start(&batch, start, found)?
-                && found.offset < below
-            {
-                return Ok(Some(with_term(&self.log.state(), found)));
+            self.log.check_open_for_read()?;
+            for (batch, _) in self.candidates(below, |max| max >= timestamp) {
+                let found = record::find_by_time(&batch, timestamp, start, &Limits::STORED, &Background).await;
+                if let Some(found) = or_start(&batch, start, found)?
+                    && found.offset < below
+                {
+                    return Ok(Some(with_term(&self.log.state(), found)));
+                }
             }
-        }
-        Ok(None)
+            Ok(None)
+        })
     }
 
     /// Returns the first readable record below `below` that has the largest timestamp (KIP-734).
     ///
     /// # Errors
     /// As [`LogReader::read`], but damaged batches are skipped.
-    pub async fn max_timestamp(self, below: Offset) -> Result<Option<FoundByTime>, LogReadError> {
-        self.log.check_open_for_read()?;
-        let start = self.log.log_start().offset;
-        let (mut searched, mut best) = (start, None::<FoundByTime>);
-        while let Some(drained) = self.drained_since(searched, below) {
-            let found = self.log.segments().time_search().find_max_timestamp(searched, drained).await?;
-            let found = found.map(|found| (found.offset, found.timestamp, found.term));
-            best = found.filter(|found| best.is_none_or(|best| found.1 > best.1)).or(best);
-            searched = drained;
-        }
-        self.log.check_open_for_read()?;
-        let range = start..below;
-        let is_whole = |batch: &Bytes| {
-            BatchHeader::parse(batch)
-                .is_ok_and(|header| range.contains(&Offset(header.base_offset)) && header.next_offset() <= below)
-        };
-        let most = best.map_or(-1, |(_, timestamp, _)| timestamp);
-        let candidates = self.candidates(below, |max| max > most);
-        let largest = candidates.iter().filter(|(batch, _)| is_whole(batch)).map(|(_, max)| *max).max();
-        for (batch, max) in candidates {
-            // In a batch that begins before the log start, the records before the log start must
-            // not count.
-            let found = match is_whole(&batch) {
-                true if Some(max) != largest || best.is_some_and(|best| best.1 >= max) => continue,
-                true => record::find_max_timestamp(&batch, &Limits::STORED, &Background).await,
-                false => record::find_max_timestamp_within(&batch, range.clone(), &Limits::STORED, &Background).await,
+    pub fn max_timestamp(
+        self,
+        below: Offset,
+    ) -> ailurus_rt::BorrowingFuture<'a, Result<Option<FoundByTime>, LogReadError>> {
+        Box::pin(async move {
+            self.log.check_open_for_read()?;
+            let start = self.log.log_start().offset;
+            let (mut searched, mut best) = (start, None::<FoundByTime>);
+            while let Some(drained) = self.drained_since(searched, below) {
+                let found = self.log.segments().time_search().find_max_timestamp(searched, drained).await?;
+                let found = found.map(|found| (found.offset, found.timestamp, found.term));
+                best = found.filter(|found| best.is_none_or(|best| found.1 > best.1)).or(best);
+                searched = drained;
+            }
+            self.log.check_open_for_read()?;
+            let range = start..below;
+            let is_whole = |batch: &Bytes| {
+                BatchHeader::parse(batch)
+                    .is_ok_and(|header| range.contains(&Offset(header.base_offset)) && header.next_offset() <= below)
             };
-            let found =
-                or_start(&batch, start, found)?.filter(|found| best.is_none_or(|best| found.timestamp > best.1));
-            best = found.map(|found| with_term(&self.log.state(), found)).or(best);
-        }
-        Ok(best)
+            let most = best.map_or(-1, |(_, timestamp, _)| timestamp);
+            let candidates = self.candidates(below, |max| max > most);
+            let largest = candidates.iter().filter(|(batch, _)| is_whole(batch)).map(|(_, max)| *max).max();
+            for (batch, max) in candidates {
+                // In a batch that begins before the log start, the records before the log start
+                // must not count.
+                let found = match is_whole(&batch) {
+                    true if Some(max) != largest || best.is_some_and(|best| best.1 >= max) => continue,
+                    true => record::find_max_timestamp(&batch, &Limits::STORED, &Background).await,
+                    false => {
+                        record::find_max_timestamp_within(&batch, range.clone(), &Limits::STORED, &Background).await
+                    }
+                };
+                let found =
+                    or_start(&batch, start, found)?.filter(|found| best.is_none_or(|best| found.timestamp > best.1));
+                best = found.map(|found| with_term(&self.log.state(), found)).or(best);
+            }
+            Ok(best)
+        })
     }
 
     /// Returns the batches of the tail that begin before `below` and whose largest timestamp is

@@ -32,7 +32,7 @@ impl Log {
     }
 }
 
-impl LogWriter<'_> {
+impl<'a> LogWriter<'a> {
     /// Appends one entry to the log: to the tail and to the shard's next commit. Never waits. The
     /// caller must have verified the checksum of a batch, because the journal relies on it.
     ///
@@ -242,9 +242,11 @@ impl LogWriter<'_> {
     ///
     /// # Panics
     /// If a committed entry would be removed (S3), or if `to` lies inside an entry.
-    pub async fn truncate_suffix(self, to: Index) -> Result<(), StorageError> {
-        let ticket = self.begin_truncation(to)?;
-        self.log.until_durable(ticket).await
+    pub fn truncate_suffix(self, to: Index) -> rt::BorrowingFuture<'a, Result<(), StorageError>> {
+        Box::pin(async move {
+            let ticket = self.begin_truncation(to)?;
+            self.log.until_durable(ticket).await
+        })
     }
 
     /// Truncates the log like [`LogWriter::truncate_suffix`], but does not wait. The truncation is

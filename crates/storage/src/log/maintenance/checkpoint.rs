@@ -33,7 +33,7 @@ impl Log {
     }
 }
 
-impl Checkpointer<'_> {
+impl<'a> Checkpointer<'a> {
     /// Removes the entries up to the end of `checkpoint` from the tail, and writes the checkpoint
     /// to the journal. The segments are flushed up to there.
     pub(crate) fn finish_drain(self, checkpoint: SegmentCheckpoint) {
@@ -74,11 +74,13 @@ impl Checkpointer<'_> {
     /// Writes the state of idempotent producers to the journal, with the next commit. A failure is
     /// only logged, because the next start can rebuild the state from the last checkpoint and the
     /// batches after it.
-    pub async fn save_state(self) {
-        let _maintenance = self.log.maintenance().lock().await;
-        if let Err(error) = self.checkpoint().await {
-            tracing::warn!(replica = %self.log.id().replica, topic = %self.log.id().topic, %error, "no checkpoint could be written");
-        }
+    pub fn save_state(self) -> rt::BorrowingFuture<'a, ()> {
+        Box::pin(async move {
+            let _maintenance = self.log.maintenance().lock().await;
+            if let Err(error) = self.checkpoint().await {
+                tracing::warn!(replica = %self.log.id().replica, topic = %self.log.id().topic, %error, "no checkpoint could be written");
+            }
+        })
     }
 
     /// Writes a checkpoint that records which segments are closed, and waits until it is durable. A

@@ -57,39 +57,41 @@ impl SegmentReader {
     /// Returns whole batches, from the one that contains `from` to the last one that starts below
     /// `below`, with at most `max_bytes` in total. With `at_least_one` the first batch is returned
     /// even if it is larger. The result may have fewer batches than possible; the caller continues
-    /// from `next`.
+    /// from `next`. The future is large, and boxed so that reads from the tail do not copy it.
     ///
     /// # Errors
     /// [`SegmentError::OutOfRange`] if the files begin after `from`; [`SegmentError::Damaged`] if
     /// the next record cannot be read. Batches before the damage are returned without an error.
-    pub async fn read(
+    pub fn read(
         self: &Rc<Self>,
         from: Offset,
         below: Offset,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<SegmentRead, SegmentError> {
-        loop {
-            let below = below.min(self.source.end().offset);
-            if from >= below {
-                return Ok(SegmentRead { batches: Vec::new(), next: from });
+    ) -> ailurus_rt::BorrowingFuture<'_, Result<SegmentRead, SegmentError>> {
+        Box::pin(async move {
+            loop {
+                let below = below.min(self.source.end().offset);
+                if from >= below {
+                    return Ok(SegmentRead { batches: Vec::new(), next: from });
+                }
+                self.source.check_start(from)?;
+                let cached = self.cache.get(from, below, max_bytes);
+                if !cached.is_empty() {
+                    return Ok(self.answer(from..below, cached, max_bytes, at_least_one));
+                }
+                if let Some(loading) = self.cache.readers().loading(from) {
+                    loading.await;
+                    continue;
+                }
+                let revision = self.source.revision();
+                let piece = self.read_chunk(from, max_bytes).await;
+                if self.source.revision() == revision {
+                    let wanted = choose(piece?, below, max_bytes);
+                    return Ok(self.answer(from..below, wanted, max_bytes, at_least_one));
+                }
             }
-            self.source.check_start(from)?;
-            let cached = self.cache.get(from, below, max_bytes);
-            if !cached.is_empty() {
-                return Ok(self.answer(from..below, cached, max_bytes, at_least_one));
-            }
-            if let Some(loading) = self.cache.readers().loading(from) {
-                loading.await;
-                continue;
-            }
-            let revision = self.source.revision();
-            let piece = self.read_chunk(from, max_bytes).await;
-            if self.source.revision() == revision {
-                let wanted = choose(piece?, below, max_bytes);
-                return Ok(self.answer(from..below, wanted, max_bytes, at_least_one));
-            }
-        }
+        })
     }
 
     /// Records that a consumer has read `from..to`, and removes the batches from the cache that it
@@ -223,13 +225,15 @@ impl SegmentReader {
     ///
     /// # Errors
     /// As [`SegmentReader::read`].
-    pub async fn read_entries(
+    pub fn read_entries(
         &self,
         from: Index,
         below: Index,
         max_bytes: usize,
-    ) -> Result<Vec<SegmentFrame>, SegmentError> {
-        self.source.retry_if_changed(async || self.try_read_entries(from, below, max_bytes).await).await
+    ) -> ailurus_rt::BorrowingFuture<'_, Result<Vec<SegmentFrame>, SegmentError>> {
+        Box::pin(async move {
+            self.source.retry_if_changed(async || self.try_read_entries(from, below, max_bytes).await).await
+        })
     }
 
     async fn try_read_entries(

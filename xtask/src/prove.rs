@@ -69,7 +69,7 @@ const STEPS: &[Step] = &[
     Step {
         name: "replica",
         about: "replicated logs on simulated disks under attack from 20,000 seeds, without a violation; all planted bugs are found",
-        command: "AILURUS_SIM_TIMES=4000 cargo test --profile sim -p ailurus-partition --test replicated attack -- --nocapture",
+        command: "AILURUS_SIM_TIMES=4000 cargo test --profile sim -p ailurus-partition --test partition attack -- --nocapture",
         minutes_max: 300,
         summary: raft,
     },

@@ -1,8 +1,8 @@
 //! The planner decides which partitions move, and why the others do not. Pure.
 //!
 //! It first repairs what is unsafe, and then evens out what is uneven, with the cheapest steps
-//! first. It counts each move that is under way as complete. `tests/planner/*.txt` shows its
-//! decisions.
+//! first. It counts each move that is under way as complete. `tests/cluster/planner/*.txt` shows
+//! its decisions.
 //!
 //! Reading order: `facts` (the input and the output), `draft` (the placement as decided so far),
 //! `safety`, `leveling` (the algorithm for evenness), `evenness` (its use between brokers),

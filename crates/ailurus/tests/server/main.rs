@@ -1,0 +1,12 @@
+//! Tests of brokers that run as processes, alone and in clusters. `cli.rs` tests the commands, and
+//! `hostile.rs` tests harmful input.
+
+mod cluster;
+mod connections;
+mod damage;
+mod direct;
+mod logging;
+mod memory;
+mod positions;
+#[path = "../support/mod.rs"]
+mod support;

@@ -1,0 +1,5 @@
+//! Tests of partitions through their public interface.
+
+mod producers;
+mod replicated;
+mod truncation;

@@ -1,0 +1,76 @@
+//! Idle logs become quiescent, and still notice every failure in time.
+
+use ailurus_replica::ReplicaRole;
+
+use super::cluster::{Cluster, MS, Net, SECOND, Setup};
+use super::records::Batch;
+
+const LOGS: usize = 6;
+/// The size of a message that has only a pulse.
+const PULSE_BYTES: usize = 49;
+
+fn quiescent() -> Cluster {
+    let mut cluster = Cluster::new(1, Setup { logs: LOGS, ..Setup::new(Net::ByHand) });
+    cluster.until(sends_only_pulses);
+    cluster
+}
+
+fn sends_only_pulses(cluster: &mut Cluster) -> bool {
+    let before = cluster.wire.borrow().sent.len();
+    cluster.run_for(3 * SECOND);
+    cluster.wire.borrow().sent[before..].iter().all(|packet| packet.content.bytes() == PULSE_BYTES)
+}
+
+fn in_sync(cluster: &mut Cluster) -> Vec<usize> {
+    (0..LOGS).map(|log| cluster.on(0, log, |partition| partition.replica().in_sync_count()).unwrap()).collect()
+}
+
+#[test]
+fn quiescent_logs_keep_their_leaders_and_take_records() {
+    let mut cluster = quiescent();
+    let term = cluster.replica(0, 0).term();
+    assert_eq!(in_sync(&mut cluster), [3; LOGS]);
+    assert_eq!(cluster.on(1, 0, |partition| partition.replica().hears_leader()), Some(true));
+    cluster.shard(0, 0).host.take_active();
+    cluster.produce(0, [Batch::plain(0)]);
+    cluster.until(sends_only_pulses);
+    assert_eq!(cluster.shard(0, 0).host.take_active().len(), 1, "the other logs stay quiescent");
+    assert_eq!((cluster.agreed(0).end, cluster.replica(0, 0).term()), (1, term));
+}
+
+#[test]
+fn a_quiescent_leader_that_is_cut_off_in_either_direction_is_replaced() {
+    for cuts in [[(0, 1), (0, 2)], [(1, 0), (2, 0)]] {
+        let mut cluster = quiescent();
+        cuts.into_iter().for_each(|(from, to)| cluster.cut(from, to));
+        cluster.run_for(1400 * MS);
+        assert!((0..LOGS).all(|log| cluster.replica(0, log).role() == ReplicaRole::Follower));
+        cluster.run_for(2500 * MS);
+        assert!((0..LOGS).all(|log| cluster.leader(log).is_some()));
+    }
+}
+
+#[test]
+fn a_replica_that_closes_is_missed_although_its_last_row_is_lost() {
+    let mut cluster = quiescent();
+    for (node, log) in [(0, 0), (1, 1)] {
+        cluster.isolate(node);
+        cluster.on(node, log, |partition| partition.close());
+        cluster.run_for(10 * MS);
+        cluster.heal();
+        cluster.run_for(2500 * MS);
+    }
+    assert!(cluster.leader(0).is_some_and(|leader| leader != 0));
+    assert_eq!(in_sync(&mut cluster)[1..], [2, 3, 3, 3, 3]);
+}
+
+#[test]
+fn a_quick_restart_of_any_broker_is_noticed() {
+    for node in [0, 1] {
+        let mut cluster = quiescent();
+        cluster.restart(node);
+        cluster.run_for(3 * SECOND);
+        assert!((0..LOGS).all(|log| cluster.leader(log).is_some() && cluster.replica(node, log).leader().is_some()));
+        cluster.until(sends_only_pulses);
+    }
+}

@@ -1,0 +1,6 @@
+//! Tests of the storage through its public interface.
+
+mod copy;
+mod corpus;
+mod crash;
+mod guarantees;

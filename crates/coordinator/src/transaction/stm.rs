@@ -174,6 +174,13 @@ impl TransactionStm {
     ) -> Result<(), TransactionError> {
         let slot = self.slots.get_mut(request.id.as_str()).ok_or(TransactionError::UnknownProducer)?;
         let next = slot.transaction.add_partitions(request, now.unix_ms)?;
+        // A delayed copy from the previous transaction would open one that the producer does not
+        // know. An abort would then succeed although that previous transaction was committed.
+        let has_ended = matches!(slot.transaction.state, TransactionState::Complete(_));
+        let has_added_here = slot.connected_at > self.config.old_before;
+        if has_ended && has_added_here && connected_at.is_some_and(|it| it < slot.connected_at) {
+            return Err(TransactionError::OldConnection);
+        }
         if let Some(next) = &next {
             let (bytes, most) = (partition_bytes(next), self.config.bytes_max);
             let more = bytes - partition_bytes(&slot.transaction);

@@ -29,6 +29,15 @@ fn lines(text: &str) -> Vec<&str> {
 }
 
 #[test]
+fn the_program_names_its_version_and_commit() {
+    let said = String::from_utf8(Command::new(BINARY).arg("--version").output().unwrap().stdout).unwrap();
+    let rest = said.strip_prefix(concat!("ailurus ", env!("CARGO_PKG_VERSION"), " ("));
+    let commit = rest.and_then(|rest| rest.strip_suffix(")\n")).expect(&said);
+    let is_hash = commit.len() == 8 && commit.bytes().all(|byte| byte.is_ascii_hexdigit());
+    assert!(is_hash || commit == "unknown commit", "{said}");
+}
+
+#[test]
 fn topics_are_created_described_changed_and_deleted() {
     let broker = Broker::start(&fresh("topics"), &[]);
     let made = broker.out(&["topic", "create", "orders", "-p", "3", "-c", "retention.ms=3600000"]);
@@ -647,7 +656,7 @@ fn a_damaged_file_of_the_data_directory_is_reported_with_advice() {
         ("ailurus.version", "", 68, "echo 5 >"),
         ("ailurus.version", "\0\0", 68, "echo 5 >"),
         ("ailurus.version", "one\n", 68, "echo 5 >"),
-        ("ailurus.version", "6\n", 66, "that wrote it"),
+        ("ailurus.version", "7\n", 66, "that wrote it"),
         ("node.properties", "", 68, "node.id = ..."),
         ("node.properties", "\0\0\0", 68, "node.id = ..."),
         ("node.properties", &identity[..identity.len() / 2], 68, "node.id = ..."),

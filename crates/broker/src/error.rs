@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use ailurus_client::error::plain;
 use ailurus_cluster::node::NodeStartError;
 use ailurus_cluster::node::identity::IdentityError;
+use ailurus_model::{Format, FormatLevel};
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
@@ -87,7 +88,8 @@ impl From<StorageError> for StartError {
             StorageError::Corrupt { path, .. } if path.ends_with("ailurus.version") => {
                 StartError::new(rt::Fatal::DataDirCorrupt, &error).hint(format!(
                     "nothing was changed; if this version of Ailurus wrote the directory, `echo {} > {}` repairs it",
-                    ailurus_storage::DATA_DIR_VERSION,
+                    // This version opens at every level, and the start then corrects it.
+                    Format::DataDirectory.version_at(FormatLevel::FIRST),
                     path.display()
                 ))
             }

@@ -3,8 +3,14 @@
 //!
 //! Invariants: each type is as small as the number it contains and has the same order. The types
 //! have no behaviour beyond arithmetic, conversion and display.
+//!
+//! [`Format`] declares the version of each format at each [`FormatLevel`].
+
+mod formats;
 
 use std::fmt;
+
+pub use formats::{Format, FormatLevel};
 
 macro_rules! number {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {

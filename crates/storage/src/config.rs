@@ -4,12 +4,18 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use ailurus_model::FormatLevel;
+
 /// Configuration that all logs of a shard share. [`StorageConfig::new`] gives the values for
 /// production, [`StorageConfig::tiny`] those for tests.
 #[derive(Clone, Debug)]
 pub struct StorageConfig {
     /// The data directory, shared by all shards of the process.
     pub dir: PathBuf,
+    /// The format level of a new data directory.
+    pub level_initial: FormatLevel,
+    /// The highest format level of a data directory that is opened.
+    pub level_max: FormatLevel,
     /// Size of a journal file in bytes, except the first. A larger commit gets a file of its own
     /// size.
     pub journal_file_bytes: u64,
@@ -73,6 +79,8 @@ impl StorageConfig {
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         StorageConfig {
             dir: dir.into(),
+            level_initial: FormatLevel::FIRST,
+            level_max: FormatLevel::NEWEST,
             journal_file_bytes: 64 << 20,
             journal_first_file_bytes: 1 << 20,
             journal_bytes_max: 256 << 20,

@@ -54,7 +54,7 @@ mod tasks;
 
 pub use background::Background;
 pub use config::{LogConfig, StorageConfig, WriteCaching};
-pub use datadir::{DataDir, VERSION as DATA_DIR_VERSION};
+pub use datadir::DataDir;
 pub use entry::{JournalTicket, LogEntry, LogId, StoredHardState};
 pub use error::{LogReadError, StorageError};
 pub use journal::JournalStats;

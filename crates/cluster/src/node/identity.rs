@@ -7,7 +7,7 @@
 
 use std::path::Path;
 
-use ailurus_model::{DirectoryId, NodeId, ReplicaId, Voter};
+use ailurus_model::{DirectoryId, Format, NodeId, ReplicaId, Voter};
 use ailurus_rt as rt;
 
 use crate::metadata::brokers::{Founder, KnownBroker};
@@ -22,7 +22,7 @@ pub const FILE: &str = "node.properties";
 const PENDING_FILE: &str = "directory.id";
 
 /// Version of the file format.
-const VERSION: u32 = 2;
+const VERSION: u32 = Format::Identity.only_version();
 
 /// The id of a broker whose settings contain none: it is the first one of its cluster.
 const FIRST_NODE: NodeId = NodeId(1);

@@ -1,6 +1,7 @@
 //! The records of `__transaction_state`, encoded as by Apache Kafka, so that tools which read the
 //! topic work. `docs/formats/transaction-state.md` has the layout.
 
+use ailurus_model::Format;
 use ailurus_partition::TransactionOutcome;
 use bytes::{BufMut, Bytes};
 
@@ -11,7 +12,7 @@ use crate::codec::{FormatError, RecordDecoder, put_compact_list, put_compact_str
 
 const KEY: i16 = 0;
 /// The version of values that is written. It is the first flexible one, and the highest known.
-const VALUE: i16 = 1;
+const VALUE: i16 = Format::TransactionRecord.only_version() as i16;
 
 const PREVIOUS_ID_TAG: u32 = 0;
 const NEXT_ID_TAG: u32 = 1;

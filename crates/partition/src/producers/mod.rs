@@ -40,7 +40,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use ailurus_model::Offset;
+use ailurus_model::{Format, Offset};
 use ailurus_record::header::sequence_plus;
 use ailurus_record::{BatchHeader, MarkerRecord};
 use ailurus_rt::Limit;
@@ -617,6 +617,7 @@ const INCOMPLETE: u8 = 2;
 /// Added to the version if the state has transactions or coordinator epochs. Other partitions keep
 /// the shorter format, which older brokers can read.
 const TRANSACTIONAL: u8 = 2;
+const _: () = assert!(Format::ProducerState.only_version() == (INCOMPLETE + TRANSACTIONAL) as u32);
 
 /// Encodes the state for a checkpoint, so that recovery need not read the log from its start. This
 /// is the state at the end of the committed records, the offset `committed`, because later records

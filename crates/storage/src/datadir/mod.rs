@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! ailurus.lock                                 held while a process uses the directory
-//! ailurus.version                              "5"
+//! ailurus.version                              the version of the directory's format level
 //! journal/layout                               number of shards, salt; written before the first journal file
 //! journal/<shard>/<number>.journal             see docs/formats/journal.md
 //! journal.retired/                             journals of another number of shards; no longer needed
@@ -19,11 +19,12 @@
 
 mod set_aside;
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use ailurus_model::{ReplicaId, TopicIdPartition};
+use ailurus_model::{Format, FormatLevel, ReplicaId, TopicIdPartition};
 use ailurus_rt as rt;
 
 use crate::StorageError;
@@ -35,13 +36,11 @@ use crate::recovery::scan::scan;
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
 use set_aside::LOCK_FILE;
 
-/// The version of the directory's formats. It rises with each format that earlier versions of the
-/// broker cannot read.
-pub const VERSION: u32 = 5;
-
 /// The lock on the data directory. The first shard holds it as long as the process runs.
 pub struct DataDir {
     dir: PathBuf,
+    /// The version in the file `ailurus.version`. `None` after a write of the file has failed.
+    version: Cell<Option<u32>>,
     _lock: rt::fs::Lock,
 }
 
@@ -67,22 +66,21 @@ impl DataDir {
             let lock = lock(dir).await?;
             set_aside::resume(dir).await?;
             report_file_system(dir).await?;
-            match read_version(dir).await? {
-                None => {
-                    furnish(dir, shards).await?;
-                    return Ok(DataDir { dir: dir.clone(), _lock: lock });
-                }
-                Some(VERSION) => {}
-                Some(earlier) => {
-                    // This must come first, because an earlier version of the broker must not open
-                    // the directory once a file has the new format.
-                    write_version(dir).await?;
-                    tracing::info!(
-                        from = earlier,
-                        to = VERSION,
-                        "data directory upgraded: earlier versions of the broker refuse it now"
-                    );
-                }
+            let opened = |version| DataDir { dir: dir.clone(), version: Cell::new(Some(version)), _lock: lock };
+            let Some(found) = read_version(dir, Format::DataDirectory.version_at(config.level_max)).await? else {
+                let version = Format::DataDirectory.version_at(config.level_initial);
+                return furnish(dir, shards, version).await.map(|()| opened(version));
+            };
+            let version = found.max(Format::DataDirectory.version_at(FormatLevel::FIRST));
+            if version != found {
+                // No level has these versions, so the broker cannot keep to their formats. The
+                // program that wrote them must not open the directory once a file has changed.
+                write_version(dir, version).await?;
+                tracing::info!(
+                    from = found,
+                    to = version,
+                    "data directory upgraded: earlier versions of the broker refuse it now"
+                );
             }
             // A start that was killed may have left names that are not durable, here and in
             // `journal`.
@@ -114,8 +112,23 @@ impl DataDir {
             }
             sweep_topics(&dir.join("topics")).await?;
             set_aside::remind(dir).await?;
-            Ok(DataDir { dir: dir.clone(), _lock: lock })
+            Ok(opened(version))
         })
+    }
+
+    /// Gives the directory the version of `level`, durably. Releases below this level refuse the
+    /// directory then. The level may be lowered only if nothing of a higher level was written.
+    /// Calls must not overlap.
+    ///
+    /// # Errors
+    /// An I/O error. The directory has one of the two versions then, and the call can be repeated.
+    pub async fn set_level(&self, level: FormatLevel) -> Result<(), StorageError> {
+        let version = Format::DataDirectory.version_at(level);
+        if self.version.take() != Some(version) {
+            write_version(&self.dir, version).await?;
+        }
+        self.version.set(Some(version));
+        Ok(())
     }
 
     /// Moves the content of the directory, including the broker's identity, into a new
@@ -202,10 +215,10 @@ fn is_log_dir(path: &Path) -> bool {
     name.is_some_and(|(partition, replica)| partition.parse::<u32>().is_ok() && replica.parse::<u64>().is_ok())
 }
 
-/// Returns the version of the directory, which this version of the broker can read. Returns `None`
-/// if the directory is new or its initialization was interrupted. If anything is stored in the
-/// directory, the version file must exist: a new initialization would discard the stored data.
-async fn read_version(dir: &Path) -> Result<Option<u32>, StorageError> {
+/// Returns the version of the directory, which is at most `newest`. Returns `None` if the directory
+/// is new or its initialization was interrupted. If anything is stored in the directory, the
+/// version file must exist: a new initialization would discard the stored data.
+async fn read_version(dir: &Path, newest: u32) -> Result<Option<u32>, StorageError> {
     let path = version_path(dir);
     if !exists(&path).await? {
         return match stored_in(dir).await? {
@@ -218,8 +231,8 @@ async fn read_version(dir: &Path) -> Result<Option<u32>, StorageError> {
     let found = rt::fs::read(&path).await.map_err(StorageError::io("a read", &path))?;
     let found = String::from_utf8_lossy(&found).trim().to_owned();
     match found.parse::<u32>() {
-        Ok(version @ 1..=VERSION) => Ok(Some(version)),
-        Ok(_) => Err(StorageError::Version { path, found, expected: VERSION }),
+        Ok(version) if (1..=newest).contains(&version) => Ok(Some(version)),
+        Ok(_) => Err(StorageError::Version { path, found, expected: newest }),
         Err(_) if found.is_empty() => Err(StorageError::corrupt(&path, "it is empty and should hold a version number")),
         Err(_) => Err(StorageError::corrupt(&path, "it should hold a version number and nothing else")),
     }
@@ -270,7 +283,7 @@ fn version_path(dir: &Path) -> PathBuf {
 /// Initializes a new directory. The version file is written last: if it exists, everything else is
 /// durable; if not, nothing was ever stored. The flushes before it run in parallel, so that the
 /// first start is fast.
-async fn furnish(dir: &Path, shards: u16) -> Result<(), StorageError> {
+async fn furnish(dir: &Path, shards: u16, version: u32) -> Result<(), StorageError> {
     let topics = dir.join("topics");
     rt::fs::create_dir_all(&topics).await.map_err(StorageError::io("a creation", &topics))?;
     // The directory and its parents may be new, so their names must be made durable, too.
@@ -283,11 +296,11 @@ async fn furnish(dir: &Path, shards: u16) -> Result<(), StorageError> {
     for flush in flushes {
         flush.await?;
     }
-    write_version(dir).await
+    write_version(dir, version).await
 }
 
-async fn write_version(dir: &Path) -> Result<(), StorageError> {
-    let (path, mark) = (version_path(dir), format!("{VERSION}\n"));
+async fn write_version(dir: &Path, version: u32) -> Result<(), StorageError> {
+    let (path, mark) = (version_path(dir), format!("{version}\n"));
     rt::fs::write_durably(&path, mark.as_bytes()).await.map_err(StorageError::io("a write", &path))
 }
 

@@ -13,7 +13,7 @@
 //! the salt.
 
 use ailurus_base::crc::{crc32c, crc32c_append};
-use ailurus_model::{Index, OwnerEpoch, ReplicaId, Term};
+use ailurus_model::{Format, Index, OwnerEpoch, ReplicaId, Term};
 use ailurus_record::crc_ok;
 use ailurus_record::header::CRC_START;
 
@@ -22,7 +22,7 @@ use ailurus_record::header::CRC_START;
 pub(crate) const BLOCK: usize = 4096;
 /// The version of the format that is written. Earlier versions can be read. In version 1, a vote
 /// has no replica id. Before version 3, no batch is aligned.
-pub(crate) const VERSION: u32 = 3;
+pub(crate) const VERSION: u32 = Format::Journal.only_version();
 pub(crate) const COMMIT_HEAD_LEN: usize = 64;
 pub(crate) const ENTRY_HEAD_LEN: usize = 48;
 

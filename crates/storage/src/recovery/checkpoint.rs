@@ -14,7 +14,7 @@
 //! Version 2 has no controls. Version 1 also has no replica id in the vote, and no tail.
 
 use ailurus_base::crc;
-use ailurus_model::{Index, Offset, OwnerEpoch, PartitionId, ReplicaId, TopicId, TopicIdPartition};
+use ailurus_model::{Format, Index, Offset, OwnerEpoch, PartitionId, ReplicaId, TopicId, TopicIdPartition};
 use bytes::Bytes;
 
 use super::payload::{Frames, frame, with_payload};
@@ -25,7 +25,7 @@ use crate::log::controls::KeptControls;
 use crate::log::epochs::{EpochRow, EpochTable};
 use crate::position::LogStart;
 
-const VERSION: u8 = 3;
+const VERSION: u8 = Format::CheckpointFile.only_version() as u8;
 const FILE_MAGIC: [u8; 8] = *b"AILURUSC";
 
 /// The state of a log. It replaces all earlier journal entries of the log, except the batches after

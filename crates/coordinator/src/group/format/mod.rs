@@ -25,7 +25,7 @@ pub mod share;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use ailurus_model::TopicId;
+use ailurus_model::{Format, TopicId};
 use bytes::{BufMut, Bytes};
 
 pub use crate::codec::FormatError;
@@ -137,6 +137,7 @@ const GROUP_VALUE: i16 = 3;
 /// The first version of both values with compact strings and tagged fields. Also the highest
 /// supported version.
 const FLEXIBLE: i16 = 4;
+const _: () = assert!(Format::GroupRecord.only_version() == FLEXIBLE as u32);
 /// Tag of the topic id in an offset value.
 const TOPIC_ID_TAG: u32 = 0;
 

@@ -9,7 +9,7 @@
 //! value   int16 version 0, then the fields of the struct in postcard's encoding
 //! ```
 
-use ailurus_model::{PartitionId, Term, TopicIdPartition};
+use ailurus_model::{Format, PartitionId, Term, TopicIdPartition};
 use bytes::{BufMut, Bytes};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ use crate::share::progress::ShareProgress;
 const GROUP_KEY: i16 = 0x4000;
 const MEMBER_KEY: i16 = 0x4001;
 const PARTITION_KEY: i16 = 0x4002;
-const VALUE_VERSION: i16 = 0;
+const VALUE_VERSION: i16 = Format::ShareGroupRecord.only_version() as i16;
 
 /// A member of a share group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

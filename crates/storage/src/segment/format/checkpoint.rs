@@ -8,7 +8,7 @@
 //! All numbers are little endian. The checkpoint is part of the journal's checkpoint entry, whose
 //! CRC protects it.
 
-use ailurus_model::{Index, Offset, ReplicaId};
+use ailurus_model::{Format, Index, Offset, ReplicaId};
 
 use crate::cursor::ByteCursor;
 
@@ -19,7 +19,7 @@ use super::summary::Summary;
 use crate::segment::LogPosition;
 
 /// The checkpoint format version that this code writes.
-pub const CHECKPOINT_VERSION: u8 = 1;
+pub const CHECKPOINT_VERSION: u8 = Format::SegmentCheckpoint.only_version() as u8;
 
 /// The position up to which the segments of a log are flushed, and the state that is needed to
 /// continue from there.

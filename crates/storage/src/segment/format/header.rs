@@ -11,7 +11,7 @@
 //! All numbers are little endian.
 
 use ailurus_base::crc;
-use ailurus_model::{Index, Offset, ReplicaId, Term};
+use ailurus_model::{Format, Index, Offset, ReplicaId, Term};
 
 use super::frame::Seal;
 use crate::segment::LogPosition;
@@ -19,7 +19,7 @@ use crate::segment::LogPosition;
 /// Length of the header in bytes. The first frame begins here.
 pub const FILE_HEADER_LEN: usize = 128;
 /// The format version that this code writes. The code reads this version and all earlier ones.
-pub const FORMAT_VERSION: u16 = 1;
+pub const FORMAT_VERSION: u16 = Format::Segment.only_version() as u16;
 
 const MAGIC: &[u8; 8] = b"AilurSeg";
 const CRC_AT: usize = 124;

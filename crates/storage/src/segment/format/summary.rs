@@ -12,7 +12,7 @@
 //! scanning the segment.
 
 use ailurus_base::crc;
-use ailurus_model::{Index, Offset, ReplicaId, Term};
+use ailurus_model::{Format, Index, Offset, ReplicaId, Term};
 
 use super::frame::{FrameHeader, Seal};
 use super::header::{FILE_HEADER_LEN, FileHeader};
@@ -20,7 +20,7 @@ use super::index::{INDEX_ROWS_MAX, IndexRow, ROW_LEN, SparseIndex};
 use crate::segment::LogPosition;
 
 /// The version of the index file format that this code writes.
-pub const INDEX_FILE_VERSION: u16 = 1;
+pub const INDEX_FILE_VERSION: u16 = Format::IndexFile.only_version() as u16;
 
 const MAGIC: &[u8; 8] = b"AilurIdx";
 const ROWS_AT: usize = 116;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ailurus_model::FormatLevel;
 use ailurus_security::tls::Tls;
 
 /// The use of TLS between brokers. Each mode works with the modes beside it, so a cluster can take
@@ -55,6 +56,9 @@ pub struct RpcConfig {
     /// Bytes that the requests of the other end of one connection, and their responses, may occupy
     /// at the same time. Other brokers receive this limit when a connection opens.
     pub calls_bytes_max: u32,
+    /// The highest format level whose messages this broker reads. Other brokers receive it whenever
+    /// a connection opens, because a broker may return with an older release.
+    pub level_max: FormatLevel,
     /// A connection is closed if its other end confirms no data for this time.
     pub silence_max: Duration,
     /// Time limit for one attempt to open a connection, after the host name is resolved.
@@ -73,6 +77,7 @@ impl Default for RpcConfig {
             message_bytes_max: 101 << 20,
             queue_bytes_max: 16 << 20,
             calls_bytes_max: 8 << 20,
+            level_max: FormatLevel::NEWEST,
             silence_max: Duration::from_secs(2),
             opening_max: Duration::from_secs(2),
             pause_max: Duration::from_secs(1),

@@ -1,11 +1,11 @@
 //! What all connections of one shard share.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::net::IpAddr;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
-use ailurus_model::NodeId;
+use ailurus_model::{FormatLevel, NodeId};
 use ailurus_rt::LogLimit;
 
 use crate::config::RpcConfig;
@@ -45,6 +45,8 @@ pub struct RemoteBroker {
 pub(crate) struct Core {
     pub(crate) config: RpcConfig,
     pub(crate) identity: RefCell<PeerIdentity>,
+    /// The format level of the cluster, as far as this broker knows.
+    pub(crate) level: Cell<FormatLevel>,
     pub(crate) brokers: RefCell<HashMap<NodeId, RemoteBroker>>,
     pub(crate) handlers: Handlers,
     pub(crate) stats: Rc<RpcStats>,
@@ -71,6 +73,7 @@ impl Core {
         Rc::new(Core {
             config,
             identity: RefCell::new(identity),
+            level: Cell::default(),
             brokers: RefCell::default(),
             handlers: Handlers::default(),
             stats: Rc::default(),
@@ -81,8 +84,8 @@ impl Core {
     }
 
     pub(crate) fn limits(&self) -> PeerLimits {
-        let RpcConfig { message_bytes_max, calls_bytes_max, .. } = self.config;
-        PeerLimits { message_bytes_max, calls_bytes_max }
+        let RpcConfig { message_bytes_max, calls_bytes_max, level_max, .. } = self.config;
+        PeerLimits { message_bytes_max, calls_bytes_max, level_max }
     }
 
     /// Returns the latest known registration of a broker.

@@ -196,6 +196,8 @@ impl PeerState {
                 // Such a change ends the open connections, but this one was not among them yet.
                 Ok(Ok(_)) if self.hello() != hello || self.address().is_err() => return Err(OpenError::Outdated),
                 Ok(Ok((stream, welcome))) => {
+                    admission::check_level(&welcome.from, welcome.limits.level_max, self.core.level.get())
+                        .map_err(OpenError::Refused)?;
                     let remote = Remote { broker: welcome.from, shard: self.shard };
                     let (limits, closer) = ((hello.limits, welcome.limits), stream.closer());
                     let (queue_bytes_max, stats) = (self.core.config.queue_bytes_max, self.core.stats.clone());

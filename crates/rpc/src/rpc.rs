@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
-use ailurus_model::{NodeId, ShardId};
+use ailurus_model::{FormatLevel, NodeId, ShardId};
 use ailurus_rt::LocalBoxFuture;
 
 use crate::channel::Channel;
@@ -12,6 +12,7 @@ use crate::config::RpcConfig;
 use crate::connection::{CloseReason, Connection, Opened};
 use crate::core::{Core, PeerAddress, RemoteBroker};
 use crate::peer::{Destination, Peer};
+use crate::protocol::admission::check_level;
 use crate::protocol::frame::{Content, Received};
 use crate::protocol::hello::PeerIdentity;
 use crate::stats::RpcStats;
@@ -77,6 +78,13 @@ impl Rpc {
     pub fn set_identity(&self, identity: PeerIdentity) {
         self.core.identity.replace(identity);
         self.core.end_where(CloseReason::Here, |_| true);
+    }
+
+    /// Sets the format level of the cluster. Brokers that do not support it lose their connections,
+    /// and get no new ones.
+    pub fn set_level(&self, level: FormatLevel) {
+        self.core.level.set(level);
+        self.core.end_where(CloseReason::Here, |it| check_level(&it.remote().broker, it.level_max(), level).is_err());
     }
 
     /// Returns a shard of another broker. The first call begins to open the connection.

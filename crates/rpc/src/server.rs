@@ -115,12 +115,8 @@ async fn greet(shards: Sharded<Rpc>, core: &Core, conn: Conn) {
 
 /// Decides on a hello with the current knowledge of this shard.
 fn judge_here(core: &Core, hello: &Hello) -> Result<u16, String> {
-    let facts = AcceptorFacts {
-        own: &core.identity.borrow(),
-        shards: rt::shard_count(),
-        known: core.registration(hello.from.node),
-    };
-    judge(hello, &facts)
+    let (own, known) = (core.identity.borrow(), core.registration(hello.from.node));
+    judge(hello, &AcceptorFacts { own: &own, shards: rt::shard_count(), level: core.level.get(), known })
 }
 
 /// Sends the reason why a connection is not accepted to its other end.

@@ -27,7 +27,7 @@ pub(crate) enum OpenError {
     Stranger(&'static str),
     #[error("{0}")]
     Damaged(#[from] HelloError),
-    /// The other broker refuses the connection for this reason.
+    /// One of the brokers refuses the connection for this reason.
     #[error("{0}")]
     Refused(String),
     #[error("{0}")]

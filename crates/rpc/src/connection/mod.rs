@@ -17,7 +17,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::ShardId;
+use ailurus_model::{FormatLevel, ShardId};
 use ailurus_rt as rt;
 
 use crate::channel::Channel;
@@ -162,6 +162,11 @@ impl Connection {
     /// Returns the other end.
     pub fn remote(&self) -> &Remote {
         &self.remote
+    }
+
+    /// Returns the highest format level whose messages the other end reads.
+    pub fn level_max(&self) -> FormatLevel {
+        self.theirs.level_max
     }
 
     /// Returns which end has opened the connection.

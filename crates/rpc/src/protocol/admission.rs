@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use ailurus_model::NodeId;
+use ailurus_model::{FormatLevel, NodeId};
 
 use crate::protocol::hello::{Hello, MAGIC, PeerIdentity, Registration, VERSIONS};
 
@@ -14,6 +14,8 @@ pub(crate) struct AcceptorFacts<'a> {
     pub(crate) own: &'a PeerIdentity,
     /// Its number of shards.
     pub(crate) shards: u16,
+    /// The format level of its cluster.
+    pub(crate) level: FormatLevel,
     /// The latest registration that it knows of the broker that connects.
     pub(crate) known: Option<Registration>,
 }
@@ -40,6 +42,7 @@ pub(crate) fn judge(hello: &Hello, facts: &AcceptorFacts<'_>) -> Result<u16, Str
              that should change its cluster start with an empty data directory"
         ));
     }
+    check_level(from, hello.limits.level_max, facts.level)?;
     if let (Some(wanted), Some(own)) = (hello.wanted.node, own.node)
         && wanted != own
     {
@@ -63,6 +66,16 @@ pub(crate) fn judge(hello: &Hello, facts: &AcceptorFacts<'_>) -> Result<u16, Str
         return Err(format!("{own} has {shards} shards, and the connection is for shard {}", hello.wanted.shard));
     }
     Ok(version)
+}
+
+/// Checks that the other end reads the messages of a cluster at `level`. A broker that names no
+/// cluster may always connect, so that the controller can tell it why it must not start.
+pub(crate) fn check_level(other: &PeerIdentity, level_max: FormatLevel, level: FormatLevel) -> Result<(), String> {
+    if other.cluster.is_none() || level_max >= level {
+        return Ok(());
+    }
+    let other = name(other);
+    Err(format!("{other} supports format levels up to {level_max}, and the cluster is at level {level}: upgrade it"))
 }
 
 /// Returns whether `known` replaced the directory that a broker uses.
@@ -136,7 +149,7 @@ mod tests {
     /// Broker 1 connects to shard 1 of broker 2.
     fn hello() -> Hello {
         let wanted = Wanted { node: Some(NodeId(2)), registration: Some(broker(2).registration), shard: ShardId(1) };
-        let limits = PeerLimits { message_bytes_max: 1, calls_bytes_max: 1 };
+        let limits = PeerLimits { message_bytes_max: 1, calls_bytes_max: 1, level_max: FormatLevel::SECOND };
         Hello { versions: VERSIONS, from: broker(1), from_shard: ShardId(0), limits, wanted }
     }
 
@@ -144,7 +157,10 @@ mod tests {
     fn judged(change: impl FnOnce(&mut Hello, &mut PeerIdentity)) -> Result<u16, String> {
         let (mut hello, mut own) = (hello(), broker(2));
         change(&mut hello, &mut own);
-        judge(&hello, &AcceptorFacts { own: &own, shards: 2, known: Some(broker(1).registration) })
+        judge(
+            &hello,
+            &AcceptorFacts { own: &own, shards: 2, level: FormatLevel::SECOND, known: Some(broker(1).registration) },
+        )
     }
 
     #[test]
@@ -155,6 +171,7 @@ mod tests {
         let joins = |hello: &mut Hello| {
             hello.from = PeerIdentity { cluster: None, node: None, registration: registration(9, 0) };
             (hello.wanted.node, hello.wanted.registration) = (None, None);
+            hello.limits.level_max = FormatLevel::FIRST;
         };
         assert_eq!(judged(|hello, _| joins(hello)), Ok(2));
         // Two brokers that create a new cluster.
@@ -181,6 +198,7 @@ mod tests {
         };
         refused(|hello, _| hello.versions = 3..=4, "versions 3 to 4 of the protocol, and broker 2 version 2: update");
         refused(|hello, _| hello.versions = 0..=0, "update the older one");
+        refused(|hello, _| hello.limits.level_max = FormatLevel::FIRST, "the cluster is at level 2: upgrade");
         refused(|hello, own| hello.from = own.clone(), "leads back to the broker that connects");
         refused(|_, own| own.cluster = Some("blue".into()), "belongs to cluster red, and broker 2 to cluster blue");
         refused(|hello, _| hello.wanted.node = Some(NodeId(3)), "the address of broker 3 leads to broker 2");

@@ -7,11 +7,11 @@
 use std::ops::RangeInclusive;
 
 use ailurus_base::crc::crc32c;
-use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
+use ailurus_model::{DirectoryId, Format, FormatLevel, NodeId, Revision, ShardId};
 use bytes::{Buf, BufMut, Bytes, TryGetError};
 
 /// The versions of the protocol that this program speaks.
-pub const VERSIONS: RangeInclusive<u16> = 2..=2;
+pub const VERSIONS: RangeInclusive<u16> = 2..=Format::Connection.only_version() as u16;
 
 /// The first bytes of each direction. They distinguish the protocol from others. A Kafka broker
 /// would read them as the length of a request, which is larger than any broker accepts.
@@ -52,6 +52,8 @@ pub struct PeerLimits {
     pub message_bytes_max: u32,
     /// See [`crate::RpcConfig::calls_bytes_max`].
     pub calls_bytes_max: u32,
+    /// See [`crate::RpcConfig::level_max`].
+    pub level_max: FormatLevel,
 }
 
 /// What the connecting end knows about the end that it wants to reach.
@@ -152,23 +154,22 @@ impl Hello {
         body.put_i32_le(self.wanted.node.map_or(-1, |node| node.0));
         put_registration(&mut body, self.wanted.registration);
         body.put_u16_le(self.wanted.shard.0);
+        put_level(&mut body, self.limits.level_max);
         Envelope { versions: (*self.versions.start(), *self.versions.end()), body: body.into() }.encode()
     }
 
     /// Decodes a hello. Later versions may append fields, which are ignored.
     pub fn decode(envelope: Envelope) -> Result<Hello, HelloError> {
         let mut body = envelope.body;
-        Ok(Hello {
-            versions: envelope.versions.0..=envelope.versions.1,
-            from: get_identity(&mut body)?,
-            from_shard: ShardId(body.try_get_u16_le()?),
-            limits: get_limits(&mut body)?,
-            wanted: Wanted {
-                node: get_node(&mut body)?,
-                registration: get_registration(&mut body)?,
-                shard: ShardId(body.try_get_u16_le()?),
-            },
-        })
+        let (from, from_shard) = (get_identity(&mut body)?, ShardId(body.try_get_u16_le()?));
+        let limits = get_limits(&mut body)?;
+        let wanted = Wanted {
+            node: get_node(&mut body)?,
+            registration: get_registration(&mut body)?,
+            shard: ShardId(body.try_get_u16_le()?),
+        };
+        let limits = PeerLimits { level_max: get_level(&mut body)?, ..limits };
+        Ok(Hello { versions: envelope.versions.0..=envelope.versions.1, from, from_shard, limits, wanted })
     }
 }
 
@@ -178,6 +179,7 @@ impl Welcome {
         let mut body = Vec::new();
         put_identity(&mut body, &self.from);
         put_limits(&mut body, self.limits);
+        put_level(&mut body, self.limits.level_max);
         Envelope { versions: (self.version, 0), body: body.into() }.encode()
     }
 
@@ -188,7 +190,8 @@ impl Welcome {
             // The reason is written to the log, so it must not contain control characters.
             0 => Ok(Err(String::from_utf8_lossy(&body).replace(char::is_control, " "))),
             version if VERSIONS.contains(&version) => {
-                Ok(Ok(Welcome { version, from: get_identity(&mut body)?, limits: get_limits(&mut body)? }))
+                let (from, limits) = (get_identity(&mut body)?, get_limits(&mut body)?);
+                Ok(Ok(Welcome { version, from, limits: PeerLimits { level_max: get_level(&mut body)?, ..limits } }))
             }
             _ => Err(HelloError),
         }
@@ -247,6 +250,19 @@ fn put_limits(body: &mut Vec<u8>, limits: PeerLimits) {
     body.put_u32_le(limits.calls_bytes_max);
 }
 
+/// Reads the limits except for the format level, which is the last field of a body.
 fn get_limits(body: &mut Bytes) -> Result<PeerLimits, HelloError> {
-    Ok(PeerLimits { message_bytes_max: body.try_get_u32_le()?, calls_bytes_max: body.try_get_u32_le()? })
+    let (message_bytes_max, calls_bytes_max) = (body.try_get_u32_le()?, body.try_get_u32_le()?);
+    Ok(PeerLimits { message_bytes_max, calls_bytes_max, level_max: FormatLevel::FIRST })
+}
+
+/// Writes the highest format level. Releases of the first level do not have this field.
+fn put_level(body: &mut Vec<u8>, level: FormatLevel) {
+    if level > FormatLevel::FIRST {
+        body.put_u16_le(level.0);
+    }
+}
+
+fn get_level(body: &mut Bytes) -> Result<FormatLevel, HelloError> {
+    Ok(if body.is_empty() { FormatLevel::FIRST } else { FormatLevel(body.try_get_u16_le()?) })
 }

@@ -1,6 +1,6 @@
 //! Frames and handshakes are read as they were written, and damaged ones are refused.
 
-use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
+use ailurus_model::{DirectoryId, FormatLevel, NodeId, Revision, ShardId};
 use ailurus_rpc::protocol::frame::{Content, FrameError, FrameWriter, HEAD_BYTES, Head, Item, ItemKind};
 use ailurus_rpc::protocol::hello::{ENVELOPE_BYTES, Envelope, Hello, MAGIC, PeerLimits, Wanted, Welcome};
 use ailurus_rpc::{PeerIdentity, Registration};
@@ -69,13 +69,14 @@ proptest! {
         ids in any::<(u16, u16, u16, u16, u32, u32, u128, u64)>(),
         node in proptest::option::of(0..i32::MAX),
         cluster in proptest::option::of("[A-Za-z0-9_-]{1,64}"),
+        level in 1..4u16,
         flipped: prop::sample::Index,
     ) {
         let (oldest, newest, from_shard, shard, message_bytes_max, calls_bytes_max, directory, revision) = ids;
         let registration = Registration { directory: DirectoryId(directory | 1), revision: Revision(revision) };
         let node = node.map(NodeId);
         let from = PeerIdentity { cluster, node, registration };
-        let limits = PeerLimits { message_bytes_max, calls_bytes_max };
+        let limits = PeerLimits { message_bytes_max, calls_bytes_max, level_max: FormatLevel(level) };
         let hello = Hello {
             versions: oldest..=newest,
             from: from.clone(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ailurus_model::{NodeId, ShardId};
+use ailurus_model::{FormatLevel, NodeId, ShardId};
 use ailurus_rpc::protocol::frame::{FrameWriter, ItemKind};
 use ailurus_rpc::protocol::hello::{Hello, PeerLimits, VERSIONS, Wanted};
 use ailurus_rpc::{Channel, Content, Rpc, Unsent};
@@ -77,7 +77,8 @@ async fn connect_as_broker(limits: PeerLimits) -> (ConnRx, ConnTx) {
     (rx, tx)
 }
 
-const LIMITS: PeerLimits = PeerLimits { message_bytes_max: 1 << 20, calls_bytes_max: 1 << 20 };
+const LIMITS: PeerLimits =
+    PeerLimits { message_bytes_max: 1 << 20, calls_bytes_max: 1 << 20, level_max: FormatLevel::NEWEST };
 
 /// Waits until the other end closes the connection. Returns how long that took.
 async fn until_closed(mut rx: ConnRx) -> Duration {

@@ -93,6 +93,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} dropped audit events ({{ $labels.category }}); records of the type dropped name their sources"
+      - alert: AilurusUpgradeNotFinalized
+        expr: ailurus_format_level_supported > ailurus_format_level
+        for: 14d
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.instance }} has had an open upgrade for two weeks; see ailurus cluster upgrade status"
       - alert: AilurusClientsRefused
         expr: sum by (instance) (increase(ailurus_connections_refused_total[10m])) > 0
         labels: { severity: info }

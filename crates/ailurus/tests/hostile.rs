@@ -71,7 +71,7 @@ fn an_invalid_frame_closes_only_its_own_connection() {
 #[test]
 fn unknown_apis_and_versions_are_closed_and_api_versions_is_answered() {
     let broker = Broker::start(&fresh("hostile-versions"), &[]);
-    for version in [5, 99, i16::MAX, -1, i16::MIN] {
+    for version in [6, 99, i16::MAX, -1, i16::MIN] {
         let mut client = Client::connect(broker.address());
         // The body of an unknown version is ignored.
         client.frame(&[&head(ApiKey::ApiVersions, version, version >= 3)[..], &[0xff; 9]].concat());
@@ -82,8 +82,8 @@ fn unknown_apis_and_versions_are_closed_and_api_versions_is_answered() {
         let answer = client.call(0, &ApiVersionsRequest::default());
         assert_eq!(answer.error_code, ErrorCode::None);
     }
-    let software =
-        |name: &str| ApiVersionsRequest { client_software_name: name.into(), client_software_version: "1".into() };
+    let base = ApiVersionsRequest { client_software_version: "1".into(), ..Default::default() };
+    let software = |name: &str| ApiVersionsRequest { client_software_name: name.into(), ..base.clone() };
     let mut client = Client::connect(broker.address());
     assert_eq!(client.call(3, &software("bad name!")).error_code, ErrorCode::InvalidRequest);
     let served = client.call(3, &software("good-name")).api_keys;

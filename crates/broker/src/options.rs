@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_base::text::show_bytes;
-use ailurus_cluster::{ClusterOptions, ClusterShard};
+use ailurus_cluster::{ClusterOptions, ClusterShard, Release};
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, IoBackend};
 
@@ -31,6 +31,8 @@ pub struct BrokerOptions {
     pub memory: MemoryPlan,
     /// The mode, which the banner shows and which affects the advertised address.
     pub mode: Mode,
+    /// The program, as the broker announces it to its cluster.
+    pub release: Release,
     /// A task of the caller, which runs on shard 0 for as long as clients can be connected.
     pub companion: Option<Companion>,
     /// Changes the options of the cluster service after they were derived from the settings. Tests
@@ -72,7 +74,16 @@ impl BrokerOptions {
 
     fn with_memory(settings: BrokerSettings, mode: Mode, memory: MemoryPlan) -> Self {
         let config = settings.config();
-        BrokerOptions { settings: Arc::new(settings), config, memory, mode, companion: None, adjust: Arc::new(|_| ()) }
+        let release = Release::default();
+        BrokerOptions {
+            settings: Arc::new(settings),
+            config,
+            memory,
+            mode,
+            release,
+            companion: None,
+            adjust: Arc::new(|_| ()),
+        }
     }
 
     /// Returns the configuration of the runtime on which the broker is to start.

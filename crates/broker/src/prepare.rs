@@ -65,6 +65,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         let data_dir = data_dir::create(config).await?;
         let mut cluster_options = ClusterOptions {
             settings: Arc::new(settings),
+            release: options.release.clone(),
             storage: storage(options, &data_dir),
             limits: limits(&options.memory),
             peering: Some(peering),

@@ -277,6 +277,7 @@ impl BrokerConnection {
         let request = ApiVersionsRequest {
             client_software_name: SOFTWARE.into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
+            ..Default::default()
         };
         let version = (*ApiKey::ApiVersions.versions().end()).min(3);
         let mut frame = self.exchange(version, &request).await?;

@@ -23,6 +23,7 @@
 //! 4. `peers`: the other brokers; [`node`]: the start and the stop of one broker.
 //! 5. [`planner`]: which replicas should move; [`balancing`]: the drivers that move them.
 //! 6. [`health`]: the judgement of the cluster for operators.
+//! 7. [`upgrade`]: the steps that raise the format level.
 
 pub mod balancing;
 pub mod controller;
@@ -32,9 +33,11 @@ pub mod node;
 mod peers;
 pub mod planner;
 pub mod shard;
+pub mod upgrade;
 
 pub use ailurus_replica::ReplicationConfig;
 pub use ailurus_rpc::Protection;
+pub use metadata::release::Release;
 pub use node::identity::Identity;
 pub use node::options::{ClusterOptions, Peering, RETRY_PAUSE, Rescue};
 pub use peers::invitations::INVITATION_TIME_MAX;

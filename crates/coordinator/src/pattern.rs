@@ -3,6 +3,7 @@
 //! As in Kafka, an expression must match a name as a whole. Matching takes time proportional to the
 //! length of the name times the size of the compiled expression, and that size is limited.
 
+use ailurus_model::FormatLevel;
 use ailurus_rt::Limit;
 use ailurus_settings::re2::{self, COMPILED_BYTES_MAX, RegexError};
 use regex_lite::Regex;
@@ -10,6 +11,9 @@ use regex_lite::Regex;
 /// The limit for the compiled size that is tried first. Each further attempt allows eight times as
 /// much, because `regex_lite` does not report the size.
 const COMPILED_BYTES_FIRST: usize = 4 << 10;
+
+/// The largest compiled expression that brokers of the first format level accept, in bytes.
+const FIRST_LEVEL_BYTES_MAX: usize = 256 << 10;
 
 /// Size of one state of a compiled expression, in bytes.
 const STATE_BYTES: usize = 32;
@@ -46,6 +50,17 @@ impl RegexPattern {
     pub(crate) fn compile_stored(expression: &str) -> Option<RegexPattern> {
         let as_written = |_| RegexPattern::build(&without_quotes(expression), COMPILED_BYTES_MAX);
         RegexPattern::translate(expression, COMPILED_BYTES_MAX).or_else(as_written).ok()
+    }
+
+    /// Returns the format level from which brokers read a well-formed expression as this one does.
+    /// Those of the first level give it to `regex_lite` without a translation, for which `\<` and
+    /// `\>` are the boundaries of a word.
+    pub(crate) fn level_to_store(expression: &str) -> FormatLevel {
+        let plain = without_quotes(expression);
+        let has_boundary = plain.split(r"\\").any(|part| part.contains(r"\<") || part.contains(r"\>"));
+        let compiles = re2::build(&plain, FIRST_LEVEL_BYTES_MAX).is_ok()
+            && RegexPattern::build(&plain, FIRST_LEVEL_BYTES_MAX).is_ok();
+        if compiles && !has_boundary { FormatLevel::FIRST } else { FormatLevel::SECOND }
     }
 
     fn translate(expression: &str, bytes_max: usize) -> Result<RegexPattern, RegexError> {
@@ -105,6 +120,14 @@ mod tests {
     use super::*;
 
     const BYTES_MAX: usize = 256 << 10;
+
+    #[test]
+    fn only_expressions_that_need_a_translation_need_the_second_level() {
+        for (expression, level) in [(r"a.*\Q\<.\E", 1), (r"a\\<", 1), (r"\pL+", 2), (r"\<a", 2), ("(?:a{1000}){9}", 2)]
+        {
+            assert_eq!(RegexPattern::level_to_store(expression), FormatLevel(level), "{expression}");
+        }
+    }
 
     #[test]
     fn an_expression_matches_whole_names() {

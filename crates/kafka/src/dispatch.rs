@@ -5,7 +5,7 @@ use std::pin::pin;
 use ailurus_rt as rt;
 use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
-use crate::api::cluster::{balance, configs, health, metadata, quorum, reassignments, topics};
+use crate::api::cluster::{balance, configs, features, health, metadata, quorum, reassignments, topics};
 use crate::api::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
 use crate::api::logs::{damage, delete_records, list_offsets, log_dirs};
 use crate::api::security::{acls, quotas, sasl, users};
@@ -73,6 +73,7 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::ListPartitionReassignments
             | ApiKey::DescribeBalance
             | ApiKey::AlterBalance
+            | ApiKey::DescribeUpgrade
             | ApiKey::DescribeUserScramCredentials
             | ApiKey::DescribeAcls
             | ApiKey::DescribeRoles
@@ -165,6 +166,8 @@ async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, Wir
         ApiKey::RecoverPartition => handle!(health::recover_partition),
         ApiKey::DescribeBalance => handle!(balance::describe_balance),
         ApiKey::AlterBalance => handle!(balance::alter_balance),
+        ApiKey::UpdateFeatures => handle!(features::update_features),
+        ApiKey::DescribeUpgrade => handle!(features::describe_upgrade),
         ApiKey::SkipDamage => handle!(damage::skip_damage),
         ApiKey::ElectLeaders => handle!(reassignments::elect_leaders),
         ApiKey::AlterPartitionReassignments => handle!(reassignments::alter_partition_reassignments),

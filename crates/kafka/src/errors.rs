@@ -3,6 +3,7 @@
 //! Handlers choose a code themselves only for a fault that they find in the request.
 
 use ailurus_cluster::controller::command::ConfigRefusal;
+use ailurus_cluster::controller::features::FeatureRefusal;
 use ailurus_cluster::controller::topics::TopicRefusal;
 use ailurus_coordinator::CoordinatorError;
 use ailurus_coordinator::share::ShareError;
@@ -157,6 +158,15 @@ pub(crate) fn of_epoch(mismatch: EpochMismatch) -> ErrorCode {
 /// Returns the code and the reason for a batch that is malformed.
 pub(crate) fn of_record(error: &RecordError) -> Explained {
     (ErrorCode::from_code(error.kind().code()), error.to_string())
+}
+
+/// Returns the code and the explanation for levels of features that were not changed.
+pub(crate) fn of_features(refusal: FeatureRefusal) -> Explained {
+    match refusal {
+        FeatureRefusal::Invalid(why) => (ErrorCode::InvalidUpdateVersion, why),
+        FeatureRefusal::Unprepared(why) => (ErrorCode::FeatureUpdateFailed, why),
+        FeatureRefusal::Unanswered(why) => (ErrorCode::RequestTimedOut, why),
+    }
 }
 
 /// Returns the code for a batch that the partition refused to append, and an explanation if the

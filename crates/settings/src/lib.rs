@@ -24,6 +24,7 @@
 //! - `startup`: reads the configuration file, the environment and flags; [`files`]: the encodings
 //!   and the syntax of such files; `effect`: the warning about a setting without effect.
 //! - `describe`, `alter`: DescribeConfigs, IncrementalAlterConfigs and AlterConfigs.
+//! - [`levels`]: the settings that need a format level.
 //! - [`re2`]: the syntax of the regular expressions that clients send.
 //! - [`reference`](mod@reference): the reference page for users.
 
@@ -31,6 +32,7 @@ mod alter;
 mod describe;
 mod effect;
 pub mod files;
+pub mod levels;
 pub mod re2;
 pub mod reference;
 pub mod registry;

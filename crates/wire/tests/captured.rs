@@ -46,7 +46,7 @@ ailurus_wire::for_each_api!(by_api);
 
 /// Requests of franz-go in versions that are newer than Kafka 4.2. They were sent to a fake broker
 /// that supports them.
-const NEWER: [(&str, i16); 3] = [("ApiVersions", 5), ("DescribeLogDirs", 5), ("DeleteGroups", 3)];
+const NEWER: [(&str, i16); 2] = [("DescribeLogDirs", 5), ("DeleteGroups", 3)];
 
 /// Checks a request of an unknown version. Its header must still be readable, so that an
 /// ApiVersions request can be answered in version 0 (KIP-511), and any other request can be logged

@@ -25,9 +25,11 @@ use kafka_protocol::{
 };
 use support::{Maker, Random, Side, hex, table};
 
-/// Versions that Kafka 4.2 has and kafka-protocol 0.18 lacks. For these, only the round trip
+/// Versions that Kafka 4.4 has and kafka-protocol 0.18 lacks. For these, only the round trip
 /// through this crate is tested.
 const ORACLE_LACKS: &[(ApiKey, Side, i16)] = &[
+    (ApiKey::ApiVersions, Side::Request, 5),
+    (ApiKey::ApiVersions, Side::Response, 5),
     (ApiKey::ListOffsets, Side::Request, 11),
     (ApiKey::ListOffsets, Side::Response, 11),
     (ApiKey::OffsetCommit, Side::Request, 10),

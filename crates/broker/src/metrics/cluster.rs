@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use ailurus_admin::{Family, Gather};
-use ailurus_cluster::ClusterShard;
 use ailurus_cluster::health::survey;
 use ailurus_cluster::health::{Health, PartitionHealth};
 use ailurus_cluster::shard::status::Presence;
+use ailurus_cluster::{ClusterShard, Release};
 use ailurus_rt::{Outside, Sharded};
 
 use crate::admin::gather::{ask_first, gather};
@@ -48,12 +48,18 @@ pub(crate) fn gather_all(outside: Outside, cluster: Sharded<ClusterShard>) -> Ga
     let judge = async |local: Rc<ClusterShard>| {
         let moves = if local.controller_id() == Some(local.node()) { local.state().plan().moves.len() } else { 0 };
         let balance = balance_families(moves, ailurus_rt::active_shards(), local.relocations());
-        survey::health(&local).await.map(|health| [health_families(&health), balance].concat())
+        let release = release_family(local.release());
+        survey::health(&local).await.map(|health| [health_families(&health), balance, vec![release]].concat())
     };
     let count = async |local: Rc<ClusterShard>| COUNTERS.map(|(_, _, read)| read(&local));
     let (gauges, counters) =
         (ask_first(outside.clone(), cluster, judge), gather(outside, cluster, count, counter_families));
     Box::pin(async { Ok([gauges.await?.map_err(|_| stopping())?, counters.await?].concat()) })
+}
+
+pub(crate) fn release_family(release: &Release) -> Family {
+    let help = "Always 1. The label contains the version and the commit of the broker.";
+    Family::gauge("ailurus_release_info", help).level(&[("release", &release.name)], 1.0)
 }
 
 pub(crate) fn counter_families(shards: Vec<[u64; COUNTERS.len()]>) -> Vec<Family> {
@@ -111,6 +117,12 @@ pub(crate) fn health_families(health: &Health) -> Vec<Family> {
             "kafka_controller_kafkacontroller_fencedbrokercount",
             "Brokers that are starting, or that this broker does not reach.",
             absent,
+        ),
+        gauge("ailurus_format_level", "The format level of the cluster.", health.upgrade.level.0.into()),
+        gauge(
+            "ailurus_format_level_supported",
+            "The highest format level that any broker supports. An upgrade is open while it exceeds that of the cluster.",
+            health.upgrade.newest.0.into(),
         ),
         gauge(
             "ailurus_safe_to_restart",

@@ -64,8 +64,10 @@ fn all_families() -> Vec<Family> {
         controller: None,
         voters: Vec::new(),
         partitions: Vec::new(),
+        upgrade: ailurus_cluster::upgrade::status::UpgradeStatus::new(&Default::default(), &Default::default()),
     };
     families.extend(cluster::health_families(&health));
+    families.push(cluster::release_family(&Default::default()));
     families.extend(cluster::balance_families(0, 1, 0));
     families.extend(cluster::counter_families(Vec::new()));
     let scrape = ailurus_kafka::telemetry::Scrape { pushes: [(0, 0)].into(), ..Default::default() };

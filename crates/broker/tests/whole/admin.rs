@@ -239,7 +239,8 @@ fn filters_of_quotas_are_checked() {
 
 async fn features(broker: Broker, version: i16) -> (Vec<(String, i16, i16)>, Vec<(String, i16)>) {
     let name = Str::from_static("test");
-    let request = ApiVersionsRequest { client_software_name: name.clone(), client_software_version: name };
+    let request =
+        ApiVersionsRequest { client_software_name: name.clone(), client_software_version: name, ..Default::default() };
     let answer = broker.call(version, &request).await;
     let supported = answer.supported_features.into_iter();
     let finalized = answer.finalized_features.into_iter();
@@ -254,14 +255,20 @@ async fn features(broker: Broker, version: i16) -> (Vec<(String, i16, i16)>, Vec
 fn features_are_listed_with_their_levels() {
     on_shards(1, |broker| async move {
         let metadata = ("metadata.version".to_string(), 25, 25);
-        let finalized =
-            [("metadata.version", 25), ("group.version", 1), ("share.version", 1), ("transaction.version", 2)];
+        let format = ("ailurus.version".to_string(), 1, 2);
+        let finalized = [
+            ("metadata.version", 25),
+            ("ailurus.version", 2),
+            ("group.version", 1),
+            ("share.version", 1),
+            ("transaction.version", 2),
+        ];
         let finalized = finalized.map(|(name, level)| (name.to_string(), level)).to_vec();
         assert_eq!(features(broker, 2).await, (vec![], vec![]));
         // Clients that use version 3 treat a lowest level of 0 as an error (KAFKA-17011).
-        assert_eq!(features(broker, 3).await, (vec![metadata.clone()], finalized.clone()));
+        assert_eq!(features(broker, 3).await, (vec![metadata.clone(), format], finalized.clone()));
         let (supported, levels) = features(broker, 4).await;
-        assert_eq!((supported.len(), levels), (7, finalized));
+        assert_eq!((supported.len(), levels), (8, finalized));
         assert!(supported.contains(&metadata) && supported.contains(&("transaction.version".into(), 0, 2)));
     });
 }

@@ -28,7 +28,7 @@ fn beside_another<F: Future<Output = ()>>(test: impl Fn(Broker) -> F + Copy + 's
             address: None,
             rack: Some("r2".into()),
         };
-        broker.cluster.local().submit(Command::RegisterBroker(other)).await.unwrap();
+        broker.cluster.local().submit(Command::RegisterBroker(other.announcing(&Default::default()))).await.unwrap();
         test(broker).await;
     });
 }

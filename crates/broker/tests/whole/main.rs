@@ -18,10 +18,12 @@ mod connection_moves;
 mod denials;
 mod denials_in_groups;
 mod failures;
+mod features;
 mod fetch;
 mod groups;
 mod health;
 mod lasting;
+mod levels;
 mod limits;
 mod listeners;
 mod memory;
@@ -43,13 +45,13 @@ mod user;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_broker::BrokerOptions;
+use ailurus_broker::{BrokerOptions, StartError};
 use ailurus_client::ClientError;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterShard, Peering};
 use ailurus_kafka::{KafkaServices, KafkaShard};
-use ailurus_model::{PartitionId, TopicIdPartition};
+use ailurus_model::{FormatLevel, PartitionId, TopicIdPartition};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_rt::{self as rt, Lane, Sharded};
@@ -113,6 +115,16 @@ impl Broker {
 
     /// Starts a broker that advertises this host name to its clients.
     async fn start_as(host: &str, settings: &[(&str, &str)], peering: Option<Peering>) -> Broker {
+        Broker::try_start(host, settings, peering, FormatLevel::NEWEST).await.unwrap()
+    }
+
+    /// Starts a broker whose release supports the format levels up to `level_max`.
+    async fn try_start(
+        host: &str,
+        settings: &[(&str, &str)],
+        peering: Option<Peering>,
+        level_max: FormatLevel,
+    ) -> Result<Broker, StartError> {
         let mut layers = BrokerSettings::default();
         for (name, value) in settings {
             layers.set(Layer::Flags, name, value).unwrap();
@@ -125,15 +137,16 @@ impl Broker {
             options.storage = StorageConfig::tiny(DATA_DIR);
             options.limits = Default::default();
             options.peering = peering.clone();
+            options.release.levels = FormatLevel::FIRST..=level_max;
         });
-        let broker = ailurus_broker::Broker::start(options).await.unwrap();
+        let broker = ailurus_broker::Broker::start(options).await?;
         let (cluster, services, shards) = (broker.cluster(), broker.services(), broker.kafka().shards());
         rt::spawn(rt::TaskClass::Admin, async move {
             let _serves_until_the_machine_ends = broker;
             std::future::pending::<()>().await;
         })
         .detach();
-        Broker { cluster, services, shards, clients: Sharded::start(|_| Clients::default()).await }
+        Ok(Broker { cluster, services, shards, clients: Sharded::start(|_| Clients::default()).await })
     }
 
     /// Creates a topic with these settings. Every partition has a leader when this returns.

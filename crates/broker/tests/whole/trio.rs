@@ -59,9 +59,12 @@ pub(super) fn on_three<F: Future<Output = ()> + 'static>(
     }
 }
 
-async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings, seeds: &[i32]) {
-    let address = |id| Address { host: format!("b{id}"), port: CLUSTER_PORT };
-    let peering = Peering {
+fn address(broker: i32) -> Address {
+    Address { host: format!("b{broker}"), port: CLUSTER_PORT }
+}
+
+pub(super) fn peering(id: i32, seeds: &[i32]) -> Peering {
+    Peering {
         listen: (Ipv4Addr::UNSPECIFIED, CLUSTER_PORT).into(),
         is_closed_if_alone: false,
         advertised: address(id),
@@ -71,10 +74,13 @@ async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings, 
         invitation_wait: INVITATION_TIME_MAX,
         retry_pause: ailurus_cluster::RETRY_PAUSE,
         rescue: Rescue::No,
-    };
+    }
+}
+
+async fn serve(trio: Rc<Trio>, id: i32, machine: MachineId, settings: Settings, seeds: &[i32]) {
     let (number, rack) = (id.to_string(), format!("r{id}"));
     let settings = [&[("node.id", &*number), ("broker.rack", &*rack)], settings].concat();
-    let broker = Broker::start_as(&address(id).host, &settings, Some(peering)).await;
+    let broker = Broker::start_as(&address(id).host, &settings, Some(peering(id, seeds))).await;
     trio.brokers.borrow_mut().insert(id, (machine, broker));
     std::future::pending::<()>().await;
 }

@@ -14,6 +14,7 @@ pub mod quotas;
 pub(crate) mod replicas;
 pub mod share_groups;
 pub mod transactions;
+mod upgrade;
 pub mod users;
 
 use std::collections::BTreeMap;

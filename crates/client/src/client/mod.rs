@@ -495,7 +495,7 @@ impl Client {
     }
 
     /// Returns the connection to `target`, once a request may be sent on it.
-    async fn connection(&self, target: Target<'_>) -> Result<Rc<BrokerConnection>, ClientError> {
+    pub(crate) async fn connection(&self, target: Target<'_>) -> Result<Rc<BrokerConnection>, ClientError> {
         let connection = self.route(target).await?;
         if self.0.config.honors_throttle {
             connection.until_unthrottled().await;

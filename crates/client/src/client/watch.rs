@@ -43,7 +43,7 @@ fn time_without_majority(api: ApiKey) -> Option<Duration> {
         // These are refused even if they only validate, because the change would be.
         CreateTopics | DeleteTopics | CreatePartitions | IncrementalAlterConfigs => Some(Duration::ZERO),
         CreateAcls | DeleteAcls | AlterRoles | AlterUserScramCredentials | AlterClientQuotas => Some(Duration::ZERO),
-        AlterPartitionReassignments | AlterBalance | RecoverPartition => Some(Duration::ZERO),
+        AlterPartitionReassignments | AlterBalance | RecoverPartition | ApiKey::UpdateFeatures => Some(Duration::ZERO),
         // A broker that coordinates nothing would answer with an empty list.
         ListGroups | ListTransactions => Some(Duration::ZERO),
         // The broker answers at once, unless it needs the controller for this.

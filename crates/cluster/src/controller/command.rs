@@ -1,11 +1,12 @@
 //! Commands to the controller, and its replies.
 
-use ailurus_model::{Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
+use ailurus_model::{FormatLevel, Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
 use ailurus_rt::Limit;
 use ailurus_security as security;
 use ailurus_settings::{AlterError, AlterLimit, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
 use serde::{Deserialize, Serialize};
 
+use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
 use crate::controller::orders::{self, Order};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{audit_topic, membership};
@@ -38,8 +39,8 @@ pub enum Command {
     AlterConfigs(Vec<ConfigChange>),
     /// Reserve this number of producer ids.
     ReserveProducerIds(i64),
-    /// Make the founders the brokers of a cluster that has none yet.
-    Found(Vec<Founder>),
+    /// Make the founders the brokers of a cluster that has none yet, at this format level.
+    Found(Vec<Founder>, FormatLevel),
     /// Admit a broker with an empty data directory.
     Admit(Candidate),
     /// Replace replicas that are offline by empty ones on the same brokers.
@@ -54,9 +55,31 @@ pub enum Command {
     CatchUp,
     /// Change ACLs, roles, users or quotas. Each command succeeds or fails on its own.
     Security(Vec<security::SecurityCommand>),
+    /// Change the levels of features: all of them, or none.
+    UpdateFeatures(Vec<FeatureUpdate>),
 }
 
 impl Command {
+    /// Returns the format level from which brokers can decode the command and its reply.
+    pub(crate) fn level(&self) -> FormatLevel {
+        match self {
+            Command::RegisterBroker(_)
+            | Command::CreateTopics(_)
+            | Command::DeleteTopics(_)
+            | Command::CreatePartitions(_)
+            | Command::Orders(..)
+            | Command::AlterConfigs(_)
+            | Command::ReserveProducerIds(_)
+            | Command::Admit(_)
+            | Command::RenewReplicas(_)
+            | Command::RecoverPartitions(_)
+            | Command::KeepOnly(_)
+            | Command::CatchUp
+            | Command::Security(_) => FormatLevel::FIRST,
+            Command::Found(..) | Command::UpdateFeatures(_) => FormatLevel::SECOND,
+        }
+    }
+
     /// Returns whether a broker needs this command to start.
     pub(crate) fn is_of_start(&self) -> bool {
         matches!(self, Command::RegisterBroker(_) | Command::Admit(_))
@@ -65,7 +88,7 @@ impl Command {
     /// Returns whether a broker of the cluster ever sends this command to another one.
     pub(crate) fn is_forwarded(&self) -> bool {
         match self {
-            Command::Found(_) | Command::KeepOnly(_) => false,
+            Command::Found(..) | Command::KeepOnly(_) => false,
             Command::ReserveProducerIds(count) => (0..=PRODUCER_IDS_MAX).contains(count),
             _ => true,
         }
@@ -146,6 +169,8 @@ pub enum Reply {
     Orders(Vec<Result<(), TopicRefusal>>),
     /// Reply to `Security`: the changes that each command has caused.
     Security(Vec<Result<Vec<security::SecurityChange>, security::SecurityRefusal>>),
+    /// Reply to `UpdateFeatures`.
+    Features(Result<(), FeatureRefusal>),
 }
 
 /// The reason why settings were not altered.
@@ -234,7 +259,7 @@ impl Decision<'_> {
                 Reply::ProducerIds(first)
             }
             Command::CatchUp => Reply::Done,
-            Command::Found(founders) => self.take(|head, _| membership::found(head, founders)),
+            Command::Found(founders, level) => self.take(|head, _| membership::found(head, founders, level)),
             Command::Admit(candidate) => {
                 let broker = membership::id_for(self.head, &candidate);
                 self.take(|head, ids| membership::admit(head, broker, candidate, ids));
@@ -253,6 +278,9 @@ impl Decision<'_> {
             Command::Security(all) => {
                 let capacity = security_capacity(defaults.broker());
                 Reply::Security(all.into_iter().map(|command| self.secure(command, &capacity)).collect())
+            }
+            Command::UpdateFeatures(updates) => {
+                Reply::Features(self.attempt(|head, _| features::update(head, defaults.broker(), &updates)))
             }
         }
     }
@@ -305,6 +333,16 @@ fn find<'a>(state: &'a ClusterState, topic: &TopicRef) -> Result<&'a Topic, Topi
 /// # Errors
 /// [`ConfigRefusal`].
 pub fn alter_configs(
+    state: &ClusterState,
+    settings: &BrokerSettings,
+    change: ConfigChange,
+) -> Result<Vec<Change>, ConfigRefusal> {
+    let changes = changes_of_configs(state, settings, change)?;
+    let checked = changes.iter().try_for_each(|change| features::check_settings(state.format_level(), change));
+    checked.map(|()| changes).map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))
+}
+
+fn changes_of_configs(
     state: &ClusterState,
     settings: &BrokerSettings,
     change: ConfigChange,

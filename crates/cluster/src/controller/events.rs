@@ -26,6 +26,7 @@ pub(crate) enum Event {
     BrokerSetting { broker: String, setting: String, old: String, new: String },
     NamedSettings { kind: &'static str, name: String, settings: String },
     WithoutEffect { kind: &'static str, name: String, warning: NoEffect },
+    FeatureLevel { feature: String, level: i16 },
     BrokerJoined { broker: NodeId },
     DirectoryReplaced { broker: NodeId },
     BrokerRemoved { broker: NodeId },
@@ -38,6 +39,7 @@ impl Event {
     pub(crate) fn log(&self) {
         match self {
             Event::WithoutEffect { kind, name, warning } => tracing::warn!(kind, ?name, "{warning}"),
+            Event::FeatureLevel { feature, level } => tracing::info!(%feature, level, "level of a feature finalized"),
             Event::BrokerJoined { broker } => tracing::info!(%broker, "broker has joined the cluster"),
             Event::BrokerRemoved { broker } => tracing::info!(%broker, "broker has left the cluster"),
             Event::BrokerMode { broker, mode: Some(mode) } => {
@@ -134,6 +136,9 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             Change::NamedConfigSet(named) => {
                 let settings = settings(&named.configs.clone().into_iter().collect::<Vec<_>>());
                 events.push(Event::NamedSettings { kind: named.kind.noun(), name: named.name.clone(), settings });
+            }
+            Change::FeatureSet { name, level } => {
+                events.push(Event::FeatureLevel { feature: name.clone(), level: *level })
             }
             Change::BrokerRegistered(_)
             | Change::PartitionRefounded { .. }

@@ -1,9 +1,10 @@
 //! Decisions about the brokers of the cluster and about replicas that are lost. Pure functions that
 //! take the state and return the changes or the reason for a refusal.
 
-use ailurus_model::{DirectoryId, NodeId, ReplicaId, TopicIdPartition};
+use ailurus_model::{DirectoryId, FormatLevel, NodeId, ReplicaId, TopicIdPartition};
 use ailurus_replica::REFOUNDINGS_MAX;
 
+use crate::controller::features;
 use crate::controller::topics::{self, TopicRefusal};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::metadata::change::{CONTROLLER_REPLICA, Change, RegisteredBroker, StoredReplica};
@@ -21,12 +22,16 @@ fn registered(broker: BrokerRegistration, replica: ReplicaId) -> Change {
     Change::BrokerRegistered(RegisteredBroker::new(broker, replica))
 }
 
-/// Returns the changes that make the founders the brokers of a cluster that has none yet.
-pub(crate) fn found(state: &ClusterState, founders: Vec<Founder>) -> Vec<Change> {
+/// Returns the changes that make the founders the brokers of a cluster that has none yet. The
+/// cluster begins at `level`.
+pub(crate) fn found(state: &ClusterState, founders: Vec<Founder>, level: FormatLevel) -> Vec<Change> {
     let admit = |(replica, Founder { broker, directory, address }): (u64, Founder)| {
         registered(BrokerRegistration::admitted(broker, directory, address), ReplicaId(replica))
     };
-    if state.nodes().len() > 0 { Vec::new() } else { (0..).zip(founders).map(admit).collect() }
+    if state.nodes().len() > 0 {
+        return Vec::new();
+    }
+    (0..).zip(founders).map(admit).chain(features::begin_at(level)).collect()
 }
 
 /// Returns the broker id that a candidate gets. If it requests none, this is the id of the broker
@@ -61,10 +66,12 @@ pub(crate) fn admit(state: &ClusterState, id: NodeId, candidate: Candidate, ids:
     changes
 }
 
-/// Returns the changes that register a broker as it has started now.
+/// Returns the changes that register a broker as it has started now. A broker that founds a cluster
+/// alone begins it at its highest format level.
 ///
 /// # Errors
-/// The data directory of the broker was replaced by another one.
+/// The data directory of the broker was replaced by another one, or its release does not support
+/// the format level of the cluster.
 pub(crate) fn register(
     state: &ClusterState,
     broker: BrokerRegistration,
@@ -77,11 +84,15 @@ pub(crate) fn register(
     if before.is_some_and(|before| before.directory.is_some() && before.directory != broker.directory) {
         return Err(replaced_directory(broker.broker));
     }
+    if state.nodes().len() == 0 {
+        let level = features::begin_at(*broker.levels().end());
+        return Ok([registered(broker, CONTROLLER_REPLICA)].into_iter().chain(level).collect());
+    }
+    features::check_broker(state.format_level(), &broker.levels())?;
     if before == Some(&broker) {
         return Ok(Vec::new());
     }
-    let new = || if state.nodes().len() == 0 { CONTROLLER_REPLICA } else { ids.take() };
-    let replica = state.controller_replica(broker.broker).unwrap_or_else(new);
+    let replica = state.controller_replica(broker.broker).unwrap_or_else(|| ids.take());
     Ok(vec![registered(broker, replica)])
 }
 

@@ -23,15 +23,17 @@
 //! - Deltas are published in the order of the log.
 //! - Only committed deltas are published, and none that a crash of this broker could undo here.
 //! - No reply depends on a delta that is not committed.
+//! - No record has a version above that of the format level to which it leads.
 //!
 //! [`command`] has the commands and their replies. The pure decisions about them are in [`topics`],
-//! `membership`, [`orders`], `voters` and `audit_topic`. `events` and `emptied` tell operators what
-//! the committed changes have done.
+//! `membership`, [`features`], [`orders`], `voters` and `audit_topic`. `events` and `emptied` tell
+//! operators what the committed changes have done.
 
 pub(crate) mod audit_topic;
 pub mod command;
 pub(crate) mod emptied;
 pub(crate) mod events;
+pub mod features;
 pub(crate) mod membership;
 pub mod orders;
 pub mod topics;
@@ -43,7 +45,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_model::{Acks, NodeId, Offset, Revision, Term, TopicId};
+use ailurus_model::{Acks, Format, NodeId, Offset, Revision, Term, TopicId};
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AppendOutcome, AppendedBatch, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
@@ -365,7 +367,7 @@ impl Controller {
         let (reply, changes) =
             decide(&mut head.history.state, command, settings, unreachable, index, &mut new_topic_id);
         if !changes.is_empty() {
-            let bytes = Delta { changes }.encode();
+            let bytes = encode(&Delta { changes }, &head.history.state);
             // If the log refuses the delta, the head contains a decision that was never written. It
             // is discarded.
             head.last = Some(append(&self.log, &bytes).ok_or(Unavailable)?);
@@ -384,7 +386,7 @@ impl Controller {
         if history.delta_bytes < self.delta_bytes_min.max(SNAPSHOT_FACTOR * history.snapshot_bytes) {
             return;
         }
-        let snapshot = history.state.as_delta().encode();
+        let snapshot = encode(&history.state.as_delta(), &history.state);
         if append(&self.log, &snapshot).is_some() {
             history.count(snapshot.len() as u64, true);
         }
@@ -405,6 +407,16 @@ impl Controller {
         self.log.close();
         self.progress.notify_all();
     }
+}
+
+/// Encodes a delta that leads to `state`.
+fn encode(delta: &Delta, state: &ClusterState) -> Vec<u8> {
+    let (version, level) = (u32::from(delta.version()), state.format_level());
+    assert!(
+        version <= Format::ControllerLog.version_at(level),
+        "format level {level} has no records of version {version}"
+    );
+    delta.encode()
 }
 
 /// Appends a record. Returns `None` if the log refuses it.

@@ -7,6 +7,7 @@ use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Invalid, TopicOverrides};
 use serde::{Deserialize, Serialize};
 
+use crate::controller::features;
 use crate::metadata::change::{Change, StoredReplica};
 use crate::metadata::moves::PlanChange;
 use crate::metadata::replica_ids::ReplicaIds;
@@ -241,6 +242,7 @@ pub fn create_topic(
     let configs = overrides.texts().clone().into_iter().collect();
     let replication_factor = u16::try_from(factor).ok();
     let mut changes = vec![Change::TopicCreated { id: id.0, name: topic.name.clone(), replication_factor, configs }];
+    features::check_settings(state.format_level(), &changes[0]).map_err(TopicRefusal::InvalidConfig)?;
     changes.extend(partitions_created(id, 0, replicas, ids));
     changes.extend(pins(id, 0..topic.assignments.len()));
     if topic.assignments.is_empty() && topic.replication_factor.is_none() {

@@ -13,6 +13,7 @@ use ailurus_model::{NodeId, TopicIdPartition};
 use crate::metadata::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
 use crate::shard::status::Presence;
+use crate::upgrade::status::UpgradeStatus;
 
 /// Maximum number of partitions that one finding names. Further partitions are only counted.
 const NAMED_MAX: usize = 1000;
@@ -36,6 +37,8 @@ pub struct Health {
     pub partitions: Vec<PartitionHealth>,
     /// The partitions that have recently lost all their replicas, each with the time since then.
     pub emptied: BTreeMap<TopicIdPartition, Duration>,
+    /// The format level, and whether it can be raised.
+    pub upgrade: UpgradeStatus,
 }
 
 /// One partition as a broker sees it.
@@ -130,6 +133,7 @@ impl Health {
         of_brokers
             .chain(of_modes)
             .chain(of_controller)
+            .chain(self.diagnose_upgrade().map(|diagnosis| diagnosis.finding(None)))
             .chain(self.losses())
             .chain(of_partitions)
             .chain(of_single)
@@ -144,6 +148,22 @@ impl Health {
             let next = "the decommission continues when the cause is gone; `ailurus cluster resume` stops it";
             Some(Diagnosis::risk(&format!("the decommission of broker {broker} is blocked"), why, next))
         })
+    }
+
+    fn diagnose_upgrade(&self) -> Option<Diagnosis> {
+        let UpgradeStatus { level, newest, obstacles, .. } = &self.upgrade;
+        let (why, next) = match obstacles.len() {
+            0 => (
+                format!("all brokers support level {newest}, and the cluster is at level {level}"),
+                "`ailurus cluster upgrade finalize` allows the new features, and ends the way back",
+            ),
+            old => (
+                format!("brokers that do not support level {newest}: {old}"),
+                "`ailurus cluster upgrade status` names them; upgrade them, or go back with the others",
+            ),
+        };
+        let what = format!("the upgrade to format level {newest} is not finalized");
+        self.upgrade.is_open().then(|| Diagnosis::risk(&what, &why, next))
     }
 
     fn losses(&self) -> Option<Finding> {
@@ -369,7 +389,7 @@ impl fmt::Display for Condition {
 
 #[cfg(test)]
 mod tests {
-    use ailurus_model::{Offset, PartitionId, Term, TopicId};
+    use ailurus_model::{FormatLevel, Offset, PartitionId, Term, TopicId};
 
     use super::Condition::{Behind, InSync, Leader, Offline, Starting, Unreachable};
     use super::*;
@@ -383,7 +403,9 @@ mod tests {
         let partitions = vec![PartitionHealth { id: AT, topic: "t".into(), replicas, in_sync_min, age: None }];
         let brokers = voters.iter().map(|broker| (*broker, (Presence::Serving, Duration::ZERO))).collect();
         let (modes, relays, emptied) = Default::default();
-        Health { own: NodeId(1), brokers, modes, relays, controller: Some(NodeId(2)), voters, partitions, emptied }
+        let (own, controller, level) = (NodeId(1), Some(NodeId(2)), FormatLevel::NEWEST);
+        let upgrade = UpgradeStatus { level, newest: level, gains: vec![], obstacles: vec![] };
+        Health { own, brokers, modes, relays, controller, voters, partitions, emptied, upgrade }
     }
 
     /// Returns the effects. Those of risks are in parentheses.
@@ -414,6 +436,14 @@ mod tests {
         let mut health = health(&[Leader], 1);
         health.brokers.retain(|broker, _| *broker == health.own);
         assert_eq!(health.findings(), []);
+    }
+
+    #[test]
+    fn an_open_upgrade_is_a_risk_and_allows_restarts() {
+        let mut health = health(&[Leader, InSync, InSync], 1);
+        (health.upgrade.level, health.upgrade.newest) = (FormatLevel::FIRST, FormatLevel::SECOND);
+        let expected = ["(the upgrade to format level 2 is not finalized)", ""];
+        assert_eq!([health.findings(), health.against_restart()].map(effects), expected);
     }
 
     #[test]

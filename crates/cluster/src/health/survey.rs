@@ -12,6 +12,7 @@ use crate::metadata::moves::Move;
 use crate::metadata::state::Topic;
 use crate::shard::ClusterShard;
 use crate::shard::status::{PartitionStatus, Presence};
+use crate::upgrade::status::UpgradeStatus;
 
 /// Returns the cluster as this broker sees it. The partitions of users' topics come first.
 ///
@@ -42,6 +43,7 @@ pub fn health(cluster: &ClusterShard) -> rt::BorrowingFuture<'_, Result<Health, 
             voters: quorum.voters,
             partitions,
             emptied,
+            upgrade: UpgradeStatus::new(&cluster.state(), cluster.release()),
         })
     })
 }

@@ -15,7 +15,8 @@ pub struct BrokerRegistration {
     /// The broker's data directory. `None` if the broker has not started since versions that had no
     /// directory ids.
     pub directory: Option<DirectoryId>,
-    /// The addresses at which clients reach the broker. Empty until its first start is complete.
+    /// The addresses at which clients reach the broker, followed by the announcement of its
+    /// [release](crate::metadata::release). Empty until its first start is complete.
     pub endpoints: Vec<RegisteredEndpoint>,
     /// The broker's rack (`broker.rack`).
     pub rack: Option<String>,

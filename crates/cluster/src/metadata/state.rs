@@ -14,7 +14,9 @@ use std::ops::Bound;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
-use ailurus_model::{DirectoryId, NodeId, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter};
+use ailurus_model::{
+    DirectoryId, FormatLevel, NodeId, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter,
+};
 use ailurus_security::SecurityState;
 use ailurus_settings::TopicOverrides;
 
@@ -22,6 +24,7 @@ use crate::metadata::brokers::{BrokerRegistration, KnownBroker};
 use crate::metadata::change::{
     Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot,
 };
+use crate::metadata::features::FeatureLevels;
 use crate::metadata::moves::Plan;
 use crate::metadata::resource_configs::{NamedConfig, NamedConfigs, NamedKind};
 
@@ -114,6 +117,7 @@ pub struct ClusterState {
     /// Indexed by [`NamedKind`].
     named_configs: [NamedConfigs; 2],
     security: SecurityState,
+    features: FeatureLevels,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
@@ -277,10 +281,11 @@ impl ClusterState {
         Delta { changes: vec![Change::Snapshot(Box::new(self.snapshot()))] }
     }
 
-    /// Returns whether nothing but registrations of brokers has ever led to this state.
+    /// Returns whether nothing but registrations of brokers and levels of features has ever led to
+    /// this state.
     pub fn is_unused(&self) -> bool {
-        let registrations = ClusterState { revision: self.revision, brokers: self.brokers.clone(), ..Self::default() };
-        *self == registrations
+        let (brokers, features) = (self.brokers.clone(), self.features.clone());
+        *self == ClusterState { revision: self.revision, brokers, features, ..Self::default() }
     }
 
     /// Iterates over all topics, ordered by name.
@@ -346,6 +351,16 @@ impl ClusterState {
         &self.security
     }
 
+    /// Returns the levels of features.
+    pub fn features(&self) -> &FeatureLevels {
+        &self.features
+    }
+
+    /// Returns the format level of the cluster.
+    pub fn format_level(&self) -> FormatLevel {
+        self.features.format()
+    }
+
     /// Returns the lowest producer id that is still free.
     pub fn next_producer_id(&self) -> i64 {
         self.next_producer_id
@@ -387,6 +402,7 @@ impl ClusterState {
             plan: self.plan.clone(),
             named_configs: named(NamedKind::Group).chain(named(NamedKind::Subscription)).collect(),
             security: self.security.snapshot(),
+            features: self.features.snapshot(),
         }
     }
 
@@ -405,6 +421,7 @@ impl ClusterState {
         };
         snapshot.named_configs.iter().for_each(|named| state.named_configs[named.kind as usize].set(named));
         snapshot.security.iter().for_each(|change| state.security.apply(change));
+        snapshot.features.iter().for_each(|(name, level)| state.features.set(name, *level));
         for topic in &snapshot.topics {
             state.create_topic(TopicId(topic.id), &topic.name, topic.replication_factor, &topic.configs);
             let partition = |partition: &PartitionSnapshot| PartitionState {
@@ -442,6 +459,7 @@ impl ClusterState {
             broker_configs: self.broker_configs.clone(),
             named_configs: Default::default(),
             security: SecurityState::default(),
+            features: self.features.clone(),
             ..*self
         }
     }
@@ -501,6 +519,7 @@ impl ClusterState {
             }
             Change::NamedConfigSet(named) => self.named_configs[named.kind as usize].set(named),
             Change::Security(change) => self.security.apply(change),
+            Change::FeatureSet { name, level } => self.features.set(name, *level),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
             Change::Plan(change) => self.plan.apply(change),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),

@@ -4,26 +4,27 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::{NodeId, OwnerEpoch, ReplicaId};
+use ailurus_model::{FormatLevel, NodeId, OwnerEpoch, ReplicaId};
 use ailurus_partition::Partition;
 use ailurus_replica::ReplicaHost;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::{BrokerSettings, TopicOverrides};
-use ailurus_storage::{DataDir, Log, LogConfig, LogId, StorageError};
+use ailurus_storage::{DataDir, Log, LogConfig, LogId, StorageConfig, StorageError};
 
 use super::error::{NodeStartError, RescuePlan};
 use super::stores::Stores;
 use crate::controller::command::{Command, Reply};
-use crate::controller::{self, Controller};
+use crate::controller::{self, Controller, features};
 use crate::metadata::brokers::{Address, BrokerRegistration, Candidate};
 use crate::metadata::change::{CONTROLLER, CONTROLLER_REPLICA};
 use crate::metadata::state::ClusterState;
 use crate::node::housekeeping;
 use crate::node::identity::{self, Identity, IdentityError, PartialIdentity};
-use crate::node::options::{ClusterOptions, Rescue};
+use crate::node::options::{ClusterOptions, Peering, Rescue};
 use crate::peers::gateway::{Services, Stage};
 use crate::peers::joining::{self, Contacts, JoinRefused};
 use crate::peers::transport::Transport;
+use crate::upgrade::directory::DirectoryLevel;
 
 /// Value of `segment.bytes` for the controller's log.
 const CONTROLLER_SEGMENT_BYTES: u64 = 4 << 20;
@@ -36,6 +37,9 @@ pub(super) struct Bootstrapped {
     pub(super) identity: Identity,
     pub(super) hosts: Sharded<ReplicaHost>,
     pub(super) controller: Rc<Controller>,
+    /// The state that the controller has published. Publishing is paused.
+    pub(super) state: ClusterState,
+    pub(super) directory_level: DirectoryLevel,
 }
 
 /// The inputs of a start.
@@ -75,12 +79,21 @@ impl Bootstrap<'_> {
         }
         self.learn_addresses(&identity, &latest)?;
         self.prepare_rescue(&stores, &identity, &log, &latest).await?;
+        // A broker that is too old must not help to elect a controller, or get its log. The level
+        // may be uncommitted, so the registration corrects it.
+        self.transport.gateway.addresses.set_level(latest.format_level());
         drop(latest);
         let (hosts, controller) = self.open_controller(&identity, log).await?;
         let (host, storage) = (hosts.local(), stores.storage());
         let _repairing = rt::spawn(rt::TaskClass::Recovery, async move { host.repair_damage(&storage).await });
         self.register(&identity, &controller, is_new).await?;
-        Ok(Bootstrapped { stores, identity, hosts, controller })
+        let state = controller.pause();
+        let level = state.format_level();
+        features::check_broker(level, &self.options.release.levels).map_err(JoinRefused)?;
+        ailurus_settings::levels::check_start(&self.options.settings, level).map_err(JoinRefused)?;
+        let directory_level = DirectoryLevel::new(stores.data_dir.clone(), level).await?;
+        self.transport.gateway.addresses.set_level(level);
+        Ok(Bootstrapped { stores, identity, hosts, controller, state, directory_level })
     }
 
     /// Returns the broker id in the settings, if there is one.
@@ -99,7 +112,12 @@ impl Bootstrap<'_> {
     /// Opens the storage. If a journal is damaged and the cluster works without this broker, the
     /// broker sets its data aside and returns with an empty directory.
     async fn open_stores(&self) -> Result<Stores, NodeStartError> {
-        let config = &self.options.storage;
+        // An empty directory that may join a cluster must not be above the level of that cluster.
+        let may_join = |peering: &Peering| !peering.seeds.is_empty() || !peering.invitation_wait.is_zero();
+        let level_max = self.options.release.level_max();
+        let level_initial =
+            if self.options.peering.as_ref().is_some_and(may_join) { FormatLevel::FIRST } else { level_max };
+        let config = &StorageConfig { level_initial, level_max, ..self.options.storage.clone() };
         match Stores::open(config).await {
             Err(error @ StorageError::Corrupt { .. }) if self.rescue() == Rescue::No => {
                 let Ok(Some(stored)) = PartialIdentity::load(&config.dir, self.wanted()).await else {
@@ -244,6 +262,7 @@ impl Bootstrap<'_> {
         let (gateway, own) = (self.transport.gateway.clone(), identity.node);
         controller.start(move |delta| {
             delta.known_brokers().filter(|known| known.broker != own).for_each(|known| gateway.addresses.learn(known));
+            features::format_level_of(&delta.changes).into_iter().for_each(|level| gateway.addresses.set_level(level));
             async {}
         });
         Ok((hosts, controller))
@@ -258,13 +277,14 @@ impl Bootstrap<'_> {
         is_new: bool,
     ) -> Result<(), NodeStartError> {
         let (gateway, dir) = (&self.transport.gateway, &self.options.storage.dir);
-        let registration = Command::RegisterBroker(BrokerRegistration {
+        let registration = BrokerRegistration {
             broker: identity.node,
             directory: Some(identity.directory),
             endpoints: self.options.endpoints.clone(),
             rack: self.options.settings.config().broker_rack,
             address: self.transport.open_address(),
-        });
+        };
+        let registration = Command::RegisterBroker(registration.announcing(&self.options.release));
         let decide_here = async |command| match controller.submit(command, &self.options.settings, &[]).await {
             Ok(Reply::Refused(reason)) => Err(NodeStartError::Refused(JoinRefused(reason))),
             reply => reply.map(drop).map_err(|_| NodeStartError::Unavailable),

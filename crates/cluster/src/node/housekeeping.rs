@@ -14,6 +14,7 @@ use crate::metadata::state::ClusterState;
 use crate::peers::{gossip, invitations};
 use crate::shard::ClusterShard;
 use crate::shard::{damage, leading};
+use crate::upgrade;
 
 /// Starts the tasks of this shard. Shard 0 also has those of the broker as a whole.
 pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
@@ -34,6 +35,8 @@ pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
             rt::spawn(rt::TaskClass::Cluster, invitations::check_membership(gateway.clone(), cluster.views().local())),
             rt::spawn(rt::TaskClass::Cluster, balancer::run(cluster.clone())),
             rt::spawn(rt::TaskClass::Cluster, cores::run(cluster.clone())),
+            rt::spawn(rt::TaskClass::Cluster, upgrade::write_versions(cluster.clone())),
+            rt::spawn(rt::TaskClass::Cluster, upgrade::undo_preparations(cluster.clone())),
         ]);
     }
     tasks

@@ -35,7 +35,7 @@ pub use error::{NodeStartError, RescuePlan};
 
 use crate::balancing::{balancer, cores, measuring};
 use crate::controller::events::{Event, events};
-use crate::controller::{emptied, membership};
+use crate::controller::{emptied, features, membership};
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::state::ClusterState;
 use crate::node::options::ClusterOptions;
@@ -47,6 +47,7 @@ use crate::shard::leading;
 use crate::shard::status::Presence;
 use crate::shard::view::View;
 use crate::shard::{ClusterShard, Parts};
+use crate::upgrade;
 use bootstrap::{Bootstrap, Bootstrapped};
 
 /// Limit for the time that a start waits for partitions. A partition that cannot be opened is
@@ -74,7 +75,7 @@ pub fn start(options: ClusterOptions) -> rt::LocalBoxFuture<Result<Sharded<Clust
         assert_eq!(rt::this_shard(), ShardId(0), "the controller runs on shard 0");
         let peering = options.peering.as_ref();
         let cannot_listen = |error| NodeStartError::Listen(peering.expect("only listening can fail").listen, error);
-        let transport = Transport::start(peering).await.map_err(cannot_listen)?;
+        let transport = Transport::start(peering, options.release.level_max()).await.map_err(cannot_listen)?;
         match Box::pin(Bootstrap { options: &options, transport: &transport }.enter()).await {
             Ok(entered) => Ok(Box::pin(run(options, transport, entered)).await),
             Err(error) => {
@@ -87,8 +88,7 @@ pub fn start(options: ClusterOptions) -> rt::LocalBoxFuture<Result<Sharded<Clust
 
 /// The second half of a start: all shards take up the current state.
 async fn run(options: ClusterOptions, transport: Transport, entered: Bootstrapped) -> Sharded<ClusterShard> {
-    let Bootstrapped { stores, identity, hosts, controller } = entered;
-    let state = controller.pause();
+    let Bootstrapped { stores, identity, hosts, controller, state, directory_level } = entered;
     if state.broker(identity.node).is_none() {
         exit_as_decommissioned(identity.node);
     }
@@ -110,7 +110,7 @@ async fn run(options: ClusterOptions, transport: Transport, entered: Bootstrappe
     let cluster = Sharded::start(move |_| ClusterShard::new(own.clone(), options.clone(), parts, storage())).await;
     slots.stop().await;
     let (local, gateway) = (cluster.local(), transport.gateway.clone());
-    local.attach(transport, stores.data_dir);
+    local.attach(transport, directory_level);
     cluster.map(Lane::Cluster, move |local| take_up(local, cluster, &snapshot, &placed)).await;
 
     local.view().set_open_shards((0..rt::active_shards().into()).collect());
@@ -133,7 +133,7 @@ async fn activate_shards(options: &ClusterOptions, state: &ClusterState, node: N
     rt::set_active_shards(cores::desired_count(&settings).await);
 }
 
-/// Answers a request of another broker about the replicas of this one.
+/// Answers a request of another broker about the replicas or the data directory of this one.
 async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Content> {
     match request {
         PeerRequest::Positions(partitions) => {
@@ -144,6 +144,7 @@ async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Conten
             balancer::set_pace(&cluster, bytes_per_second).await;
             Some(encode(&bytes_per_second))
         }
+        PeerRequest::PrepareLevel(level) => Some(encode(&upgrade::prepare(&cluster, level).await)),
         _ => None,
     }
 }
@@ -169,6 +170,9 @@ async fn finish_opening(local: Rc<ClusterShard>) {
 /// broker.
 async fn publish(cluster: Rc<ClusterShard>, delta: Arc<Delta>) {
     exit_if_superseded(&cluster, &delta);
+    if let Some(level) = features::format_level_of(&delta.changes) {
+        upgrade::adopt(&cluster, level).await;
+    }
     let _placing = cluster.balancing().placing.acquire(1).await;
     let gateway = cluster.gateway().expect("this is shard 0");
     delta.known_brokers().for_each(|known| gateway.addresses.learn(known));
@@ -208,6 +212,7 @@ fn exit_if_superseded(cluster: &ClusterShard, delta: &Delta) {
 /// Hands all leaderships to other brokers, as far as they can take them. This is the first step of
 /// a stop: clients must still be served, so that they learn of the new leaders.
 pub async fn hand_over(cluster: Sharded<ClusterShard>) {
+    upgrade::before_stop(&cluster.local()).await;
     cluster.local().set_presence(Presence::Stopping).await;
     let until_done = async |local: Rc<ClusterShard>| {
         let logs = || {

@@ -8,6 +8,7 @@ use ailurus_settings::BrokerSettings;
 use ailurus_storage::StorageConfig;
 
 use crate::metadata::brokers::{Address, RegisteredEndpoint};
+use crate::metadata::release::Release;
 use crate::shard::limits::ClientLimits;
 
 /// The usual value of [`Peering::retry_pause`].
@@ -18,6 +19,8 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
 pub struct ClusterOptions {
     /// The broker's settings as of the start, without those altered at run time.
     pub settings: Arc<BrokerSettings>,
+    /// The program that the broker runs.
+    pub release: Release,
     /// Configuration of the storage, including the data directory.
     pub storage: StorageConfig,
     /// Memory limits of each shard for the state it keeps about clients.

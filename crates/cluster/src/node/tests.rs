@@ -21,8 +21,14 @@ async fn count_turns(turns: Rc<Cell<u64>>) {
 fn tasks_that_background_tasks_have_spawned_end_before_the_services_stop() {
     let test = || async {
         let (settings, storage) = (Arc::default(), StorageConfig::tiny("/data"));
-        let options =
-            ClusterOptions { settings, storage, limits: Default::default(), peering: None, endpoints: vec![] };
+        let options = ClusterOptions {
+            release: Default::default(),
+            settings,
+            storage,
+            limits: Default::default(),
+            peering: None,
+            endpoints: vec![],
+        };
         let local = super::start(options).await.unwrap().local();
         let turns = Rc::new(Cell::new(0));
         let child = rt::spawn(TaskClass::Cluster, count_turns(turns.clone()));

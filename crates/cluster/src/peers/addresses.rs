@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_model::{DirectoryId, NodeId, ReplicaId, Revision, ShardId};
+use ailurus_model::{DirectoryId, FormatLevel, NodeId, ReplicaId, Revision, ShardId};
 use ailurus_rpc::{self as rpc, Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
 
@@ -61,6 +61,13 @@ impl Addresses {
         self.known.borrow_mut().remove(&broker);
         for shard in 0..rt::shard_count() {
             drop(self.rpcs.on(ShardId(shard), Lane::Cluster, move |rpc| rpc.remove_broker(broker)));
+        }
+    }
+
+    /// Lets all shards refuse the brokers that do not support `level`.
+    pub(crate) fn set_level(&self, level: FormatLevel) {
+        for shard in 0..rt::shard_count() {
+            drop(self.rpcs.on(ShardId(shard), Lane::Cluster, move |rpc| rpc.set_level(level)));
         }
     }
 

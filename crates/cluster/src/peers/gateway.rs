@@ -8,15 +8,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_model::{NodeId, Revision};
+use ailurus_model::{FormatLevel, NodeId, Revision};
 use ailurus_rpc::{self as rpc, CallError, Channel, Content, Peer, Received, Rpc};
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_settings::BrokerSettings;
 
 use super::addresses::{Addresses, anonymous, to_rpc};
-use super::gossip;
 use super::messages::{MemberBroker, PeerRequest, ProbeResponse, Standing, SubmitOutcome, call, encode};
+use super::{gossip, levels};
 use crate::controller::command::{Command, Reply};
+use crate::controller::features::{self, FeatureRefusal};
 use crate::controller::membership;
 use crate::controller::{Controller, Unavailable};
 use crate::metadata::brokers::{Address, Candidate};
@@ -43,6 +44,8 @@ pub(crate) struct Gateway {
     pub(crate) addresses: Rc<Addresses>,
     /// The pause between two attempts of a start.
     pub(crate) retry_pause: Duration,
+    /// The highest format level of this broker.
+    level_max: FormatLevel,
     /// Opens connections without an identity, which any broker accepts, even this one.
     visitor: Rpc,
     stage: RefCell<Stage>,
@@ -79,6 +82,7 @@ impl Gateway {
             process: rt::random_u64(),
             addresses: Rc::new(Addresses::new(rpcs)),
             retry_pause,
+            level_max: config.level_max,
             visitor: Rpc::new(config, anonymous()),
             stage: RefCell::new(Stage::Closed),
             invitation: RefCell::default(),
@@ -90,7 +94,8 @@ impl Gateway {
         let serving = gateway.clone();
         rpcs.local().on_requests(Channel::Controller, move |connection, request, _| {
             let (gateway, is_member) = (serving.clone(), connection.remote().broker.cluster.is_some());
-            Box::pin(async move { gateway.serve(request, is_member).await.unwrap_or_default() })
+            let level_max = connection.level_max();
+            Box::pin(async move { gateway.serve(request, is_member, level_max).await.unwrap_or_default() })
         });
         gateway
     }
@@ -139,13 +144,19 @@ impl Gateway {
         None
     }
 
-    async fn serve(&self, request: Received, is_member: bool) -> Option<Content> {
+    /// Serves the request of a broker that supports the format levels up to `level_max`.
+    async fn serve(&self, request: Received, is_member: bool, level_max: FormatLevel) -> Option<Content> {
         Some(match self.accept(&request, is_member)? {
             PeerRequest::Probe => encode(&self.profile()?),
             PeerRequest::Invite { broker, seeds } => {
                 self.invitation.replace(Some((broker, seeds)));
                 self.invited.notify_all();
                 encode(&self.profile()?)
+            }
+            PeerRequest::Command { command: Command::Admit(_), .. }
+                if let Some(outcome) = self.turn_away(level_max) =>
+            {
+                encode(&outcome)
             }
             PeerRequest::Command { command, forward: true } => {
                 encode(&self.deliver(&*self.services()?, &command).await)
@@ -158,11 +169,26 @@ impl Gateway {
                 encode(&gossip::answer(&view, self.process, known).await)
             }
             PeerRequest::StatusOf(broker, known) => encode(&gossip::relay(&self.addresses, broker, known).await?),
-            request @ (PeerRequest::Positions(_) | PeerRequest::Load { .. } | PeerRequest::Pace(_)) => {
+            request @ (PeerRequest::Positions(_)
+            | PeerRequest::Load { .. }
+            | PeerRequest::Pace(_)
+            | PeerRequest::PrepareLevel(_)) => {
                 let (_, service) = self.services()?.running.clone()?;
                 service(request).await?
             }
         })
+    }
+
+    /// Returns the answer for a candidate that may be too old. A candidate names no release, so the
+    /// first broker that it asks checks the level in its handshake.
+    fn turn_away(&self, level_max: FormatLevel) -> Option<SubmitOutcome> {
+        let services = self.services().filter(|_| level_max < self.level_max)?;
+        if services.running.is_none() {
+            return Some(SubmitOutcome::NotDelivered);
+        }
+        let level = services.controller.state().format_level();
+        let reason = features::check_broker(level, &(FormatLevel::FIRST..=level_max)).err()?;
+        Some(SubmitOutcome::Decided(Reply::Refused(reason), Revision(0)))
     }
 
     fn profile(&self) -> Option<ProbeResponse> {
@@ -223,7 +249,10 @@ impl Gateway {
         };
         let decided = async {
             if controller.state().nodes().len() == 0 && !services.identity.founders.is_empty() {
-                controller.submit(Command::Found(services.identity.founders.clone()), &settings, &[]).await?;
+                controller.submit(self.founding(&services.identity).await, &settings, &[]).await?;
+            }
+            if let Err(refusal) = self.prepare_level(services, command, &settings).await {
+                return Ok(SubmitOutcome::Decided(Reply::Features(Err(refusal)), Revision(0)));
             }
             if let Some(reason) = self.rival(controller, command).await {
                 return Ok(SubmitOutcome::Decided(Reply::Refused(reason), Revision(0)));
@@ -235,6 +264,35 @@ impl Gateway {
             )
         };
         decided.await.unwrap_or(SubmitOutcome::Unknown)
+    }
+
+    /// Returns the command that founds the cluster, at the highest level that its founders support.
+    async fn founding(&self, own: &Identity) -> Command {
+        let others = own.founders.iter().filter(|founder| founder.broker != own.node);
+        let level = levels::common_level(self.level_max, others.map(|it| self.visit(&it.address)).collect()).await;
+        Command::Found(own.founders.clone(), level)
+    }
+
+    /// Lets all running brokers prepare their data directories, if `command` would raise the format
+    /// level. This broker is the last one, so that a refusal leaves its directory unchanged.
+    async fn prepare_level(
+        &self,
+        services: &Services,
+        command: &Command,
+        settings: &BrokerSettings,
+    ) -> Result<(), FeatureRefusal> {
+        let (Command::UpdateFeatures(updates), Some((_, service))) = (command, &services.running) else {
+            return Ok(());
+        };
+        let changes = features::update(&services.controller.state(), &settings.config(), updates)?;
+        let Some(level) = features::format_level_of(&changes) else { return Ok(()) };
+        let own = services.identity.node;
+        let others = self.addresses.all().into_iter().map(|known| known.broker).filter(|broker| *broker != own);
+        let others = others.map(|broker| (broker, self.addresses.peer(broker))).collect();
+        levels::prepare(others, level).await?;
+        let response = service(PeerRequest::PrepareLevel(level)).await.expect("a running broker serves this request");
+        let prepared: Result<(), String> = postcard::from_bytes(&response.head).expect("it was just encoded");
+        prepared.map_err(|why| FeatureRefusal::Unprepared(levels::unprepared(own, level, &why)))
     }
 
     /// Returns the reason for a refusal if `command` claims a broker id or an address that another

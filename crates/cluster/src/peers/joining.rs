@@ -186,6 +186,9 @@ pub(crate) async fn register(
         }
     };
     while rt::timeout(gateway.retry_pause, services.controller.until_revision(revision)).await.is_err() {
+        // The controller may run an older release, if a level at the end of this log was not
+        // committed.
+        gateway.addresses.set_level(services.controller.state().format_level());
         fellows(gateway, &services.identity, &contacts)?;
         contacts.pause("the controller has not sent its log yet; it must be able to reach this broker").await;
     }

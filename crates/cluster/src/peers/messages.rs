@@ -1,9 +1,10 @@
 //! The requests between brokers and their responses, in postcard's encoding. New variants are only
-//! added at the end. Any other change needs a new version of the protocol between brokers.
+//! added at the end, with the next format level. A request is never sent to a broker whose release
+//! does not support its level.
 
 use std::time::Duration;
 
-use ailurus_model::{DirectoryId, Index, NodeId, Offset, ReplicaId, Revision, Term, TopicIdPartition};
+use ailurus_model::{DirectoryId, FormatLevel, Index, NodeId, Offset, ReplicaId, Revision, Term, TopicIdPartition};
 use ailurus_rpc::{CallError, Channel, Content, Peer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -26,7 +27,7 @@ pub(crate) enum PeerRequest {
     /// Asks who the broker is. The response is a [`ProbeResponse`].
     Probe,
     /// A command, which the broker decides if it is the controller. With `forward`, it otherwise
-    /// forwards the command to the controller. The response is an [`SubmitOutcome`].
+    /// forwards the command to the controller. The response is a [`SubmitOutcome`].
     Command { command: Command, forward: bool },
     /// Asks for news since the [`StatusMark`]. The response is a [`StatusUpdate`]. Without news it
     /// is sent after a while.
@@ -43,9 +44,27 @@ pub(crate) enum PeerRequest {
     Load { age_max: Duration, skip: usize },
     /// Sets the bytes per second at which moves copy to the broker. The response repeats them.
     Pace(u64),
+    /// Asks the broker to give its data directory the version of a format level that is about to
+    /// be decided. The response is a `Result<(), String>`.
+    PrepareLevel(FormatLevel),
 }
 
 impl PeerRequest {
+    /// Returns the format level from which brokers can decode the request and its response.
+    fn level(&self) -> FormatLevel {
+        match self {
+            PeerRequest::Command { command, .. } => command.level(),
+            PeerRequest::Probe
+            | PeerRequest::Status(_)
+            | PeerRequest::Positions(_)
+            | PeerRequest::StatusOf(..)
+            | PeerRequest::Invite { .. }
+            | PeerRequest::Load { .. }
+            | PeerRequest::Pace(_) => FormatLevel::FIRST,
+            PeerRequest::PrepareLevel(_) => FormatLevel::SECOND,
+        }
+    }
+
     /// Returns whether the request is served. `is_member` says that the sender has presented the
     /// cluster id.
     pub(crate) fn is_allowed(&self, is_member: bool) -> bool {
@@ -56,7 +75,8 @@ impl PeerRequest {
             | PeerRequest::Positions(_)
             | PeerRequest::StatusOf(..)
             | PeerRequest::Load { .. }
-            | PeerRequest::Pace(_) => is_member,
+            | PeerRequest::Pace(_)
+            | PeerRequest::PrepareLevel(_) => is_member,
         }
     }
 }
@@ -170,6 +190,10 @@ pub(crate) async fn call<T: DeserializeOwned>(
     request: &PeerRequest,
     time_max: Duration,
 ) -> Result<T, CallError> {
+    let level = request.level();
+    if level > FormatLevel::FIRST && peer.connection().is_none_or(|connection| connection.level_max() < level) {
+        return Err(CallError::Unserved);
+    }
     let request = encode(request);
     // The refusals in a reply repeat names of the command.
     let bytes_max = RESPONSE_BYTES_MAX.saturating_add(u32::try_from(4 * request.bytes()).unwrap_or(u32::MAX));

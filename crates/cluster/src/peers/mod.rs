@@ -3,8 +3,8 @@
 //!
 //! `messages` has the requests, `addresses` knows where the other brokers are, `gateway` serves
 //! requests and forwards commands to the controller, `founding` decides how a new cluster begins,
-//! `joining` makes a starting broker a member, `gossip` collects the status of other brokers, and
-//! `invitations` looks after the unreachable ones.
+//! `joining` makes a starting broker a member, `gossip` collects the status of other brokers,
+//! `invitations` looks after the unreachable ones, and `levels` prepares a format level.
 
 pub(crate) mod addresses;
 mod founding;
@@ -12,5 +12,6 @@ pub(crate) mod gateway;
 pub(crate) mod gossip;
 pub(crate) mod invitations;
 pub(crate) mod joining;
+mod levels;
 pub(crate) mod messages;
 pub(crate) mod transport;

@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::io;
 use std::rc::Rc;
 
+use ailurus_model::FormatLevel;
 use ailurus_replica::{ReplicaHost, RpcNetwork};
 use ailurus_rpc::{self as rpc, Rpc, Server};
 use ailurus_rt::{self as rt, Lane, Sharded};
@@ -42,7 +43,7 @@ pub(crate) struct Transport {
 impl Transport {
     /// Begins to listen for other brokers, if there is `peering`. A port that is closed for a
     /// single broker is only reserved, until [`Transport::open_reserved`].
-    pub(crate) async fn start(peering: Option<&Peering>) -> io::Result<Transport> {
+    pub(crate) async fn start(peering: Option<&Peering>, level_max: FormatLevel) -> io::Result<Transport> {
         let listener = match peering {
             Some(peering) => Some(rt::Listener::bind(peering.listen).await?),
             None => None,
@@ -52,7 +53,8 @@ impl Transport {
             address => address,
         });
         let protection = peering.map(|peering| peering.protection.clone()).unwrap_or_default();
-        let of_visitor = rpc::RpcConfig { pause_max: CONNECT_PAUSE_MAX, protection, ..rpc::RpcConfig::default() };
+        let of_visitor =
+            rpc::RpcConfig { pause_max: CONNECT_PAUSE_MAX, level_max, protection, ..rpc::RpcConfig::default() };
         let config = rpc::RpcConfig { queue_bytes_max: QUEUE_BYTES_MAX, ..of_visitor.clone() };
         let identity = anonymous();
         let rpcs = Sharded::start(move |_| Rpc::new(config.clone(), identity.clone())).await;

@@ -37,15 +37,18 @@ use ailurus_rpc::{Peer, Rpc};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_security::acl::{Authorizer, Caller, Operation, ResourceType};
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, TelemetrySubscription, TopicConfig};
-use ailurus_storage::{DataDir, Storage};
+use ailurus_storage::Storage;
 
 use crate::balancing::shard_state::Balancing;
 use crate::controller::audit_topic;
 use crate::controller::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
+use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
 use crate::controller::orders::Order;
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{Controller, QuorumView, Unavailable};
 use crate::metadata::change::{CONTROLLER, Delta};
+use crate::metadata::features::Feature;
+use crate::metadata::release::Release;
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::state::{ClusterState, PartitionState, Topic};
 use crate::node::identity::Identity;
@@ -57,6 +60,7 @@ use crate::shard::limits::ClientLimits;
 use crate::shard::reconciler::Reconciler;
 use crate::shard::status::{BrokerStatus, PartitionStatus, Presence};
 use crate::shard::view::View;
+use crate::upgrade::directory::DirectoryLevel;
 
 /// Time within which other brokers must tell the positions of their replicas.
 const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
@@ -89,7 +93,7 @@ pub struct ClusterShard {
     host: Rc<ReplicaHost>,
     rpc: Rc<Rpc>,
     /// The way to the controller and the lock on the data directory. Only shard 0 has them.
-    attached: OnceCell<(Transport, Rc<DataDir>)>,
+    attached: OnceCell<(Transport, DirectoryLevel)>,
     /// Background tasks, which run until the partitions are closed.
     background: RefCell<Vec<rt::Task<()>>>,
 }
@@ -130,8 +134,8 @@ impl ClusterShard {
     }
 
     /// Gives shard 0 the parts that only it has. Must be called once, before the service is used.
-    pub(crate) fn attach(&self, transport: Transport, data_dir: Rc<DataDir>) {
-        assert!(self.attached.set((transport, data_dir)).is_ok(), "a service starts once");
+    pub(crate) fn attach(&self, transport: Transport, directory: DirectoryLevel) {
+        assert!(self.attached.set((transport, directory)).is_ok(), "a service starts once");
     }
 
     /// Sets the handle to this service on all shards. Must be called once, before the service is
@@ -143,6 +147,16 @@ impl ClusterShard {
     /// Returns the id of this broker.
     pub fn node(&self) -> NodeId {
         self.identity.node
+    }
+
+    /// Returns the program that this broker runs.
+    pub fn release(&self) -> &Release {
+        &self.options.release
+    }
+
+    /// Returns the level of a feature that is in effect.
+    pub fn feature_level(&self, feature: Feature) -> i16 {
+        self.state().features().level(feature, &self.settings())
     }
 
     /// Returns the cluster's id.
@@ -453,6 +467,14 @@ impl ClusterShard {
         alter_configs(&self.state(), &self.layers(), change).map(|_| ())
     }
 
+    /// Validates updates of features without applying them. Returns whether they change anything.
+    ///
+    /// # Errors
+    /// The reason for which the updates would be refused.
+    pub fn check_features(&self, updates: &[FeatureUpdate]) -> Result<bool, FeatureRefusal> {
+        features::update(&self.state(), &self.settings(), updates).map(|changes| !changes.is_empty())
+    }
+
     /// Validates a request for more partitions without creating them.
     ///
     /// # Errors
@@ -518,6 +540,11 @@ impl ClusterShard {
     /// Returns this broker's part of the controller if this is shard 0.
     pub(crate) fn controller(&self) -> Option<Rc<Controller>> {
         Some(self.gateway()?.services()?.controller.clone())
+    }
+
+    /// Returns the data directory with its format level. Must be called on shard 0.
+    pub(crate) fn directory_level(&self) -> &DirectoryLevel {
+        &self.attached.get().expect("this is shard 0").1
     }
 
     /// Returns the gateway if this is shard 0.

@@ -214,6 +214,7 @@ async fn boot() -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let settings = Arc::new(BrokerSettings::default());
     node::start(ClusterOptions {
+        release: Default::default(),
         settings,
         storage: StorageConfig::tiny("/data"),
         limits: Default::default(),
@@ -253,7 +254,7 @@ async fn client(cluster: Sharded<ClusterShard>, world: Shared, client: usize) {
 async fn register_other_broker(cluster: Sharded<ClusterShard>) {
     let (broker, directory) = (NodeId(2), Some(DirectoryId(2)));
     let registration = BrokerRegistration { broker, directory, endpoints: vec![], address: None, rack: None };
-    cluster.local().submit(Command::RegisterBroker(registration)).await.unwrap();
+    cluster.local().submit(Command::RegisterBroker(registration.announcing(&Default::default()))).await.unwrap();
 }
 
 /// The state of one shard as seen by its clients.

@@ -34,6 +34,7 @@ struct Known {
 async fn live(known: Rc<RefCell<Known>>) {
     let storage = StorageConfig::tiny("/data");
     let options = ClusterOptions {
+        release: Default::default(),
         settings: Arc::default(),
         storage,
         limits: Default::default(),

@@ -34,9 +34,16 @@ const RECORDS: i64 = 40;
 async fn boot() -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let (settings, storage) = (Arc::new(BrokerSettings::default()), StorageConfig::tiny("/data"));
-    node::start(ClusterOptions { settings, storage, limits: Default::default(), peering: None, endpoints: vec![] })
-        .await
-        .unwrap()
+    node::start(ClusterOptions {
+        release: Default::default(),
+        settings,
+        storage,
+        limits: Default::default(),
+        peering: None,
+        endpoints: vec![],
+    })
+    .await
+    .unwrap()
 }
 
 fn create(name: &str, partitions: i32) -> Command {

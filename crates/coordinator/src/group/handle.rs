@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
-use ailurus_model::{PartitionId, Revision, ShardId, TopicIdPartition};
+use ailurus_model::{FormatLevel, PartitionId, Revision, ShardId, TopicIdPartition};
 use ailurus_rt::{Lane, Sharded};
 use ailurus_stm::routing;
 use ailurus_stm::{Now, Refuse};
@@ -28,6 +28,7 @@ use crate::group::request::{
     LeaveReply, LeaveRequest, ListFilter, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
 };
 use crate::group::stm::GroupStm;
+use crate::pattern::RegexPattern;
 
 /// A handle to the groups of the whole broker. It can be copied freely and used on any shard.
 #[derive(Clone, Copy)]
@@ -124,6 +125,9 @@ impl Groups {
         let (group_id, known) = (request.group_id.clone(), self.known());
         let heartbeat = move |part: Rc<GroupCoordinator>, runtime: Rc<GroupRuntime>| async move {
             part.until_known(known).await?;
+            if let Some(Err(refusal)) = request.regex.as_ref().map(|regex| check_level(part.cluster(), regex)) {
+                return Ok(Err(refusal));
+            }
             runtime.ask(|stm, now, effects| stm.consumer_heartbeat(now, request, effects)).await
         };
         self.on_part(&group_id, heartbeat).await?
@@ -386,4 +390,16 @@ async fn ask_all<T, R>(
         answers.push(answer);
     }
     answers
+}
+
+/// Checks that all brokers of the cluster's format level read `regex` alike. The group itself
+/// refuses an expression that is malformed.
+fn check_level(cluster: &ClusterShard, regex: &str) -> Result<(), GroupRefusal> {
+    let level = cluster.state().format_level();
+    if level >= FormatLevel::SECOND {
+        return Ok(());
+    }
+    let Err(why) = level.allows(RegexPattern::level_to_store(regex), "this regular expression") else { return Ok(()) };
+    let refusal = GroupRefusal::new(CoordinatorError::InvalidRegularExpression, why);
+    RegexPattern::compile(regex, cluster.settings().max_regex_bytes as usize).map_or(Ok(()), |_| Err(refusal))
 }

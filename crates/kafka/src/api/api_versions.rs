@@ -1,6 +1,8 @@
 //! Handles ApiVersions: returns the APIs that this broker serves, and the levels of Kafka's
 //! features (KIP-584). Every client may send this request at any time, so it must be cheap.
 
+use ailurus_cluster::ClusterShard;
+use ailurus_cluster::metadata::features::Feature;
 use ailurus_wire::api_versions::{
     ApiVersion, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };
@@ -25,6 +27,7 @@ fn served() -> Vec<ApiVersion> {
                 | ApiKey::DescribeBalance
                 | ApiKey::AlterBalance
                 | ApiKey::DescribeThrottling
+                | ApiKey::DescribeUpgrade
         )
     });
     let version = |api: &ApiKey| {
@@ -45,53 +48,40 @@ fn advertised(shard: &KafkaShard) -> Vec<ApiVersion> {
     apis
 }
 
-/// The level of `metadata.version` that Kafka calls 4.0-IV3. Tools derive the broker's version from
-/// it. Kafka 4.0 is the latest release of which this broker serves all versions of the APIs that
-/// producers, consumers and groups use. `inter.broker.protocol.version` names the same release.
-const METADATA_VERSION: i16 = 25;
-
-/// Kafka's features that are switched on by their level, each with the highest level that this
-/// broker supports. The lowest one is 0.
-const FEATURES: [(&str, i16); 6] = [
-    ("eligible.leader.replicas.version", 0),
-    ("group.version", 1),
-    ("kraft.version", 0),
-    ("share.version", 1),
-    ("streams.version", 0),
-    (TRANSACTION_VERSION, 2),
-];
-
-/// The only feature whose level is a setting.
-const TRANSACTION_VERSION: &str = "transaction.version";
-
 /// Returns the range of levels that this broker supports for each feature. Clients that use
 /// ApiVersions below version 4 treat a lowest level of 0 as an error (KAFKA-17011), so features
 /// with that level are left out for them.
-fn supported_features(version: i16) -> Vec<SupportedFeatureKey> {
-    let feature =
-        |name, min_version, max_version| SupportedFeatureKey { name: Str::from_static(name), min_version, max_version };
-    let mut features = vec![feature("metadata.version", METADATA_VERSION, METADATA_VERSION)];
-    if version >= 4 {
-        features.extend(FEATURES.map(|(name, level)| feature(name, 0, level)));
-    }
-    features
+fn supported_features(cluster: &ClusterShard, version: i16) -> Vec<SupportedFeatureKey> {
+    let supported = |feature: Feature| {
+        let (min_version, max_version) = feature.supported(cluster.release()).into_inner();
+        SupportedFeatureKey { name: Str::from_static(feature.name()), min_version, max_version }
+    };
+    Feature::ALL.into_iter().map(supported).filter(|feature| version >= 4 || feature.min_version > 0).collect()
 }
 
 /// Returns the levels that are in force. As in Kafka, a feature at level 0 is left out.
-fn finalized_features(transaction_version: i16) -> Vec<FinalizedFeatureKey> {
-    let in_force =
-        FEATURES.map(|(name, most)| (name, if name == TRANSACTION_VERSION { transaction_version } else { most }));
-    let levels = [("metadata.version", METADATA_VERSION)].into_iter().chain(in_force).filter(|(_, level)| *level > 0);
-    let feature = |(name, level)| FinalizedFeatureKey {
-        name: Str::from_static(name),
-        min_version_level: level,
-        max_version_level: level,
+fn finalized_features(cluster: &ClusterShard) -> Vec<FinalizedFeatureKey> {
+    let finalized = |feature: Feature| {
+        let (name, level) = (Str::from_static(feature.name()), cluster.feature_level(feature));
+        (level > 0).then_some(FinalizedFeatureKey { name, min_version_level: level, max_version_level: level })
     };
-    levels.map(feature).collect()
+    Feature::ALL.into_iter().filter_map(finalized).collect()
 }
 
 pub(crate) async fn api_versions(request: &mut RequestContext, body: ApiVersionsRequest) -> ApiVersionsResponse {
-    respond(request.shard(), request.origin(), request.version(), &body)
+    let response = respond(request.shard(), request.origin(), request.version(), &body);
+    if response.error_code == ErrorCode::None && is_misdirected(request.shard(), &body) {
+        return ApiVersionsResponse { error_code: ErrorCode::RebootstrapRequired, ..Default::default() };
+    }
+    response
+}
+
+/// Returns whether the client has reached another cluster or broker than it meant to (KIP-1242). As
+/// in Kafka, a client learns this only after it has authenticated. Each node of this broker stands
+/// in for the others.
+fn is_misdirected(shard: &KafkaShard, body: &ApiVersionsRequest) -> bool {
+    let is_here = || shard.nodes().ids().any(|id| id == body.node_id);
+    body.cluster_id.as_ref().is_some_and(|id| **id != *shard.cluster().cluster_id() || !is_here())
 }
 
 /// Answers a request, also one of a client that has not authenticated yet.
@@ -101,8 +91,8 @@ pub(crate) fn respond(
     version: i16,
     body: &ApiVersionsRequest,
 ) -> ApiVersionsResponse {
-    let named = |text: &str| is_software_name(text);
-    if version >= 3 && !(named(&body.client_software_name) && named(&body.client_software_version)) {
+    let is_named = is_software_name(&body.client_software_name) && is_software_name(&body.client_software_version);
+    if version >= 3 && !is_named || body.cluster_id.is_some() != (body.node_id != -1) {
         return ApiVersionsResponse { error_code: ErrorCode::InvalidRequest, ..Default::default() };
     }
     if version >= 3 {
@@ -110,10 +100,10 @@ pub(crate) fn respond(
     }
     ApiVersionsResponse {
         api_keys: advertised(shard),
-        supported_features: supported_features(version),
+        supported_features: supported_features(shard.cluster(), version),
         // Clients keep the levels of the highest epoch that they have seen.
         finalized_features_epoch: shard.cluster().state().revision().0 as i64,
-        finalized_features: finalized_features(shard.cluster().settings().transaction_version),
+        finalized_features: finalized_features(shard.cluster()),
         ..Default::default()
     }
 }

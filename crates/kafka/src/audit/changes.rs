@@ -41,9 +41,10 @@ impl CommandItems {
             Command::Orders(all, _) => all.len(),
             Command::RecoverPartitions(all) => all.len(),
             Command::Security(all) => all.len(),
+            Command::UpdateFeatures(all) => all.len(),
             Command::RegisterBroker(_)
             | Command::ReserveProducerIds(_)
-            | Command::Found(_)
+            | Command::Found(..)
             | Command::Admit(_)
             | Command::RenewReplicas(_)
             | Command::KeepOnly(_)
@@ -62,6 +63,9 @@ impl CommandItems {
             Command::Orders(all, _) => ordered(&all[place], state),
             Command::RecoverPartitions(all) => of_partition("Recover", all[place].0, &[all[place].1], state),
             Command::Security(all) => secured(&all[place]),
+            Command::UpdateFeatures(all) => {
+                change("UpdateFeature", "Feature", &all[place].name, json!({ "level": all[place].level }))
+            }
             _ => unreachable!("only brokers send the other commands, which have no items"),
         }
     }
@@ -78,6 +82,7 @@ pub(super) fn outcome(reply: &Reply, place: usize) -> Option<Result<(), String>>
         Reply::Orders(all) => all.get(place)?.as_ref().map(drop).map_err(explained),
         Reply::Configs(all) => all.get(place)?.clone().map_err(|refusal| errors::of_config(refusal).1),
         Reply::Security(all) => all.get(place)?.as_ref().map(drop).map_err(ToString::to_string),
+        Reply::Features(outcome) => outcome.clone().map_err(|refusal| errors::of_features(refusal).1),
         _ => return None,
     })
 }

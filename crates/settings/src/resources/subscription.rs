@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_model::FormatLevel;
 use regex_lite::Regex;
 
 use crate::re2::RegexError;
@@ -93,6 +94,17 @@ impl TelemetrySubscription {
         Ok(TelemetrySubscription { config, conditions })
     }
 
+    /// Returns the format level from which brokers compile the conditions in the checked `texts`.
+    /// Those of the first level translate no expression.
+    pub fn level_to_store(texts: &Texts) -> FormatLevel {
+        let Ok(subscription) = TelemetrySubscription::new(texts) else { return FormatLevel::FIRST };
+        let conditions = parse(&subscription.config.conditions).expect("the conditions were just compiled");
+        match conditions.values().all(|expression| as_written(expression, CAPTURING_BYTES_MAX).is_ok()) {
+            true => FormatLevel::FIRST,
+            false => FormatLevel::SECOND,
+        }
+    }
+
     /// Returns whether a client meets all conditions. `property` returns the client's properties.
     pub fn matches<'a>(&self, property: impl Fn(ClientProperty) -> &'a str) -> bool {
         self.conditions.iter().all(|(name, regex)| regex.is_match(property(*name)))
@@ -118,13 +130,17 @@ fn parse(conditions: &[String]) -> Result<BTreeMap<ClientProperty, &str>, String
 /// `\Q...\E` and `\p{Lu}`.
 fn whole_match(expression: &str, bytes_max: usize) -> Result<Regex, RegexError> {
     let build = |text: &str| re2::build(text, bytes_max);
-    let as_written = |text: &str| re2::build(text, bytes_max.min(CAPTURING_BYTES_MAX));
-    // The expression is first compiled alone, because `a)(b` would be valid within parentheses.
-    let regex = as_written(expression).and_then(|_| as_written(&format!("^(?:{expression})$")));
+    let regex = as_written(expression, bytes_max.min(CAPTURING_BYTES_MAX));
     regex.or_else(|error| match re2::translate(expression, bytes_max) {
         Ok(translation) if !translation.differs_in_java => build(&format!("^(?:{})$", translation.text)),
         _ => Err(error),
     })
+}
+
+/// Compiles an expression in the syntax of `regex_lite`, so that it matches only a whole text.
+fn as_written(expression: &str, bytes_max: usize) -> Result<Regex, RegexError> {
+    // The expression is first compiled alone, because `a)(b` would be valid within parentheses.
+    re2::build(expression, bytes_max).and_then(|_| re2::build(&format!("^(?:{expression})$"), bytes_max))
 }
 
 #[cfg(test)]

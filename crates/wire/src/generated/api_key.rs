@@ -108,6 +108,8 @@ pub enum ApiKey {
     AlterUserScramCredentials = 51,
     /// Describes the quorum of the cluster's metadata log (KIP-595).
     DescribeQuorum = 55,
+    /// Changes the finalized levels of features (KIP-584): all of them, or none.
+    UpdateFeatures = 57,
     /// Returns the brokers or the controllers (KIP-700).
     DescribeCluster = 60,
     /// Returns the producers that partitions remember.
@@ -160,6 +162,9 @@ pub enum ApiKey {
     AlterBalance = 30004,
     /// Only Ailurus has this request. It lists the clients that one broker throttles.
     DescribeThrottling = 30008,
+    /// Only Ailurus has this request. It describes the format level of the cluster, and the
+    /// releases of its brokers.
+    DescribeUpgrade = 30009,
     /// Only Ailurus has this request. It lists roles with their members.
     DescribeRoles = 30010,
     /// Only Ailurus has this request. It adds members to a role and removes members from it.
@@ -217,6 +222,7 @@ impl ApiKey {
         ApiKey::DescribeUserScramCredentials,
         ApiKey::AlterUserScramCredentials,
         ApiKey::DescribeQuorum,
+        ApiKey::UpdateFeatures,
         ApiKey::DescribeCluster,
         ApiKey::DescribeProducers,
         ApiKey::DescribeTransactions,
@@ -240,6 +246,7 @@ impl ApiKey {
         ApiKey::DescribeBalance,
         ApiKey::AlterBalance,
         ApiKey::DescribeThrottling,
+        ApiKey::DescribeUpgrade,
         ApiKey::DescribeRoles,
         ApiKey::AlterRoles,
         ApiKey::ExplainAccess,
@@ -248,7 +255,7 @@ impl ApiKey {
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 71] = &[
+        pub(crate) const FACTS: &[Facts; 73] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9) },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 17), flexible: Some(12) },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6) },
@@ -263,7 +270,7 @@ Facts { name: "SyncGroup", versions: (0, 5), advertised: (0, 5), flexible: Some(
 Facts { name: "DescribeGroups", versions: (0, 6), advertised: (0, 6), flexible: Some(5) },
 Facts { name: "ListGroups", versions: (0, 5), advertised: (0, 5), flexible: Some(3) },
 Facts { name: "SaslHandshake", versions: (0, 1), advertised: (0, 1), flexible: None },
-Facts { name: "ApiVersions", versions: (0, 4), advertised: (0, 4), flexible: Some(3) },
+Facts { name: "ApiVersions", versions: (0, 5), advertised: (0, 5), flexible: Some(3) },
 Facts { name: "CreateTopics", versions: (2, 7), advertised: (2, 7), flexible: Some(5) },
 Facts { name: "DeleteTopics", versions: (1, 6), advertised: (1, 6), flexible: Some(4) },
 Facts { name: "DeleteRecords", versions: (0, 2), advertised: (0, 2), flexible: Some(2) },
@@ -294,6 +301,7 @@ Facts { name: "AlterClientQuotas", versions: (0, 1), advertised: (0, 1), flexibl
 Facts { name: "DescribeUserScramCredentials", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "AlterUserScramCredentials", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "DescribeQuorum", versions: (0, 2), advertised: (0, 2), flexible: Some(0) },
+Facts { name: "UpdateFeatures", versions: (0, 2), advertised: (0, 2), flexible: Some(0) },
 Facts { name: "DescribeCluster", versions: (0, 2), advertised: (0, 2), flexible: Some(0) },
 Facts { name: "DescribeProducers", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "DescribeTransactions", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
@@ -317,6 +325,7 @@ Facts { name: "RecoverPartition", versions: (0, 0), advertised: (0, 0), flexible
 Facts { name: "DescribeBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "AlterBalance", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "DescribeThrottling", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "DescribeUpgrade", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "DescribeRoles", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "AlterRoles", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "ExplainAccess", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },

@@ -37,6 +37,7 @@ pub mod describe_share_group_offsets;
 pub mod describe_throttling;
 pub mod describe_topic_partitions;
 pub mod describe_transactions;
+pub mod describe_upgrade;
 pub mod describe_user_scram_credentials;
 pub mod elect_leaders;
 pub mod end_txn;
@@ -71,6 +72,7 @@ pub mod share_group_heartbeat;
 pub mod skip_damage;
 pub mod sync_group;
 pub mod txn_offset_commit;
+pub mod update_features;
 pub mod write_txn_markers;
 
 /// Calls the macro `$each` with one row per API: `Name module NameRequest NameResponse,`.
@@ -124,6 +126,7 @@ AlterClientQuotas alter_client_quotas AlterClientQuotasRequest AlterClientQuotas
 DescribeUserScramCredentials describe_user_scram_credentials DescribeUserScramCredentialsRequest DescribeUserScramCredentialsResponse,
 AlterUserScramCredentials alter_user_scram_credentials AlterUserScramCredentialsRequest AlterUserScramCredentialsResponse,
 DescribeQuorum describe_quorum DescribeQuorumRequest DescribeQuorumResponse,
+UpdateFeatures update_features UpdateFeaturesRequest UpdateFeaturesResponse,
 DescribeCluster describe_cluster DescribeClusterRequest DescribeClusterResponse,
 DescribeProducers describe_producers DescribeProducersRequest DescribeProducersResponse,
 DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeTransactionsResponse,
@@ -147,6 +150,7 @@ RecoverPartition recover_partition RecoverPartitionRequest RecoverPartitionRespo
 DescribeBalance describe_balance DescribeBalanceRequest DescribeBalanceResponse,
 AlterBalance alter_balance AlterBalanceRequest AlterBalanceResponse,
 DescribeThrottling describe_throttling DescribeThrottlingRequest DescribeThrottlingResponse,
+DescribeUpgrade describe_upgrade DescribeUpgradeRequest DescribeUpgradeResponse,
 DescribeRoles describe_roles DescribeRolesRequest DescribeRolesResponse,
 AlterRoles alter_roles AlterRolesRequest AlterRolesResponse,
 ExplainAccess explain_access ExplainAccessRequest ExplainAccessResponse,
@@ -206,6 +210,7 @@ AlterClientQuotas alter_client_quotas AlterClientQuotasRequest AlterClientQuotas
 DescribeUserScramCredentials describe_user_scram_credentials DescribeUserScramCredentialsRequest DescribeUserScramCredentialsResponse,
 AlterUserScramCredentials alter_user_scram_credentials AlterUserScramCredentialsRequest AlterUserScramCredentialsResponse,
 DescribeQuorum describe_quorum DescribeQuorumRequest DescribeQuorumResponse,
+UpdateFeatures update_features UpdateFeaturesRequest UpdateFeaturesResponse,
 DescribeCluster describe_cluster DescribeClusterRequest DescribeClusterResponse,
 DescribeProducers describe_producers DescribeProducersRequest DescribeProducersResponse,
 DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeTransactionsResponse,

@@ -5,6 +5,7 @@ use ailurus_rt as rt;
 use ailurus_wire::*;
 
 use super::exchange::{AnyRequest, Names};
+use crate::features::{self, DOWNGRADE, UPGRADE};
 
 type Any = Box<dyn AnyRequest>;
 
@@ -466,6 +467,11 @@ impl Builder<'_> {
             ApiKey::AlterBalance => {
                 Box::new(alter_balance::AlterBalanceRequest { action: "shards".into(), broker_id, shards: 1, ..rest() })
             }
+            ApiKey::UpdateFeatures => {
+                let (level, direction) = if self.case == "downgrade" { (1, DOWNGRADE) } else { (2, UPGRADE) };
+                Box::new(features::update(&[("transaction.version", level, direction)]))
+            }
+            ApiKey::DescribeUpgrade => Box::new(describe_upgrade::DescribeUpgradeRequest {}),
             ApiKey::RecoverPartition => Box::new(recover_partition::RecoverPartitionRequest { topic, ..rest() }),
             ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
             _ => return None,

@@ -67,6 +67,10 @@ impl Scene {
         if api == DeleteAcls {
             scene.perform(CreateAcls, "", 3).await;
         }
+        if api == UpdateFeatures {
+            // Version 0 can only raise a level.
+            scene.perform(UpdateFeatures, "downgrade", 1).await;
+        }
         scene.names = scene.existing.clone();
         if case.starts_with("new topic") {
             (scene.names.topic, scene.names.topic_id) = (MISSING[0], TopicId(7));

@@ -13,25 +13,29 @@
 mod types;
 mod v1;
 
-use ailurus_model::{PartitionId, ReplicaId, TopicId, TopicIdPartition};
+use ailurus_model::{Format, PartitionId, ReplicaId, TopicId, TopicIdPartition};
 
 use crate::metadata::brokers::RegisteredListener;
 
 pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
 
 /// The latest version of the encoding.
-const FORMAT_VERSION: u8 = 5;
+const FORMAT_VERSION: u8 = Format::ControllerLog.newest() as u8;
 /// The encoding of an empty plan. Version 2 lacks the plan, which is the end of a snapshot.
 const EMPTY_PLAN: [u8; 7] = [0; 7];
 /// The first bytes of a delta that is a snapshot: the number of changes, and the variant.
 const SNAPSHOT_START: [u8; 2] = [1, 7];
 
 impl Delta {
-    /// Encodes the delta for storage, in the oldest version that can represent it. Older brokers
-    /// can therefore follow the log during an upgrade, until a new feature is used.
+    /// Returns the oldest version that is still written and can represent the delta.
+    pub(crate) fn version(&self) -> u8 {
+        self.changes.iter().map(version_needed).max().unwrap_or(3)
+    }
+
+    /// Encodes the delta for storage, in the oldest version that can represent it.
     pub fn encode(&self) -> Vec<u8> {
         let body = postcard::to_allocvec(self).expect("a delta is plain data, and memory is there");
-        let version = self.changes.iter().map(version_needed).max().unwrap_or(3);
+        let version = self.version();
         let omitted = if self.snapshot().is_some() { lists_lacking(version).len() } else { 0 };
         [&[version], &body[..body.len() - omitted]].concat()
     }
@@ -56,26 +60,40 @@ impl Delta {
     }
 }
 
-/// Returns the oldest version that is still written and can represent `change`.
+/// Returns the oldest version that is still written and can represent `change`. The match has no
+/// wildcard, so that a new kind of change cannot lack its version.
 fn version_needed(change: &Change) -> u8 {
     let has_named_listener = |broker: &RegisteredBroker| {
         broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
     };
     match change {
+        Change::FeatureSet { .. } => 6,
+        Change::Snapshot(snapshot) if !snapshot.features.is_empty() => 6,
         Change::BrokerRegistered(broker) if has_named_listener(broker) => 5,
         Change::Snapshot(snapshot) if snapshot.brokers.iter().any(has_named_listener) => 5,
         Change::Security(_) => 5,
         Change::Snapshot(snapshot) if !snapshot.security.is_empty() => 5,
         Change::NamedConfigSet(_) => 4,
         Change::Snapshot(snapshot) if !snapshot.named_configs.is_empty() => 4,
-        _ => 3,
+        Change::BrokerRegistered(_)
+        | Change::TopicCreated { .. }
+        | Change::PartitionCreated { .. }
+        | Change::TopicDeleted { .. }
+        | Change::TopicConfigSet { .. }
+        | Change::BrokerConfigSet { .. }
+        | Change::ProducerIdsReserved { .. }
+        | Change::Snapshot(_)
+        | Change::ReplicasChanged { .. }
+        | Change::PartitionRefounded { .. }
+        | Change::Plan(_)
+        | Change::BrokerRemoved(_) => 3,
     }
 }
 
 /// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
-/// 4 and 5 have each added one list.
+/// 4, 5 and 6 have each added one list.
 fn lists_lacking(version: u8) -> &'static [u8] {
-    &[0; 2][..usize::from(FORMAT_VERSION - version)]
+    &[0; 3][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -150,6 +168,7 @@ mod tests {
             plan: Default::default(),
             named_configs: Vec::new(),
             security: Vec::new(),
+            features: Vec::new(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -219,6 +238,19 @@ mod tests {
                 assert_eq!(delta.encode()[0], version);
                 assert_eq!(Delta::decode(&delta.encode()), Ok(delta));
             }
+        }
+    }
+
+    #[test]
+    fn levels_of_features_need_version_6() {
+        let snapshot = Snapshot { features: vec![("f".into(), 2)], ..Snapshot::default() };
+        for (change, bytes) in [
+            (Change::FeatureSet { name: "f".into(), level: 2 }, vec![6, 1, 14, 1, b'f', 4]),
+            (Change::Snapshot(Box::new(snapshot)), [&[6, 1, 7][..], &[0; 15], &[1, 1, b'f', 4]].concat()),
+        ] {
+            let delta = Delta { changes: vec![change] };
+            assert_eq!(delta.encode(), bytes);
+            assert_eq!(Delta::decode(&bytes), Ok(delta));
         }
     }
 

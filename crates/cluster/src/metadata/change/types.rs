@@ -101,6 +101,13 @@ pub enum Change {
     NamedConfigSet(NamedConfig),
     /// An ACL, a role, a user or a quota has changed.
     Security(security::SecurityChange),
+    /// A feature has a new level.
+    FeatureSet {
+        /// The name of the feature.
+        name: String,
+        /// Its level.
+        level: i16,
+    },
 }
 
 /// A broker as it registered last.
@@ -173,6 +180,8 @@ pub struct Snapshot {
     pub named_configs: Vec<NamedConfig>,
     /// The changes that create all ACLs, roles, users and quotas.
     pub security: Vec<security::SecurityChange>,
+    /// The levels of features that were set, ordered by name.
+    pub features: Vec<(String, i16)>,
 }
 
 /// A topic in a [`Snapshot`].

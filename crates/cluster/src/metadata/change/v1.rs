@@ -99,6 +99,7 @@ impl From<SnapshotV1> for Snapshot {
             plan: Default::default(),
             named_configs: Vec::new(),
             security: Vec::new(),
+            features: Vec::new(),
         }
     }
 }

@@ -208,7 +208,7 @@ fn entries(shard: &KafkaShard, resource: &ConfigResource, name: &str, keys: &Opt
     let names: Option<Vec<&str>> =
         keys.as_ref().filter(|keys| !keys.is_empty()).map(|keys| keys.iter().map(Str::as_str).collect());
     let names = names.as_deref();
-    match resource {
+    let described = match resource {
         ConfigResource::Topic(name) => {
             let overrides = shard.cluster().state().topic(name).map(|topic| topic.overrides()).unwrap_or_default();
             ailurus_settings::describe_topic(&overrides, &layers, names)
@@ -226,7 +226,8 @@ fn entries(shard: &KafkaShard, resource: &ConfigResource, name: &str, keys: &Opt
                 NamedKind::Subscription => ailurus_settings::describe_subscription(texts, names),
             }
         }
-    }
+    };
+    ailurus_settings::levels::offered(described, shard.cluster().state().format_level())
 }
 
 /// Returns the broker's settings as they apply to one of its nodes. Each node has its own id, even

@@ -3,6 +3,7 @@
 
 pub(crate) mod balance;
 pub(crate) mod configs;
+pub(crate) mod features;
 pub(crate) mod health;
 pub(crate) mod metadata;
 pub(crate) mod quorum;

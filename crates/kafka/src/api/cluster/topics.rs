@@ -193,6 +193,7 @@ fn created_topic(request: &RequestContext, name: &Str, wanted: &NewTopic, id: To
     };
     let overrides = ailurus_settings::TopicOverrides::parse(&wanted.configs).unwrap_or_default();
     let described = ailurus_settings::describe_topic(&overrides, &cluster.layers(), None);
+    let described = ailurus_settings::levels::offered(described, cluster.state().format_level());
     CreatableTopicResult {
         num_partitions: counts.0,
         replication_factor: counts.1 as i16,

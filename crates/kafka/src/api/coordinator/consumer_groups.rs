@@ -1,6 +1,7 @@
 //! Handles ConsumerGroupHeartbeat and ConsumerGroupDescribe (KIP-848). This module only checks
 //! rights and translates.
 
+use ailurus_cluster::metadata::features::Feature;
 use ailurus_coordinator::{
     ConsumerHeartbeat, CoordinatorError, DescribedConsumer, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
     NamedPartitions,
@@ -16,6 +17,7 @@ use ailurus_wire::consumer_group_heartbeat::{
 };
 use ailurus_wire::{ErrorCode, Str};
 
+use crate::api::cluster::features::check_enabled;
 use crate::errors::{self, Explained};
 use crate::request::duplicates::once;
 use crate::request::{RequestContext, enqueued};
@@ -29,6 +31,9 @@ pub(crate) async fn consumer_group_heartbeat(
     body: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerGroupHeartbeatResponse {
     let denied = |error_code| ConsumerGroupHeartbeatResponse { error_code, ..Default::default() };
+    if let Err((error_code, why)) = check_enabled(request, Feature::Group) {
+        return ConsumerGroupHeartbeatResponse { error_message: Some(why.into()), ..denied(error_code) };
+    }
     if let Err(denial) = request.check_group(Operation::Read, &body.group_id) {
         return denied(denial);
     }
@@ -122,6 +127,10 @@ pub(crate) async fn consumer_group_describe(
     body: ConsumerGroupDescribeRequest,
 ) -> ConsumerGroupDescribeResponse {
     let mut ids = once(body.group_ids, Str::clone);
+    if let Err(refusal) = check_enabled(request, Feature::Group) {
+        let groups = ids.into_iter().map(|id| not_described(id, refusal.clone())).collect();
+        return ConsumerGroupDescribeResponse { groups, ..Default::default() };
+    }
     let denied = request.take_denied(Operation::Describe, ResourceType::Group, &mut ids, Str::as_str);
     let found = request.groups().describe_consumers(ids.iter().map(Str::to_string).collect()).await;
     let group = |(group_id, found): (Str, Result<DescribedConsumerGroup, CoordinatorError>)| {

@@ -4,9 +4,9 @@ use std::fmt::Display;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
-use ailurus_model::{Acks, PartitionId, TopicId, TopicIdPartition};
+use ailurus_model::{Acks, FormatLevel, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::TransactionConfirmed;
-use ailurus_record::{BatchHeader, Codec, Limits, VerifiedBatch, Workspace, verify_in};
+use ailurus_record::{BatchHeader, Codec, Limits, RecordError, VerifiedBatch, Workspace, verify_in};
 use ailurus_rt::{self as rt, Limit, Permit};
 use ailurus_security::acl::Operation;
 use ailurus_security::audit;
@@ -33,6 +33,10 @@ pub(crate) struct ProduceItem {
 const REPLICATED_BYTES_MAX: usize = 100 << 20;
 /// Size of the largest batch in bytes that fits a frame of a segment.
 const STORED_BYTES_MAX: usize = 256 << 20;
+
+/// Size in bytes of the most decompressed records in one batch that brokers of the first format
+/// level can search and compact.
+const FIRST_LEVEL_DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
 
 /// Checks the client's rights and verifies all batches. Enters the refused ones in `response` and
 /// returns the others.
@@ -93,6 +97,7 @@ struct TargetTopic {
     bytes_max: (usize, Limit),
     /// The topic's `max.decompressed.message.bytes`.
     record_bytes_max: u32,
+    level: FormatLevel,
     has_own_codec: bool,
 }
 
@@ -145,6 +150,7 @@ fn topic_for(
         partitions: topic.partitions.len(),
         bytes_max: batch_bytes_max(topic, &config),
         record_bytes_max: config.max_decompressed_message_bytes as u32,
+        level: state.format_level(),
         has_own_codec: config.compression_type != CompressionType::Producer,
     })
 }
@@ -155,7 +161,7 @@ async fn accept_batch(
     index: i32,
     records: Option<Bytes>,
 ) -> Result<(TopicIdPartition, VerifiedBatch), AppendFailure> {
-    let TargetTopic { topic, partitions, bytes_max, record_bytes_max, .. } =
+    let TargetTopic { topic, partitions, bytes_max, record_bytes_max, level, .. } =
         found.as_ref().map_err(|code| AppendFailure::of(*code))?;
     if !(0..*partitions as i32).contains(&index) {
         return Err(AppendFailure::of(ErrorCode::UnknownTopicOrPartition));
@@ -168,8 +174,11 @@ async fn accept_batch(
     if records.len() > bytes_max.0 {
         return Err(too_large(*bytes_max, format_args!("the batch of {} bytes", records.len())));
     }
-    let limits = Limits { record_bytes_max: *record_bytes_max, ..Limits::PRODUCE };
-    let batch = verify_in(records, &limits, &ForProducer).await.map_err(AppendFailure::from)?;
+    let mut limits = Limits { record_bytes_max: *record_bytes_max, ..Limits::PRODUCE };
+    if *level < FormatLevel::SECOND {
+        limits.bytes_max = FIRST_LEVEL_DECOMPRESSED_BYTES_MAX;
+    }
+    let batch = verify_in(records, &limits, &ForProducer).await.map_err(|error| refused(error, *level))?;
     if version < 7 && batch.codec == Codec::Zstd {
         return Err(AppendFailure::because(
             ErrorCode::UnsupportedCompressionType,
@@ -177,6 +186,18 @@ async fn accept_batch(
         ));
     }
     Ok((TopicIdPartition { topic: *topic, partition: PartitionId(index) }, batch))
+}
+
+/// Returns the refusal of a batch that has failed its verification in a cluster at `level`.
+#[cold]
+fn refused(error: RecordError, level: FormatLevel) -> AppendFailure {
+    if let RecordError::TooLarge { limit } = error
+        && let Err(why) =
+            level.allows(FormatLevel::SECOND, format_args!("a batch of more than {limit} decompressed bytes"))
+    {
+        return AppendFailure::because(ErrorCode::MessageTooLarge, why);
+    }
+    AppendFailure::from(error)
 }
 
 /// Provides memory and pauses for reading records while a producer waits.

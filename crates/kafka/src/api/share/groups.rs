@@ -1,6 +1,7 @@
 //! Handles ShareGroupHeartbeat and ShareGroupDescribe. This module only checks rights and
 //! translates.
 
+use ailurus_cluster::metadata::features::Feature;
 use ailurus_coordinator::GroupState;
 use ailurus_coordinator::share::{ASSIGNOR, AssignedTopic, DescribedShareGroup, DescribedShareMember, ShareHeartbeat};
 use ailurus_security::acl::{Operation, ResourceType};
@@ -8,6 +9,7 @@ use ailurus_wire::share_group_describe::{self as describe, ShareGroupDescribeReq
 use ailurus_wire::share_group_heartbeat::{self as heartbeat, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use ailurus_wire::{ErrorCode, Str};
 
+use crate::api::cluster::features::check_enabled;
 use crate::api::coordinator::consumer_groups::{check_subscription, check_visible};
 use crate::errors::{self, Explained};
 use crate::request::RequestContext;
@@ -28,6 +30,7 @@ async fn heartbeat(
     request: &RequestContext,
     body: ShareGroupHeartbeatRequest,
 ) -> Result<ShareGroupHeartbeatResponse, Explained> {
+    check_enabled(request, Feature::Share)?;
     request.check_group(Operation::Read, &body.group_id).map_err(errors::explained)?;
     check_subscription(request, body.subscribed_topic_names.as_deref()).map_err(errors::explained)?;
     let beat = ShareHeartbeat {
@@ -74,6 +77,7 @@ pub(crate) async fn share_group_describe(
 }
 
 async fn describe(request: &RequestContext, group_id: &str) -> Result<DescribedShareGroup, Explained> {
+    check_enabled(request, Feature::Share)?;
     request.check_group(Operation::Describe, group_id).map_err(errors::explained)?;
     let group = request.groups().describe_share_group(group_id).await.map_err(errors::of_share_group)?;
     // Members are assigned only topics to which they subscribe by name.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use ailurus_cluster::ClusterShard;
+use ailurus_cluster::metadata::features::Feature;
 use ailurus_coordinator::share::GroupProgress;
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
 use ailurus_security::acl::{Operation, ResourceType};
@@ -23,6 +24,7 @@ use ailurus_wire::describe_share_group_offsets::{
 use ailurus_wire::{ErrorCode, Str};
 
 use super::leaders::partition_id;
+use crate::api::cluster::features::check_enabled;
 use crate::errors::{self, Explained};
 use crate::request::RequestContext;
 use crate::request::duplicates::{distinct, once};
@@ -59,6 +61,7 @@ async fn describe(
     asked: DescribeShareGroupOffsetsRequestGroup,
 ) -> Result<Vec<DescribeShareGroupOffsetsResponseTopic>, Explained> {
     let cluster = request.cluster();
+    check_enabled(request, Feature::Share)?;
     request.check_group(Operation::Describe, &asked.group_id).map_err(errors::explained)?;
     let progress = request.groups().share_progress(&asked.group_id).await.map_err(errors::of_share_group)?;
     let (topics, denied) = match asked.topics {
@@ -134,6 +137,9 @@ pub(crate) async fn alter_share_group_offsets(
     request: &mut RequestContext,
     body: AlterShareGroupOffsetsRequest,
 ) -> AlterShareGroupOffsetsResponse {
+    if let Err((error_code, why)) = check_enabled(request, Feature::Share) {
+        return AlterShareGroupOffsetsResponse { error_code, error_message: Some(why.into()), ..Default::default() };
+    }
     if let Err(error_code) = request.check_group(Operation::Read, &body.group_id) {
         return AlterShareGroupOffsetsResponse { error_code, ..Default::default() };
     }
@@ -178,6 +184,9 @@ pub(crate) async fn delete_share_group_offsets(
     request: &mut RequestContext,
     body: DeleteShareGroupOffsetsRequest,
 ) -> DeleteShareGroupOffsetsResponse {
+    if let Err((error_code, why)) = check_enabled(request, Feature::Share) {
+        return DeleteShareGroupOffsetsResponse { error_code, error_message: Some(why.into()), ..Default::default() };
+    }
     if let Err(error_code) = request.check_group(Operation::Delete, &body.group_id) {
         return DeleteShareGroupOffsetsResponse { error_code, ..Default::default() };
     }

@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use ailurus_cluster::metadata::features::Feature;
 use ailurus_coordinator::share::LockHolder;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Foreign, Lane, Sharded};
@@ -15,6 +16,7 @@ use ailurus_security::acl::Operation;
 use ailurus_wire::{ErrorCode, Str};
 
 use super::table::{OPEN, SessionKey, SessionOpening, SessionPartition, Update};
+use crate::api::cluster::features::check_enabled;
 use crate::errors::{self, Explained};
 use crate::request::RequestContext;
 use crate::shard::KafkaShard;
@@ -34,6 +36,7 @@ pub(super) fn key_of(
     group_id: Option<&Str>,
     member_id: Option<&Str>,
 ) -> Result<SessionKey, Explained> {
+    check_enabled(request, Feature::Share)?;
     let name = |name: Option<&Str>, what: &str| {
         let name = name.filter(|name| (1..=i16::MAX as usize).contains(&name.len()));
         name.map(|name| Arc::from(name.as_str()))

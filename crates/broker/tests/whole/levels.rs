@@ -1,0 +1,253 @@
+//! The format level: what it prevents, and how it is raised. The previous release is this code with
+//! the first level as its highest.
+
+use std::cell::RefCell;
+
+use ailurus_client::admin::{ConfigUpdate, Resource};
+use ailurus_client::{Client, ClientConfig};
+use ailurus_record::Codec;
+use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, World, WorldConfig};
+use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
+use ailurus_wire::find_coordinator::FindCoordinatorRequest;
+
+use super::compression::send_all;
+use super::features::{DOWNGRADE, UPGRADE, level, update};
+use super::*;
+
+const OLD: FormatLevel = FormatLevel::FIRST;
+const NEW: FormatLevel = FormatLevel::NEWEST;
+const COMMAND: &str = "`ailurus cluster upgrade finalize`";
+
+fn client(host: &str) -> Client {
+    Client::new(ClientConfig { bootstrap: vec![format!("{host}:{PORT}")], ..ClientConfig::default() })
+}
+
+/// Tries everything that needs the second level. Returns the message of each refusal.
+async fn try_second_level(broker: Broker) -> Vec<Option<String>> {
+    let (client, mut refusals) = (client("localhost"), Vec::new());
+    for (resource, name, value) in [
+        (Resource::Topic("t".into()), "max.decompressed.message.bytes", "2000000"),
+        (Resource::Brokers, "max.decompressed.message.bytes", "2000000"),
+        (Resource::Brokers, "log.message.timestamp.difference.max.ms", "2000000"),
+    ] {
+        let altered = client.alter_configs(&resource, &[ConfigUpdate::Set(name.into(), value.into())], false).await;
+        refusals.push(altered.err().map(|error| error.to_string()));
+    }
+    let config =
+        AlterableConfig { name: "match".into(), value: Some(r"client_id=\p{Lu}".into()), ..Default::default() };
+    let resources = vec![AlterConfigsResource { resource_type: 16, resource_name: "s".into(), configs: vec![config] }];
+    let subscribed = broker.call(1, &IncrementalAlterConfigsRequest { resources, ..Default::default() }).await;
+    refusals.push(subscribed.responses[0].error_message.as_ref().map(ToString::to_string));
+    let configs = [("max.decompressed.message.bytes".into(), "5".into())].into();
+    let created = broker.cluster.local().check_create(&[NewTopic { name: "u".into(), configs, ..NewTopic::default() }]);
+    refusals.push(created[0].as_ref().err().map(|refusal| format!("{refusal:?}")));
+    let lowered = broker.call(2, &update(&[("share.version", 0, DOWNGRADE)])).await;
+    refusals.push(lowered.error_message.map(|message| message.to_string()));
+    let heartbeat = ConsumerGroupHeartbeatRequest {
+        group_id: "g".into(),
+        member_id: "m".into(),
+        rebalance_timeout_ms: 60_000,
+        subscribed_topic_regex: Some(r"\pL".into()),
+        topic_partitions: Some(Vec::new()),
+        ..Default::default()
+    };
+    let joined = loop {
+        broker.call(3, &FindCoordinatorRequest { key: "g".into(), ..Default::default() }).await;
+        match broker.call(1, &heartbeat).await {
+            answer if answer.error_code.is_retriable() => rt::sleep(Duration::from_millis(50)).await,
+            answer => break answer,
+        }
+    };
+    refusals.push(joined.error_code.is_error().then(|| joined.error_message.unwrap().to_string()));
+    refusals
+}
+
+#[test]
+fn the_second_level_is_refused_with_the_command_until_it_is_finalized() {
+    let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
+    let start = async |settings: &[(&str, &str)], level| Broker::try_start("localhost", settings, None, level).await;
+    sim.run(async move || start(&[], OLD).await.unwrap().create("t", 1, &[]).await).finished();
+    sim.crash();
+    let refusal = sim.run(async move || start(&[("max.name.bytes", "256")], NEW).await.err()).finished().unwrap();
+    assert!(refusal.message().contains(COMMAND), "{refusal:?}");
+    sim.crash();
+    sim.run(async move || {
+        let broker = start(&[], NEW).await.unwrap();
+        let mut batch = BatchBuilder::new().codec(Codec::Zstd);
+        let megabyte = vec![0; 1 << 20];
+        (0..256).for_each(|_| _ = batch.push(rt::unix_ms(), None, Some(&megabyte), &[]));
+        let batch = batch.build();
+        for is_finalized in [false, true] {
+            if is_finalized {
+                let finalized = broker.call(2, &update(&[("ailurus.version", 2, UPGRADE)])).await;
+                assert_eq!(finalized.error_code, ErrorCode::None);
+            }
+            assert_eq!(level(broker, "ailurus.version").await.0, if is_finalized { 2 } else { 1 });
+            let described = client("localhost").describe_configs(&Resource::Topic("t".into()), false).await.unwrap();
+            assert_eq!(described.iter().any(|it| it.name == "max.decompressed.message.bytes"), is_finalized);
+            let sent = send_all(broker, 9, vec![batch.clone()]).await.remove(0).error_message.map(|it| it.to_string());
+            for refusal in try_second_level(broker).await.into_iter().chain([sent]) {
+                assert_eq!(
+                    refusal.as_ref().map(|it| it.contains(COMMAND)),
+                    (!is_finalized).then_some(true),
+                    "{refusal:?}"
+                );
+            }
+        }
+    })
+    .finished();
+}
+
+/// Three brokers whose releases a test changes.
+struct Fleet {
+    world: World,
+    machines: [MachineId; 3],
+    client: MachineId,
+}
+
+impl Fleet {
+    /// Founds a cluster with these releases.
+    fn found(levels: [FormatLevel; 3]) -> Fleet {
+        let mut world = World::new(1, WorldConfig::default());
+        let mut machine =
+            |name: &str| world.add_machine(MachineConfig { name: name.into(), shards: 1, ..Default::default() });
+        let (machines, client) = (["b1", "b2", "b3"].map(&mut machine), machine("client"));
+        let mut fleet = Fleet { world, machines, client };
+        let starts: Vec<_> = (1..).zip(levels).map(|(id, level)| fleet.begin(id, level)).collect();
+        starts.into_iter().for_each(|start| fleet.until_started(&start).unwrap());
+        fleet
+    }
+
+    fn machine(&self, id: i32) -> MachineId {
+        self.machines[id as usize - 1]
+    }
+
+    fn begin(&mut self, id: i32, level: FormatLevel) -> Rc<RefCell<Option<Result<(), StartError>>>> {
+        let started = Rc::new(RefCell::new(None));
+        let (result, machine) = (started.clone(), self.machine(id));
+        self.world.start(machine, async move || {
+            let peering = Some(trio::peering(id, &[1, 2, 3]));
+            let start = Broker::try_start(&format!("b{id}"), &[("node.id", &id.to_string())], peering, level).await;
+            let is_running = start.is_ok();
+            result.replace(Some(start.map(drop)));
+            if is_running {
+                std::future::pending::<()>().await;
+            }
+        });
+        started
+    }
+
+    fn until_started(&mut self, start: &RefCell<Option<Result<(), StartError>>>) -> Result<(), StartError> {
+        let deadline = self.world.now() + Duration::from_secs(60);
+        assert!(self.world.run_until(deadline, || start.borrow().is_some()), "the start ends");
+        self.world.run_for(Duration::from_secs(1));
+        start.take().unwrap()
+    }
+
+    fn kill(&mut self, id: i32) {
+        self.world.kill(self.machine(id));
+        self.world.run_for(Duration::from_secs(4));
+    }
+
+    fn restart(&mut self, id: i32, level: FormatLevel) -> Result<(), StartError> {
+        self.world.kill(self.machine(id));
+        let start = self.begin(id, level);
+        self.until_started(&start)
+    }
+
+    /// Runs `ask` with a client of broker 1.
+    fn ask<T: 'static>(&mut self, ask: impl AsyncFnOnce(Client) -> T + 'static) -> T {
+        let run = self.world.start(self.client, async move || ask(client("b1")).await);
+        let deadline = self.world.now() + Duration::from_secs(90);
+        assert!(self.world.run_until(deadline, || !run.is_running()), "the client ends");
+        let Some(Outcome::Finished(answer)) = run.outcome() else { panic!("the client has failed") };
+        answer
+    }
+
+    fn finalize(&mut self) -> Result<(), String> {
+        self.ask(async |client| client.finalize_upgrade(2, false).await.map_err(|error| error.to_string()))
+    }
+
+    /// Returns the level, and the highest level of each broker.
+    fn levels(&mut self) -> (i16, Vec<i16>) {
+        let status = self.ask(async |client| client.describe_upgrade().await.unwrap().unwrap());
+        (status.level, status.brokers.iter().map(|broker| broker.max_level).collect())
+    }
+
+    /// Returns the version of each data directory.
+    fn versions(&mut self) -> [u8; 3] {
+        self.machines.map(|machine| {
+            let (mut disk, mut digit) = (self.world.disk(machine), [0]);
+            let file = disk.open("/data/ailurus.version", Default::default()).unwrap();
+            disk.read_at(file, 0, &mut digit).unwrap();
+            disk.close(file);
+            digit[0] - b'0'
+        })
+    }
+}
+
+#[test]
+fn a_new_cluster_begins_at_the_highest_level_of_all_founders() {
+    for (levels, level, version) in [([NEW; 3], 2, 6), ([NEW, NEW, OLD], 1, 5), ([NEW, OLD, NEW], 1, 5)] {
+        let mut fleet = Fleet::found(levels);
+        assert_eq!((fleet.levels().0, fleet.versions()), (level, [version; 3]), "{levels:?}");
+    }
+}
+
+#[test]
+fn a_broker_that_has_gone_back_prevents_finalizing_although_it_is_stopped() {
+    let mut fleet = Fleet::found([OLD; 3]);
+    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
+    assert_eq!((fleet.levels(), fleet.versions()), ((1, vec![2, 2, 2]), [5; 3]));
+    fleet.restart(3, OLD).unwrap();
+    fleet.kill(3);
+    assert!(fleet.finalize().unwrap_err().contains("broker 3 last started with release 0e9bfa30"));
+    assert_eq!((fleet.levels(), fleet.versions()), ((1, vec![2, 2, 1]), [5; 3]));
+}
+
+#[test]
+fn the_previous_release_is_refused_after_finalizing() {
+    let mut fleet = Fleet::found([OLD; 3]);
+    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
+    fleet.kill(3);
+    fleet.finalize().unwrap();
+    assert_eq!(fleet.versions(), [6, 6, 5]);
+    assert!(fleet.restart(3, OLD).unwrap_err().message().contains("the cluster is at format level 2"));
+    fleet.restart(3, NEW).unwrap();
+    assert_eq!((fleet.versions(), fleet.restart(3, OLD).unwrap_err().reason()), ([6; 3], rt::Fatal::DataDirVersion));
+    fleet.world.crash(fleet.machine(3));
+    fleet.world.replace_disk(fleet.machine(3));
+    assert!(fleet.restart(3, OLD).unwrap_err().message().contains("the cluster is at format level 2"));
+    assert_eq!(fleet.levels(), (2, vec![2, 2, 2]), "the empty directory was not admitted");
+}
+
+#[test]
+fn the_previous_release_does_not_help_a_starting_broker_to_a_majority() {
+    let mut fleet = Fleet::found([OLD; 3]);
+    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
+    fleet.kill(3);
+    fleet.finalize().unwrap();
+    (1..=2).for_each(|id| fleet.kill(id));
+    let starts = [fleet.begin(3, OLD), fleet.begin(1, NEW)];
+    fleet.world.run_for(Duration::from_secs(20));
+    assert!(starts.iter().all(|start| start.borrow().is_none()), "both wait for a controller");
+    fleet.restart(2, NEW).unwrap();
+    assert_eq!(starts.map(|start| fleet.until_started(&start).is_ok()), [false, true]);
+}
+
+#[test]
+fn the_way_back_opens_again_after_finalizing_has_failed() {
+    let mut fleet = Fleet::found([OLD; 3]);
+    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
+    let controller = fleet.ask(async |client| client.describe_health(None).await.unwrap().unwrap().controller_id);
+    // The controller prepares its own directory last.
+    let machine = fleet.machine(controller);
+    fleet.world.disk(machine).set_faults(DiskFaults { space: Some(0), ..DiskFaults::default() });
+    assert!(fleet.finalize().unwrap_err().contains("has not prepared its data directory"));
+    assert_eq!(fleet.versions(), [1, 2, 3].map(|id| if id == controller { 5 } else { 6 }));
+    fleet.world.disk(machine).set_faults(DiskFaults::default());
+    fleet.restart(controller % 3 + 1, NEW).unwrap();
+    assert_eq!(fleet.versions().iter().filter(|version| **version == 6).count(), 1, "a start undoes it");
+    fleet.world.run_for(Duration::from_secs(21));
+    assert_eq!((fleet.levels().0, fleet.versions()), (1, [5; 3]));
+}

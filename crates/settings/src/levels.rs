@@ -1,0 +1,77 @@
+//! The settings that need a format level, because releases below it would lose their values or
+//! could not work with what they allow.
+
+use ailurus_model::FormatLevel;
+
+use crate::describe::ConfigEntry;
+use crate::registry;
+use crate::resources::broker::BrokerSettings;
+use crate::source::ConfigSource;
+
+/// The settings that can be stored in the controller's log only from a level on. An older release
+/// does not know these names, and drops them when it alters another setting of the same topic.
+const STORED: [(&str, FormatLevel); 2] = [
+    ("max.decompressed.message.bytes", FormatLevel::SECOND),
+    ("log.message.timestamp.difference.max.ms", FormatLevel::SECOND),
+];
+
+/// The limits that can exceed their defaults only from a level on. An older release can neither
+/// alter nor delete what is stored beyond the default.
+const RAISED: [(&str, FormatLevel); 2] =
+    [("max.name.bytes", FormatLevel::SECOND), ("max.listener.configs", FormatLevel::SECOND)];
+
+/// Returns the format level from which the setting `name` can be set while brokers run.
+pub fn level_to_store(name: &str) -> FormatLevel {
+    STORED.iter().find(|(stored, _)| *stored == name).map_or(FormatLevel::FIRST, |(_, level)| *level)
+}
+
+/// Returns the `entries` without those that have their default and cannot be set at `level`.
+pub fn offered(mut entries: Vec<ConfigEntry>, level: FormatLevel) -> Vec<ConfigEntry> {
+    entries.retain(|entry| entry.source != ConfigSource::Default || level_to_store(&entry.name) <= level);
+    entries
+}
+
+/// Checks that a broker with these `settings` may start in a cluster at `level`.
+///
+/// # Errors
+/// A sentence for users about the first limit that is too high.
+pub fn check_start(settings: &BrokerSettings, level: FormatLevel) -> Result<(), String> {
+    for (name, needed) in RAISED {
+        let number = |text: &str| text.parse::<i64>().expect("the limit is a checked number");
+        let default = registry::broker(name).and_then(|row| row.default).expect("the limit has a default");
+        if settings.get(name).is_some_and(|value| number(&value) > number(default)) {
+            let refusal = level.allows(needed, format_args!("a value of {name} above {default}"));
+            refusal.map_err(|why| format!("{why}; start without this setting until then"))?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Layer, Scope};
+
+    /// Release `0e9bfa30` knows this many names, and no name is ever removed. Give a new setting a
+    /// row in [`STORED`].
+    #[test]
+    fn no_setting_is_added_to_the_first_level() {
+        let all = registry::topic_settings().chain(registry::broker_settings());
+        let all = all.chain(registry::group_settings()).chain(registry::subscription_settings());
+        let stored = all.filter(|row| row.scope != Scope::BrokerStatic);
+        assert_eq!(stored.filter(|row| level_to_store(row.name) == FormatLevel::FIRST).count(), 139);
+        assert!(STORED.iter().all(|(name, _)| registry::broker(name).is_some()));
+    }
+
+    #[test]
+    fn only_a_raised_limit_needs_the_level() {
+        for (name, value, starts) in
+            [("max.name.bytes", "255", true), ("max.name.bytes", "256", false), ("max.listener.configs", "5", true)]
+        {
+            let mut settings = BrokerSettings::default();
+            settings.set(Layer::File, name, value).unwrap();
+            assert_eq!(check_start(&settings, FormatLevel::FIRST).is_ok(), starts, "{name}={value}");
+            assert_eq!(check_start(&settings, FormatLevel::SECOND), Ok(()));
+        }
+    }
+}

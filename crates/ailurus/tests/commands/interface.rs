@@ -65,6 +65,8 @@ const LINES: &[&str] = &[
     "cluster metadata |",
     "cluster log-dirs |",
     "cluster versions |",
+    "cluster upgrade status |",
+    "cluster upgrade finalize | --dry-run",
     "cluster moves |",
     "cluster balance | --dry-run",
     "cluster shards |",

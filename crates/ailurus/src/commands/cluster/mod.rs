@@ -3,6 +3,7 @@
 pub(crate) mod balance;
 mod health;
 mod maintenance;
+mod upgrade;
 
 use ailurus_client::admin::LogDir;
 use ailurus_client::{BrokerMetadata, Metadata};
@@ -42,6 +43,9 @@ pub(crate) enum Cluster {
     Resume(OneBroker),
     /// Show the shards of the brokers, or change their number without a restart.
     Shards(Shards),
+    /// Show the state of an upgrade to a new release, or finalize it.
+    #[command(subcommand)]
+    Upgrade(upgrade::UpgradeCommand),
     /// Show all brokers, topics and partitions.
     Metadata(ShowMetadata),
     /// Show how much disk space the brokers use.
@@ -84,6 +88,7 @@ impl Cluster {
             Cluster::Decommission(broker) => return broker.run(session).await,
             Cluster::Resume(broker) => return broker.resume(session).await,
             Cluster::Shards(shards) => return shards.run(session).await,
+            Cluster::Upgrade(upgrade) => return upgrade.run(session).await,
             Cluster::Info => info(session).await?,
             Cluster::Metadata(show) => {
                 // Notes the brokers that the metadata leaves out.

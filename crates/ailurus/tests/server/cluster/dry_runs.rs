@@ -13,6 +13,9 @@ use super::{Site, until_health, words};
 use crate::support::client::Client;
 use crate::support::{BINARY, Broker, failed_start, fresh, until};
 
+const WITH_AUTHORIZER: &str = "-s authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+    -s allow.everyone.if.no.acl.found=true";
+
 /// The command lines that were compared, each with whether it has succeeded.
 type Compared = Mutex<Vec<(String, bool)>>;
 
@@ -20,7 +23,7 @@ type Compared = Mutex<Vec<(String, bool)>>;
 fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
     let compared = Compared::default();
     std::thread::scope(|scope| {
-        for scenes in [topics, groups, rights, a_lost_broker, a_shrinking_cluster, a_lost_controller] {
+        for scenes in [topics, groups, rights, an_upgrade, a_lost_broker, a_shrinking_cluster, a_lost_controller] {
             scope.spawn({
                 let compared = &compared;
                 move || scenes(compared)
@@ -31,7 +34,7 @@ fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
     assert!(commands.contains("start") && commands.contains("topic-delete"), "{commands:?}");
     for (command, succeeds) in commands.iter().flat_map(|command| [(command, true), (command, false)]) {
         let is_case = |line: &str| {
-            (1..=2).any(|count| words(line).into_iter().take(count).collect::<Vec<_>>().join("-") == *command)
+            (1..=3).any(|count| words(line).into_iter().take(count).collect::<Vec<_>>().join("-") == *command)
         };
         let has_case = compared.iter().any(|(line, succeeded)| is_case(line) && *succeeded == succeeds);
         assert!(has_case, "{command} has no case that {}", if succeeds { "succeeds" } else { "fails" });
@@ -116,6 +119,42 @@ fn alone(name: &str, settings: &str, compared: &Compared, play: impl FnOnce(&Sce
     play(&Scene { broker: &broker, dir: &dir, compared });
 }
 
+/// Finalizes a broker whose data directory was written by release `1c7a6f1d`.
+fn an_upgrade(compared: &Compared) {
+    let (fixture, dir) =
+        (Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster/testdata/broker/v1"), fresh("dry-run-upgrade"));
+    for line in std::fs::read_to_string(fixture.join("sizes")).unwrap().lines() {
+        let (size, file) = line.split_once(' ').unwrap();
+        let mut bytes = std::fs::read(fixture.join(file)).unwrap();
+        bytes.resize(size.parse().unwrap(), 0);
+        std::fs::create_dir_all(dir.join(file).parent().unwrap()).unwrap();
+        std::fs::write(dir.join(file), bytes).unwrap();
+    }
+    let guarded = Broker::start(&dir, &words(&format!("-s shards=1 {WITH_AUTHORIZER}")));
+    let scene = Scene { broker: &guarded, dir: &dir, compared };
+    scene.prepare("acl add --allow User:ANONYMOUS --cluster --operation describe");
+    scene.compare(&["1 cluster upgrade finalize"]);
+    drop(guarded);
+    let broker = Broker::start(&dir, &words("-s shards=1"));
+    let scene = Scene { broker: &broker, dir: &dir, compared };
+    let status = || {
+        let status = broker.json(&words("cluster upgrade status"));
+        let version = std::fs::read_to_string(dir.join("ailurus.version")).unwrap();
+        json!([
+            status["level"],
+            status["can_finalize"],
+            version,
+            broker.out(&words("cluster health")).contains("not finalized")
+        ])
+    };
+    assert_eq!(status(), json!([1, true, "5\n", true]));
+    let release = broker.json(&words("cluster upgrade status"))["brokers"][0]["release"].clone();
+    let printed = Command::new(BINARY).arg("--version").output().unwrap().stdout;
+    assert_eq!(String::from_utf8(printed).unwrap(), format!("ailurus {}\n", release.as_str().unwrap()));
+    scene.compare(&["0 cluster upgrade finalize", "0 cluster upgrade finalize"]);
+    assert_eq!(status(), json!([2, false, "6\n", false]));
+}
+
 fn topics(compared: &Compared) {
     alone("topics", "", compared, |scene| {
         scene.compare(&[
@@ -178,9 +217,7 @@ fn groups(compared: &Compared) {
 }
 
 fn rights(compared: &Compared) {
-    let settings = "-s authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
-        -s allow.everyone.if.no.acl.found=true";
-    alone("rights", settings, compared, |scene| {
+    alone("rights", WITH_AUTHORIZER, compared, |scene| {
         scene.prepare("topic create t");
         scene.prepare("group reset g -t t --to-earliest --yes");
         for name in ["a", "b"] {

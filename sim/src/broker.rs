@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ailurus_broker::{Broker, BrokerOptions, StartError};
 use ailurus_cluster::{ClientLimits, ClusterShard, ReplicationConfig};
+use ailurus_model::FormatLevel;
 use ailurus_record::{Batches, Limits, records};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerSettings, Layer};
@@ -47,6 +48,8 @@ pub struct Arguments {
     pub direct: bool,
     /// The machines of the seeds. `None` if the broker runs alone.
     pub seeds: Option<Vec<IpAddr>>,
+    /// The highest format level of the program.
+    pub level_max: FormatLevel,
 }
 
 /// Runs a broker until [`Control::stop`] is set.
@@ -106,9 +109,10 @@ async fn read_log(log: &Rc<Log>) -> Content {
 
 /// Returns the options of a broker with tiny limits, whose replicas the monitor inspects.
 fn options(arguments: &Arguments) -> BrokerOptions {
-    let is_member = arguments.seeds.is_some();
+    let (is_member, level_max) = (arguments.seeds.is_some(), arguments.level_max);
     BrokerOptions::simulated(settings(arguments), move |options| {
         options.storage = StorageConfig::tiny(DATA_DIR);
+        options.release.levels = FormatLevel::FIRST..=level_max;
         options.limits = ClientLimits::default();
         if let Some(peering) = options.peering.as_mut().filter(|_| is_member) {
             peering.replication = ReplicationConfig { inspect: Some(monitor::inspect), ..ReplicationConfig::tiny() };
@@ -121,7 +125,7 @@ fn options(arguments: &Arguments) -> BrokerOptions {
 }
 
 /// Returns settings for a small broker whose groups rebalance quickly.
-fn settings(Arguments { addr, direct, seeds }: &Arguments) -> BrokerSettings {
+fn settings(Arguments { addr, direct, seeds, .. }: &Arguments) -> BrokerSettings {
     let mut settings = BrokerSettings::default();
     let mut set = |name: &str, value: &str| settings.set(Layer::Flags, name, value).expect("a valid setting");
     set("log.dirs", DATA_DIR);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ailurus_broker::StartError;
 use ailurus_client::{ClientError, Isolation};
-use ailurus_model::Acks;
+use ailurus_model::{Acks, FormatLevel, ShardId};
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, ProcessHandle, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
 
@@ -18,12 +18,15 @@ use crate::history::History;
 use crate::monitor::Monitor;
 use crate::scenario::{BrokerPlan, ClusterPlan, TopicKind};
 use crate::timeline;
+use crate::upgrade::{self, Finalizing, Installation, Sighting};
 
 /// The first Kafka port of a broker. In shard-direct mode, shard `n` has the port `n` above it.
 const PORT: u16 = 9092;
 
 /// The beginning of the name of the operator.
 const OPERATOR: &str = "operator";
+/// The beginning of the name of the actor that finalizes an upgrade.
+const FINALIZER: &str = "finalizer";
 /// The pause after which a broker that ended by itself starts again.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
 
@@ -46,6 +49,8 @@ pub struct Broker {
     /// Whether the last process ended because its data directory is no part of the cluster any
     /// more.
     pub is_removed: bool,
+    /// The release on the machine.
+    pub installation: Installation,
 }
 
 /// An actor and its machine.
@@ -79,6 +84,8 @@ pub struct Cluster {
     pub errors: Rc<Cell<u64>>,
     /// Number of brokers that were decommissioned.
     pub decommissions: usize,
+    /// The state of its upgrade.
+    pub finalizing: Rc<Finalizing>,
     place: u8,
     machines: u8,
     stop: Rc<Cell<bool>>,
@@ -123,13 +130,18 @@ impl Broker {
 
     /// Starts the broker if its pause is over. Returns a sentence if the last process ended for a
     /// reason that the run has not caused.
-    fn look_after(&mut self, world: &mut World) -> Result<(), String> {
+    fn look_after(&mut self, world: &mut World, finalizing: &Finalizing) -> Result<(), String> {
         if let Some(outcome) = self.process.as_ref().and_then(ProcessHandle::outcome) {
             timeline::set_time(world.now());
             tracing::info!(broker = self.name, ?outcome, "a process has ended");
             self.process = None;
             self.crashed |= !matches!(outcome, Outcome::Finished(Ok(())));
+            let is_too_old = match &outcome {
+                Outcome::Finished(Err(error)) => self.installation.on_failed_start(error, finalizing)?,
+                _ => false,
+            };
             match outcome {
+                _ if is_too_old => {}
                 Outcome::Finished(Ok(())) if self.control.stop.get() => {}
                 Outcome::Crashed | Outcome::Killed => {}
                 Outcome::Fatal(Fatal::Decommissioned) => self.is_removed = true,
@@ -158,7 +170,8 @@ impl Broker {
         }
         if self.process.is_none() && !self.is_removed && world.now() >= self.start_at {
             let control = Rc::<Control>::default();
-            let arguments = self.arguments.clone();
+            self.installation.running = self.installation.installed;
+            let arguments = Arguments { level_max: self.installation.running, ..self.arguments.clone() };
             self.control = control.clone();
             self.process = Some(world.start(self.machine, move || broker::run(arguments, control)));
         }
@@ -179,6 +192,7 @@ impl Cluster {
             actors: Vec::new(),
             errors: Rc::default(),
             decommissions: 0,
+            finalizing: Rc::default(),
             place,
             machines: 0,
             stop: Rc::default(),
@@ -188,6 +202,9 @@ impl Cluster {
         for (number, plan) in cluster.plan.brokers.clone().into_iter().enumerate() {
             cluster.add_broker(world, number, plan);
         }
+        // A new founder may found the cluster at its own level, if the others are down then.
+        let mut founders = cluster.plan.brokers[..cluster.plan.founders].iter();
+        cluster.finalizing.may_have_begun.set(founders.any(|plan| plan.level_max == FormatLevel::NEWEST));
         let all = cluster.addresses();
         for (number, broker) in cluster.brokers.iter_mut().enumerate().filter(|_| all.len() > 1) {
             let founds_alone = number == 0 && cluster.plan.founders == 1;
@@ -216,6 +233,7 @@ impl Cluster {
         tracing::info!(broker = broker.name, "a disk is replaced by an empty one");
         broker.crash(world, pause);
         world.replace_disk(broker.machine);
+        broker.installation.served = FormatLevel::FIRST;
         // Without seeds, the broker would found another cluster.
         broker.arguments.seeds = Some(seeds);
         self.monitor.on_disk_lost(broker.machine);
@@ -246,7 +264,12 @@ impl Cluster {
         self.brokers.push(Broker {
             machine,
             name,
-            arguments: Arguments { addr: SocketAddr::new(ip, PORT), direct: plan.direct, seeds: None },
+            arguments: Arguments {
+                addr: SocketAddr::new(ip, PORT),
+                direct: plan.direct,
+                seeds: None,
+                level_max: plan.level_max,
+            },
             control: Rc::default(),
             process: None,
             has_disk_errors: plan.has_disk_errors(),
@@ -254,6 +277,7 @@ impl Cluster {
             start_at: world.now() + plan.joins_after.map_or(Duration::ZERO, |_| Duration::MAX),
             crashed: false,
             is_removed: false,
+            installation: Installation::new(plan.level_max),
         });
     }
 
@@ -276,7 +300,51 @@ impl Cluster {
             (self.brokers[number].is_removed, self.decommissions) = (false, self.decommissions + 1);
             self.empty_disk(world, number, RESTART_PAUSE);
         }
-        self.brokers.iter_mut().try_for_each(|broker| broker.look_after(world))
+        self.brokers.iter_mut().try_for_each(|broker| broker.look_after(world, &self.finalizing))?;
+        if self.plan.is_upgraded { self.check_levels(world) } else { Ok(()) }
+    }
+
+    /// Checks the format levels of the brokers that serve clients.
+    fn check_levels(&mut self, world: &mut World) -> Result<(), String> {
+        let mut sightings = Vec::new();
+        for broker in &mut self.brokers {
+            let look = |service: Sharded<ailurus_cluster::ClusterShard>| {
+                let local = service.local();
+                let state = local.state();
+                let started = state.brokers().filter(|broker| !broker.endpoints.is_empty());
+                Sighting {
+                    running: local.release().level_max(),
+                    directory: state.broker(local.node()).and_then(|own| own.directory),
+                    level: state.format_level(),
+                    announced: started.map(|broker| *broker.levels().end()).min().unwrap_or(FormatLevel::NEWEST),
+                    members: state.brokers().filter_map(|broker| broker.directory).collect(),
+                }
+            };
+            let sighting = broker.service().and_then(|it| world.enter(broker.machine, ShardId(0), || look(it)));
+            let Some(sighting) = sighting else { continue };
+            if sighting.level < std::mem::replace(&mut broker.installation.served, sighting.level) {
+                return Err(format!("violated: the level never decreases: {} is at {}", broker.name, sighting.level));
+            }
+            sightings.push(sighting);
+        }
+        upgrade::check_members(&sightings)
+    }
+
+    /// Restarts all brokers of the previous release with the new one.
+    pub fn upgrade_all(&mut self, now: Instant) {
+        for broker in &mut self.brokers {
+            broker.installation.installed = FormatLevel::NEWEST;
+            if broker.installation.running < FormatLevel::NEWEST {
+                broker.restart(Duration::ZERO, now);
+            }
+        }
+    }
+
+    /// Asks the operator to finalize, and returns whether all brokers serve at the new level.
+    pub fn finalize(&self) -> bool {
+        let is_confirmed = self.finalizing.is_confirmed.get();
+        self.finalizing.is_wanted.set(!is_confirmed);
+        is_confirmed && self.brokers.iter().all(|broker| broker.installation.served == FormatLevel::NEWEST)
     }
 
     /// Returns whether a process of a broker ended without an orderly shutdown.
@@ -346,6 +414,10 @@ impl Cluster {
                 operator::run(Context { stop, ..context }, may_decommission)
             });
         }
+        if self.plan.is_upgraded {
+            let finalizing = self.finalizing.clone();
+            self.start_actor(world, FINALIZER, move |context| upgrade::finalize(context, finalizing));
+        }
         for _ in 0..self.plan.admins {
             self.start_actor(world, "admin", admin::run);
         }
@@ -375,9 +447,9 @@ impl Cluster {
         !self.actors.iter().any(|actor| actor.name.starts_with(OPERATOR) && actor.process.is_running())
     }
 
-    /// Iterates over the actors other than the operator.
+    /// Iterates over the actors other than those of the operator.
     pub fn clients(&self) -> impl Iterator<Item = &Actor> {
-        self.actors.iter().filter(|actor| !actor.name.starts_with(OPERATOR))
+        self.actors.iter().filter(|actor| !actor.name.starts_with(OPERATOR) && !actor.name.starts_with(FINALIZER))
     }
 
     /// Tells all actors to end.

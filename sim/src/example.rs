@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ailurus_client::admin::Resource;
-use ailurus_model::ShardId;
+use ailurus_model::{FormatLevel, ShardId};
 use ailurus_rt::sim::DiskFaults;
 
 use crate::actor::operator::{command, configure};
@@ -23,7 +23,13 @@ type Places = Vec<(i32, u16)>;
 /// Performs the example. The seed decides the order of all events.
 pub fn run(seed: u64) -> Report {
     let disk = DiskFaults { latency: Duration::from_micros(500), ..DiskFaults::default() };
-    let broker = |joins_after| BrokerPlan { shards: 8, direct: false, disk: disk.clone(), joins_after };
+    let broker = |joins_after| BrokerPlan {
+        shards: 8,
+        direct: false,
+        disk: disk.clone(),
+        joins_after,
+        level_max: FormatLevel::NEWEST,
+    };
     let cluster = ClusterPlan {
         brokers: vec![broker(None), broker(None), broker(Some(Duration::ZERO))],
         founders: 1,
@@ -37,6 +43,7 @@ pub fn run(seed: u64) -> Report {
         processors: None,
         is_operated: false,
         loses_disks: false,
+        is_upgraded: false,
     };
     run_script(Scenario { clusters: vec![cluster], ..Scenario::with_brokers(seed, 1) }, None, script)
 }

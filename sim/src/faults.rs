@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use ailurus_model::FormatLevel;
+
 use crate::draw::Draw;
 use crate::scenario::FaultPlan;
 
 /// The most bytes that are free on a disk that becomes full: the size of a few journal files.
 const FREE_BYTES_MAX: u64 = 128 << 10;
+
+/// The time in microseconds within which finalizing usually ends.
+const FINALIZING_MICROS: u64 = 50_000;
 
 /// A kind of fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -35,6 +40,10 @@ pub enum Kind {
     Blackout,
     /// A broker returns with an empty disk.
     DiskLoss,
+    /// A broker returns with the new release, or with the previous one.
+    Release,
+    /// The operator tries to finalize the upgrade, and a broker may lose power meanwhile.
+    Finalize,
 }
 
 /// One fault with all values that were drawn for it. [`Kind`] describes the faults.
@@ -51,6 +60,8 @@ pub(crate) enum Fault {
     Clock { shift_ms: i64 },
     Skew { ppm: i32 },
     Space { free_bytes: Option<u64> },
+    Release { level_max: FormatLevel, is_killed: bool, pause: Duration },
+    Finalize { power_fails_after: Option<Duration>, pause: Duration },
 }
 
 /// The machines from which a fault of the network separates a broker.
@@ -94,6 +105,14 @@ impl Fault {
             ),
             Kind::Blackout => Fault::Blackout,
             Kind::DiskLoss => Fault::DiskLoss { pause },
+            Kind::Release => {
+                let level_max = if draw.chance(5) { FormatLevel::FIRST } else { FormatLevel::NEWEST };
+                Fault::Release { level_max, is_killed: draw.chance(3), pause: pause / 4 }
+            }
+            Kind::Finalize => {
+                let power_fails_after = draw.chance(2).then(|| Duration::from_micros(draw.below(FINALIZING_MICROS)));
+                Fault::Finalize { power_fails_after, pause }
+            }
             Kind::Clock => Fault::Clock { shift_ms: draw.below(20_000) as i64 - 10_000 },
             Kind::Skew => Fault::Skew { ppm: draw.below(200_000) as i32 - 100_000 },
             Kind::Full => Fault::Space { free_bytes: draw.chance(2).then(|| draw.below(FREE_BYTES_MAX)) },
@@ -130,6 +149,8 @@ impl Faults {
             (Kind::Split, plan.split),
             (Kind::Blackout, plan.blackout),
             (Kind::DiskLoss, plan.disk_loss),
+            (Kind::Release, plan.release),
+            (Kind::Finalize, plan.finalize),
         ];
         let sources = kinds.into_iter().filter_map(|(kind, mean)| {
             let draw = Draw::new(seed, &format!("faults of kind {kind:?}"));

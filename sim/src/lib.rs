@@ -10,6 +10,9 @@
 //! In half of the runs, [processors](actor::processor) consume, transform and produce in
 //! transactions. Their requests arrive late, twice or never, and faults are aimed at their commits.
 //!
+//! In a quarter of the runs, the cluster begins with the previous release, and is
+//! [upgraded](upgrade).
+//!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
 //! - A violation is a bug of a broker, or of the simulation. It is never expected.
@@ -28,5 +31,6 @@ pub mod planted;
 pub mod run;
 pub mod scenario;
 pub mod timeline;
+pub mod upgrade;
 
 pub use run::{Report, run, run_scenario, run_with};

@@ -18,6 +18,13 @@ pub const CLUSTER_BUGS: [(&str, u64); 4] = [
     ("apply retention on one replica alone", 20),
 ];
 
+/// Like [`BUGS`], for clusters of three brokers that are upgraded.
+pub const UPGRADE_BUGS: [(&str, u64); 3] = [
+    ("finalize although a broker is too old", 60),
+    ("keep the version of the data directory", 40),
+    ("finalize the data directory at the start", 10),
+];
+
 /// Like [`BUGS`], for a single broker with processors.
 pub const TRANSACTION_BUGS: [(&str, u64); 6] = [
     ("leave aborted transactions out of a fetch", 5),

@@ -161,6 +161,10 @@ impl Stage {
         self.until(STEP_MAX, "each decommission ends or is blocked", |clusters| {
             clusters.iter().all(Cluster::stop_operator)
         })?;
+        if self.clusters[0].plan.is_upgraded {
+            self.clusters[0].upgrade_all(self.world.now());
+            self.until(STEP_MAX, "the upgrade is finalized", |clusters| clusters[0].finalize())?;
+        }
         self.until_actors_progress()?;
         self.clusters.iter().for_each(Cluster::stop_actors);
         let ended = |clusters: &[Cluster]| clusters.iter().all(|cluster| cluster.running_actor().is_none());
@@ -338,6 +342,19 @@ impl Stage {
             Fault::Clock { shift_ms } => world.shift_clock(broker.machine, shift_ms),
             Fault::Skew { ppm } => world.set_clock_rate(broker.machine, ppm),
             Fault::Space { free_bytes } => broker.limit_space(world, free_bytes),
+            // The plan decides the releases with which the cluster is founded.
+            Fault::Release { .. } | Fault::Finalize { .. } if actor.is_none() => {}
+            Fault::Release { level_max, is_killed, pause } => {
+                broker.installation.installed = level_max;
+                if is_killed { broker.kill(world, pause) } else { broker.restart(pause, world.now()) }
+            }
+            Fault::Finalize { power_fails_after, pause } => {
+                cluster.finalizing.is_wanted.set(true);
+                if let Some(time) = power_fails_after {
+                    world.run_for(time);
+                    broker.crash(world, pause);
+                }
+            }
         }
     }
 

@@ -8,6 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 use ailurus_client::TransactionProtocol;
+use ailurus_model::FormatLevel;
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
 
 use crate::draw::Draw;
@@ -69,6 +70,8 @@ pub struct BrokerPlan {
     /// The time between the start of the actors and the first start of this broker. `None` if the
     /// broker is there from the beginning.
     pub joins_after: Option<Duration>,
+    /// The highest format level of its first program.
+    pub level_max: FormatLevel,
 }
 
 impl BrokerPlan {
@@ -128,6 +131,8 @@ pub struct ClusterPlan {
     pub is_operated: bool,
     /// Whether disks may be lost. The operator then keeps all brokers.
     pub loses_disks: bool,
+    /// Whether brokers change their release, and an operator finalizes.
+    pub is_upgraded: bool,
 }
 
 impl ClusterPlan {
@@ -164,6 +169,10 @@ pub struct FaultPlan {
     pub blackout: Option<Duration>,
     /// A broker returns with an empty disk.
     pub disk_loss: Option<Duration>,
+    /// A broker returns with the new release, or with the previous one.
+    pub release: Option<Duration>,
+    /// The operator tries to finalize the upgrade, and a broker may fail meanwhile.
+    pub finalize: Option<Duration>,
 }
 
 /// Everything that the seed decides before a run starts.
@@ -193,7 +202,24 @@ impl Scenario {
         let protocols = [&[Classic][..], &[Classic], &[Consumer], &[Classic, Consumer]];
         let choice = Draw::new(seed, "group protocols").below(protocols.len() as u64);
         scenario.clusters[0].group_protocols = protocols[choice as usize];
+        let scenario = if Draw::new(seed, "upgrade").chance(4) { scenario.with_upgrade() } else { scenario };
         if Draw::new(seed, "transactions").chance(2) { scenario.with_transactions() } else { scenario }
+    }
+
+    /// Keeps only the first cluster, and lets it begin with the previous release. In a quarter of
+    /// the cases, some of its founders have the new one.
+    pub fn with_upgrade(mut self) -> Scenario {
+        self.clusters.truncate(1);
+        let (draw, cluster) = (Draw::new(self.seed, "releases"), &mut self.clusters[0]);
+        let previous = if draw.chance(4) { 1 } else { cluster.founders };
+        for (number, broker) in cluster.brokers.iter_mut().enumerate() {
+            broker.level_max =
+                if number < previous || draw.chance(2) { FormatLevel::FIRST } else { FormatLevel::NEWEST };
+        }
+        cluster.is_upgraded = true;
+        self.faults.release = Some(Duration::from_millis(1000 + draw.below(3000)));
+        self.faults.finalize = Some(Duration::from_millis(500 + draw.below(8000)));
+        self
     }
 
     /// Adds processors to the first cluster. They take the place of some other actors and topics,
@@ -278,6 +304,7 @@ impl Scenario {
 fn broker(topology: &Draw, disks: &Draw) -> BrokerPlan {
     BrokerPlan {
         joins_after: None,
+        level_max: FormatLevel::NEWEST,
         shards: 1 + topology.below(4) as u16,
         direct: topology.chance(4),
         disk: DiskFaults {
@@ -318,6 +345,7 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
         processors: None,
         is_operated: false,
         loses_disks: false,
+        is_upgraded: false,
     }
 }
 
@@ -369,7 +397,11 @@ impl fmt::Display for Scenario {
             for broker in &cluster.brokers {
                 let mode = if broker.direct { ", each a node" } else { "" };
                 let joins = broker.joins_after.map(|after| format!(", joins after {after:?}")).unwrap_or_default();
-                writeln!(f, "  broker with {} shards{mode}{joins}; {:?}", broker.shards, broker.disk)?;
+                writeln!(
+                    f,
+                    "  broker with {} shards{mode}{joins}, up to level {}; {:?}",
+                    broker.shards, broker.level_max, broker.disk
+                )?;
             }
             for topic in &cluster.topics {
                 writeln!(
@@ -387,8 +419,22 @@ impl fmt::Display for Scenario {
             )?;
             cluster.processors.iter().try_for_each(|processors| writeln!(f, "  {processors:?}"))?;
         }
-        let FaultPlan { power, kill, pause, cut, reset, clock, skew, restart, full, split, blackout, disk_loss } =
-            &self.faults;
+        let FaultPlan {
+            power,
+            kill,
+            pause,
+            cut,
+            reset,
+            clock,
+            skew,
+            restart,
+            full,
+            split,
+            blackout,
+            disk_loss,
+            release,
+            finalize,
+        } = &self.faults;
         let faults = [
             ("power loss", power),
             ("kill", kill),
@@ -402,6 +448,8 @@ impl fmt::Display for Scenario {
             ("cut between brokers", split),
             ("power loss of all", blackout),
             ("lost disk", disk_loss),
+            ("other release", release),
+            ("finalizing", finalize),
         ];
         for (name, every) in faults {
             match every {

@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
-use ailurus_sim::planted::{BUGS, CLUSTER_BUGS, TRANSACTION_BUGS};
+use ailurus_sim::planted::{BUGS, CLUSTER_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS};
 use ailurus_sim::run_scenario;
 use ailurus_sim::scenario::{FaultPlan, Scenario};
 
@@ -21,6 +21,24 @@ fn every_planted_bug_of_a_cluster_is_found() {
 #[test]
 fn every_planted_bug_of_transactions_is_found() {
     find(&TRANSACTION_BUGS, transactions);
+}
+
+#[test]
+fn every_planted_bug_of_upgrades_is_found() {
+    find(&UPGRADE_BUGS, upgrade);
+}
+
+/// Returns a cheap scenario with many changes of the release.
+fn upgrade(seed: u64) -> Scenario {
+    let mut scenario = Scenario::with_brokers(seed, 3).with_upgrade();
+    let cluster = &mut scenario.clusters[0];
+    (cluster.plain_producers, cluster.readers, cluster.members, cluster.admins) = (0, 0, 0, 0);
+    cluster.is_operated = false;
+    scenario.duration = Duration::from_secs(15);
+    let (release, finalize) = (Some(Duration::from_millis(700)), Some(Duration::from_secs(2)));
+    // Running brokers refuse a level that they do not support, so some must be down.
+    scenario.faults = FaultPlan { release, finalize, kill: Some(Duration::from_secs(3)), ..FaultPlan::default() };
+    scenario
 }
 
 /// Returns a cheap scenario with processors. The broker has several shards, so that a power failure

@@ -6,11 +6,13 @@
 //! - [`sources`]: where `unsafe` is allowed, how long a file may be, how comments are written, and
 //!   what must not be left in the code.
 //! - [`documents`]: whether the things that the pages refer to exist.
+//! - [`formats`]: whether each type that is stored or sent to other brokers has its format level.
 //! - [`licences`]: whether the dependencies may be distributed (`deny.toml`).
 #![allow(clippy::disallowed_methods, reason = "a test of the repository: its disk is the developer's")]
 
 mod cycles;
 mod documents;
+mod formats;
 mod imports;
 mod layers;
 mod licences;

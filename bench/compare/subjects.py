@@ -260,4 +260,4 @@ def versions(programs: Programs) -> dict[str, str]:
     said = subprocess.run([str(programs.ailurus), "--version"], capture_output=True, text=True, timeout=10).stdout.split()
     java = subprocess.run(["java", "-version"], capture_output=True, text=True, timeout=30).stderr.split('"')
     krabka = {"krabka": tools.output(programs.krabka / Krabka.BROKER, "--version").split()[-1]} if programs.krabka else {}
-    return {"ailurus": said[-1] if said else "?", "kafka": kafka_version(), **krabka, "java": java[1] if len(java) > 1 else "?"}
+    return {"ailurus": said[1] if len(said) > 1 else "?", "kafka": kafka_version(), **krabka, "java": java[1] if len(java) > 1 else "?"}

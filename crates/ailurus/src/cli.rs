@@ -9,12 +9,13 @@ use crate::commands::{
     acl, cluster, config, consume, doctor, group, pages, partition, produce, quota, role, security, start, topic,
     transaction, user,
 };
+use crate::version::RELEASE;
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
 #[derive(Debug, Parser)]
 #[command(
     name = "ailurus",
-    version,
+    version = RELEASE,
     about,
     propagate_version = true,
     max_term_width = 110,

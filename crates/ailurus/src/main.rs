@@ -19,6 +19,7 @@ mod commands;
 mod interface;
 mod output;
 mod session;
+mod version;
 
 use std::io::IsTerminal;
 use std::process::ExitCode;

@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 17] = [
+const EFFECTS_ALLOWED: [&str; 18] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
@@ -112,6 +112,8 @@ const EFFECTS_ALLOWED: [&str; 17] = [
     "sim/src/main.rs",
     "crates/ailurus/src/commands/produce/mod.rs",
     "xtask/",
+    // It asks git for the commit, and is not part of the program.
+    "crates/ailurus/build.rs",
 ];
 
 #[test]

@@ -13,6 +13,7 @@ use ailurus_security::SecurityProtocol;
 use serde_json::json;
 
 use crate::args::units::show_bytes;
+use crate::version::{RELEASE, VERSION};
 
 /// Number of memory parts shown on one line.
 const PARTS_PER_LINE: usize = 4;
@@ -129,7 +130,7 @@ impl Banner {
         let parts: serde_json::Map<String, serde_json::Value> =
             self.memory.parts().map(|(part, bytes)| (part.name().to_owned(), bytes.into())).collect();
         json!({
-            "version": env!("CARGO_PKG_VERSION"), "mode": if self.mode == Mode::Dev { "dev" } else { "production" },
+            "version": VERSION, "release": RELEASE, "mode": if self.mode == Mode::Dev { "dev" } else { "production" },
             "kafka": self.listeners[0].address, "advertised": self.listeners[0].advertised, "listeners": listeners,
             "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
             "node": self.node, "shards": self.shards, "io": self.backend, "files": describe_files(self.files), "memory": self.memory.limit(),
@@ -141,8 +142,7 @@ impl Banner {
     fn page(&self) -> String {
         let mode = if self.mode == Mode::Dev { " in dev mode" } else { "" };
         let milliseconds = self.started_in.as_millis();
-        let mut page =
-            format!("Ailurus {} is running{mode}, started in {milliseconds} ms\n\n", env!("CARGO_PKG_VERSION"));
+        let mut page = format!("Ailurus {RELEASE} is running{mode}, started in {milliseconds} ms\n\n");
         let mut line =
             |name: &str, value: &str| writeln!(page, "  {name:9} {value}").expect("writing to a string cannot fail");
         for listener in &self.listeners {
@@ -257,7 +257,7 @@ mod tests {
     fn dev_mode_shows_the_next_commands() {
         let expected = format!(
             "\
-Ailurus {} is running in dev mode, started in 34 ms
+Ailurus {RELEASE} is running in dev mode, started in 34 ms
 
   kafka     127.0.0.1:9092
   admin     http://127.0.0.1:9644/metrics and /healthz
@@ -272,8 +272,7 @@ Ailurus {} is running in dev mode, started in 34 ms
   produce   echo hello | ailurus produce greetings
   consume   ailurus consume greetings
   stop      Ctrl-C
-",
-            env!("CARGO_PKG_VERSION")
+"
         );
         let page = banner(Mode::Dev, "127.0.0.1:9092").text(false);
         let (parts, others): (Vec<&str>, Vec<&str>) =

@@ -14,6 +14,7 @@ use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_dea
 use serde_json::{Value, json};
 
 use crate::output::report::{Output, Section, print, render, tell};
+use crate::version::RELEASE;
 use ailurus_broker::BrokerOptions;
 use ailurus_broker::listen::check_ranges;
 use ailurus_broker::listen::default_port;
@@ -211,7 +212,7 @@ fn banner(processes: &[BrokerProcess], data_dir: &str, output: Output) -> String
     };
     let headings = vec!["#BROKER", "#PID", "KAFKA", "CLUSTER", "ADMIN"];
     render(&[
-        Section::line(format!("Ailurus {} is running in dev mode, on loopback only", env!("CARGO_PKG_VERSION"))),
+        Section::line(format!("Ailurus {RELEASE} is running in dev mode, on loopback only")),
         Section::Table { headings, rows: processes.iter().map(row).collect() },
         Section::Facts(vec![
             ("data", format!("{data_dir}/broker-N; this cluster does not have the topics of a single broker")),

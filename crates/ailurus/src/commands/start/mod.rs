@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::race;
 use ailurus_client::error::plain;
+use ailurus_cluster::Release;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile, kafka_variables_warning};
 use clap::{Args, ValueEnum};
@@ -208,6 +209,7 @@ impl Start {
         let available = memory::available().map(|bytes| bytes / u64::from(self.children().unwrap_or(1)));
         let mode = if self.mode == ModeArg::Dev { Mode::Dev } else { Mode::Production };
         Ok(BrokerOptions {
+            release: Release { name: crate::version::RELEASE.to_owned(), ..Release::default() },
             companion: Some(|cluster| Box::pin(secrets::protect_when_needed(cluster))),
             ..BrokerOptions::new(settings, mode, available)?
         })
@@ -334,6 +336,7 @@ fn run_rescue(mut options: BrokerOptions, consent: Consent, output: Output) -> R
 
 /// Runs the broker until a signal stops it.
 async fn serve(options: BrokerOptions, output: Output) -> Result<ExitCode, StartError> {
+    tracing::info!(release = crate::version::RELEASE, "starting");
     let began = rt::now();
     let Some(broker) = race(Broker::start(options.clone()), rt::shutdown_signal()).await else {
         tracing::info!("stopped before the broker served clients");

@@ -8,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::process;
+use crate::process::{self, run};
 
 const HELP: &str = "usage: cargo xtask package [--bin PATH]
 
@@ -32,32 +32,48 @@ const FILES: &[(&str, &str, u32)] = &[
 /// Builds the package. `arguments` are the command line arguments after `package`.
 pub fn package(repository: &Path, arguments: &[String]) -> Result<(), String> {
     let repository = &repository.canonicalize().map_err(|error| format!("{}: {error}", repository.display()))?;
+    let target = target(repository);
     let program = match arguments {
-        [] => build(repository)?,
+        [] => build(repository, &target)?,
         [flag, path] if flag == "--bin" => PathBuf::from(path),
         _ => return Err(HELP.to_owned()),
     };
-    let target = target(repository).join("package");
+    println!("{}", debian(repository, &program, &target)?.display());
+    Ok(())
+}
+
+/// Writes the package of `program` below the target folder, and returns its path.
+pub(crate) fn debian(repository: &Path, program: &Path, target: &Path) -> Result<PathBuf, String> {
+    let target = target.join("package");
     let root = target.join("root");
     if root.exists() {
         std::fs::remove_dir_all(&root).map_err(|error| format!("{}: {error}", root.display()))?;
     }
     let installed = root.join("usr/bin/ailurus");
-    copy(&program, &installed, 0o755)?;
+    copy(program, &installed, 0o755)?;
     run(Command::new("strip").arg(&installed))?;
     for (from, to, mode) in FILES {
         copy(&repository.join(from), &root.join(to), *mode)?;
     }
     generated_pages(&installed, &root.join("usr/share"))?;
     let architecture = run(Command::new("dpkg").arg("--print-architecture"))?;
-    let (version, architecture) = (env!("CARGO_PKG_VERSION"), architecture.trim());
+    let architecture = architecture.trim();
+    let version = debian_version(&run(Command::new(&installed).arg("--version"))?)?;
     write(&root.join("DEBIAN/conffiles"), "/etc/ailurus/ailurus.toml\n")?;
     let program = std::fs::read(&installed).map_err(|error| format!("{}: {error}", installed.display()))?;
-    write(&root.join("DEBIAN/control"), control(version, architecture, &program))?;
+    write(&root.join("DEBIAN/control"), control(&version, architecture, &program))?;
     let package = target.join(format!("ailurus_{version}_{architecture}.deb"));
     run(Command::new("dpkg-deb").args(["--build", "--root-owner-group", "-Zxz"]).arg(&root).arg(&package))?;
-    println!("{}", package.display());
-    Ok(())
+    Ok(package)
+}
+
+/// Returns the version of the package, given the output of `ailurus --version`. Debian sorts
+/// `0.2.0-dev` after `0.2.0`, and `0.2.0~dev` before it.
+fn debian_version(said: &str) -> Result<String, String> {
+    match said.split_whitespace().collect::<Vec<_>>()[..] {
+        ["ailurus", version, ..] => Ok(version.replace('-', "~")),
+        _ => Err(format!("the program is not ailurus: its version is `{}`", said.trim_end())),
+    }
 }
 
 /// Writes the shell completions and manual pages, which the program generates from its own argument
@@ -110,27 +126,17 @@ fn glibc(program: &[u8]) -> Option<String> {
 }
 
 /// Builds the program as the README describes. After such a build, this compiles nothing.
-fn build(repository: &Path) -> Result<PathBuf, String> {
+pub(crate) fn build(repository: &Path, target: &Path) -> Result<PathBuf, String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut build = process::command(cargo);
     build.args(["build", "--locked", "--release", "--package", "ailurus"]).current_dir(repository);
-    run(&mut build)?;
-    Ok(target(repository).join("release/ailurus"))
+    run(build.arg("--target-dir").arg(target))?;
+    Ok(target.join("release/ailurus"))
 }
 
-fn target(repository: &Path) -> PathBuf {
+/// Returns cargo's target folder.
+pub(crate) fn target(repository: &Path) -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| repository.join("target"), PathBuf::from)
-}
-
-/// Runs a program until it ends and returns its standard output.
-fn run(command: &mut Command) -> Result<String, String> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    let output = command.stderr(std::process::Stdio::inherit()).output();
-    let output = output.map_err(|error| format!("cannot run {program}: {error}"))?;
-    match output.status.success() {
-        true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
-        false => Err(format!("{program} failed: {}", output.status)),
-    }
 }
 
 fn copy(from: &Path, to: &Path, mode: u32) -> Result<(), String> {
@@ -170,6 +176,18 @@ mod tests {
         assert!(control.lines().any(|line| line.starts_with("Depends:") && line.contains("ca-certificates")));
         let last_stage = include_str!("../../packaging/Containerfile").rsplit("\nFROM ").next().unwrap_or_default();
         assert!(last_stage.lines().any(|line| line.contains("apt-get install") && line.contains("ca-certificates")));
+    }
+
+    #[test]
+    fn the_package_has_the_version_of_the_program() {
+        for (said, version) in [
+            ("ailurus 0.1.0\n", Some("0.1.0")),
+            ("ailurus 0.2.0 (5d41402a)\n", Some("0.2.0")),
+            ("ailurus 0.2.0-dev (unknown commit)\n", Some("0.2.0~dev")),
+            ("cat (GNU coreutils) 9.1\n", None),
+        ] {
+            assert_eq!(debian_version(said).ok().as_deref(), version, "{said}");
+        }
     }
 
     #[test]

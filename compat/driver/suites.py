@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import admin, brokers, embedded, kafka_python, kgo, librdkafka, small, tools
+from . import admin, brokers, embedded, kafka_python, kgo, librdkafka, releases, sarama, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -158,7 +158,7 @@ class LibrdkafkaSuite(Suite):
 
 
 class PackageSuite(Suite):
-    """The Debian package: compat/package/suite.py."""
+    """The Debian package and the command that makes a release: compat/package."""
 
     owns_broker = True
 
@@ -166,6 +166,7 @@ class PackageSuite(Suite):
         tools.run(out, "cargo", "run", "--locked", "--package", "xtask", "--", "package", "--bin", broker.program)
         package = max((tools.TARGET / "package").glob("*.deb"), key=lambda path: path.stat().st_mtime)
         tools.run(out, sys.executable, "-u", tools.COMPAT / "package" / "suite.py", package, timeout=SUITE_SECONDS)
+        tools.run(out, sys.executable, "-u", tools.COMPAT / "package" / "releasing.py", tools.TARGET / "debug" / "xtask")
 
 
 class MetricsSuite(Suite):
@@ -220,6 +221,37 @@ class AdminSuite(Suite):
 
     def remark(self) -> str:
         return _results(self.name)
+
+
+class FeaturesSuite(Suite):
+    """The same changes of features for Apache Kafka and Ailurus: compat/features."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.python(out)
+        tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
+        tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
+        tools.javac(out, [tools.COMPAT / "features" / "Clients.java"], tools.CACHE / "java", tools.CACHE / "features-classes")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        words = ["--bin", brokers.binary(options, out), "--shards", options.shards]
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "features" / "features.py", *words, timeout=SUITE_SECONDS)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
+class SaramaSuite(Suite):
+    """sarama's own test of UpdateFeatures."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        sarama.build(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        sarama.run(None if options.oracle else broker.program, options.shards, out)
 
 
 class CrashSuite(Suite):
@@ -294,6 +326,27 @@ class TornSuite(Suite):
 
     def remark(self) -> str:
         return f": {self.summary.read_text()}"
+
+
+class UpgradeSuite(TornSuite):
+    """The previous release is upgraded under the load of `TornSuite`: compat/upgrade."""
+
+    #: The number of passes with kills.
+    rounds, rounds_full = 1, 10
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        if options.oracle:
+            raise tools.Failed("this suite tests releases of Ailurus, so it has no oracle")
+        folder, rounds = tools.COMPAT / "upgrade", options.rounds or (self.rounds_full if options.full else self.rounds)
+        tools.run(out, sys.executable, "-m", "unittest", "discover", folder)
+        previous = options.previous or releases.build(tools.ROOT, releases.previous(tools.ROOT), tools.CACHE, out)
+        words = ["--bin", broker.program, "--previous", previous.resolve(), "--shards", options.shards, "--rounds", rounds]
+        words += ["--seed", options.seed] if options.seed is not None else []
+        words += ["--only", options.only] if options.only else []
+        tools.run(out, tools.python(out), "-u", folder / "upgrade.py", *words, timeout=3 * SUITE_SECONDS * (rounds + 1))
+
+    def remark(self) -> str:
+        return _results(self.name)
 
 
 class BalanceSuite(Suite):
@@ -465,6 +518,8 @@ def _all() -> list[Suite]:
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),
         AdminSuite("admin", "seeded administrative requests and regular expressions get the same answers as from Apache Kafka"),
+        FeaturesSuite("features", "UpdateFeatures, ApiVersions and kafka-features get the same answers as from Apache Kafka"),
+        SaramaSuite("sarama", "sarama's own test of UpdateFeatures"),
         SecurityClientsSuite("security", "five clients with TLS, SASL, ACLs and quotas; kafka-acls and kafka-configs; the audit", script="suite.py"),
         SecurityTestsSuite("security-tests", "the security tests of librdkafka, kafka-python and franz-go", script="published.py"),
         SecuritySuite("secure-rollout", "security is turned on for a new cluster, and for one under load", script="rollout.py"),
@@ -472,6 +527,7 @@ def _all() -> list[Suite]:
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
         FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),
         TornSuite("torn", "transactions stay whole while brokers and clients are killed and requests arrive late"),
+        UpgradeSuite("upgrade", "the previous release is upgraded, restored and finalized under transactions, also with kill -9"),
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
         ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),

@@ -6,6 +6,7 @@
 //! - [`docs`]: the reference pages.
 //! - [`package`]: the Debian package.
 //! - [`prove`]: the long test run.
+//! - [`release`]: a release, from its version to its packages.
 //! - [`sim`]: whole clusters in one thread, from seeds.
 //! - [`rare`]: the rare paths that simulated runs must reach.
 #![allow(
@@ -21,4 +22,5 @@ pub mod package;
 mod process;
 pub mod prove;
 pub mod rare;
+pub mod release;
 pub mod sim;

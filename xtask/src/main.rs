@@ -3,7 +3,7 @@
 
 use std::process::ExitCode;
 
-use xtask::{bench, codegen, docs, package, prove, rare, sim};
+use xtask::{bench, codegen, docs, package, prove, rare, release, sim};
 
 const HELP: &str = "usage: cargo xtask <task>
 
@@ -13,6 +13,7 @@ const HELP: &str = "usage: cargo xtask <task>
   package    build a Debian package in target/package, or `package --bin PATH` from an existing program
   prove      run the long tests, or only `prove STEP...`, and write docs/proof.md (takes hours)
   rare       run the tests and the simulator, or `rare COMMAND...`, and fail if no run reaches a path marked as rare
+  release    make a release: `release VERSION [--dry-run]` commits, tags and builds the packages
   sim        simulate whole clusters from seeds; `sim --seed N` replays one; see `sim --help`";
 
 fn main() -> ExitCode {
@@ -25,6 +26,7 @@ fn main() -> ExitCode {
         ["sim", ..] => sim::sim(&chores[1..]),
         ["prove", ..] => prove::prove(&docs::folder(), &chores[1..]),
         ["rare", ..] => rare::rare(&chores[1..]),
+        ["release", ..] => release::release(&chores[1..]),
         _ => Err(HELP.to_owned()),
     };
     match done {

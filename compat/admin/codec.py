@@ -1,6 +1,7 @@
 """Encodes requests and decodes responses of any version, from the table in crates/wire/messages.
 
-Unlike a client library, it sends invalid requests unchanged. Tagged fields are skipped.
+Unlike a client library, it sends invalid requests unchanged. Tagged fields are skipped, except in
+the response to ApiVersions.
 """
 
 import dataclasses
@@ -12,6 +13,7 @@ import typing
 
 TABLE = pathlib.Path(__file__).resolve().parents[2] / "crates" / "wire" / "messages"
 NUMBERS = {"bool": "?", "i8": "b", "i16": "h", "u16": "H", "i32": "i", "i64": "q", "f64": "d", "error": "h"}
+API_VERSIONS = 18
 NO_ID = bytes(16)
 EMPTY: dict[str, object] = {"string": "", "bytes": b"", "uuid": NO_ID, "topic_id": NO_ID}
 
@@ -30,6 +32,7 @@ class Field:
     #: The fields of the structure, if `kind` names one.
     fields: list["Field"]
     is_nullable: bool
+    tag: int | None
 
 
 @dataclasses.dataclass
@@ -51,7 +54,8 @@ class Api:
         """Returns the body of a response."""
         reader = _Reader(frame, self.is_flexible)
         reader.take(4)
-        reader.structure([])
+        if self.key != API_VERSIONS:
+            reader.structure([])
         return reader.structure(self.response)
 
     def _structure(self, fields: list[Field], values: Message) -> bytes:
@@ -92,10 +96,10 @@ class _Reader:
         return self.data[self.at - count : self.at]
 
     def structure(self, fields: list[Field]) -> Message:
-        values = {field.name: self._field(field) for field in fields}
+        values = {field.name: self._field(field) if field.tag is None else field.default for field in fields}
         for _ in range(self._varint() if self.is_flexible else 0):
-            self._varint()
-            self.take(self._varint())
+            tag, content = self._varint(), _Reader(self.take(self._varint()), True)
+            values |= {field.name: content._field(field) for field in fields if field.tag == tag}
         return values
 
     def _field(self, field: Field) -> object:
@@ -135,30 +139,32 @@ def api(name: str, version: int) -> Api:
     facts = dict(word.split("=") for word in head.split()[2:])
     middle = lines.index("response")
     structures: dict[str, list[Field]] = {}
-    request, response = (_fields(part, version, structures) for part in (lines[1:middle], lines[middle + 1 :]))
-    return Api(int(facts["key"]), version, facts["flexible"] != "none" and version >= int(facts["flexible"]), request, response)
+    key = int(facts["key"])
+    request = _fields(lines[1:middle], version, structures, with_tagged=False)
+    response = _fields(lines[middle + 1 :], version, structures, with_tagged=key == API_VERSIONS)
+    return Api(key, version, facts["flexible"] != "none" and version >= int(facts["flexible"]), request, response)
 
 
-def _fields(lines: list[str], version: int, structures: dict[str, list[Field]]) -> list[Field]:
+def _fields(lines: list[str], version: int, structures: dict[str, list[Field]], with_tagged: bool) -> list[Field]:
     levels: list[list[Field]] = [[]]
     for line in lines:
         name, declared, *words = line.split()
         kind, depth = declared.partition("?")[0].strip("[]"), (len(line) - len(line.lstrip())) // 2
+        kind = "bytes" if kind == "records" else kind
         is_array, fields = declared.startswith("["), structures.setdefault(kind, []) if kind[0].isupper() else []
         default = [] if is_array else EMPTY.get(kind, 0)
         for text in (word[1:] for word in words if word.startswith("=")):
             default = {"null": None, "true": True}[text] if text.isalpha() else int(text, 0)
-        if all(_allows(word, version) for word in words):
-            levels[depth].append(Field(name, kind, is_array, default, fields, "?" in declared))
+        tag = next((int(word.removeprefix("tag")) for word in words if word.startswith("tag")), None)
+        if (tag is None or with_tagged) and all(_allows(word, version) for word in words):
+            levels[depth].append(Field(name, kind, is_array, default, fields, "?" in declared, tag))
         levels[depth + 1 :] = [fields]
     return levels[0]
 
 
 def _allows(word: str, version: int) -> bool:
-    """Returns whether a word of a field's line lets the field be an untagged one of this version."""
-    if word.startswith("=") or word == "ignorable":
+    """Returns whether a word of a field's line allows the field in this version."""
+    if word.startswith(("=", "tag")) or word == "ignorable":
         return True
-    if word.startswith("tag"):
-        return False
     first, dash, last = word.replace("+", "-99").partition("-")
     return int(first or 0) <= version <= int(last if dash else first)

@@ -31,6 +31,7 @@ mod nodes;
 mod partitions;
 mod produce;
 mod quotas;
+mod releases;
 mod rights;
 mod sasl;
 mod share;

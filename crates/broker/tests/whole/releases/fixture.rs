@@ -1,0 +1,88 @@
+//! The checked-in data directories of releases, which `compat/fixtures/write` has written.
+
+#![allow(clippy::disallowed_methods, reason = "fixtures are on the developer's disk, not on the simulated one")]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use ailurus_record::{Codec, Limits};
+use ailurus_rt as rt;
+use serde_json::Value;
+
+/// Fields by subject, such as `record events 0 17`. The first word of a subject is its kind.
+pub(super) type Subjects = BTreeMap<String, Value>;
+
+/// The size of a header in a tar archive. The content of each file is padded to a multiple of it.
+const BLOCK_BYTES: usize = 512;
+
+/// The data directory of a release, and what this release served from it.
+#[derive(Clone)]
+pub(super) struct Fixture {
+    archive: PathBuf,
+    /// The time at which the broker ended, in milliseconds since 1970.
+    pub(super) ended_ms: i64,
+    /// What the broker served.
+    pub(super) facts: Subjects,
+    /// What its clients need to continue their work.
+    pub(super) clients: Subjects,
+}
+
+/// Returns the names of the releases that have fixtures.
+pub(super) fn releases() -> BTreeSet<String> {
+    std::fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
+}
+
+/// Returns the names of the releases that the changelog has.
+pub(super) fn published() -> BTreeSet<String> {
+    let changelog = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../CHANGELOG.md")).unwrap();
+    let headings = changelog.lines().filter_map(|line| line.strip_prefix("## Release "));
+    headings.map(|name| name.trim_matches('`').to_owned()).collect()
+}
+
+fn folder() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/releases")
+}
+
+/// Returns the subjects of one kind, each with the words after the kind.
+pub(super) fn of_kind<'a>(subjects: &'a Subjects, kind: &str) -> Vec<(Vec<&'a str>, &'a Value)> {
+    let words = |subject: &'a str| Some(subject.strip_prefix(kind)?.strip_prefix(' ')?.split(' ').collect());
+    subjects.iter().filter_map(|(subject, fields)| Some((words(subject)?, fields))).collect()
+}
+
+impl Fixture {
+    /// Reads the fixture of a release. `end` is `stopped` or `killed`.
+    pub(super) fn read(release: &str, end: &str) -> Fixture {
+        let folder = folder().join(release).join(end);
+        let text = std::fs::read(folder.join("content.json"));
+        let text = text.unwrap_or_else(|error| panic!("release {release} lacks the fixture `{end}`: {error}"));
+        let mut content: Value = serde_json::from_slice(&text).unwrap();
+        Fixture {
+            archive: folder.join("data.tar.gz"),
+            ended_ms: content["ended_ms"].as_i64().unwrap(),
+            facts: serde_json::from_value(content["facts"].take()).unwrap(),
+            clients: serde_json::from_value(content["clients"].take()).unwrap(),
+        }
+    }
+
+    /// Creates the data directory as `dir` on the simulated disk.
+    pub(super) async fn unpack(&self, dir: &Path) {
+        let archive = Codec::Gzip.decompress(&std::fs::read(&self.archive).unwrap(), &Limits::STORED).unwrap();
+        let mut rest = &archive[..];
+        rt::fs::create_dir_all(dir).await.unwrap();
+        // A block of zeros ends the archive.
+        while rest[0] != 0 {
+            let (header, content) = rest.split_at(BLOCK_BYTES);
+            let field =
+                |at: usize, bytes: usize| str::from_utf8(&header[at..][..bytes]).unwrap().trim_end_matches('\0');
+            let (prefix, name, kind) = (field(345, 155), field(0, 100), field(156, 1));
+            let (path, size) = (dir.join(prefix).join(name), usize::from_str_radix(field(124, 12), 8).unwrap());
+            match kind {
+                "0" => rt::fs::write(&path, &content[..size]).await.unwrap(),
+                "5" => rt::fs::create_dir_all(&path).await.unwrap(),
+                _ => panic!("{name} is neither a file nor a directory"),
+            }
+            rest = &content[size.next_multiple_of(BLOCK_BYTES)..];
+        }
+        rt::fs::sync_fs(dir).await.unwrap();
+    }
+}

@@ -58,20 +58,20 @@ JOBS = [
 class Workers:
     """One process for each job, and the proxy."""
 
-    def __init__(self, name: str, routes: dict[str, str]):
-        """`routes` has the address of the broker behind each address of the proxy."""
+    def __init__(self, name: str, routes: dict[str, str], has_proxy: bool = True):
+        """`routes` has the address of the broker behind each address that the workers use."""
         self.bootstrap = ",".join(routes)
         self.history = History()
         self.path = tools.LOGS / f"{name}.history"
         self.current: dict[Job, subprocess.Popen[bytes]] = {}
         #: The names of the current processes.
         self.names: dict[Job, str] = {}
-        self._errors = tools.LOGS / f"{name}.workers.log"
+        self.errors = tools.LOGS / f"{name}.workers.log"
         self._children: list[subprocess.Popen[bytes]] = []
         self.path.write_text("")
-        self._errors.write_text("")
+        self.errors.write_text("")
         self._position = 0
-        self._proxy = self._spawn([tools.CACHE / "franz-proxy", *map("=".join, routes.items())])
+        self._proxy = self._spawn([tools.CACHE / "franz-proxy", *map("=".join, routes.items())]) if has_proxy else None
 
     def start(self, job: Job) -> None:
         """Starts a process for the job. An earlier process becomes a zombie, and is not restarted."""
@@ -81,11 +81,11 @@ class Workers:
 
     def tend(self) -> None:
         """Restarts the workers that have ended, and reads the new events."""
-        if self._proxy.poll() is not None:
-            raise tools.Failed(f"the proxy ended with {self._proxy.returncode}; see {self._errors}")
+        if self._proxy is not None and self._proxy.poll() is not None:
+            raise tools.Failed(f"the proxy ended with {self._proxy.returncode}; see {self.errors}")
         for job, child in list(self.current.items()):
             if (child.poll() or 0) > 0:
-                raise tools.Failed(f"{job.name} ended with {child.returncode}; see {self._errors}")
+                raise tools.Failed(f"{job.name} ended with {child.returncode}; see {self.errors}")
             if child.returncode is not None:
                 self.start(job)
         with self.path.open("rb") as file:
@@ -104,7 +104,7 @@ class Workers:
         _kill(self._children)
 
     def _spawn(self, command: list[str | pathlib.Path]) -> subprocess.Popen[bytes]:
-        with self.path.open("ab") as history, self._errors.open("ab") as errors:
+        with self.path.open("ab") as history, self.errors.open("ab") as errors:
             self._children.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=history, stderr=errors))
         return self._children[-1]
 

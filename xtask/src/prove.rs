@@ -102,6 +102,20 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "upgrade",
+        about: "the previous release is upgraded, restored and finalized under transactions, in order and ten times with kills",
+        command: "compat/run --full upgrade",
+        minutes_max: 90,
+        summary: last_suite,
+    },
+    Step {
+        name: "sarama",
+        about: "sarama's own test of UpdateFeatures",
+        command: "compat/run sarama",
+        minutes_max: 10,
+        summary: last_suite,
+    },
+    Step {
         name: "exactly-once",
         about: "Kafka Streams, Flink and Kafka's tools for transactions, while they and their broker are killed",
         command: "compat/run --full copier transactions-tool streams streams-eos flink",

@@ -1,0 +1,88 @@
+"""Tests the choice and the build of the previous release, and the search in the brokers' logs."""
+
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+import unittest.mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+
+import fleet
+from driver import releases, tools
+
+#: Stands in for cargo. Its "program" is the file `code` of the source.
+CARGO = '#!/bin/sh\nmkdir -p "$CARGO_TARGET_DIR/debug" && cp code "$CARGO_TARGET_DIR/debug/ailurus"\n'
+
+
+class PreviousRelease(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.out = self.enterContext((self.folder / "log").open("w"))
+        self.cargo = self.folder / "cargo"
+        self.cargo.write_text(CARGO)
+        self.cargo.chmod(0o755)
+        self.enterContext(unittest.mock.patch.dict(os.environ, PATH=f"{self.folder}:{os.environ['PATH']}"))
+        self.repository = self.folder / "repository"
+        self.repository.mkdir()
+        self.git("init")
+        self.commit("first", 'name = "first"\nrevision = "first"\ndirectory = 1')
+        self.commit("second", 'name = "second"\nrevision = "second"\nlevel = 1\ndirectory = 5')
+
+    def git(self, *words: str) -> None:
+        identity = ["-c", "user.name=a", "-c", "user.email=a@b"]
+        subprocess.run(["git", *identity, *words], cwd=self.repository, check=True, capture_output=True)
+
+    def commit(self, tag: str, release: str = "") -> None:
+        (self.repository / "code").write_text(tag)
+        with (self.repository / "releases.toml").open("a") as file:
+            file.write(release and f"[[release]]\n{release}\n")
+        self.git("add", ".")
+        self.git("commit", "--message", tag)
+        self.git("tag", tag)
+
+    def build(self, repository: pathlib.Path) -> str:
+        return releases.build(repository, releases.previous(repository), self.folder / "cache", self.out).read_text()
+
+    def test_it_is_the_last_release(self) -> None:
+        self.commit("work")
+        self.assertEqual(releases.previous(self.repository), releases.Release("second", "second", 1, 5))
+
+    def test_a_release_is_not_its_own_predecessor(self) -> None:
+        self.commit("third", 'name = "third"\nrevision = "third"\nlevel = 2\ndirectory = 6')
+        self.assertEqual(releases.previous(self.repository).name, "second")
+
+    def test_a_release_without_a_level_is_refused(self) -> None:
+        with self.assertRaisesRegex(tools.Failed, "no previous release with a format level"):
+            releases.previous(self.repository)
+
+    def test_it_is_built_once_from_its_own_source(self) -> None:
+        self.commit("work")
+        self.assertEqual(self.build(self.repository), "second")
+        self.cargo.write_text("#!/bin/sh\nexit 1\n")
+        self.assertEqual(self.build(self.repository), "second")
+
+    def test_a_shallow_clone_is_named_as_the_reason(self) -> None:
+        self.commit("work")
+        self.git("clone", "--depth=1", self.repository.as_uri(), str(self.folder / "shallow"))
+        with self.assertRaisesRegex(tools.Failed, "this clone is shallow; run `git fetch --unshallow"):
+            self.build(self.folder / "shallow")
+
+
+class Logs(unittest.TestCase):
+    def test_complaints_about_formats_are_found(self) -> None:
+        lines = [
+            'WARN ailurus_cluster::peers::gateway: a request on the port for brokers was refused reason="it cannot be decoded"',
+            "WARN ailurus_replica::host: a message of another broker is not valid broker=2",
+            "ERROR ailurus_cluster::controller: changes of the cluster cannot be applied and will be tried again",
+            "WARN ailurus_stm: a record of coordinator state is unreadable and ignored",
+            "ERROR ailurus_stm: coordinator state could not be loaded and will be tried again",
+            "WARN ailurus_broker: a stored topic setting is invalid and ignored",
+            "thread 'shard-0' panicked at crates/raft/src/lib.rs:1:1:",
+        ]
+        self.assertEqual(fleet.unreadable(lines), lines)
+
+    def test_the_absence_of_a_broker_is_no_complaint(self) -> None:
+        self.assertEqual(fleet.unreadable(["WARN ailurus_cluster::events: broker is unreachable broker=2"]), [])

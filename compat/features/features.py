@@ -1,0 +1,83 @@
+"""Changes the features of Apache Kafka and of three brokers of Ailurus in the same way, and compares
+the answers. The output has all answers, and then all differences that differences.py does not have.
+"""
+
+import argparse
+import concurrent.futures
+import pathlib
+import sys
+import typing
+
+COMPAT = pathlib.Path(__file__).resolve().parents[1]
+sys.path[1:1] = [str(COMPAT), str(COMPAT / "admin")]
+
+import conversation
+import differences
+from clusters import Failed, Target
+from driver import admin, cluster, secure, tools
+from transcript import Java, Transcript, started_java
+
+#: Settings of both clusters. Only the plaintext listener has rights, and groups form without delays.
+COMMON = {
+    **secure.AUTHORIZER,
+    "super.users": "User:ANONYMOUS",
+    **{f"group.{kind}.{bound}heartbeat.interval.ms": "50" for kind in ("consumer", "share") for bound in ("min.", "")},
+    "group.consumer.assignment.interval.ms": "0",
+    "group.initial.rebalance.delay.ms": "0",
+    "offsets.topic.num.partitions": "1",
+    "transaction.state.log.num.partitions": "1",
+}
+KAFKA = admin.KAFKA | {"group.share.assignment.interval.ms": "0", "share.coordinator.state.topic.num.partitions": "1"}
+USERS = f'{secure.JAAS_PACKAGE}.plain.PlainLoginModule required user_{conversation.GUEST}="{conversation.PASSWORD}";'
+SASL = secure.Listener("SASL", "SASL_PLAINTEXT", {"sasl.enabled.mechanisms": "PLAIN", "plain.sasl.jaas.config": USERS})
+
+
+class KafkaWithOurLevels(admin.SmallKafka):
+    """Apache Kafka with the levels of a new cluster of Ailurus."""
+
+    features: typing.ClassVar[list[str]] = ["metadata.version=25", "share.version=1"]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--bin", type=pathlib.Path, required=True, help="the ailurus binary")
+    parser.add_argument("--shards", type=int, required=True)
+    options = parser.parse_args()
+    page = (tools.ROOT / "docs" / "protocol.md").read_text()
+    if missing := [it.subject for it in differences.ALL if f"\n| {it.subject} |" not in page]:
+        raise Failed(f"docs/protocol.md has no row for: {missing}")
+    with started_java() as java, concurrent.futures.ThreadPoolExecutor(1) as thread:
+        wish = cluster.Wish("features-kafka", COMMON | KAFKA)
+        theirs = thread.submit(lambda: converse("Kafka", cluster.of_kafka(wish, 1, sys.stdout, KafkaWithOurLevels), java))
+        ours = converse("Ailurus", cluster.of_ailurus(options.bin, cluster.Wish("features", COMMON), ["127.0.0.1"] * 3, options.shards, sys.stdout), java)
+    intended = {case: answer for it in differences.ALL for case, answer in it.answers.items()}
+    if faults := list(compare(theirs.result(), ours, intended)):
+        raise Failed("\n".join([*faults, f"{len(faults)} of {len(ours)} answers are wrong"]))
+    print(f"result: {len(ours)} answers, of which {len(intended)} differ from Kafka's as intended")
+
+
+def converse(name: str, tested: cluster.Cluster, java: Java) -> dict[str, object]:
+    """Starts a cluster, and returns its answers."""
+    listeners = [secure.add_listeners(member, [SASL]) for member in tested.members.values()]
+    with cluster.started(tested):
+        tested.wait_formed()
+        target = Target(name, [member.address for member in tested.members.values()])
+        transcript = Transcript(target, tested.address, listeners[0][SASL.name], java)
+        conversation.run(transcript)
+    return transcript.answers
+
+
+def compare(theirs: dict[str, object], ours: dict[str, object], intended: dict[str, object]) -> typing.Iterator[str]:
+    """Describes each wrong answer of Ailurus, and each intended difference that does not exist."""
+    for case in theirs | intended:
+        if case not in theirs or (case in intended and intended[case] == theirs[case]):
+            yield f"{case}: differences.py has this case, but Kafka does not differ in it"
+        elif ours[case] != intended.get(case, theirs[case]):
+            yield f"{case}\n  Kafka:    {theirs[case]}\n  Ailurus:  {ours[case]}" + (f"\n  intended: {intended[case]}" if case in intended else "")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except (Failed, tools.Failed) as failure:
+        sys.exit(str(failure))

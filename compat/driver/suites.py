@@ -232,7 +232,8 @@ class FeaturesSuite(Suite):
         tools.python(out)
         tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
         tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
-        tools.javac(out, [tools.COMPAT / "features" / "Clients.java"], tools.CACHE / "java", tools.CACHE / "features-classes")
+        lints = ["-Xlint:all,-path,-processing,-classfile", "-Werror"]
+        tools.javac(out, [tools.COMPAT / "features" / "Clients.java"], tools.CACHE / "java", tools.CACHE / "features-classes", *lints)
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         words = ["--bin", brokers.binary(options, out), "--shards", options.shards]

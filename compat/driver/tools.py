@@ -119,11 +119,11 @@ def maven(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None
     once(out, into, pom.read_text(), lambda: run(out, "mvn", "-q", "-B", "-f", pom, goal, *options))
 
 
-def javac(out: typing.TextIO, sources: list[pathlib.Path], jars: pathlib.Path, into: pathlib.Path) -> None:
+def javac(out: typing.TextIO, sources: list[pathlib.Path], jars: pathlib.Path, into: pathlib.Path, *flags: str) -> None:
     """Compiles Java files that use the jars in a folder."""
     need_program(out, "javac", "openjdk-17-jdk-headless")
     inputs = "".join(source.read_text() for source in sources)
-    once(out, into, inputs, lambda: run(out, "javac", "-proc:none", "-cp", f"{jars}/*", "-d", into, *sources))
+    once(out, into, inputs, lambda: run(out, "javac", "-proc:none", *flags, "-cp", f"{jars}/*", "-d", into, *sources))
 
 
 def npm(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None:

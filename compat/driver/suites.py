@@ -512,7 +512,8 @@ def _all() -> list[Suite]:
         PythonSuite("aiokafka", "aiokafka"),
         NodeSuite("kafkajs", "kafkajs"),
         GoSuite("franz-go", "franz-go", FOUR_PARTITIONS | SHORT_HEARTBEATS),
-        KgoSuite("kgo", "franz-go's own tests", SHORT_HEARTBEATS),
+        # Like franz-go's own CI: its consumers can release one record five times, which would archive it.
+        KgoSuite("kgo", "franz-go's own tests", SHORT_HEARTBEATS | {"group.share.delivery.count.limit": "10"}),
         RustSuite("rdkafka", "the Rust crate rdkafka (librdkafka)"),
         JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer", FOUR_PARTITIONS | SHORT_HEARTBEATS),
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import json
+import os
 import pathlib
 import sys
 import time
@@ -80,4 +81,6 @@ def outcome(case: types.SimpleNamespace) -> str:
 if __name__ == "__main__":
     cases = [types.SimpleNamespace(**case) for case in json.loads(pathlib.Path(sys.argv[1]).read_text())]
     with concurrent.futures.ThreadPoolExecutor(len(cases)) as pool:
-        print(json.dumps(dict(zip((case.name for case in cases), pool.map(outcome, cases)))))
+        print(json.dumps(dict(zip((case.name for case in cases), pool.map(outcome, cases)))), flush=True)
+    # Failed producers still have threads, which can crash while the libraries clean up at the exit.
+    os._exit(0)

@@ -2,7 +2,8 @@
 //! code would have it.
 
 /// The bugs of a single broker, each with the number of seeds within which it must be found.
-pub const BUGS: [(&str, u64); 5] = [
+pub const BUGS: [(&str, u64); 6] = [
+    ("forget to flush an early write", 100),
     ("forget to flush the journal", 40),
     ("acknowledge records before they are flushed", 40),
     ("forget some notifications", 10),

@@ -92,7 +92,7 @@ impl Format {
         match self {
             Format::DataDirectory => &[(FIRST, 5), (SECOND, 6)],
             Format::Identity => &[(FIRST, 2)],
-            Format::Journal => &[(FIRST, 3)],
+            Format::Journal => &[(FIRST, 3), (SECOND, 4)],
             Format::CheckpointFile => &[(FIRST, 3)],
             Format::Segment => &[(FIRST, 1)],
             Format::SegmentCheckpoint => &[(FIRST, 1)],
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn a_version_holds_until_the_next_row() {
         assert_eq!([1, 2, 3].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 6, 6]);
-        assert_eq!(Format::Journal.newest(), Format::Journal.only_version());
+        assert_eq!(Format::Segment.newest(), Format::Segment.only_version());
     }
 
     #[test]

@@ -35,6 +35,12 @@ pub struct StorageConfig {
     /// Batches of at least this size in bytes are aligned in the tail, and written from there
     /// without a copy. Each of them costs up to one block of padding in the journal.
     pub aligned_bytes_min: usize,
+    /// Batches of at least this size in bytes may be stored as references in the journal. Smaller
+    /// ones are copied to the journal at once, which costs less than keeping track of them.
+    pub referenced_bytes_min: usize,
+    /// A log that has at least this many bytes of such batches in one commit writes them to its
+    /// segment instead. That costs a write and a flush for this log alone.
+    pub early_write_bytes_min: u64,
     /// Undrained bytes of one log at which this log is drained. Logs with an eighth of this are
     /// drained when they have this much together.
     pub drain_bytes: u64,
@@ -88,6 +94,8 @@ impl StorageConfig {
             write_caching_bytes_max: 16 << 20,
             tail_chunk_bytes: (4 << 10, 1 << 20),
             aligned_bytes_min: 32 << 10,
+            referenced_bytes_min: 8 << 10,
+            early_write_bytes_min: 56 << 10,
             drain_bytes: 4 << 20,
             tail_bytes_max: 96 << 20,
             drain_idle: Duration::from_secs(5),
@@ -117,6 +125,8 @@ impl StorageConfig {
             write_caching_bytes_max: 8 << 10,
             tail_chunk_bytes: (4 << 10, 16 << 10),
             aligned_bytes_min: 2 << 10,
+            referenced_bytes_min: 96,
+            early_write_bytes_min: 160,
             drain_bytes: 4 << 10,
             tail_bytes_max: 48 << 10,
             drain_idle: Duration::from_millis(50),

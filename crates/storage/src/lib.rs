@@ -10,7 +10,8 @@
 //! - `durable <= written <= appended`, and only flushed entries are called durable ([`Frontiers`]).
 //!   Only durable entries are committed. In logs with `write.caching`, consumers may read entries
 //!   earlier, but the number of unflushed bytes per shard that can be read is limited.
-//! - A commit needs one journal flush, whatever the number of partitions in it.
+//! - A commit needs one journal flush, whatever the number of partitions in it. Only a log with
+//!   many bytes in the commit adds a flush of its own, and in return writes these bytes only once.
 //! - After a crash, every log contains all entries that were durable, in order and without gaps. It
 //!   may also contain some of the entries that were appended after them.
 //! - Damaged records are reported and never served. They are removed only on an operator's request.
@@ -21,7 +22,7 @@
 //! - [`config`], [`entry`], [`position`], [`error`], `disk_error`: the basic types.
 //! - `cursor`, `pages`, [`background`]: decoding binary formats, the bytes of a direct write, and
 //!   the memory for reading stored records in the background.
-//! - [`journal`]: the journal, into which all entries are written first.
+//! - [`journal`]: the journal, which has each new entry or a reference to it.
 //! - [`segment`]: the segment files, where entries are stored permanently.
 //! - [`shared`], `offline`, `erasures`: the state that all logs of a shard share.
 //! - [`mod@log`]: one log, with its tail in memory, and the operations on it.

@@ -70,6 +70,8 @@ impl Departure {
             log.segments().files().end_compaction().await;
             drain::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
             log.maintenance().set_frozen(true);
+            // The next owner may change the segments while this journal still counts.
+            let _pause = log.early_writer().withdraw().await;
             let locks = [log.maintenance().lock().await, log.segments().files().lock().await?];
             if log.failed() {
                 return Err(StorageError::Offline);

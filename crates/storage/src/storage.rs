@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
-use ailurus_model::{OwnerEpoch, ReplicaId, ShardId, TopicIdPartition};
+use ailurus_model::{FormatLevel, OwnerEpoch, ReplicaId, ShardId, TopicIdPartition};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
@@ -131,7 +131,7 @@ impl Storage {
             let mut collector = Collector::default();
             let mut scanned = scan(&config, &dir, layout.salt, &mut collector).await?;
             let journaled = (!scanned.files.remnants().is_empty()).then(|| collector.journaled());
-            let logs = collector.finish().map_err(|error| StorageError::corrupt(&dir, error.to_string()))?;
+            let logs = datadir::collected_logs(&config, &dir, collector).await?;
             first_file(&config, &dir, &mut scanned.files).await?;
             tracing::debug!(
                 shard = shard.0,
@@ -313,7 +313,7 @@ impl Storage {
     async fn begin(&self, file: CheckpointFile, config: LogConfig) -> Result<Rc<Log>, StorageError> {
         let CheckpointFile { replica, owner_epoch, checkpoint, tail } = file;
         let last = (owner_epoch, tail.last().map_or(0, |(sequence, _)| *sequence));
-        let found = RecoveredLog { replica, last, checkpoint, frames: tail, cut: None };
+        let found = RecoveredLog::complete(replica, last, checkpoint, tail);
         let dir = self.log_dir(&found);
         let (segments, _) = datadir::open_segments(&self.shared.segments, &dir, &found, config.clone()).await?;
         let at = match segments.flusher().checkpoint() {
@@ -403,6 +403,12 @@ impl Storage {
         self.shared.set_clean_interval(interval);
     }
 
+    /// Allows the formats of `level`, which the data directory has durably. Until then, this
+    /// storage writes those of the first level.
+    pub fn set_format_level(&self, level: FormatLevel) {
+        self.shared.journal.set_level(level);
+    }
+
     /// Waits until everything that was appended before the call is durable.
     pub async fn flush_all(&self) {
         self.shared.journal.flush_all().await;
@@ -415,12 +421,15 @@ impl Storage {
         // The background tasks still run during this wait, so retention or an administrator can
         // free disk space. Entries that were acknowledged from memory depend on this flush.
         let _ = rt::timeout(LAST_FLUSH_MAX, self.shared.journal.flush_all()).await;
+        // The write of a cancelled drain may still take effect, and would damage early frames.
+        let _pauses: Vec<_> = self.logs().iter().map(|log| log.early_writer().pause()).collect();
         let tasks = std::mem::take(&mut *self.tasks.borrow_mut());
         for task in tasks {
             task.cancel().await;
         }
         for log in self.logs() {
             log.segments().files().close().await;
+            self.journal_referenced(&log).await;
         }
         self.shared.journal.close();
         let writer = self.writer.borrow_mut().take();
@@ -429,6 +438,20 @@ impl Storage {
         }
         // Wakes the tasks that wait for entries that were refused, so that they get the error.
         self.logs().iter().for_each(|log| log.progress().notify_all());
+    }
+
+    /// Adds the referenced batches of `log` to the journal, so that the next start needs no segment
+    /// to read it. Does nothing on a full disk, where these entries could prevent the clean stop.
+    async fn journal_referenced(&self, log: &Rc<Log>) {
+        let journal = &self.shared.journal;
+        if self.shared.is_full() || journal.out_of_space() {
+            return;
+        }
+        let had_space = journal.has_space();
+        log.early_writer().journal_referenced();
+        if had_space && !journal.has_space() {
+            let _ = rt::timeout(LAST_FLUSH_MAX, journal.flush_all()).await;
+        }
     }
 
     /// Returns the logs that went offline since the last call. The journal keeps their entries.

@@ -509,6 +509,7 @@ impl ClusterShard {
     /// the delta creates.
     pub(crate) fn apply(&self, delta: &Delta, placed: &[(TopicIdPartition, ShardId)]) {
         self.reconciler.reconcile(self.view.apply(delta, placed));
+        self.storage.set_format_level(self.state().format_level());
         self.reconciler.reconfigure(delta);
         self.balancing.share_pace(&self.view, &self.host);
     }

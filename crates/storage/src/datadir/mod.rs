@@ -31,7 +31,8 @@ use crate::StorageError;
 use crate::config::{LogConfig, StorageConfig};
 use crate::position::LogPosition;
 use crate::recovery::checkpoint::CheckpointFile;
-use crate::recovery::collect::{Collector, EndedLog, RecoveredLog};
+use crate::recovery::collect::{Collector, EndedLog, RecoveredLog, RecoveredLogs};
+use crate::recovery::references::read_referenced;
 use crate::recovery::scan::scan;
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
 use set_aside::LOCK_FILE;
@@ -369,6 +370,21 @@ async fn write_layout(dir: &Path, shards: u16) -> Result<(), StorageError> {
     rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))
 }
 
+/// Returns the logs that `collector` has found in the journals below `dir`, with all their entries.
+pub(crate) async fn collected_logs(
+    config: &StorageConfig,
+    dir: &Path,
+    collector: Collector,
+) -> Result<RecoveredLogs, StorageError> {
+    let mut logs = collector.finish().map_err(|error| StorageError::corrupt(dir, error.to_string()))?;
+    for found in logs.iter_mut().filter_map(|(_, found)| found.as_mut().ok()).filter(|found| !found.unread.is_empty()) {
+        let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
+        let checkpoint = segment_checkpoint(&dir, found)?;
+        read_referenced(found, &dir, &checkpoint, config.direct_io).await?;
+    }
+    Ok(logs)
+}
+
 /// Completes every log of the old journals in its directory, then deletes the journals.
 async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), StorageError> {
     tracing::info!(shards = layout.shards, "moving logs out of the journals of another number of shards");
@@ -377,9 +393,7 @@ async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), Sto
         let dir = journal_dir(&config.dir, shard);
         scan(config, &dir, layout.salt, &mut collector).await?;
     }
-    let logs =
-        collector.finish().map_err(|error| StorageError::corrupt(&config.dir.join("journal"), error.to_string()))?;
-    for (replica, found) in logs {
+    for (replica, found) in collected_logs(config, &config.dir.join("journal"), collector).await? {
         match found {
             Ok(found) => complete(config, found).await?,
             Err(EndedLog::Removed(topic)) => remove_dir(&log_dir(&config.dir, topic, replica)).await?,
@@ -434,7 +448,9 @@ pub(crate) async fn open_segments(
     let (start, end) = (found.checkpoint.start, checkpoint.end);
     let start: LogPosition = if start.index < end.index { start } else { end };
     let at = OpenAt { checkpoint: Some(&checkpoint), start };
-    let segments = SegmentSet::open(shard.clone(), dir.to_owned(), found.replica, config, at).await?;
+    let segments =
+        SegmentSet::open_with_early(shard.clone(), dir.to_owned(), found.replica, config, (at, found.early_end))
+            .await?;
     Ok((segments, checkpoint))
 }
 

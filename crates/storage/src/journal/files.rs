@@ -8,7 +8,7 @@ use std::rc::{Rc, Weak};
 
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
 
-use super::format::BLOCK;
+use super::format::{BLOCK, FileHead};
 use super::remnants::Remnants;
 use crate::StorageError;
 use crate::config::StorageConfig;
@@ -33,6 +33,8 @@ pub(crate) struct JournalFile {
 /// A file that holds a part of the journal.
 pub(crate) struct LiveFile {
     pub(crate) inner: JournalFile,
+    /// The version of the file's format.
+    pub(crate) version: u32,
     pub(crate) file_seq: u64,
     /// Number of the first commit in the file.
     pub(crate) first_commit: u64,
@@ -173,7 +175,8 @@ impl JournalFiles {
     }
 
     /// Makes `inner` the journal's head. Its first commit is written at `end`.
-    pub(crate) fn push_head(&mut self, inner: JournalFile, file_seq: u64, first_commit: u64, end: u64) {
+    pub(crate) fn push_head(&mut self, inner: JournalFile, head: FileHead, end: u64) {
+        let FileHead { version, file_seq, first_commit, .. } = head;
         assert_eq!(file_seq, self.next_file_seq, "file sequence numbers rise one by one");
         assert!(end <= inner.bytes, "the first commit begins at {end}, after the end of the file");
         self.next_file_seq += 1;
@@ -181,7 +184,7 @@ impl JournalFiles {
         let remnants = Rc::downgrade(&inner.remnants);
         self.remnants.retain(|known| known.strong_count() > 0 && !known.ptr_eq(&remnants));
         self.remnants.push(remnants);
-        self.live.push_back(LiveFile { inner, file_seq, first_commit, end });
+        self.live.push_back(LiveFile { inner, version, file_seq, first_commit, end });
     }
 
     /// Retires the files before the sequence number `file_seq`, which are no longer needed. They

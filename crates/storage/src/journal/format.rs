@@ -13,16 +13,20 @@
 //! the salt.
 
 use ailurus_base::crc::{crc32c, crc32c_append};
-use ailurus_model::{Format, Index, OwnerEpoch, ReplicaId, Term};
+use ailurus_model::{Format, FormatLevel, Index, OwnerEpoch, ReplicaId, Term};
 use ailurus_record::crc_ok;
 use ailurus_record::header::CRC_START;
 
 /// Size of a block in bytes. Commits start at multiples of this size, and their length is a
 /// multiple of it. It satisfies the alignment that direct I/O requires on all supported disks.
 pub(crate) const BLOCK: usize = 4096;
-/// The version of the format that is written. Earlier versions can be read. In version 1, a vote
-/// has no replica id. Before version 3, no batch is aligned.
-pub(crate) const VERSION: u32 = Format::Journal.only_version();
+/// The newest version of the format. Earlier versions can be read. In version 1, a vote has no
+/// replica id. Before version 3, no batch is aligned.
+pub(crate) const VERSION: u32 = Format::Journal.newest();
+/// The oldest version of a file to which commits are added.
+pub(crate) const WRITTEN_VERSION_MIN: u32 = Format::Journal.version_at(FormatLevel::FIRST);
+/// The first version with [`EntryKind::BatchReference`].
+pub(crate) const REFERENCES_VERSION: u32 = 4;
 pub(crate) const COMMIT_HEAD_LEN: usize = 64;
 pub(crate) const ENTRY_HEAD_LEN: usize = 48;
 
@@ -176,6 +180,9 @@ pub(crate) enum EntryKind {
     /// The log was released: its directory contains the complete log, and another shard may take it
     /// over.
     LogReleased = 8,
+    /// A batch that is in the log's growing segment. `index` is its first index, and the payload is
+    /// a [`super::reference::BatchReference`].
+    BatchReference = 9,
 }
 
 impl EntryKind {
@@ -189,6 +196,7 @@ impl EntryKind {
             6 => EntryKind::Checkpoint,
             7 => EntryKind::LogRemoved,
             8 => EntryKind::LogReleased,
+            9 => EntryKind::BatchReference,
             _ => return None,
         })
     }

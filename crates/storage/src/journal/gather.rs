@@ -20,6 +20,17 @@ pub(crate) enum Payload<'a> {
     Copied(&'a [&'a [u8]]),
     /// A large batch in a tail, whose checksum is right. It is written from there.
     Shared(&'a Bytes),
+    /// A batch in a tail, whose checksum is right. The commit gets either the batch or a reference
+    /// to it; see [`super::deferred`].
+    Deferred(&'a Bytes),
+}
+
+/// A batch of a commit that is not among the commit's blocks yet.
+pub(super) struct DeferredBatch {
+    /// The place of the batch's log among the members of the commit.
+    pub(super) member: usize,
+    pub(super) head: EntryHead,
+    pub(super) batch: Bytes,
 }
 
 /// The latest time at which the write of an entry must begin.
@@ -39,6 +50,9 @@ pub(crate) struct Gathering {
     pages: Pages,
     heads_crc: u32,
     length: u64,
+    deferred: Vec<DeferredBatch>,
+    /// The size of the deferred batches with their heads, in bytes.
+    deferred_length: u64,
     members: Vec<(Rc<dyn JournaledLog>, CommitMark)>,
 }
 
@@ -54,12 +68,13 @@ pub(crate) struct Sealed {
 impl Gathering {
     /// Creates an empty commit.
     pub(crate) fn new(number: u64, salt: u64, due: Due) -> Self {
-        Gathering { number, due, pages: Pages::default(), heads_crc: start_crc(salt), length: 0, members: Vec::new() }
+        let (pages, deferred, members) = Default::default();
+        Gathering { number, due, pages, heads_crc: start_crc(salt), length: 0, deferred, deferred_length: 0, members }
     }
 
-    /// Returns the size of the entries so far, in bytes.
+    /// Returns the size of the entries so far, in bytes. Deferred batches count in full.
     pub(crate) fn length(&self) -> u64 {
-        self.length
+        self.length + self.deferred_length
     }
 
     /// Returns the size of the commit in the file, in bytes.
@@ -67,8 +82,38 @@ impl Gathering {
         (COMMIT_HEAD_LEN as u64 + self.length).next_multiple_of(BLOCK as u64)
     }
 
-    /// Adds an entry.
-    pub(crate) fn push(&mut self, head: &EntryHead, payload: Payload<'_>) {
+    /// Adds an entry of `log`, with the progress that it brings.
+    pub(crate) fn add<L: JournaledLog + 'static>(
+        &mut self,
+        log: &Rc<L>,
+        head: &EntryHead,
+        payload: Payload<'_>,
+        mark: CommitMark,
+    ) {
+        let member = self.mark(log, mark);
+        let Payload::Deferred(batch) = payload else { return self.push(head, payload) };
+        self.deferred_length += (ENTRY_HEAD_LEN + batch.len()) as u64;
+        self.deferred.push(DeferredBatch { member, head: *head, batch: batch.clone() });
+    }
+
+    /// Returns whether the commit has deferred batches.
+    pub(super) fn has_deferred(&self) -> bool {
+        !self.deferred.is_empty()
+    }
+
+    /// Removes and returns the deferred batches. The caller adds an entry for each of them.
+    pub(super) fn take_deferred(&mut self) -> Vec<DeferredBatch> {
+        self.deferred_length = 0;
+        std::mem::take(&mut self.deferred)
+    }
+
+    /// Returns the log of [`DeferredBatch::member`].
+    pub(super) fn member(&self, place: usize) -> Rc<dyn JournaledLog> {
+        self.members[place].0.clone()
+    }
+
+    /// Adds an entry to the blocks of the commit.
+    pub(super) fn push(&mut self, head: &EntryHead, payload: Payload<'_>) {
         let before = self.pages.len().max(COMMIT_HEAD_LEN);
         let gap = match payload {
             Payload::Copied(parts) => {
@@ -80,7 +125,7 @@ impl Gathering {
                 }
                 0
             }
-            Payload::Shared(batch) => {
+            Payload::Shared(batch) | Payload::Deferred(batch) => {
                 let gap = gap_to_align(before + ENTRY_HEAD_LEN, batch.as_ptr().addr());
                 self.put_head(&head.encode_aligned(gap, batch), gap);
                 self.pages.copy(&[0; BLOCK][..gap], 0);
@@ -107,19 +152,20 @@ impl Gathering {
     }
 
     /// Records the progress of `log` that this commit brings. A log has one mark in a commit,
-    /// whatever the number of its entries.
-    pub(crate) fn mark<L: JournaledLog + 'static>(&mut self, log: &Rc<L>, mark: CommitMark) {
-        match log.commit_slot().in_commit(self.number) {
-            Some(place) => self.members[place].1.join(mark),
-            None => {
-                log.commit_slot().set(self.number, self.members.len());
-                self.members.push((log.clone(), mark));
-            }
+    /// whatever the number of its entries. Returns the place of the log among the members.
+    fn mark<L: JournaledLog + 'static>(&mut self, log: &Rc<L>, mark: CommitMark) -> usize {
+        if let Some(place) = log.commit_slot().in_commit(self.number) {
+            self.members[place].1.join(mark);
+            return place;
         }
+        log.commit_slot().set(self.number, self.members.len());
+        self.members.push((log.clone(), mark));
+        self.members.len() - 1
     }
 
     /// Completes the commit by writing its header.
     pub(crate) fn seal(mut self, file_seq: u64, flushed: u64, oldest: u64, clean: bool) -> Sealed {
+        assert!(!self.has_deferred(), "a commit is sealed without some of its batches");
         self.reserve_commit_head(0);
         let length = u32::try_from(self.length).expect("a commit is far below 4 GiB");
         let head = CommitHead { file_seq, number: self.number, flushed, oldest, length, clean };
@@ -148,6 +194,10 @@ mod tests {
         fn on_written(&self, _: &CommitMark) {}
 
         fn on_durable(&self, _: &CommitMark, _: u64) {}
+
+        fn write_early(self: Rc<Self>, _: Vec<u64>) -> ailurus_rt::LocalBoxFuture<bool> {
+            Box::pin(async { false })
+        }
     }
 
     fn marks(commit: &Gathering) -> Vec<CommitMark> {

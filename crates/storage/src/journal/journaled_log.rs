@@ -1,8 +1,10 @@
-//! The journal's interface to a log: storage for a note, and two methods that report progress.
+//! The journal's interface to a log: storage for a note, the reports of progress, and early writes.
 
 use std::cell::Cell;
+use std::rc::Rc;
 
 use ailurus_model::Index;
+use ailurus_rt::LocalBoxFuture;
 
 /// A log whose entries the journal commits. The journal knows nothing else about logs.
 pub(crate) trait JournaledLog {
@@ -15,6 +17,10 @@ pub(crate) trait JournaledLog {
     /// Records that the commit with this mark was flushed. It is in the journal file with the
     /// sequence number `file_seq`.
     fn on_durable(&self, mark: &CommitMark, file_seq: u64);
+
+    /// Writes the batches with these sequence numbers to the log's segment, and flushes them.
+    /// Returns false if the journal must store them. Must not wait for the journal.
+    fn write_early(self: Rc<Self>, sequences: Vec<u64>) -> LocalBoxFuture<bool>;
 }
 
 /// The journal's note about a log: the last commit that has a [`CommitMark`] of the log, and the

@@ -16,13 +16,16 @@
 //! - A file is reused only after a flushed commit has recorded that it is no longer needed.
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
-//! log; [`gather`] is a commit that collects entries; [`files`] has the files, and [`remnants`]
-//! their old content. After a restart, [`crate::recovery`] reads the journal.
+//! log; [`gather`] is a commit that collects entries; `deferred` replaces the batches of busy logs
+//! by a [`mod@reference`]; [`files`] has the files, and [`remnants`] their old content. After a
+//! restart, [`crate::recovery`] reads the journal.
 
+mod deferred;
 pub(crate) mod files;
 pub(crate) mod format;
 pub(crate) mod gather;
 pub(crate) mod journaled_log;
+pub(crate) mod reference;
 pub(crate) mod remnants;
 
 use std::cell::{Cell, RefCell};
@@ -33,13 +36,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Watch};
+use ailurus_model::{Format, FormatLevel};
 use ailurus_rt::{self as rt, File, IoClass};
 
 use crate::config::StorageConfig;
 use crate::disk_error::{disk_failed, is_full, is_out_of_handles};
 use crate::pages::Pages;
 use files::{GROWTH, JournalFile, JournalFiles, create_file};
-use format::{BLOCK, EntryHead, FileHead, VERSION};
+use format::{BLOCK, EntryHead, FileHead, REFERENCES_VERSION, WRITTEN_VERSION_MIN};
 use gather::{Due, Gathering, Payload, Sealed};
 use journaled_log::{CommitMark, JournaledLog};
 
@@ -72,6 +76,8 @@ pub struct JournalStats {
     pub entries: u64,
     /// Bytes written, in whole blocks.
     pub bytes: u64,
+    /// Bytes of batches that were written only to their segments.
+    pub referenced_bytes: u64,
     /// Number of times a file became free for reuse.
     pub recycled: u64,
     /// Bytes of entries that are not flushed at the moment.
@@ -87,6 +93,8 @@ pub(crate) struct Journal {
     config: Rc<StorageConfig>,
     dir: PathBuf,
     salt: u64,
+    /// The version of the format that new files get.
+    version: Cell<u32>,
     gathering: RefCell<VecDeque<Gathering>>,
     next_number: Cell<u64>,
     flushed: Watch<u64>,
@@ -126,6 +134,7 @@ impl Journal {
             config,
             dir,
             salt,
+            version: Cell::new(WRITTEN_VERSION_MIN),
             gathering: RefCell::default(),
             next_number: Cell::new(last + 1),
             flushed: Watch::new(last),
@@ -145,6 +154,16 @@ impl Journal {
             is_blocked: Cell::new(false),
             stats: Cell::default(),
         })
+    }
+
+    /// Allows the format of `level`.
+    pub(crate) fn set_level(&self, level: FormatLevel) {
+        self.version.update(|version| version.max(Format::Journal.version_at(level)));
+    }
+
+    /// Returns whether [`Payload::Deferred`] may be used.
+    pub(crate) fn has_references(&self) -> bool {
+        self.version.get() >= REFERENCES_VERSION
     }
 
     /// Adds an entry of `log` to the next commit. The write of this commit begins when the entry is
@@ -173,13 +192,12 @@ impl Journal {
         }
         let commit = queue.back_mut().expect("there is one now");
         let before = commit.length();
-        commit.push(head, payload);
+        commit.add(log, head, payload, mark);
         let grown = commit.length() - before;
         self.unflushed_bytes.set(self.unflushed_bytes.get() + grown);
         let became_large = !self.is_large(before) && self.is_large(commit.length());
         let hastened = full || became_large || due < commit.due;
         commit.due = commit.due.min(due);
-        commit.mark(log, mark);
         drop(queue);
         self.count(|stats| stats.entries += 1);
         if hastened {
@@ -500,8 +518,21 @@ impl Journal {
         is_due.then(|| self.gathering.borrow_mut().pop_front()).flatten()
     }
 
-    async fn commit(&self, commit: Gathering, clean: bool) {
+    /// Chooses the place of each deferred batch of `commit`.
+    async fn settle(&self, commit: &mut Gathering) {
+        let referenced_bytes = deferred::settle(commit, &self.config).await;
+        self.count(|stats| stats.referenced_bytes += referenced_bytes);
+        let mut files = self.files.borrow_mut();
+        if referenced_bytes > 0 && files.head().is_some_and(|head| head.version < REFERENCES_VERSION) {
+            files.end_head();
+        }
+    }
+
+    async fn commit(&self, mut commit: Gathering, clean: bool) {
         let length = commit.length();
+        if commit.has_deferred() {
+            Box::pin(self.settle(&mut commit)).await;
+        }
         if !self.make_space(commit.number, commit.size()).await {
             return;
         }
@@ -562,7 +593,8 @@ impl Journal {
         let file_seq = self.files.borrow().next_file_seq();
         let mut block = Pages::default();
         block.copy(&[0; BLOCK], 0);
-        FileHead { version: VERSION, salt: self.salt, file_seq, first_commit: number }.encode(block.front_mut());
+        let head = FileHead { version: self.version.get(), salt: self.salt, file_seq, first_commit: number };
+        head.encode(block.front_mut());
         // This block needs no flush of its own: the flush of the first commit covers it, because
         // both are in the same file.
         if let Err(error) = block.write(&next.file, IoClass::Produce, 0).await
@@ -570,7 +602,7 @@ impl Journal {
         {
             return false;
         }
-        self.files.borrow_mut().push_head(next, file_seq, number, BLOCK as u64);
+        self.files.borrow_mut().push_head(next, head, BLOCK as u64);
         self.turned.notify_all();
         true
     }

@@ -107,7 +107,7 @@ impl<'a> CopyReceiver<'a> {
                 }
                 while offset() < log.drained().offset {
                     let wanted = offset();
-                    log.segments().writer().close_segment(wanted).await?;
+                    log.early_writer().close_segment(wanted).await?;
                     let begun = log
                         .segments()
                         .replacer()
@@ -225,6 +225,7 @@ impl<'a> CopyReceiver<'a> {
             self.log.check_open()?;
             copy.finish().await?;
             let _maintenance = self.log.maintenance().lock().await;
+            let _pause = self.log.early_writer().withdraw().await;
             self.log.check_open()?;
             let continues = self.log.drained() == copy.base && self.log.segments().end() == copy.base;
             if !continues || copy.end().index <= self.log.last_committed().next() {
@@ -260,6 +261,7 @@ impl<'a> CopyReceiver<'a> {
     ) -> rt::BorrowingFuture<'a, Result<(), StorageError>> {
         Box::pin(async move {
             let _maintenance = self.log.maintenance().lock().await;
+            let _pause = self.log.early_writer().withdraw().await;
             self.log.check_open()?;
             let committed = self.log.start_at(self.log.offset_after(self.log.last_committed()));
             if start.index <= committed.index || !committed.leads_to(start) {

@@ -59,7 +59,7 @@ impl<'a> DamageRepair<'a> {
         Box::pin(async move {
             let offsets = self.damaged_offsets(at);
             for offset in &offsets {
-                self.log.segments().writer().close_segment(*offset).await?;
+                self.log.early_writer().close_segment(*offset).await?;
             }
             while let Some(last) = offsets.last()
                 && !self.log.segments().files().is_checkpointed(*last)

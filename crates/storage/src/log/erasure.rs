@@ -53,6 +53,11 @@ impl<'a> ErasureSchedule<'a> {
         self.erase_at(rt::now() + self.erase_within() / 4);
     }
 
+    /// Requests that the bytes after the end of the growing segment are erased.
+    pub(super) fn erase_after_end_soon(&self) {
+        self.erase_at(rt::now() + self.erase_within() / 4);
+    }
+
     /// Returns the time until which the copying of the large segment at `base` is postponed.
     pub(super) fn postpone(&self, base: Offset) -> rt::Instant {
         let erasure = self.deadlines.get();

@@ -56,8 +56,27 @@ impl JournalWriter<'_> {
     pub(super) fn add_batch(self, due: Due, term: Term, index: Index, batch: &Bytes) {
         let parts = [&batch[..]];
         let head = self.head(self.next_sequence(), EntryKind::Batch, term, index, &parts);
-        let payload = if self.is_large_batch(batch) { Payload::Shared(batch) } else { Payload::Copied(&parts) };
+        let payload = match self.may_defer(batch) && self.log.shared().journal.has_references() {
+            true => Payload::Deferred(batch),
+            false if self.is_large_batch(batch) => Payload::Shared(batch),
+            false => Payload::Copied(&parts),
+        };
         self.add_as(&head, payload, None, due);
+    }
+
+    /// Like [`JournalWriter::add_again`], without a copy if the entry is a large batch.
+    pub(super) fn add_batch_again(self, entry: &TailEntry) {
+        let Some(batch) = entry.batch().filter(|batch| self.is_large_batch(batch)) else {
+            return self.add_again(entry, None);
+        };
+        let head = self.head(entry.sequence, EntryKind::Batch, entry.frame.term, entry.frame.index, &[batch]);
+        self.add_as(&head, Payload::Shared(batch), None, Due::Now);
+    }
+
+    /// Returns whether the journal may store a reference instead of `batch`. The broker's own logs
+    /// are always in the journal, so that no damage of a segment can hide their latest entries.
+    pub(super) fn may_defer(self, batch: &[u8]) -> bool {
+        batch.len() >= self.log.shared().config.referenced_bytes_min && !self.log.borrow_config().internal
     }
 
     /// Writes an entry of the tail at the journal's head, with the sequence number that it has.

@@ -1,8 +1,8 @@
 //! The log of one partition replica.
 //!
 //! Invariants:
-//! - Appends, truncations, hard states and log starts reach the journal in the order of the calls.
-//!   Each gets the next sequence number.
+//! - Appends, truncations, hard states and log starts become durable in the order of the calls.
+//!   Each gets the next sequence number, which orders the entries within a commit.
 //! - [`crate::Frontiers`] never claim more than what this disk holds. A truncation invalidates the
 //!   results of writes and flushes that are in progress (S4).
 //! - Entries up to and including `committed` are never truncated (S3). Only they are drained, so
@@ -19,8 +19,8 @@
 //!   functions of the layer above.
 //! - `replica_log`: [`Log`], which owns this state. Each module below has a type that borrows a log
 //!   for one job.
-//! - `journal`, `write`: appends and truncations; `read`, `outcomes`: reads, and the search for
-//!   aborted transactions.
+//! - `journal`, `write`: appends and truncations; `early`: writes that bypass the journal.
+//! - `read`, `outcomes`: reads, and the search for aborted transactions.
 //! - [`maintenance`]: the jobs of the background tasks.
 //! - `copy_source`, `copy`: copies between replicas; `damage`: records that cannot be read.
 
@@ -30,6 +30,7 @@ pub(crate) mod controls;
 mod copy;
 mod copy_source;
 mod damage;
+mod early;
 pub(crate) mod epochs;
 mod erasure;
 pub(crate) mod frontiers;

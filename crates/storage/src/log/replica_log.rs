@@ -1,7 +1,7 @@
 //! The state of one log, the queries on its positions, and how it goes offline.
 
 use std::cell::{Cell, Ref, RefCell, RefMut};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_base::sync::Notify;
@@ -9,6 +9,7 @@ use ailurus_model::{Index, Offset, Term};
 use bytes::Bytes;
 
 use super::budget::{TailAccount, TailBudget};
+use super::early::EarlyState;
 use super::erasure::ErasureSchedule;
 use super::frontiers::Frontiers;
 use super::hooks::LogHooks;
@@ -32,6 +33,8 @@ use crate::shared::SharedStorage;
 /// [`Log::copy_source`], [`Log::copy_receiver`], [`Log::repair`], [`Log::checkpointer`] and
 /// [`Log::retention`] return them.
 pub struct Log {
+    /// The log itself, for the journal entries that a failure causes.
+    this: Weak<Log>,
     id: LogId,
     shared: Rc<SharedStorage>,
     segments: SegmentSet,
@@ -40,6 +43,7 @@ pub struct Log {
     progress: Notify,
     commit_slot: CommitSlot,
     account: TailAccount,
+    early: EarlyState,
     maintenance: MaintenanceState,
     /// When the records before the log start are to be erased.
     erasure: Cell<LogErasure>,
@@ -57,11 +61,11 @@ impl Log {
         segment_checkpoint: SegmentCheckpoint,
     ) -> Rc<Self> {
         let chunk_bytes = shared.config.tail_chunk_bytes;
-        let mut state = LogState::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint);
-        assert!(segments.end().index >= state.drained().index, "the segments end before the checkpoint does");
-        // Only committed entries are drained, also those that no checkpoint has recorded yet.
-        state.on_committed(segments.end().index.plus(-1).min(state.frontiers.durable));
-        let log = Rc::new(Log {
+        let early = EarlyState::recovered(found.early_end.map(|end| end.index));
+        let state = LogState::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint);
+        assert_eq!(segments.end().index, state.drained().index, "the segments end where the checkpoint does");
+        let log = Rc::new_cyclic(|this| Log {
+            this: this.clone(),
             id,
             shared: shared.clone(),
             segments,
@@ -70,6 +74,7 @@ impl Log {
             progress: Notify::new(),
             commit_slot: CommitSlot::default(),
             account: TailAccount::default(),
+            early,
             maintenance: MaintenanceState::new(),
             erasure: Cell::default(),
             hooks: LogHooks::default(),
@@ -458,6 +463,8 @@ impl Log {
             state.status = LogStatus::Failed;
             self.charge(&state);
             drop(state);
+            // The next start must not depend on files that have failed.
+            self.this.upgrade().expect("the log is in use").early_writer().journal_referenced();
             self.progress.notify_all();
         }
     }
@@ -502,6 +509,10 @@ impl Log {
         self.budget().charge(state);
     }
 
+    pub(super) fn early_state(&self) -> &EarlyState {
+        &self.early
+    }
+
     pub(super) fn account(&self) -> &TailAccount {
         &self.account
     }
@@ -538,8 +549,13 @@ impl JournaledLog for Log {
         state.journal.on_stored(mark, file_seq, undrained);
         while let Some(checkpoint) = state.journal.take_durable_checkpoint() {
             self.segments.flusher().checkpoint_durable(&checkpoint);
+            self.early.on_checkpoint_durable(checkpoint.end.index);
         }
         drop(state);
         self.progress.notify_all();
+    }
+
+    fn write_early(self: Rc<Self>, sequences: Vec<u64>) -> ailurus_rt::LocalBoxFuture<bool> {
+        Box::pin(async move { self.early_writer().write(&sequences).await })
     }
 }

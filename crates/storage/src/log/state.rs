@@ -174,7 +174,7 @@ impl LogState {
     pub(super) fn on_drained(&mut self, end: LogPosition) -> bool {
         assert!(end.index >= self.drained.index, "the drained entries end at {}, not before at {end}", self.drained);
         self.drained = end;
-        // After a restart, the segments may prove that more entries are committed than is known.
+        // Entries before the log start are committed as a whole, also if the start divides one.
         self.on_committed(Index(end.index.0 - 1));
         self.controls = self.controls_before(end.index);
         trim_epochs(&mut self.epochs, self.start, end);

@@ -265,6 +265,9 @@ impl<'a> LogWriter<'a> {
         }
         if self.log.end_offset() < end {
             self.log.erasure().erase_from_journal_soon();
+            if self.log.early_writer().is_outdated() || self.log.segments().writer().is_soiled() {
+                self.log.erasure().erase_after_end_soon();
+            }
         }
         let ticket = self.log.journal().add(EntryKind::TruncateSuffix, self.log.last_term(), to, &[]);
         self.log.progress().notify_all();

@@ -10,14 +10,15 @@
 use std::collections::BTreeMap;
 
 use ailurus_base::HashMap;
-use ailurus_model::{Index, Offset, OwnerEpoch, ReplicaId, TopicIdPartition};
+use ailurus_model::{Index, Offset, OwnerEpoch, ReplicaId, Term, TopicIdPartition};
 
 use super::checkpoint::{Checkpoint, decode_names};
 use super::payload::{Frames, frame};
 use crate::entry::{StoredHardState, decode_vote};
 use crate::journal::format::{EntryHead, EntryKind, u64_at};
+use crate::journal::reference::BatchReference;
 use crate::position::LogStart;
-use crate::segment::SegmentFrame;
+use crate::segment::{EarlyEnd, SegmentFrame};
 
 /// The position of an entry in the order of the log's entries, over all shards that ever owned the
 /// log.
@@ -65,9 +66,34 @@ pub(crate) enum EndedLog {
     Released,
 }
 
+/// An entry of a log, as the journal has it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum LoggedEntry {
+    Frame(SegmentFrame),
+    /// A batch that is only in the log's growing segment.
+    Reference {
+        term: Term,
+        index: Index,
+        batch: BatchReference,
+    },
+}
+
+impl LoggedEntry {
+    /// Returns the first index of the entry.
+    fn index(&self) -> Index {
+        match self {
+            LoggedEntry::Frame(frame) => frame.index,
+            LoggedEntry::Reference { index, .. } => *index,
+        }
+    }
+}
+
+/// Entries in order, each with its sequence number.
+pub(crate) type LoggedEntries = Vec<(u64, LoggedEntry)>;
+
 #[derive(Clone)]
 enum ReplayStep {
-    Append { frame: SegmentFrame, last: Index },
+    Append { entry: LoggedEntry, last: Index },
     Cut { to: Index },
 }
 
@@ -89,12 +115,23 @@ pub(crate) struct RecoveredLog {
     pub(crate) last: EntryKey,
     /// The latest checkpoint, updated with later hard states and log starts.
     pub(crate) checkpoint: Checkpoint,
-    /// All entries from `checkpoint.drained` (or `cut`) on, in order, without gaps, each with its
-    /// sequence number.
+    /// The entries from `checkpoint.drained` (or `cut`) to the last reference, until
+    /// [`super::references`] has read them.
+    pub(crate) unread: LoggedEntries,
+    /// All other entries from there on, in order, without gaps, each with its sequence number.
     pub(crate) frames: Frames,
+    /// The end of the entries that were read from the growing segment.
+    pub(crate) early_end: Option<EarlyEnd>,
     /// The lowest index at which the log was truncated after the checkpoint, if it is before
     /// `checkpoint.drained`. The segments must be truncated there first; `frames` continue from it.
     pub(crate) cut: Option<Index>,
+}
+
+impl RecoveredLog {
+    /// Returns a log that has all its undrained entries in `frames`.
+    pub(crate) fn complete(replica: ReplicaId, last: EntryKey, checkpoint: Checkpoint, frames: Frames) -> Self {
+        RecoveredLog { replica, last, checkpoint, unread: Vec::new(), frames, early_end: None, cut: None }
+    }
 }
 
 impl Collector {
@@ -118,8 +155,16 @@ impl Collector {
                     let (frame, last) =
                         frame(head, payload).ok_or_else(|| senseless("the payload is not an entry of a log"))?;
                     if !log.is_drained(key, last) {
-                        log.steps.insert(key, ReplayStep::Append { frame, last });
+                        log.steps.insert(key, ReplayStep::Append { entry: LoggedEntry::Frame(frame), last });
                     }
+                }
+            }
+            EntryKind::BatchReference => {
+                let batch = BatchReference::decode(payload).ok_or_else(|| senseless("not a reference"))?;
+                if !log.is_drained(key, batch.last) {
+                    // If the journal has the batch too, the reference was withdrawn.
+                    let entry = LoggedEntry::Reference { term: head.term, index: head.index, batch };
+                    log.steps.entry(key).or_insert(ReplayStep::Append { entry, last: batch.last });
                 }
             }
             EntryKind::HardState => {
@@ -213,13 +258,26 @@ impl LogHistory {
         }
         // A new owner writes all undrained entries again, together with its first checkpoint.
         self.steps.retain(|(owner_epoch, _), _| *owner_epoch >= key.0);
-        let (frames, cut) = replay(&checkpoint, key, self.steps).map_err(|(key, what)| senseless(key, what))?;
+        let (mut unread, cut) = replay(&checkpoint, key, self.steps).map_err(|(key, what)| senseless(key, what))?;
         if checkpoint.state.as_ref().is_some_and(|(index, _)| cut.is_some_and(|cut| *index >= cut)) {
             checkpoint.state = None;
         }
-        let drained = checkpoint.drained.index;
-        Ok(Ok(RecoveredLog { replica: id, last: self.last, checkpoint, frames, cut: cut.filter(|cut| *cut < drained) }))
+        let (cut, frames) = (cut.filter(|cut| *cut < checkpoint.drained.index), take_last_frames(&mut unread));
+        Ok(Ok(RecoveredLog { unread, cut, ..RecoveredLog::complete(id, self.last, checkpoint, frames) }))
     }
+}
+
+/// Removes and returns the entries after the last reference.
+fn take_last_frames(entries: &mut LoggedEntries) -> Frames {
+    let mut frames = Frames::new();
+    while let Some((sequence, LoggedEntry::Frame(frame))) =
+        entries.pop_if(|(_, last)| matches!(last, LoggedEntry::Frame(_)))
+    {
+        frames.push((sequence, frame));
+    }
+    frames.reverse();
+    entries.shrink_to_fit();
+    frames
 }
 
 /// Replays appends and truncations in order. Also returns the lowest index that was truncated after
@@ -232,16 +290,16 @@ fn replay(
     checkpoint: &Checkpoint,
     at: EntryKey,
     steps: BTreeMap<EntryKey, ReplayStep>,
-) -> Result<(Frames, Option<Index>), (EntryKey, &'static str)> {
+) -> Result<(LoggedEntries, Option<Index>), (EntryKey, &'static str)> {
     // The segments end at `drained`. The frames must continue there without a gap.
     let mut drained = checkpoint.drained.index;
-    let mut frames: Vec<(EntryKey, SegmentFrame, Index)> = Vec::new();
+    let mut frames: Vec<(EntryKey, LoggedEntry, Index)> = Vec::new();
     let mut gap: Option<(EntryKey, Index)> = None;
     let mut cut: Option<Index> = None;
     for (key, step) in steps {
         match step {
             ReplayStep::Cut { to } => {
-                let kept = frames.partition_point(|(_, frame, _)| frame.index < to);
+                let kept = frames.partition_point(|(_, entry, _)| entry.index() < to);
                 frames.truncate(kept);
                 gap = gap.filter(|(_, at)| *at < to);
                 if key > at {
@@ -249,10 +307,10 @@ fn replay(
                     cut = Some(cut.map_or(to, |cut| cut.min(to)));
                 }
             }
-            ReplayStep::Append { frame, last } => {
+            ReplayStep::Append { entry, last } => {
                 let end = frames.last().map_or(drained, |(_, _, last)| last.next());
-                if frame.index == end && gap.is_none() {
-                    frames.push((key, frame, last));
+                if entry.index() == end && gap.is_none() {
+                    frames.push((key, entry, last));
                 } else if gap.is_none() {
                     gap = Some((key, end));
                 }
@@ -265,7 +323,7 @@ fn replay(
     // The first entry of each owner is a checkpoint.
     match frames.iter().find(|(key, _, _)| key.0 != at.0) {
         Some((key, _, _)) => Err((*key, "an undrained entry has another owner epoch than the checkpoint")),
-        None => Ok((frames.into_iter().map(|(key, frame, _)| (key.1, frame)).collect(), cut)),
+        None => Ok((frames.into_iter().map(|(key, entry, _)| (key.1, entry)).collect(), cut)),
     }
 }
 
@@ -283,7 +341,7 @@ fn drop_older<T>(slot: &mut Option<(EntryKey, T)>, end: EntryKey) {
 
 #[cfg(test)]
 mod tests {
-    use ailurus_model::{NodeId, PartitionId, Term, TopicId, Voter};
+    use ailurus_model::{NodeId, PartitionId, TopicId, Voter};
     use bytes::Bytes;
     use proptest::prelude::*;
 

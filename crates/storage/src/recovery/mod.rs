@@ -13,8 +13,10 @@
 //! - [`scan`]: finds the commits of a journal, and decides whether its end is an incomplete write
 //!   or damage.
 //! - [`collect`]: rebuilds the state of each log from the entries.
+//! - [`references`]: reads the batches that were written only to their segments.
 
 pub(crate) mod checkpoint;
 pub(crate) mod collect;
 pub(crate) mod payload;
+pub(crate) mod references;
 pub(crate) mod scan;

@@ -16,7 +16,9 @@ use super::collect::Collector;
 use crate::StorageError;
 use crate::config::StorageConfig;
 use crate::journal::files::{JournalFile, JournalFiles, LiveFile, file_name, file_number};
-use crate::journal::format::{BLOCK, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, check};
+use crate::journal::format::{
+    BLOCK, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, WRITTEN_VERSION_MIN, check,
+};
 use crate::journal::remnants::Remnants;
 
 /// Number of bytes read at a time.
@@ -57,10 +59,11 @@ pub(crate) async fn scan(
             looked.map_err(StorageError::io("a read", &file.inner.path))?;
         }
         file.inner.remnants.on_claimed(end);
-        // A file has one version, so nothing is appended to a file of an earlier version.
-        let end = if file.head.version == VERSION { end } else { file.inner.bytes };
-        let FileHead { file_seq, first_commit, .. } = file.head;
-        kept.push_back(LiveFile { file_seq, first_commit, end, inner: file.inner });
+        // A file has one version, so nothing is appended to a file of a version that no format
+        // level has.
+        let end = if file.head.version >= WRITTEN_VERSION_MIN { end } else { file.inner.bytes };
+        let FileHead { version, file_seq, first_commit, .. } = file.head;
+        kept.push_back(LiveFile { version, file_seq, first_commit, end, inner: file.inner });
     }
     for file in &files.headless {
         chain.look_for_later(file, None, 0).await.map_err(StorageError::io("a read", &file.path))?;

@@ -115,6 +115,11 @@ impl SegmentFiles {
         Ok(units)
     }
 
+    /// Acquires the writer lock if it is free and the log is online.
+    pub(super) fn try_lock(&self) -> Option<Units> {
+        self.writer.try_acquire(1).filter(|_| !self.failed())
+    }
+
     /// Returns [`SegmentError::Offline`] if a write or flush failed, or the files were closed.
     pub(crate) fn check_online(&self) -> Result<(), SegmentError> {
         match self.list.borrow().failed() {

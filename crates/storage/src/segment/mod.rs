@@ -5,14 +5,15 @@
 //! file formats are described in `docs/formats/segment.md`.
 //!
 //! The journal, not this module, decides which entries a log has. Segments are authoritative only
-//! for entries that a durable checkpoint covers. So a scan that ends early loses nothing. Only
-//! committed entries are written to segments, so segments are never truncated at their end. A log
-//! start is durable in the journal before the segments before it are removed.
+//! for entries that a durable checkpoint covers. Only committed entries are added to segments, so
+//! segments are never truncated at their end. The file of the growing segment may have *early*
+//! frames after this end. A log start is durable in the journal before the segments before it are
+//! removed.
 //!
 //! Invariants:
 //! - A frame is served only if its header CRC matches this log, this file and its contents, and if
 //!   the CRC of its batch was checked after the frame was read from the disk.
-//! - Opening a log reads no frames that are older than the checkpoint.
+//! - Opening a log reads no frames.
 //! - Segments are contiguous: each one begins where the previous one ends. Gaps exist only inside
 //!   closed segments. Compaction and the removal of damaged records leave them.
 //!
@@ -56,6 +57,7 @@ pub use damage::{DamagedRange, Damages};
 pub use error::SegmentError;
 pub use format::checkpoint::SegmentCheckpoint;
 pub use format::frame::{FrameBody, SegmentFrame};
+pub(crate) use list::EarlyEnd;
 pub use list::PendingFlush;
 pub use open::OpenAt;
 pub use read::cache::{BatchCache, CacheStats, CachedBatch};
@@ -67,6 +69,7 @@ pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};
 pub(crate) use write::append::DrainRound;
 pub use write::append::SegmentWriter;
+pub(crate) use write::early::read_early;
 pub(crate) use write::roll::TailFacts;
 
 #[cfg(test)]

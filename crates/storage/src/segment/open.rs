@@ -1,27 +1,22 @@
 //! Opens the segments of a log after a restart or a crash.
 //!
-//! The journal has all entries after the checkpoint. So frames that a scan does not accept are
-//! simply written again. A scan accepts a frame if it is complete, follows the previous frame, and
-//! contains a batch that matches its CRC.
+//! The segments end where the checkpoint does. A file may have valid frames after that, but only
+//! the journal knows whether their entries are still in the log. So they are written again, unless
+//! the journal refers to them.
 
 use std::rc::Rc;
 
 use ailurus_model::{Index, Offset};
-use ailurus_rt::{DmaBuf, File, IoClass, fs};
+use ailurus_rt::fs;
 
 use super::copy::install::CopyStaging;
 use super::files::SegmentFiles;
 use super::format::checkpoint::{GrowingCheckpoint, SegmentCheckpoint};
-use super::format::header::{FILE_HEADER_LEN, FileHeader};
 use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use super::format::name::{FileName, SegmentName};
-use super::format::summary::Summary;
-use super::list::{Growing, Segment};
+use super::list::{EarlyEnd, Growing, Segment};
 use super::markers::Markers;
-use super::read::walker::{OffsetSpan, Walk, WalkStep, Walker, read_head};
 use super::retention::truncate::SegmentRetention;
-use super::shard::BLOCK;
-use super::write::append::SegmentWriter;
 use super::{LogPosition, SegmentError};
 
 /// The journal's information about the segments of a log.
@@ -38,7 +33,6 @@ pub struct OpenAt<'a> {
 pub(crate) struct SegmentOpener<'a> {
     files: &'a SegmentFiles,
     markers: &'a Markers,
-    writer: SegmentWriter<'a>,
     staging: CopyStaging<'a>,
     retention: SegmentRetention<'a>,
 }
@@ -47,21 +41,23 @@ impl<'a> SegmentOpener<'a> {
     pub(in crate::segment) fn new(
         files: &'a SegmentFiles,
         markers: &'a Markers,
-        writer: SegmentWriter<'a>,
         staging: CopyStaging<'a>,
         retention: SegmentRetention<'a>,
     ) -> Self {
-        SegmentOpener { files, markers, writer, staging, retention }
+        SegmentOpener { files, markers, staging, retention }
     }
 
-    /// Reads the directory, scans the frames after the checkpoint, and removes the files that the
-    /// log does not need.
-    pub(super) async fn recover(&self, at: OpenAt<'_>) -> Result<(), SegmentError> {
+    /// Reads the directory, and removes the files that the log does not need. The growing segment
+    /// keeps its frames up to `early`.
+    pub(super) async fn recover(&self, at: OpenAt<'_>, early: Option<EarlyEnd>) -> Result<(), SegmentError> {
         if self.files.list().dir_exists() {
             self.open_files(at).await?;
         }
         self.check_complete(at)?;
-        self.drop_before(at.start).await
+        let Some(early) = early else { return self.drop_before(at.start).await };
+        // The growing segment must stay, so retention removes the segments before the log start.
+        self.files.list_mut().growing_mut().expect("its early frames were read").on_written_early(early);
+        Ok(())
     }
 
     /// Lists the segments that `checkpoint` covers, and changes none of them. Completes interrupted
@@ -87,16 +83,16 @@ impl<'a> SegmentOpener<'a> {
         }
         if let Some(checkpoint) = at.checkpoint {
             self.adopt_files(checkpoint, &mut files);
-            self.scan_on(&mut files).await?;
         }
         // Check first, so that no file is removed if any entries are missing.
         self.check_complete(at)?;
-        for (name, _) in files {
+        for (name, _) in &files {
             // This file begins after the end of the log.
             self.files.dir().remove_file(&name.log()).await?;
             self.files.dir().remove_file(&name.index()).await?;
         }
-        Ok(())
+        // If such a file reappeared after a crash, a later checkpoint could cover its offset.
+        if files.is_empty() { Ok(()) } else { self.files.dir().sync().await }
     }
 
     /// Adds the segments that `checkpoint` covers to the list, and removes them from `files`.
@@ -209,118 +205,6 @@ impl<'a> SegmentOpener<'a> {
         let mut list = self.files.list_mut();
         if list.growing().is_some() || !list.closed().is_empty() {
             list.trust_names();
-        }
-    }
-
-    /// Makes a segment the growing one, as if none of its frames were known.
-    fn begin(&self, segment: &Segment, header: &FileHeader) {
-        let (id, path) = (segment.id, segment.path());
-        let summary = Summary::of_empty(header);
-        let growing = Growing::reopen(id, segment.name, path, summary, self.files.new_index(), segment.bytes);
-        self.files.list_mut().begin_segment(growing);
-    }
-
-    /// Returns the header of a segment file; `None` if the file does not belong to this log.
-    async fn read_header(&self, segment: &Segment) -> Result<Option<FileHeader>, SegmentError> {
-        let path = segment.path();
-        let file = self.files.shard().file(segment.id, &path).await.map_err(SegmentError::io("open", &path))?;
-        let head = read_head(&file, &path, FILE_HEADER_LEN, IoClass::Raft).await?;
-        Ok(FileHeader::parse(&head, self.files.replica()).ok())
-    }
-
-    /// Scans the growing segment after the checkpoint, and then the segments that follow it.
-    async fn scan_on(&self, files: &mut Vec<(SegmentName, u64)>) -> Result<(), SegmentError> {
-        self.scan().await?;
-        loop {
-            let end = self.files.end();
-            let full = self.files.list().growing().is_none_or(Growing::has_records);
-            let next = files.iter().position(|(name, _)| name.base == end.offset && name.term >= end.term && full);
-            let Some(place) = next else { return self.drop_empty().await };
-            let (name, bytes) = files.remove(place);
-            if !self.scan_next(name, bytes).await? {
-                self.files.dir().remove_file(&name.log()).await?;
-                return self.drop_empty().await;
-            }
-        }
-    }
-
-    /// Makes the next file the growing segment, if it begins where the previous one ends. Returns
-    /// whether it does.
-    async fn scan_next(&self, name: SegmentName, bytes: u64) -> Result<bool, SegmentError> {
-        let segment = self.closed_segment(name, bytes);
-        let Some(header) = self.read_header(&segment).await? else { return Ok(false) };
-        if header.base != self.files.end() || header.end.is_some() {
-            return Ok(false);
-        }
-        self.drop_empty().await?;
-        if self.files.list().growing().is_some() {
-            let lock = self.files.lock().await?;
-            self.writer.roll(&lock).await?;
-        }
-        self.begin(&segment, &header);
-        self.files.list_mut().on_name_created();
-        self.scan().await?;
-        Ok(true)
-    }
-
-    /// Reads frames from the end of the growing segment on, and adds the valid ones.
-    async fn scan(&self) -> Result<(), SegmentError> {
-        let walk = {
-            let list = self.files.list();
-            let Some(growing) = list.growing() else { return Ok(()) };
-            (growing.id(), growing.path().to_owned(), *growing.summary(), growing.allocated(), list.end())
-        };
-        let (id, path, summary, allocated, from) = walk;
-        if allocated <= summary.bytes {
-            return Ok(());
-        }
-        let file = self.files.shard().file(id, &path).await.map_err(SegmentError::io("open", &path))?;
-        let mut walker = Walker::new(Walk {
-            file: file.clone(),
-            path: path.clone(),
-            seal: summary.seal,
-            position: summary.bytes,
-            limit: allocated,
-            from: Some(from),
-            span: OffsetSpan::from(from.offset),
-            gaps: false,
-            class: IoClass::Raft,
-            // Most logs have no frames after their checkpoint, and reading one block is enough to
-            // see that.
-            pieces: (BLOCK as usize, self.files.shard().limits.read_bytes.1),
-        });
-        while let WalkStep::Frame(walked) = walker.step().await? {
-            if !walked.header.payload_ok(&walked.payload) {
-                break;
-            }
-            self.files.list_mut().push(&walked.header);
-            ailurus_rt::yield_if_needed().await;
-        }
-        let end = self.files.list().growing().map_or(0, |growing| growing.summary().bytes);
-        self.write_again(&file, summary.bytes, end).await.map_err(SegmentError::io("write", &path))
-    }
-
-    /// Writes the blocks with the bytes `from..to` again. If their flush failed in an earlier
-    /// process, they can still be read, but no later flush would make them durable.
-    async fn write_again(&self, file: &File, mut from: u64, to: u64) -> std::io::Result<()> {
-        while from < to {
-            let start = from / BLOCK * BLOCK;
-            let len = (to - start).min(self.files.shard().limits.read_bytes.1 as u64).next_multiple_of(BLOCK);
-            let (read, mut blocks) = file.read_at(IoClass::Raft, start, DmaBuf::new(len as usize)).await;
-            blocks.set_len(read?.next_multiple_of(BLOCK as usize).min(len as usize));
-            file.write_at(IoClass::Raft, start, blocks).await.0?;
-            from = start + len;
-        }
-        Ok(())
-    }
-
-    /// Removes the growing segment if it has no frames. Its header may be missing, so the file is
-    /// created again when it is needed.
-    async fn drop_empty(&self) -> Result<(), SegmentError> {
-        let empty = self.files.list_mut().drop_empty();
-        match empty {
-            Some((id, name)) => self.files.remove_segment(id, name).await,
-            None => Ok(()),
         }
     }
 

@@ -16,7 +16,7 @@ use super::copy::piece::PieceReader;
 use super::copy::replace::SegmentReplacer;
 use super::files::SegmentFiles;
 use super::format::checkpoint::SegmentCheckpoint;
-use super::list::SegmentList;
+use super::list::{EarlyEnd, SegmentList};
 use super::markers::Markers;
 use super::open::{OpenAt, SegmentOpener};
 use super::read::log_cache::LogCache;
@@ -30,6 +30,7 @@ use super::rewrite::skip::DamageRemover;
 use super::scrub::SegmentChecker;
 use super::shard::SegmentShard;
 use super::write::append::SegmentWriter;
+use super::write::early::EarlyFrames;
 use super::write::flush::SegmentFlusher;
 use super::{LogPosition, SegmentError};
 use crate::config::LogConfig;
@@ -42,9 +43,7 @@ pub struct SegmentSet {
 }
 
 impl SegmentSet {
-    /// Opens the segments in `dir`, which need not exist. Afterwards, [`SegmentSet::end`] returns
-    /// the position up to which entries were found. The caller must flush them again with
-    /// [`SegmentFlusher::flush`] before it relies on them.
+    /// Opens the segments in `dir`, which need not exist. They end where the checkpoint does.
     ///
     /// # Errors
     /// [`SegmentError::Missing`] if a file that the checkpoint needs does not exist;
@@ -56,12 +55,23 @@ impl SegmentSet {
         config: LogConfig,
         at: OpenAt<'_>,
     ) -> Result<SegmentSet, SegmentError> {
+        SegmentSet::open_with_early(shard, dir, replica, config, (at, None)).await
+    }
+
+    /// Like [`SegmentSet::open`], and keeps the early frames that [`super::read_early`] has read.
+    pub(crate) async fn open_with_early(
+        shard: Rc<SegmentShard>,
+        dir: PathBuf,
+        replica: ReplicaId,
+        config: LogConfig,
+        (at, early): (OpenAt<'_>, Option<EarlyEnd>),
+    ) -> Result<SegmentSet, SegmentError> {
         let start = at.checkpoint.map_or(at.start, |checkpoint| checkpoint.end);
         let dir_exists = fs::exists(&dir).await.map_err(SegmentError::io("open", &dir))?;
         let closed_below = at.checkpoint.map_or(Offset(0), SegmentCheckpoint::closed_below);
         let list = SegmentList::new(config, start, closed_below, dir_exists);
         let set = SegmentSet::assemble(shard, dir, replica, list);
-        set.opener().recover(at).await?;
+        set.opener().recover(at, early).await?;
         Ok(set)
     }
 
@@ -175,6 +185,10 @@ impl SegmentSet {
         SegmentWriter::new(&self.files, self.reader.cache())
     }
 
+    pub(crate) fn early_frames(&self) -> EarlyFrames<'_> {
+        EarlyFrames::new(&self.files, self.writer())
+    }
+
     pub(crate) fn flusher(&self) -> SegmentFlusher<'_> {
         SegmentFlusher::new(&self.files)
     }
@@ -216,7 +230,7 @@ impl SegmentSet {
     }
 
     fn opener(&self) -> SegmentOpener<'_> {
-        SegmentOpener::new(&self.files, &self.markers, self.writer(), self.staging(), self.retention())
+        SegmentOpener::new(&self.files, &self.markers, self.staging(), self.retention())
     }
 
     fn installer(&self) -> RewriteInstaller<'_> {

@@ -154,14 +154,16 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
 async fn flush_each(shared: &SharedStorage, drained: Vec<(PendingFlush, Drained)>) -> bool {
     let mut finished = false;
     for (_, one) in drained {
-        shared.count(|counts| counts.flushes += 1);
+        let has_files = one.log.segments().flusher().unflushed_files() > 0;
+        shared.count(|counts| counts.flushes += u64::from(has_files));
         finished |= flush_one(one).await;
     }
     finished
 }
 
 async fn flush_at_once(shared: &SharedStorage, drained: Vec<(PendingFlush, Drained)>) -> bool {
-    shared.count(|counts| counts.flushes += drained.len() as u64);
+    let with_files = drained.iter().filter(|(_, one)| one.log.segments().flusher().unflushed_files() > 0).count();
+    shared.count(|counts| counts.flushes += with_files as u64);
     let flushes: Vec<_> =
         drained.into_iter().map(|(_, one)| rt::spawn(rt::TaskClass::Compaction, flush_one(one))).collect();
     let mut finished = false;

@@ -5,9 +5,10 @@
 //! [`crate::LogConfig::erase_within`], they are erased in two steps:
 //!
 //! 1. After a quarter of the time, the records before the log start leave the tail and the first
-//!    segment.
+//!    segment. Truncated or lost records are cut from the end of the growing segment.
 //! 2. After another half, the journal files that existed at the end of the first step are retired,
-//!    and what is left of them is overwritten. A busy journal has done both by itself until then.
+//!    and what is left of them is overwritten. A journal that gets many bytes has done both by itself
+//!    until then.
 //!
 //! Invariant: both tasks run only after a deletion or a start, and neither deletes a record itself.
 //! So an idle shard comes to rest. The deadlines are only in memory: a start finds what is left to

@@ -1,7 +1,7 @@
 //! Tests that this version opens the data directories of all format versions there have been
 //! (`testdata/data/v<n>`).
 //!
-//! `AILURUS_WRITE_CORPUS=1` writes the directory of the current version again.
+//! `AILURUS_WRITE_CORPUS=1` writes the directories of the current versions again.
 
 #![allow(missing_docs, reason = "a test")]
 #![allow(clippy::disallowed_methods, reason = "testdata lies on the developer's disk, not on the simulated one")]
@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use ailurus_model::{
-    Index, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition, Voter,
+    FormatLevel, Index, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition,
+    Voter,
 };
 use ailurus_record::{BatchBuilder, BatchHeader};
 use ailurus_rt as rt;
@@ -18,7 +19,7 @@ use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_storage::{DataDir, Log, LogConfig, LogEntry, LogId, LogStart, Storage, StorageConfig, StoredHardState};
 use bytes::Bytes;
 
-/// The current version.
+/// The version of the first format level.
 const VERSION: u32 = 5;
 
 fn config() -> StorageConfig {
@@ -129,17 +130,12 @@ fn sim() -> Sim {
 #[test]
 fn every_version_is_read() {
     if std::env::var_os("AILURUS_WRITE_CORPUS").is_some() {
-        write_corpus();
+        write_corpus(folder(VERSION), write);
     }
     for version in 1..=VERSION {
         let (mut sim, root) = (sim(), folder(version));
         sim.run(move || async move {
-            for path in files_below(&root) {
-                let to = Path::new("/data").join(path.strip_prefix(&root).expect("it lies below"));
-                rt::fs::create_dir_all(to.parent().expect("it lies below")).await.expect("it is made");
-                let bytes = std::fs::read(&path).expect("it can be read");
-                rt::fs::write_durably(&to, &bytes).await.expect("it is written");
-            }
+            load(&root).await;
             check(version).await;
             let marked = rt::fs::read("/data/ailurus.version".as_ref()).await.expect("it is there");
             assert_eq!(marked, format!("{VERSION}\n").as_bytes(), "earlier versions of the broker are refused");
@@ -148,9 +144,57 @@ fn every_version_is_read() {
     }
 }
 
-fn write_corpus() {
+/// Writes a log whose last three batches are references, and does not stop the storage.
+async fn write_references() {
+    let config = StorageConfig { level_initial: FormatLevel::SECOND, ..config() };
+    let _dir = DataDir::open(&config, 1).await.expect("it opens");
+    let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
+    storage.set_format_level(FormatLevel::SECOND);
+    let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
+    (0..2).for_each(|_| append(&log, 2));
+    storage.flush_all().await;
+    log.committed(log.frontiers().durable);
+    while log.drained().offset < log.end_offset() {
+        rt::sleep(std::time::Duration::from_millis(1)).await;
+    }
+    storage.flush_all().await;
+    append(&log, 2);
+    log.writer().append(Term(2), LogEntry::Control { payload: Bytes::from_static(b"between") }).expect("it is taken");
+    (0..2).for_each(|_| append(&log, 2));
+    storage.flush_all().await;
+    assert!(storage.stats().journal.referenced_bytes > 3 * 2400);
+}
+
+#[test]
+fn references_are_read() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/references");
+    if std::env::var_os("AILURUS_WRITE_CORPUS").is_some() {
+        write_corpus(root.clone(), write_references);
+    }
+    let check = move || async move {
+        load(&root).await;
+        let _dir = DataDir::open(&config(), 1).await.expect("it opens");
+        let (_storage, logs) = Storage::open(config(), ShardId(0)).await.expect("it opens");
+        assert_eq!((logs[0].drained().offset, logs[0].frontiers().durable), (Offset(4), Index(10)));
+        let expected: Vec<String> = (4..10).map(|offset| format!("{} in term 2", offset / 2 * 2)).collect();
+        assert_eq!(values(&logs[0], Offset(4)).await, expected);
+    };
+    sim().run(check).finished();
+}
+
+/// Copies the files below `root` to the data directory on the simulated disk.
+async fn load(root: &Path) {
+    for path in files_below(root) {
+        let to = Path::new("/data").join(path.strip_prefix(root).expect("it lies below"));
+        rt::fs::create_dir_all(to.parent().expect("it lies below")).await.expect("it is made");
+        let bytes = std::fs::read(&path).expect("it can be read");
+        rt::fs::write_durably(&to, &bytes).await.expect("it is written");
+    }
+}
+
+fn write_corpus(root: PathBuf, write: impl AsyncFnOnce() + 'static) {
     let mut sim = sim();
-    sim.run(|| async {
+    sim.run(|| async move {
         write().await;
         let mut dirs = vec![PathBuf::from("/data")];
         while let Some(dir) = dirs.pop() {
@@ -164,7 +208,7 @@ fn write_corpus() {
                 if entry.name == "ailurus.lock" || bytes.iter().all(|byte| *byte == 0) {
                     continue;
                 }
-                let to = folder(VERSION).join(path.strip_prefix("/data").expect("it lies below"));
+                let to = root.join(path.strip_prefix("/data").expect("it lies below"));
                 std::fs::create_dir_all(to.parent().expect("it lies below")).expect("it is made");
                 std::fs::write(to, bytes).expect("it is written");
             }

@@ -18,7 +18,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{
-    Index, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition, Voter,
+    FormatLevel, Index, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition,
+    Voter,
 };
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, records};
 use ailurus_rt::Fatal;
@@ -98,12 +99,14 @@ impl Policy {
 
     /// Returns the configuration of the log. With `caching`, it may acknowledge from memory, and
     /// delays flushes for longer than most runs last.
-    fn config(self, caching: bool) -> LogConfig {
+    fn config(replica: u64, caching: bool) -> LogConfig {
         let flush_after = Duration::from_millis(200);
         let write_caching = caching.then_some(WriteCaching { flush_after });
         let erase_within = Duration::from_millis(if caching { 20 } else { 100 });
-        let small = LogConfig { segment_bytes: 4 << 10, write_caching, erase_within, ..LogConfig::keeping() };
-        match self {
+        // Entries are written early only while they fit into the growing segment.
+        let segment_bytes = if replica.is_multiple_of(2) { 4 << 10 } else { 32 << 10 };
+        let small = LogConfig { segment_bytes, write_caching, erase_within, ..LogConfig::keeping() };
+        match Policy::of(replica) {
             Policy::Keep => small,
             Policy::Delete => LogConfig { delete: true, retention_bytes: Some(8 << 10), ..small },
             Policy::Compact => LogConfig { compact: true, min_cleanable_dirty_permille: 100, ..small },
@@ -243,17 +246,19 @@ type World = Rc<RefCell<BTreeMap<u64, Model>>>;
 enum Liar {
     Nobody,
     Disk,
-    Journal,
+    /// The storage, which has the planted bug of this name.
+    Planted(&'static str),
     /// None of them, but writes and flushes sometimes fail.
     Failing,
 }
 
 /// Opens the storage. Returns `None` if the disk failed meanwhile.
-async fn open(liar: Liar) -> Option<(DataDir, Rc<Storage>, Vec<Rc<Log>>)> {
+async fn open(liar: Liar, level: FormatLevel) -> Option<(DataDir, Rc<Storage>, Vec<Rc<Log>>)> {
     let config = StorageConfig { write_caching_bytes_max: WRITE_CACHING_BYTES_MAX, ..StorageConfig::tiny("/data") };
     let opened = async {
         let dir = DataDir::open(&config, 1).await?;
         let (storage, logs) = Storage::open(config, ShardId(0)).await?;
+        storage.set_format_level(level);
         Ok((dir, storage, logs))
     };
     opened
@@ -449,7 +454,7 @@ async fn act(dice: &mut Dice, storage: &Rc<Storage>, world: &World, next_replica
             let state = world.borrow()[&replica].now();
             search(dice, &log, &state).await;
         }
-        94..96 => log.set_config(Policy::of(replica).config(dice.below(2) == 0)),
+        94..96 => log.set_config(Policy::config(replica, dice.below(2) == 0)),
         _ => ailurus_rt::sleep(Duration::from_micros(dice.below(30_000))).await,
     }
     if !log.failed() {
@@ -464,7 +469,7 @@ async fn create(dice: &mut Dice, storage: &Rc<Storage>, world: &World, replica: 
     let topic = TopicIdPartition { topic: TopicId(u128::from(replica) + 1), partition: PartitionId(0) };
     let id = LogId { replica: ReplicaId(replica), topic, owner_epoch: OwnerEpoch(0) };
     world.borrow_mut().insert(replica, Model::default());
-    let config = Policy::of(replica).config(dice.below(2) == 0);
+    let config = Policy::config(replica, dice.below(2) == 0);
     let log = storage.create_log(id, config).await.expect("it is created");
     log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
 }
@@ -528,20 +533,23 @@ fn live(seed: u64, liar: Liar) {
         ..DiskFaults::default()
     };
     let mut sim = Sim::new(seed, SimConfig { shards: 1, disk, ..SimConfig::default() });
-    if liar == Liar::Journal {
-        sim.plant("omit every flush of the journal");
+    if let Liar::Planted(bug) = liar {
+        sim.plant(bug);
     }
     let world: World = Rc::default();
     let mut dice = Dice::new(seed);
     let mut next_replica = 1;
-    for _ in 0..4 {
+    // The first run at the newest level; in one case of eight there is none.
+    let upgraded_at = [0, 0, 0, 0, 0, 1, 2, 4][seed as usize % 8];
+    for run in 0..4 {
+        let level = if run < upgraded_at { FormatLevel::FIRST } else { FormatLevel::NEWEST };
         sim.crash_after(200 + dice.below(6000));
         let (world, seed) = (world.clone(), dice.below(u64::MAX));
         let outcome = sim.run(move || async move {
             let mut dice = Dice::new(seed);
-            let Some((_dir, storage, logs)) = open(liar).await else { return };
+            let Some((_dir, storage, logs)) = open(liar, level).await else { return };
             for log in &logs {
-                log.set_config(Policy::of(log.id().replica.0).config(dice.below(2) == 0));
+                log.set_config(Policy::config(log.id().replica.0, dice.below(2) == 0));
                 log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
             }
             check_recovered(&logs, &world).await;
@@ -561,7 +569,7 @@ fn live(seed: u64, liar: Liar) {
     // The final check runs on a machine that does not crash.
     sim.disk().set_faults(DiskFaults { honour_flush: liar != Liar::Disk, ..DiskFaults::default() });
     sim.run(move || async move {
-        let (_dir, storage, logs) = open(liar).await.expect("the disk does not fail any more");
+        let (_dir, storage, logs) = open(liar, FormatLevel::NEWEST).await.expect("the disk does not fail any more");
         check_recovered(&logs, &world).await;
         check_erased(&logs).await;
         storage.shutdown().await;
@@ -619,8 +627,21 @@ fn durable_data_survives_a_failing_disk() {
 /// Shows that the crash test detects missing flushes: if flushes do nothing, durable data is lost.
 #[test]
 fn a_missing_flush_is_detected() {
-    for liar in [Liar::Disk, Liar::Journal] {
+    for liar in [Liar::Disk, Liar::Planted("omit every flush of the journal")] {
         let noticed = (0..24).filter(|seed| catch_unwind(AssertUnwindSafe(|| live(*seed, liar))).is_err()).count();
         assert!(noticed > 12, "{liar:?} lied, and only {noticed} of 24 seeds noticed");
+    }
+}
+
+/// Shows that the crash test reaches the early writes, and each rule that protects them.
+#[test]
+fn each_planted_bug_of_early_writes_is_detected() {
+    for bug in [
+        "forget to flush an early write",
+        "discard early frames that the journal refers to",
+        "drain early frames that were truncated",
+    ] {
+        let is_noticed = |seed| catch_unwind(AssertUnwindSafe(|| live(seed, Liar::Planted(bug)))).is_err();
+        assert!((0..400).any(is_noticed), "no seed has noticed: {bug}");
     }
 }

@@ -14,6 +14,12 @@ pub(crate) fn storage_families(shards: &[ShardMetrics]) -> Vec<Family> {
             s.storage.journal.entries
         }),
         counters(shards, "ailurus_journal_bytes_total", "Bytes written to the journal.", |s| s.storage.journal.bytes),
+        counters(
+            shards,
+            "ailurus_journal_referenced_bytes_total",
+            "Bytes of batches that were written only to their segments.",
+            |s| s.storage.journal.referenced_bytes,
+        ),
         counters(shards, "ailurus_journal_recycled_total", "Journal files that were freed for reuse.", |s| {
             s.storage.journal.recycled
         }),

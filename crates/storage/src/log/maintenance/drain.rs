@@ -67,6 +67,11 @@ impl Drainer<'_> {
             return Ok(None);
         }
         let maintenance = self.log.maintenance().lock().await;
+        let _pause =
+            match self.log.early_writer().is_outdated() && !rt::planted!("drain early frames that were truncated") {
+                true => Some(Box::pin(self.log.early_writer().withdraw()).await),
+                false => None,
+            };
         let (frames, since_ms) = {
             let state = self.log.state();
             if state.status != LogStatus::Open {

@@ -1,5 +1,6 @@
 //! Erases a log's deleted records: removes the records before the log start from the tail and the
-//! first segment. [`crate::tasks::eraser`] describes the steps.
+//! first segment, and truncated or lost ones from the end of the growing segment.
+//! [`crate::tasks::eraser`] describes the steps.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -38,6 +39,8 @@ impl LogEraser<'_> {
                 in_journal: self.has_deleted_in_tail(),
                 ..LogErasure::default()
             });
+        }
+        if stored < start || self.log.segments().writer().is_soiled() {
             self.log.erasure().erase_at(rt::now() + self.log.shared().config.erase_within_min);
         }
     }
@@ -111,6 +114,7 @@ impl LogEraser<'_> {
         if self.log.maintenance().is_frozen() {
             return Ok(Some(soon));
         }
+        self.erase_after_end().await?;
         let Some(bytes) = segments.eraser().bytes_to_erase_before(start).await? else { return Ok(None) };
         if bytes > self.log.shared().config.erase_copy_bytes {
             let until = self.log.erasure().postpone(base);
@@ -125,12 +129,22 @@ impl LogEraser<'_> {
             // A relocation that holds this lock has described the segments to the next owner.
             let _maintenance = self.log.maintenance().lock().await;
             self.log.check_open()?;
-            segments.writer().close_segment(base).await.map_err(|error| self.log.failed_with_segments(error))?;
+            self.log.early_writer().close_segment(base).await.map_err(|error| self.log.failed_with_segments(error))?;
         }
         self.log.checkpointer().checkpoint_below(base.next()).await?;
         let erased =
             segments.eraser().erase_before(start).await.map_err(|error| self.log.failed_with_segments(error))?;
         Ok((!erased).then_some(soon))
+    }
+
+    /// Cuts the bytes after the last frame of the growing segment. They may be entries that were
+    /// written early and then truncated, or that a crash has left.
+    async fn erase_after_end(self) -> Result<(), StorageError> {
+        if self.log.early_writer().is_outdated() {
+            drop(self.log.early_writer().withdraw().await);
+        }
+        let cut = self.log.segments().writer().cut_soiled().await;
+        Ok(cut.map_err(|error| self.log.failed_with_segments(error))?)
     }
 
     /// Returns whether a copy of `bytes` leaves the disk's reserve to the journal and the drains.

@@ -51,7 +51,7 @@ impl Handover<'_> {
         self.log.charge(&state);
         let frames = state.tail.entries().iter().map(|entry| (entry.sequence, entry.frame.clone())).collect();
         let last = (OwnerEpoch(self.log.id().owner_epoch.0 + 1), state.journal.sequence());
-        RecoveredLog { replica: self.log.id().replica, last, checkpoint, frames, cut: None }
+        RecoveredLog::complete(self.log.id().replica, last, checkpoint, frames)
     }
 
     /// Stops accepting entries, if all entries of the log are in segments, which end at `end`.

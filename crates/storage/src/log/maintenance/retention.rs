@@ -105,14 +105,24 @@ impl LogRetention<'_> {
         let (start, end) = (self.log.state().durable_start(), self.log.segments().end());
         let in_tail = tail_end_before_start(&self.log.state()).filter(|place| place.index > end.index);
         let upto = in_tail.unwrap_or(if start.index < end.index { start } else { end });
-        self.log
-            .segments()
-            .retention()
-            .truncate_prefix(upto)
-            .await
-            .map_err(|error| self.log.failed_with_segments(error))?;
+        self.truncate_prefix(upto).await.map_err(|error| self.log.failed_with_segments(error))?;
         // The next segment begins after the removed tail entries, which the checkpoint must record.
         if in_tail.is_some() { self.log.checkpointer().checkpoint().await } else { Ok(()) }
+    }
+
+    /// Removes the segments before `to`. The caller holds the maintenance lock.
+    async fn truncate_prefix(self, to: LogPosition) -> Result<(), SegmentError> {
+        let segments = self.log.segments();
+        // The journal refers only to the segment that its durable checkpoint lists as growing. The
+        // ones before it go first, because a withdrawal needs disk space.
+        if let Some(base) = segments.early_frames().listed_base() {
+            if to.index < segments.end().index {
+                return segments.retention().truncate_prefix(to).await;
+            }
+            segments.retention().truncate_prefix(base).await?;
+        }
+        let _pause = self.log.early_writer().withdraw().await;
+        segments.retention().truncate_prefix(to).await
     }
 }
 

@@ -95,7 +95,7 @@ impl SparseIndex {
         &self.rows
     }
 
-    /// Adds a frame that was appended or scanned at `position`. All frames added before must have
+    /// Adds a frame that was appended at `position`. All frames added before must have
     /// lower positions.
     pub fn note(&mut self, header: &FrameHeader, position: u64, time_before: i64) {
         self.push(IndexRow { offset: header.offset, index: header.index, time_before, position });

@@ -2,11 +2,22 @@
 
 use std::path::{Path, PathBuf};
 
+use ailurus_model::Index;
+
 use crate::segment::format::frame::FrameHeader;
 use crate::segment::format::header::FileHeader;
 use crate::segment::format::index::{IndexRow, SparseIndex};
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
+
+/// The end of the early frames of a growing segment; see [`crate::segment::write::early`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct EarlyEnd {
+    /// The index after the last frame.
+    pub(crate) index: Index,
+    /// The position after the last frame in the file.
+    pub(crate) bytes: u64,
+}
 
 /// The growing segment: the one to which entries are appended.
 pub(crate) struct Growing {
@@ -16,13 +27,17 @@ pub(crate) struct Growing {
     /// Metadata of the segment. Its end is the end of the log's segments.
     summary: Summary,
     index: SparseIndex,
+    /// The end of the early frames, if there are any.
+    early: Option<EarlyEnd>,
+    /// Whether a durable checkpoint lists this segment.
+    is_listed: bool,
     /// Contents of the last, partial block of the file. `None` after a restart, until the first
     /// append reads it.
     tail: Option<Vec<u8>>,
     /// Size of the file in bytes, including space that is reserved for appends.
     allocated: u64,
-    /// Whether there may be non-zero bytes after the end of the last frame. An unfinished write
-    /// leaves them, or a scan finds them.
+    /// Whether there may be non-zero bytes after the end of the last frame, early or not. An
+    /// unfinished write, discarded frames or the previous process may have left them.
     soiled: bool,
 }
 
@@ -36,6 +51,8 @@ impl Growing {
             path,
             summary: Summary::of_empty(header),
             index,
+            early: None,
+            is_listed: false,
             tail: Some(header.encode().to_vec()),
             allocated: 0,
             soiled: false,
@@ -43,7 +60,7 @@ impl Growing {
     }
 
     /// Returns a segment whose file existed before the log was opened. `summary` describes the
-    /// frames that are known so far, and `allocated` is the size of the file in bytes.
+    /// frames that a checkpoint covers, and `allocated` is the size of the file in bytes.
     pub(crate) fn reopen(
         id: u64,
         name: SegmentName,
@@ -53,7 +70,8 @@ impl Growing {
         allocated: u64,
     ) -> Self {
         assert!(summary.bytes <= allocated, "the frames have {} bytes, the file has {allocated}", summary.bytes);
-        Growing { id, name, path, summary, index, tail: None, allocated, soiled: allocated > summary.bytes }
+        let soiled = allocated > summary.bytes;
+        Growing { id, name, path, summary, index, early: None, is_listed: true, tail: None, allocated, soiled }
     }
 
     /// Returns the id of the file. No other file of the shard ever has it.
@@ -87,6 +105,50 @@ impl Growing {
     pub(super) fn push(&mut self, header: &FrameHeader) {
         self.index.note(header, self.summary.bytes, self.summary.max_timestamp);
         self.summary.push(header);
+        if let Some(early) = self.early.take_if(|early| early.index <= self.summary.end.index) {
+            assert_eq!(
+                early,
+                EarlyEnd { index: self.summary.end.index, bytes: self.summary.bytes },
+                "the drained frames differ from the early ones"
+            );
+        }
+    }
+
+    /// Returns the end of the early frames, if there are any.
+    pub(crate) fn early(&self) -> Option<EarlyEnd> {
+        self.early
+    }
+
+    /// Returns the position after the last frame in the file, early or not.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.early.map_or(self.summary.bytes, |early| early.bytes)
+    }
+
+    /// Records that the early frames up to `end` are flushed.
+    pub(crate) fn on_written_early(&mut self, end: EarlyEnd) {
+        assert!(self.written_bytes() < end.bytes && end.bytes <= self.allocated, "early frames end at {end:?}");
+        self.early = Some(end);
+    }
+
+    /// Treats the early frames as bytes that an unfinished write has left.
+    pub(crate) fn discard_early(&mut self) {
+        if self.early.take().is_some() {
+            self.discard_write();
+        }
+    }
+
+    /// Treats the last write as unfinished.
+    pub(crate) fn discard_write(&mut self) {
+        (self.soiled, self.tail) = (true, None);
+    }
+
+    /// Returns whether a durable checkpoint lists this segment.
+    pub(crate) fn is_listed(&self) -> bool {
+        self.is_listed
+    }
+
+    pub(super) fn on_listed(&mut self) {
+        self.is_listed = true;
     }
 
     /// Adds a frame that a reader found to the index, which has only a few rows after a restart.
@@ -132,6 +194,6 @@ impl Growing {
     /// Records that the size of the file is `bytes` now.
     pub(crate) fn on_resized(&mut self, bytes: u64) {
         self.allocated = bytes;
-        self.soiled &= bytes > self.summary.bytes;
+        self.soiled &= bytes > self.written_bytes();
     }
 }

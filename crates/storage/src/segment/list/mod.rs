@@ -23,7 +23,7 @@ use super::format::name::SegmentName;
 use crate::config::LogConfig;
 use crate::position::LogPosition;
 pub(crate) use closed::Segment;
-pub(crate) use growing::Growing;
+pub(crate) use growing::{EarlyEnd, Growing};
 
 /// The list of a log's segments, their positions, and the files that are not flushed.
 pub(crate) struct SegmentList {
@@ -250,6 +250,15 @@ impl SegmentList {
         assert!(self.end.index > end.index && self.end.offset >= end.offset, "{} does not follow {end}", self.end);
     }
 
+    /// Adds the first early frame, which is flushed already.
+    pub(crate) fn push_early(&mut self, header: &FrameHeader) {
+        let was_flushed = self.flushed == self.end;
+        self.push(header);
+        if was_flushed {
+            self.flushed = self.end;
+        }
+    }
+
     /// Closes the growing segment. Its file has its exact size and is not flushed.
     pub(crate) fn close_segment(&mut self) {
         let growing = self.growing.take().expect("there is a segment to close");
@@ -353,6 +362,11 @@ impl SegmentList {
         assert!(closed <= self.flushed.offset, "closed up to {closed}, but flushed up to {}", self.flushed);
         assert!(closed >= self.checkpointed, "a checkpoint is older than the one before it");
         self.checkpointed = closed;
+        if let (Some(growing), Some(listed)) = (&mut self.growing, &checkpoint.growing)
+            && growing.summary().seal == listed.summary.seal
+        {
+            growing.on_listed();
+        }
     }
 }
 
@@ -373,6 +387,7 @@ impl SegmentList {
         let count = if all { self.closed.len() } else { count };
         let mut removed: Vec<_> = self.closed.drain(..count).map(|segment| (segment.id, segment.name)).collect();
         if all {
+            assert!(self.growing.as_ref().and_then(Growing::early).is_none(), "the journal refers to a removed file");
             removed.extend(self.growing.take().map(|growing| (growing.id(), growing.name())));
             assert!(to.offset >= self.end.offset, "the log would continue at {to}, before its end {}", self.end);
             (self.end, self.flushed) = (to, to);

@@ -1,6 +1,6 @@
 //! Appends drained entries to the growing segment.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ailurus_base::sync::Units;
 use ailurus_model::Offset;
@@ -14,9 +14,8 @@ use crate::segment::files::SegmentFiles;
 use crate::segment::format::frame::{FrameHeader, Seal, SegmentFrame};
 use crate::segment::format::header::{FILE_HEADER_LEN, FileHeader};
 use crate::segment::format::name::SegmentName;
-use crate::segment::format::summary::Summary;
 use crate::segment::index_files::IndexFiles;
-use crate::segment::list::Growing;
+use crate::segment::list::{EarlyEnd, Growing};
 use crate::segment::read::log_cache::LogCache;
 use crate::segment::shard::BLOCK;
 
@@ -88,14 +87,45 @@ impl<'a> SegmentWriter<'a> {
         since_ms: i64,
         round: &mut DrainRound,
     ) -> Result<(), SegmentError> {
-        let lock = self.files.lock().await?;
+        self.files.check_online()?;
         let headers: Vec<FrameHeader> = frames.iter().map(SegmentFrame::header).collect();
-        let mut done = 0;
+        // A busy log holds the lock for its next early write most of the time.
+        let mut done = self.add_early(frames, &headers);
+        if done == frames.len() {
+            return Ok(());
+        }
+        let lock = self.files.lock().await?;
+        done += self.add_early(&frames[done..], &headers[done..]);
         while done < frames.len() {
             let appended = self.append_some(&lock, &frames[done..], &headers[done..], since_ms, round).await;
             done += self.files.fail_on_error(appended)?;
             ailurus_rt::yield_if_needed().await;
         }
+        Ok(())
+    }
+
+    /// Adds those of the frames to the segment that were written early, and returns their number.
+    fn add_early(&self, frames: &[SegmentFrame], headers: &[FrameHeader]) -> usize {
+        let Some(early) = self.files.list().growing().and_then(Growing::early) else { return 0 };
+        let (start, count) = (self.files.end().offset, frames.partition_point(|frame| frame.index < early.index));
+        headers[..count].iter().for_each(|header| self.files.list_mut().push_early(header));
+        self.cache.cache_drained(start, &frames[..count], &headers[..count]);
+        count
+    }
+
+    /// Writes and flushes early frames; see [`super::early::EarlyFrames::write`].
+    pub(super) async fn write_early(&self, _lock: &Units, frames: &[SegmentFrame]) -> Result<(), SegmentError> {
+        let index = frames.last().expect("an early write has frames").header().end().index;
+        let bytes =
+            self.growing(|growing| growing.written_bytes()) + frames.iter().map(SegmentFrame::encoded_len).sum::<u64>();
+        let (file, path) = self.write(frames, true, IoClass::Produce).await?;
+        if !ailurus_rt::planted!("forget to flush an early write")
+            && let Err(error) = file.sync_data(IoClass::Produce).await
+        {
+            self.growing(Growing::discard_write);
+            return Err(SegmentError::io("flush", &path)(error));
+        }
+        self.growing(|growing| growing.on_written_early(EarlyEnd { index, bytes }));
         Ok(())
     }
 
@@ -121,7 +151,7 @@ impl<'a> SegmentWriter<'a> {
             self.start_segment(&frames[0], since_ms).await?;
         }
         let count = how_many_fit(&self.files.list(), headers, round.rolls_left > 0);
-        self.write(&frames[..count], round.is_behind).await?;
+        self.write(&frames[..count], round.is_behind, IoClass::Raft).await?;
         self.note(&frames[..count], &headers[..count]);
         Ok(count)
     }
@@ -140,13 +170,21 @@ impl<'a> SegmentWriter<'a> {
 
     /// Closes the growing segment if it is due although nothing is appended, and returns whether it
     /// did. A segment is due if it is larger than configured, as old as `roll_age_ms`, or, in the
-    /// log of a coordinator, large compared to the compacted part.
+    /// log of a coordinator, large compared to the compacted part. A segment with early frames
+    /// gets no further ones then, and is closed when they are drained.
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline.
     pub async fn roll_if_due(&self, now_ms: i64) -> Result<bool, SegmentError> {
+        let is_due = || {
+            let list = self.files.list();
+            is_overdue(&list, now_ms, None) && list.growing().and_then(Growing::early).is_none()
+        };
+        if !is_due() {
+            return self.files.check_online().map(|()| false);
+        }
         let lock = self.files.lock().await?;
-        let is_due = is_overdue(&self.files.list(), now_ms, None);
+        let is_due = is_due();
         if is_due {
             let rolled = self.roll(&lock).await;
             self.files.fail_on_error(rolled)?;
@@ -168,14 +206,18 @@ impl<'a> SegmentWriter<'a> {
         is_overdue(&list, now_ms, None) || (tail.bytes > 0 && needs_tail && is_overdue(&list, now_ms, Some(tail)))
     }
 
-    /// Closes the growing segment if it contains `offset`, because only closed segments are
-    /// rewritten.
+    /// Returns whether the growing segment has records, and contains `offset` or ends before it.
+    pub(crate) fn is_growing_at(&self, offset: Offset) -> bool {
+        self.files.list().growing().is_some_and(|growing| growing.has_records() && growing.name().base <= offset)
+    }
+
+    /// Closes the growing segment if it contains `offset`. It must not have early frames.
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline.
     pub async fn close_segment(&self, offset: Offset) -> Result<(), SegmentError> {
         let lock = self.files.lock().await?;
-        if self.files.list().growing().is_some_and(|growing| growing.has_records() && growing.name().base <= offset) {
+        if self.is_growing_at(offset) {
             let rolled = self.roll(&lock).await;
             self.files.fail_on_error(rolled)?;
         }
@@ -187,6 +229,7 @@ impl<'a> SegmentWriter<'a> {
     /// `SegmentFlusher::flush`, so that one flush covers the closed segments of many logs.
     pub(in crate::segment) async fn roll(&self, _lock: &Units) -> Result<(), SegmentError> {
         let growing = self.files.list().growing().map(|growing| {
+            assert!(growing.early().is_none(), "the journal refers to bytes that would be cut");
             (growing.id(), growing.name(), growing.path().to_owned(), *growing.summary(), growing.index().clone())
         });
         let Some((id, name, path, summary, index)) = growing else { return Ok(()) };
@@ -215,14 +258,22 @@ impl<'a> SegmentWriter<'a> {
         Ok(())
     }
 
-    /// Writes the frames after the end of the growing segment. The caller updates the state
-    /// afterwards.
-    async fn write(&self, frames: &[SegmentFrame], is_behind: bool) -> Result<(), SegmentError> {
-        let (id, path, seal, position) = self.growing(|growing| {
-            let Summary { seal, bytes, .. } = *growing.summary();
-            (growing.id(), growing.path().to_owned(), seal, bytes)
-        });
-        let file = self.files.shard().file(id, &path).await.map_err(SegmentError::io("open", &path))?;
+    /// Returns the file of the growing segment, and its path.
+    async fn open(&self) -> Result<(File, PathBuf), SegmentError> {
+        let (id, path) = self.growing(|growing| (growing.id(), growing.path().to_owned()));
+        Ok((self.files.shard().file(id, &path).await.map_err(SegmentError::io("open", &path))?, path))
+    }
+
+    /// Writes the frames after the last one in the file of the growing segment, and returns this
+    /// file. The caller updates the state afterwards.
+    async fn write(
+        &self,
+        frames: &[SegmentFrame],
+        is_behind: bool,
+        class: IoClass,
+    ) -> Result<(File, PathBuf), SegmentError> {
+        let (seal, position) = self.growing(|growing| (growing.summary().seal, growing.written_bytes()));
+        let (file, path) = self.open().await?;
         let tail = self.clean_tail(&file, &path).await?;
         let bytes: u64 = frames.iter().map(SegmentFrame::encoded_len).sum();
         self.grow(&file, &path, position + bytes).await?;
@@ -235,7 +286,7 @@ impl<'a> SegmentWriter<'a> {
         // Copied bytes need extra memory, so writes are enlarged only if few bytes are copied.
         let small = || frames.iter().filter(|frame| large(frame).is_none()).map(SegmentFrame::encoded_len).sum::<u64>();
         let factor = if is_behind && small() < limits.write_bytes as u64 { BEHIND_WRITE_FACTOR } else { 1 };
-        let mut writer = BlockWriter::new(position, &tail, copied, factor * limits.write_bytes, IoClass::Raft);
+        let mut writer = BlockWriter::new(position, &tail, copied, factor * limits.write_bytes, class);
         for frame in frames {
             match large(frame) {
                 Some(batch) => {
@@ -248,26 +299,52 @@ impl<'a> SegmentWriter<'a> {
         }
         let tail = writer.finish(&file).await.map_err(SegmentError::io("write", &path))?;
         self.growing(|growing| growing.end_write(tail));
-        Ok(())
+        Ok((file, path))
     }
 
     /// Removes the bytes that an unfinished write left after the end, and returns the contents of
     /// the last, partial block.
     async fn clean_tail(&self, file: &File, path: &Path) -> Result<Vec<u8>, SegmentError> {
-        let (position, soiled, tail) =
-            self.growing(|growing| (growing.summary().bytes, growing.is_soiled(), growing.tail().cloned()));
+        let (position, tail) = self.growing(|growing| (growing.written_bytes(), growing.tail().cloned()));
         let tail = match tail {
             Some(tail) => tail,
             None => read_tail(file, path, position).await?,
         };
+        self.cut(file, path).await?;
+        self.growing(|growing| growing.on_tail_read(tail.clone()));
+        Ok(tail)
+    }
+
+    /// Returns whether the file of the growing segment may have bytes after its last frame.
+    pub(crate) fn is_soiled(&self) -> bool {
+        self.files.list().growing().is_some_and(Growing::is_soiled)
+    }
+
+    /// Removes the bytes after the last frame from the file of the growing segment.
+    ///
+    /// # Errors
+    /// [`SegmentError::Io`] takes the log offline.
+    pub(crate) async fn cut_soiled(&self) -> Result<(), SegmentError> {
+        if !self.is_soiled() {
+            return Ok(());
+        }
+        let _lock = self.files.lock().await?;
+        if !self.is_soiled() {
+            return Ok(());
+        }
+        let (file, path) = self.files.fail_on_error(self.open().await)?;
+        self.files.fail_on_error(self.cut(&file, &path).await)
+    }
+
+    async fn cut(&self, file: &File, path: &Path) -> Result<(), SegmentError> {
+        let (position, soiled) = self.growing(|growing| (growing.written_bytes(), growing.is_soiled()));
         if soiled {
-            // If no frame has been written yet, the file header exists only in memory, in `tail`.
+            // If no frame has been written yet, the file header exists only in memory.
             let keep = if position == FILE_HEADER_LEN as u64 { 0 } else { position };
             file.set_len(keep).await.map_err(SegmentError::io("cut", path))?;
             self.growing(|growing| growing.on_resized(keep));
         }
-        self.growing(|growing| growing.on_tail_read(tail.clone()));
-        Ok(tail)
+        Ok(())
     }
 
     /// Reserves disk space up to `needed`. Each step is as large as the file, or smaller if the

@@ -4,9 +4,11 @@
 //! - `blocks`: collects bytes into the whole blocks that direct I/O needs.
 //! - `roll`: decides when the growing segment is closed.
 //! - `append`: appends to the growing segment, and closes it.
+//! - `early`: frames that are written before their entries are committed.
 //! - `flush`: flushes the files, and returns their checkpoint.
 
 pub(super) mod append;
 pub(super) mod blocks;
+pub(super) mod early;
 pub(super) mod flush;
 pub(super) mod roll;

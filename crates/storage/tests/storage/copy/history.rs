@@ -19,7 +19,9 @@ const KEYS: u64 = 30;
 pub(crate) async fn open(shards: u16) -> (DataDir, Rc<Storage>) {
     let config = StorageConfig::tiny("/data");
     let dir = DataDir::open(&config, shards).await.expect("the directory opens");
-    (dir, Storage::open(config, ShardId(0)).await.expect("the storage opens").0)
+    let (storage, _) = Storage::open(config, ShardId(0)).await.expect("the storage opens");
+    storage.set_format_level(ailurus_model::FormatLevel::NEWEST);
+    (dir, storage)
 }
 
 /// Opens or creates a log whose producer state is the offset at which it was taken.

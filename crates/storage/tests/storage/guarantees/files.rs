@@ -475,6 +475,8 @@ fn a_full_disk_refuses_only_another_number_of_shards() {
                     assert_eq!(offsets(log).await, (0..6).collect::<Vec<_>>(), "seed {seed}, {pages} pages");
                 }
                 assert_eq!(logs.len(), 3);
+                // Files of the refused start that reappeared would give the next one their space.
+                rt::fs::sync_fs("/data".as_ref()).await.expect("it is flushed");
             })
             .finished();
             sim.crash();

@@ -6,7 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{
-    Index, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition, Voter,
+    FormatLevel, Index, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition,
+    Voter,
 };
 use ailurus_record::{BatchBuilder, BatchHeader};
 use ailurus_rt as rt;
@@ -21,6 +22,7 @@ use bytes::Bytes;
 mod aligned;
 mod caching;
 mod cleaning;
+mod early;
 mod erasure;
 mod file_systems;
 mod files;
@@ -46,6 +48,7 @@ fn id(replica: u64) -> LogId {
 async fn open_with(config: StorageConfig) -> Result<(DataDir, Rc<Storage>, Vec<Rc<Log>>), StorageError> {
     let dir = DataDir::open(&config, 1).await?;
     let (storage, logs) = Storage::open(config, ShardId(0)).await?;
+    storage.set_format_level(FormatLevel::NEWEST);
     Ok((dir, storage, logs))
 }
 

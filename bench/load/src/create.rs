@@ -33,20 +33,12 @@ impl Create {
         let admin: AdminClient<Plain> = client::config(&self.target, &[], &[])
             .create_with_context(Plain)
             .map_err(|error| format!("cannot start a client: {error}"))?;
-        let names = self.names();
+        let names = names(&self.target.topic, self.count);
         let at_once = (PARTITIONS_PER_REQUEST / self.target.partitions as usize).max(1);
         for names in names.chunks(at_once) {
             self.ask(&admin, names)?;
         }
         self.wait(&admin, &names)
-    }
-
-    fn names(&self) -> Vec<String> {
-        let topic = &self.target.topic;
-        match self.count {
-            None => vec![topic.clone()],
-            Some(count) => (0..count).map(|number| numbered(topic, number)).collect(),
-        }
     }
 
     fn ask(&self, admin: &AdminClient<Plain>, names: &[String]) -> Result<(), String> {
@@ -94,6 +86,14 @@ impl Create {
             [name] => Some(name),
             _ => None,
         }
+    }
+}
+
+/// Returns the names of `count` numbered topics, or only `topic` without a count.
+pub(crate) fn names(topic: &str, count: Option<usize>) -> Vec<String> {
+    match count {
+        None => vec![topic.to_owned()],
+        Some(count) => (0..count).map(|number| numbered(topic, number)).collect(),
     }
 }
 

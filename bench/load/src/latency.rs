@@ -107,7 +107,8 @@ fn histogram(digits: u8) -> Histogram<u64> {
     Histogram::new_with_bounds(1, LONGEST_US, digits).expect("bounds and digits are in hdrhistogram's range")
 }
 
-fn micros(nanos: u64) -> u64 {
+/// Converts nanoseconds to the unit of the histograms.
+pub(crate) fn micros(nanos: u64) -> u64 {
     (nanos / 1000).max(1)
 }
 

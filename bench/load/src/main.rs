@@ -12,6 +12,9 @@
 //! do not compress. If a run receives records of earlier runs, they count as received but not in
 //! the latencies.
 //!
+//! The commands `flood` and `scan` find the limit of a broker instead. They use [`plain`] sockets,
+//! because librdkafka needs more CPU time for a record than a fast broker does.
+//!
 //! Reading order: [`schedule`] (when records are due), [`clock`], [`client`] (librdkafka's
 //! settings), [`create`], [`ledger`] (records that were due, acknowledged and received in the
 //! window), [`latency`], [`producer`], [`consumer`], [`run`], [`members`], [`report`].
@@ -24,6 +27,7 @@ mod create;
 mod latency;
 mod ledger;
 mod members;
+mod plain;
 mod producer;
 mod report;
 mod run;
@@ -49,6 +53,10 @@ enum Command {
     Run(run::Run),
     /// Measure how long consumption pauses while members of a group join and leave.
     Members(members::Members),
+    /// Produce prebuilt batches over plain sockets with acks=all, as fast as possible.
+    Flood(plain::flood::Flood),
+    /// Read all partitions from offset 0 to their ends over plain sockets, as fast as possible.
+    Scan(plain::scan::Scan),
 }
 
 /// The broker and the topic that a command uses.
@@ -93,6 +101,8 @@ fn main() -> ExitCode {
         Command::Create(create) => create.carry_out(),
         Command::Run(run) => run.carry_out(),
         Command::Members(members) => members.carry_out(),
+        Command::Flood(flood) => flood.carry_out(),
+        Command::Scan(scan) => scan.carry_out(),
     };
     // Exit without dropping the clients: all results are written, and librdkafka takes long to
     // close connections to a broker that has stopped.

@@ -10,6 +10,7 @@ import contextlib
 import dataclasses
 import itertools
 import json
+import re
 import time
 import traceback
 import typing
@@ -91,6 +92,10 @@ class Bench:
 
     def classes(self, wanted: typing.Iterable[str] = (D, R)) -> list[str]:
         return [klass for klass in wanted if not self.options.classes or klass in self.options.classes]
+
+    def cases(self, names: typing.Iterable[str]) -> list[str]:
+        """Returns the cases that `--cases` selects."""
+        return [name for name in names if re.search(self.options.cases or "", name)]
 
     def turns(self, names: typing.Iterable[str]) -> typing.Iterator[tuple[int, str]]:
         """Yields pairs of repeat and subject. Each repeat has every subject once, and begins with
@@ -393,6 +398,10 @@ def spoken(numbers: Row) -> str:
     wanted = {
         "mb_per_s_in": "{:.1f} MB/s in",
         "mb_per_s_out": "{:.1f} MB/s out",
+        "on_disk_mb_per_s": "{:.1f} MB/s on disk",
+        "share_of_cap": "{:.2f} of the cap",
+        "disk_bytes_per_byte": "{:.2f} bytes written per byte",
+        "disk_writes_per_s": "{} writes/s",
         "publish_p99_ms": "publish p99 {:.2f} ms",
         "e2e_p99_ms": "e2e p99 {:.2f} ms",
         "cpu_s_per_gb": "{:.2f} CPU s/GB",

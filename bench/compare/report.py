@@ -17,7 +17,7 @@ import sections
 from subjects import CLASS_ALIASES, ONE_AND_ONE
 from bench import Row
 
-ORDER = {"ailurus": 0, "ailurus-direct": 1, "ailurus-one": 2, "kafka": 3, "krabka": 4, "null": 5}
+ORDER = {"ailurus": 0, "ailurus-direct": 1, "ailurus-one": 2, "kafka": 3, "krabka": 4, "null": 5, "fio": 6}
 
 HEAD = """# Comparison with Apache Kafka, Krabka and the null broker
 
@@ -99,6 +99,8 @@ def publish(workloads: list[typing.Any]) -> None:
         if _raw_files(parts.RESULTS, workload):
             data = with_stated_rows(workload, _saved(parts.RESULTS, workload))
             parts.replace(workload.NAME, sections.render(workload.NAME, data, workload.goals(data["rows"])))
+        else:
+            parts.replace(workload.NAME, sections.render_without_run(workload.NAME, workload.goals([])))
 
 
 def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]:

@@ -19,10 +19,11 @@ BROKERS = {
     "kafka": "Kafka",
     "krabka": "Krabka",
     "null": "null broker",
+    "fio": "fio",
 }
 CLASSES = ("flushed", "cached")
 #: The endings of the values that a busy load generator limits: latencies and rates.
-CLIENT_DEPENDENT = ("_ms", "mb_per_s", "mb_per_s_in", "mb_per_s_out")
+CLIENT_DEPENDENT = ("_ms", "mb_per_s", "mb_per_s_in", "mb_per_s_out", "requests_per_s")
 #: The endings of the two goals with which a CPU time is judged.
 PROCESS, WITH_KERNEL = ": process", ": machine without load"
 
@@ -126,6 +127,29 @@ COLUMNS = {
         *_for_cases("{case}: publish p99, ms", "publish_p99_ms", "10 partitions", "10,000 partitions"),
         *_for_cases("{case}: flushes/s", "flushes_per_s", "10 partitions", "10,000 partitions"),
     ],
+    "disk-bytes": _for_cases("{case}", "disk_bytes_per_byte", *(f"{count} x {kib} KiB" for kib in (64, 256) for count in (1, 16, 64))),
+    "capped-disk": [
+        *_for_cases("{case}: MB/s", "mb_per_s_in", "256 KiB", "16 KiB"),
+        *_for_cases("{case}: writes/s of a broker", "disk_writes_per_s", "256 KiB", "16 KiB"),
+    ],
+    "disk-speed": [
+        Column("MB/s", "mb_per_s_in"),
+        Column("until on the disk, MB/s", "on_disk_mb_per_s"),
+        Column("CPU, s/GB", "cpu_s_per_gb"),
+    ],
+    "busy-partitions": [
+        *_for_cases("{case}: MB/s", "mb_per_s_in", "1,000 partitions", "10,000 partitions"),
+        *_for_cases("{case}: publish p99, ms", "publish_p99_ms", "1,000 partitions", "10,000 partitions"),
+    ],
+    "little-memory": [
+        *_for_cases("{case}: MB/s", "mb_per_s_in", "224 MiB", "1,792 MiB"),
+        *_for_cases("{case}: publish p50, ms", "publish_p50_ms", "224 MiB", "1,792 MiB"),
+    ],
+    "requests": [
+        *_for_cases("{case}: CPU per request, us", "cpu_us", "4 connections", "64 connections"),
+        *_for_cases("{case}: requests/s", "requests_per_s", "4 connections", "64 connections"),
+    ],
+    "small-backlog": [Column("CPU, s/GB", "cpu_s_per_gb"), Column("MB/s", "mb_per_s_out")],
     "rebalance": [
         Column("pauses", "pauses"),
         Column("their sum, s", "paused_seconds"),
@@ -143,6 +167,11 @@ def render(name: str, data: dict[str, typing.Any], all_goals: list[goals.Goal]) 
     judged = [goal for goal in all_goals if goal.bound != "stated" and not (left_out and left_out in goal.what)]
     blocks = [_values(COLUMNS[name], data["rows"]), _goals(judged), _origin(name, data)]
     return "\n".join(filter(None, blocks))
+
+
+def render_without_run(name: str, all_goals: list[goals.Goal]) -> str:
+    """Returns the part of the page for a workload that has no raw data."""
+    return f"**This workload has no recorded run.** `cargo xtask bench {name}` measures it.\n\n{_goals(all_goals)}"
 
 
 def _values(columns: list[Column], rows: list[goals.Row]) -> str:

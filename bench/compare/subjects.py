@@ -17,7 +17,7 @@ import shutil
 import subprocess
 import typing
 
-from driver import brokers, cgroup, cluster as clusters, tools
+from driver import brokers, cgroup, cluster as clusters, disks, tools
 from driver.cluster import Cluster, Wish
 
 import probe
@@ -48,6 +48,8 @@ class Setup:
     #: The limit of each broker, including its page cache.
     memory_bytes: int = 2 * GIBIBYTE
     brokers: int = 1
+    #: Whether the writes of each broker can be capped; see `Subject.throttles`.
+    has_throttles: bool = False
 
     def broker_prefix(self) -> list[str]:
         """Returns the words before a command that starts a broker."""
@@ -61,6 +63,7 @@ class Setup:
 ONE_AND_ONE = Setup("1+1", 1, frozenset({0}), frozenset({1}))
 TWO_SHARED = Setup("2 shared", 2, frozenset(), frozenset())
 THREE_BROKERS = Setup("3 brokers", 1, frozenset(), frozenset(), brokers=3)
+CAPPED_BROKERS = dataclasses.replace(THREE_BROKERS, name="3 capped brokers", has_throttles=True)
 
 
 def _taskset(cpus: frozenset[int]) -> list[str]:
@@ -148,6 +151,8 @@ class Subject:
     processes: list[brokers.Process]
     setup: Setup
     groups: list[cgroup.Group]
+    #: One for each broker, if the set-up has them.
+    throttles: list[disks.Throttle] = dataclasses.field(default_factory=list)
 
     @property
     def process(self) -> brokers.Process:
@@ -231,16 +236,20 @@ def made(name: str, klass: str, setup: Setup, programs: Programs, settings: dict
 @contextlib.contextmanager
 def running(name: str, processes: list[brokers.Process], setup: Setup) -> typing.Iterator[Subject]:
     """Runs the brokers in their set-up for the duration of the `with` block. Afterwards, the
-    processes and their memory groups are removed in any case.
+    processes and their control groups are removed in any case.
     """
     with contextlib.ExitStack() as stack:
         groups = [stack.enter_context(cgroup.held(process.folder.name, setup.memory_bytes)) for process in processes]
+        throttles = []
         for process, group in zip(processes, groups):
             process.prefix = [*group.prefix, *setup.broker_prefix()]
+            if setup.has_throttles:
+                throttles.append(stack.enter_context(disks.throttle(group, disks.Device.below(process.folder))))
+                process.prefix = [*throttles[-1].group.prefix, *process.prefix]
         cluster = stack.enter_context(clusters.started(Cluster(processes)))
         if len(processes) > 1:
             cluster.wait_formed()
-        yield Subject(name, processes, setup, groups)
+        yield Subject(name, processes, setup, groups, throttles)
 
 
 def flush_disk() -> None:

@@ -10,13 +10,13 @@ import floods
 from goals import Goal, cpu_ratios
 from subjects import TWO_SHARED, R, Subject
 
-from bench import COST_COLUMNS, TAIL_SECONDS, Bench, Row
+from bench import COST_COLUMNS, TAIL_SECONDS, WARM_REPEATS_KAFKA, Bench, Row
 
 NAME = "small-backlog"
 ABOUT = "CPU per GB for reading a backlog of batches of 1 KiB"
 MINUTES = 5
 COLUMNS = {**COST_COLUMNS, "mb_per_s_out": "MB/s out"}
-CASE, FLOOD = "1 KiB", floods.Flood(16, 1, batches=16)
+CASE, FLOOD = "1 KiB", floods.Flood(16, 1, batches=8)
 
 
 def measure(bench: Bench) -> None:
@@ -28,7 +28,8 @@ def measure(bench: Bench) -> None:
             return floods.scanned(bench, subject, topic, FLOOD.partitions, written["bytes"])
 
     def warm(subject: Subject, klass: str) -> None:
-        write_and_read(subject, klass)
+        for _ in range(bench.pick(WARM_REPEATS_KAFKA, 1) if subject.name == "kafka" else 1):
+            write_and_read(subject, klass)
 
     def once(subject: Subject, klass: str, repeat: int) -> None:
         bench.keep(NAME, subject, klass, CASE, repeat, write_and_read(subject, klass))

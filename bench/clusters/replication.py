@@ -27,7 +27,7 @@ def classes(cluster: Cluster) -> dict[str, dict[str, str]]:
     return {"flushed": {"flush.messages": "1"}, "cached": {}} if is_kafka else {"flushed": {}, "cached": {"write.caching": "true"}}
 
 
-def interruptions(cluster: Cluster, repeats: int, fault: signal.Signals, leader_seconds_max: int = 3) -> typing.Iterator[Line]:
+def interruptions(cluster: Cluster, repeats: int, fault: signal.Signals, leader_seconds_max: float = 0.5) -> typing.Iterator[Line]:
     """Kills or pauses each broker in turn, and therefore the controller, too."""
     observe.create(cluster, "t", PARTITIONS)
     led, followed = [], []

@@ -14,6 +14,8 @@ import typing
 import parts
 
 BENCHMARKS = ("cluster", "transactions", "security")
+#: Figures that the text of the page describes. The page says so if one has no recorded run.
+DESCRIBED = {"cluster": ["wide-failover"]}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -65,7 +67,8 @@ def render(benchmark: str) -> str:
     sentences = [f"`cargo xtask bench {benchmark} NAME`"]
     sentences += [f"{', '.join(figures)}: {origin}" if len(origins) > 1 else origin for origin, figures in origins.items()]
     sentences += [f"Kafka {' and '.join(kafka)}"] if kafka else []
-    return f"{table}\n<sub>{'. '.join(sentences)}. [Raw data](benchmarks/raw/{benchmark}.json).</sub>\n"
+    missing = "".join(f"**`{figure}` has no recorded run.**\n\n" for figure in DESCRIBED.get(benchmark, []) if figure not in entries)
+    return f"{table}\n{missing}<sub>{'. '.join(sentences)}. [Raw data](benchmarks/raw/{benchmark}.json).</sub>\n"
 
 
 def _file(benchmark: str) -> pathlib.Path:

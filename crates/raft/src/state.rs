@@ -248,6 +248,18 @@ impl Raft {
         }
     }
 
+    /// Moves all timers to another clock, which shows `to` when the former one shows `from`.
+    pub fn change_clock(&mut self, from: u64, to: u64) {
+        let shift = |time: &mut u64| *time = (*time + to).saturating_sub(from);
+        shift(&mut self.heard_at);
+        shift(&mut self.election_at);
+        if let RaftRole::Leader(leadership) = &mut self.role {
+            leadership.next_round_at = self.options.round_after(to);
+            leadership.transfer.iter_mut().for_each(|(_, until)| shift(until));
+            leadership.peers.iter_mut().for_each(|(_, peer)| shift(&mut peer.heard_at));
+        }
+    }
+
     /// Sets all timers to zero, so that a search can recognise states that differ only in time.
     #[doc(hidden)]
     pub fn forget_time(&mut self) {

@@ -76,8 +76,3 @@ impl ReplicationConfig {
         }
     }
 }
-
-/// Returns the time of the monotonic clock in milliseconds, the unit of the consensus core.
-pub(crate) fn now_ms() -> u64 {
-    ailurus_rt::now().as_nanos() / 1_000_000
-}

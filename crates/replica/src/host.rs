@@ -18,7 +18,7 @@ use ailurus_rpc::{Content, Received};
 use ailurus_rt::{self as rt, TaskClass};
 use ailurus_storage::{Log, Storage};
 
-use crate::config::{ReplicationConfig, now_ms};
+use crate::config::ReplicationConfig;
 use crate::consensus::{Consensus, ReplicaInTransit};
 use crate::copy::catch_up::catch_up;
 use crate::copy::copier::{CopyError, CopyThrottle};
@@ -124,7 +124,7 @@ impl ReplicaHost {
         let replica = Replica::open(log, consensus);
         self.replicas.add(&replica);
         if founders.len() > 1 {
-            replica.on_time(now_ms());
+            replica.on_time(self.links.clock.now());
         }
         replica
     }
@@ -173,7 +173,7 @@ impl ReplicaHost {
     /// Delivers the rows of a message. Returns false if some are for replicas that are not open on
     /// this shard.
     pub fn receive(&self, from: ShardAddress, message: &Received) -> bool {
-        let (mut reader, now, mut is_delivered) = (FieldReader::new(message), now_ms(), true);
+        let (mut reader, now, mut is_delivered) = (FieldReader::new(message), self.links.clock.now(), true);
         while !reader.is_empty() {
             match MessageRow::read(&mut reader) {
                 Ok(row) => is_delivered &= self.deliver(now, from, row),
@@ -274,14 +274,14 @@ impl OpenReplicas {
     /// Passes the time to all active replicas. Returns those that need it again before
     /// `next_round`, ordered by this time.
     async fn begin_round(&self, links: &ShardLinks, next_round: u64) -> Vec<(u64, Rc<Replica>)> {
-        self.visit(links.unconfirmed(now_ms()), |replica| replica.consensus().resume(None)).await;
+        self.visit(links.unconfirmed(links.clock.now()), |replica| replica.consensus().resume(None)).await;
         let (mut early, active) = (Vec::new(), links.activity.borrow().active());
         let pass_time = |replica: Rc<Replica>| {
-            let due = replica.on_time(now_ms());
+            let due = replica.on_time(links.clock.now());
             early.extend((due < next_round).then_some((due, replica)));
         };
         self.visit(active, pass_time).await;
-        links.send_pulses(now_ms());
+        links.send_pulses(links.clock.now());
         early.sort_by_key(|(due, _)| *due);
         early
     }
@@ -296,15 +296,14 @@ fn if_open(replica: &Weak<Replica>) -> Option<Rc<Replica>> {
 async fn run_timers(replicas: Rc<OpenReplicas>, links: Rc<ShardLinks>) {
     links.is_used.until(|is_used| is_used).await;
     let interval = links.config.options().round_interval;
-    let sleep_until = |ms: u64| rt::sleep(rt::Instant::from_nanos(ms * 1_000_000) - rt::now());
     loop {
-        let next_round = (now_ms() / interval + 1) * interval;
+        let next_round = links.clock.begin_round(interval);
         for (due, replica) in replicas.begin_round(&links, next_round).await {
-            sleep_until(due).await;
-            replica.on_time(now_ms());
+            links.clock.sleep_until(due).await;
+            replica.on_time(links.clock.now());
             rt::yield_if_needed().await;
         }
-        sleep_until(next_round).await;
+        links.clock.sleep_until(next_round).await;
     }
 }
 

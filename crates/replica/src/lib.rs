@@ -33,12 +33,14 @@
 //! - `config`, `inspection`, `membership`, `observer`: what the layer above provides.
 //! - `format`: control entries and messages; `transport`: carries the messages to other brokers.
 //! - `activity`: the bookkeeping that lets idle logs cost no CPU.
+//! - `clock`: the time of the replicas, which stands still while the shard is late.
 //! - `consensus`: connects the core with the log and the transport.
 //! - `replica`: what the layer above sees of one replica.
 //! - `copy`: catch-up and repair; `refound`: the way out after a majority is lost.
 //! - `host`: all replicas of a shard.
 
 mod activity;
+mod clock;
 mod config;
 mod consensus;
 mod copy;

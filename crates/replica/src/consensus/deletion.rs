@@ -15,7 +15,6 @@ use ailurus_storage::StorageError;
 
 use super::starts::LeaderRetention;
 use super::{Consensus, CoreMode};
-use crate::config::now_ms;
 use crate::format::control::ControlEntry;
 use crate::format::rows::RowBody;
 
@@ -64,7 +63,7 @@ impl Consensus {
 
     /// Leaves the deletion to the leader, unless the leader deletes only its own records.
     fn on_expired_as_follower(&self, start: Offset) {
-        let (term, leader, now) = (self.core().term(), self.core().leader(), now_ms());
+        let (term, leader, now) = (self.core().term(), self.core().leader(), self.links.clock.now());
         // A leader of any release tells a full follower what to delete.
         let Some(leader) = leader.filter(|_| self.hears_leader() && self.log.check_space().is_ok()) else {
             self.leader_retention.set(None);
@@ -120,7 +119,7 @@ impl Consensus {
             }
         } else if self.log.check_space().is_err() {
             self.adopt_start(start.min(self.log.offset_after(self.log.last_committed())));
-        } else if is_current && self.core().leader() == Some(from) && now_ms() >= self.busy_until.get() {
+        } else if is_current && self.core().leader() == Some(from) && self.links.clock.now() >= self.busy_until.get() {
             self.leader_retention.set(Some((term, LeaderRetention::Replicated)));
         }
         true

@@ -35,7 +35,6 @@ use ailurus_rt as rt;
 use ailurus_storage::segment::{FrameBody as Content, SegmentFrame};
 use ailurus_storage::{JournalTicket, Log};
 
-use crate::config::now_ms;
 use crate::format::control::ControlEntry;
 use crate::format::fields::entry_before;
 use crate::format::rows::{MessageRow, RowBody, describe};
@@ -107,9 +106,9 @@ impl Consensus {
     /// Creates the core from the state in the log.
     pub(crate) fn new(log: Rc<Log>, founders: ReplicaSet, links: Rc<ShardLinks>) -> Consensus {
         let own = Voter { node: links.node, replica: log.id().replica };
-        let restored = stored::restored(&log, &founders);
+        let (restored, now) = (stored::restored(&log, &founders), links.clock.now());
         let consensus = Consensus {
-            raft: RefCell::new(Raft::new(own.replica, links.config.options(), restored, rt::random_u64(), now_ms())),
+            raft: RefCell::new(Raft::new(own.replica, links.config.options(), restored, rt::random_u64(), now)),
             routes: RefCell::default(),
             mode: Cell::new(CoreMode::Running),
             is_quiescent: Cell::new(false),
@@ -197,7 +196,7 @@ impl Consensus {
         let Some((flushed, heard_at)) = self.core().progress(member) else {
             return member == self.own.replica && self.is_elected();
         };
-        let now = now_ms();
+        let now = self.links.clock.now();
         let lags = self.routes.borrow().get(member).is_some_and(|route| now < route.lags_until.get());
         let answers = now < heard_at + self.links.config.options().election_timeout || self.hears_pulses(member, now);
         answers && flushed >= self.term_start() && (flushed >= self.core().committed() || !lags)
@@ -205,7 +204,7 @@ impl Consensus {
 
     /// Returns whether this follower has heard its leader within the election timeout.
     pub(crate) fn hears_leader(&self) -> bool {
-        let (core, now) = (self.core(), now_ms());
+        let (core, now) = (self.core(), self.links.clock.now());
         core.has_leader(now) || core.leader().is_some_and(|leader| self.hears_pulses(leader, now))
     }
 
@@ -476,19 +475,19 @@ impl Consensus {
         if has_changed {
             self.note_stored_controls();
             let restored = stored::restored(&self.log, &self.founders);
-            self.step(now_ms(), RaftEvent::Copied { log: restored.log, members: restored.members }, &[]);
+            self.step(self.links.clock.now(), RaftEvent::Copied { log: restored.log, members: restored.members }, &[]);
             assert_eq!(self.core().log().last().index, self.log.frontiers().appended, "the core has refused a copy");
         }
     }
 
     /// Passes an event without entries to the core.
     pub(crate) fn take(&self, event: RaftEvent) {
-        self.take_at(now_ms(), event, &[]);
+        self.take_at(self.links.clock.now(), event, &[]);
     }
 
     /// Passes a message with its entries to the core.
     pub(crate) fn take_message(&self, from: ReplicaId, term: Term, body: MessageBody, frames: &[SegmentFrame]) {
-        self.take_at(now_ms(), RaftEvent::Received { from, message: RaftMessage { term, body } }, frames);
+        self.take_at(self.links.clock.now(), RaftEvent::Received { from, message: RaftMessage { term, body } }, frames);
     }
 
     /// Like [`Consensus::step`], after the core has learned what the log has changed by itself.

@@ -9,7 +9,6 @@ use ailurus_storage::Log;
 
 use super::starts::LogStarts;
 use super::{Consensus, CoreMode};
-use crate::config::now_ms;
 use crate::format::rows::MessageRow;
 use crate::membership::ReplicaSet;
 use crate::transport::links::ShardLinks;
@@ -18,6 +17,8 @@ use crate::transport::network::ShardAddress;
 /// The state of a replica on its way between two shards.
 pub struct ReplicaInTransit {
     raft: Raft,
+    /// The time of the former shard's clock when the replica left.
+    left_at: u64,
     founders: ReplicaSet,
     routes: Vec<(ReplicaId, ShardAddress)>,
     /// The number of truncations that the core has requested.
@@ -49,7 +50,7 @@ impl Consensus {
     }
 
     pub(crate) fn take_rows(&self, rows: Vec<(ShardAddress, MessageRow)>) {
-        rows.into_iter().for_each(|(from, row)| _ = self.on_row(now_ms(), from, row));
+        rows.into_iter().for_each(|(from, row)| _ = self.on_row(self.links.clock.now(), from, row));
     }
 
     /// Returns the state for [`Consensus::arrive`]. The core must take no events any more.
@@ -57,6 +58,7 @@ impl Consensus {
         assert!(self.is_suspended(), "two copies of a core never run");
         ReplicaInTransit {
             raft: self.core().clone(),
+            left_at: self.links.clock.now(),
             founders: self.founders.clone(),
             routes: self.routes.borrow().iter().map(|route| (route.replica, route.link.to)).collect(),
             truncations: self.log.frontiers().truncations.wrapping_sub(self.truncations_before),
@@ -76,6 +78,7 @@ impl Consensus {
         let mut consensus = Consensus::new(log, transit.founders, links);
         consensus.truncations_before = consensus.truncations_before.wrapping_sub(transit.truncations);
         consensus.raft.replace(transit.raft);
+        consensus.raft.borrow_mut().change_clock(transit.left_at, consensus.links.clock.now());
         consensus.term_start.set(transit.term_start);
         consensus.starts.replace(transit.starts);
         for (replica, endpoint) in transit.routes {

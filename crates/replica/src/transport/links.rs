@@ -16,6 +16,7 @@ use ailurus_rt as rt;
 use super::network::{ReplicaNetwork, ShardAddress};
 use super::pulses::Pulses;
 use crate::activity::Activity;
+use crate::clock::ShardClock;
 use crate::config::ReplicationConfig;
 use crate::format::fields::FieldWriter;
 use crate::format::rows::MessageRow;
@@ -39,6 +40,7 @@ pub(crate) struct ShardLinks {
     /// Whether there is a link. Until then no replica knows of another one, and none needs a timer.
     pub(crate) is_used: Watch<bool>,
     pub(crate) activity: RefCell<Activity>,
+    pub(crate) clock: ShardClock,
     links: RefCell<HashMap<ShardAddress, Rc<ShardLink>>>,
     senders: RefCell<Vec<rt::Task<()>>>,
     on_space: OnSpace,
@@ -65,7 +67,8 @@ impl ShardLinks {
         on_space: OnSpace,
     ) -> Rc<ShardLinks> {
         let (is_used, links, senders) = (Watch::new(false), RefCell::default(), RefCell::default());
-        Rc::new(ShardLinks { node, config, network, is_used, activity: RefCell::default(), links, senders, on_space })
+        let (activity, clock) = (RefCell::default(), ShardClock::new());
+        Rc::new(ShardLinks { node, config, network, is_used, activity, clock, links, senders, on_space })
     }
 
     /// Returns the link to an endpoint.

@@ -19,6 +19,7 @@ mod leadership;
 mod ledger;
 mod log_start;
 mod members;
+mod overload;
 mod quiescence;
 mod records;
 mod repair;

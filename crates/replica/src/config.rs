@@ -14,6 +14,9 @@ pub struct ReplicationConfig {
     pub election_timeout: Duration,
     /// The interval at which leaders send a message to each member.
     pub round_interval: Duration,
+    /// Maximum number of elections that the timers of a shard begin in one round. The others wait,
+    /// so that those in progress end well within the election timeout.
+    pub elections_max: usize,
     /// Bytes of entries in one message. A larger entry is sent alone.
     pub message_bytes: usize,
     /// Maximum number of unanswered messages with entries per log and follower.
@@ -36,6 +39,7 @@ impl Default for ReplicationConfig {
         ReplicationConfig {
             election_timeout: Duration::from_millis(1200),
             round_interval: Duration::from_millis(150),
+            elections_max: 512,
             message_bytes: 256 << 10,
             in_flight_max: 64,
             link_bytes_max: 2 << 20,
@@ -51,6 +55,7 @@ impl ReplicationConfig {
     /// Returns a configuration for tests, whose limits are reached all the time.
     pub fn tiny() -> Self {
         ReplicationConfig {
+            elections_max: 4,
             message_bytes: 1 << 10,
             in_flight_max: 4,
             link_bytes_max: 4 << 10,

@@ -5,9 +5,10 @@
 //! - A row reaches only the replica that it names. Replica ids are never reused, so a row for a
 //!   former replica of the same partition reaches none (S17).
 //! - One timer serves all active replicas. It does not run while no replica knows of another one.
+//! - The timer begins a limited number of elections per round.
 //! - A replica runs one copy at a time.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
@@ -52,7 +53,11 @@ pub struct ReplicaHost {
 
 /// The open replicas, and some that were closed.
 #[derive(Default)]
-struct OpenReplicas(RefCell<HashMap<ReplicaId, Weak<Replica>>>);
+struct OpenReplicas {
+    by_id: RefCell<HashMap<ReplicaId, Weak<Replica>>>,
+    /// See [`ReplicaHost::elect_first`].
+    urgent: Cell<Option<ReplicaId>>,
+}
 
 /// The copies that are in progress on one shard.
 struct Copies {
@@ -143,6 +148,11 @@ impl ReplicaHost {
         replica.consensus().take_rows(rows);
         replica.refresh();
         replica
+    }
+
+    /// Lets the elections of `replica` begin before all others that wait for their turn.
+    pub fn elect_first(&self, replica: ReplicaId) {
+        self.replicas.urgent.set(Some(replica));
     }
 
     /// Keeps a replica from copying segments until the result is dropped. Returns `None` if a copy
@@ -246,17 +256,17 @@ impl ReplicaHost {
 
 impl OpenReplicas {
     fn get(&self, id: ReplicaId) -> Option<Rc<Replica>> {
-        self.0.borrow().get(&id).and_then(if_open)
+        self.by_id.borrow().get(&id).and_then(if_open)
     }
 
     fn all(&self) -> Vec<Rc<Replica>> {
-        self.0.borrow().values().filter_map(if_open).collect()
+        self.by_id.borrow().values().filter_map(if_open).collect()
     }
 
     fn add(&self, replica: &Rc<Replica>) {
         let id = replica.log().id().replica;
         assert!(self.get(id).is_none(), "replica {id} is already open");
-        let mut replicas = self.0.borrow_mut();
+        let mut replicas = self.by_id.borrow_mut();
         if replicas.len() == replicas.capacity() {
             replicas.retain(|_, replica| if_open(replica).is_some());
         }
@@ -271,19 +281,29 @@ impl OpenReplicas {
         }
     }
 
-    /// Passes the time to all active replicas. Returns those that need it again before
-    /// `next_round`, ordered by this time.
-    async fn begin_round(&self, links: &ShardLinks, next_round: u64) -> Vec<(u64, Rc<Replica>)> {
+    /// Passes the time to all active replicas, except those whose election is due before
+    /// `next_round`. Returns the elections of this round, ordered by their times.
+    ///
+    /// The elections that have waited longest are chosen. One that fails is due again after its
+    /// timeout, and so waits behind all others.
+    async fn begin_round(&self, links: &ShardLinks, next_round: u64) -> Vec<(u64, ReplicaId)> {
         self.visit(links.unconfirmed(links.clock.now()), |replica| replica.consensus().resume(None)).await;
-        let (mut early, active) = (Vec::new(), links.activity.borrow().active());
+        let (mut elections, active) = (Vec::new(), links.activity.borrow().active());
         let pass_time = |replica: Rc<Replica>| {
-            let due = replica.on_time(links.clock.now());
-            early.extend((due < next_round).then_some((due, replica)));
+            let (consensus, now) = (replica.consensus(), links.clock.now());
+            match consensus.next_time() {
+                due if (due <= now || due < next_round) && !consensus.is_elected() => {
+                    elections.push((due, consensus.own().replica));
+                }
+                _ => replica.on_time(now),
+            }
         };
         self.visit(active, pass_time).await;
         links.send_pulses(links.clock.now());
-        early.sort_by_key(|(due, _)| *due);
-        early
+        elections.sort_unstable_by_key(|(due, id)| (Some(*id) != self.urgent.get(), *due, *id));
+        elections.truncate(links.config.elections_max);
+        elections.sort_unstable();
+        elections
     }
 }
 
@@ -298,9 +318,11 @@ async fn run_timers(replicas: Rc<OpenReplicas>, links: Rc<ShardLinks>) {
     let interval = links.config.options().round_interval;
     loop {
         let next_round = links.clock.begin_round(interval);
-        for (due, replica) in replicas.begin_round(&links, next_round).await {
+        for (due, id) in replicas.begin_round(&links, next_round).await {
             links.clock.sleep_until(due).await;
-            replica.on_time(links.clock.now());
+            if let Some(replica) = replicas.get(id) {
+                replica.on_time(links.clock.now());
+            }
             rt::yield_if_needed().await;
         }
         links.clock.sleep_until(next_round).await;

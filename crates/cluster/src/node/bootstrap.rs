@@ -254,6 +254,7 @@ impl Bootstrap<'_> {
         // Use Kafka's defaults regardless of the broker's settings. The latter are meant for users'
         // topics and may not suit this log, whose records have no keys, for example.
         let settings = Rc::new(TopicOverrides::default().config(&BrokerSettings::default()));
+        hosts.local().elect_first(log.id().replica);
         let partition = Partition::open(log, &hosts.local(), &identity.controller_founders(), settings).await?;
         partition.lead_if_alone().await?;
         // The log stays small relative to the journal, so that its replay adds little time to a

@@ -245,12 +245,11 @@ impl Replica {
         follows && self.term() == term && self.consensus.core().leader() == Some(leader)
     }
 
-    /// Passes the time to the core, and returns when the core needs it next, in milliseconds.
-    pub(crate) fn on_time(&self, now: u64) -> u64 {
+    /// Passes the time to the core.
+    pub(crate) fn on_time(&self, now: u64) {
         if self.consensus.on_time(now) {
             self.refresh();
         }
-        self.consensus.next_time()
     }
 
     fn notify_moved(&self) {

@@ -13,8 +13,8 @@ const IDLE_ROUNDS: u64 = 8;
 
 impl Raft {
     /// Returns whether all entries are flushed and committed, and only heartbeats are left to
-    /// exchange. For a leader this must hold for all members, and all must have answered the last
-    /// round.
+    /// exchange. For a leader, each member must either be [absent](Raft::is_absent), or have all
+    /// entries and have answered the last round. The latter must be a majority.
     pub fn is_idle(&self, now: u64) -> bool {
         let last = self.log.last().index;
         let is_complete = self.committed == last && self.flushed == last;
@@ -24,10 +24,16 @@ impl Raft {
                 let answers = |peer: &FollowerProgress| now < peer.heard_at + 2 * self.options.round_interval;
                 let knows_all = |peer: &FollowerProgress| peer.flushed == last && peer.round > leadership.changed_in;
                 let has_no_task = leadership.transfer.is_none() && leadership.reads.first().is_none();
-                has_no_task && leadership.peers.iter().all(|(_, peer)| knows_all(peer) && answers(peer))
+                let mut present = leadership.peers.iter().filter(|(member, _)| !self.is_absent(*member, now));
+                has_no_task && present.all(|(_, peer)| knows_all(peer) && answers(peer)) && self.hears_majority(now)
             }
             RaftRole::Leader(_) | RaftRole::PreCandidate(_) | RaftRole::Candidate { .. } => false,
         }
+    }
+
+    /// Returns whether this replica leads, and `member` has not answered for an election timeout.
+    pub fn is_absent(&self, member: ReplicaId, now: u64) -> bool {
+        self.progress(member).is_some_and(|(_, heard_at)| now >= heard_at + self.options.election_timeout)
     }
 
     /// Records that `member` has confirmed the current leadership at the time `at`, as if a

@@ -17,6 +17,9 @@ pub struct ReplicationConfig {
     /// Maximum number of elections that the timers of a shard begin in one round. The others wait,
     /// so that those in progress end well within the election timeout.
     pub elections_max: usize,
+    /// Maximum number of heartbeats that quiescent leaders send to absent members, per round and
+    /// link.
+    pub absent_heartbeats_max: usize,
     /// Bytes of entries in one message. A larger entry is sent alone.
     pub message_bytes: usize,
     /// Maximum number of unanswered messages with entries per log and follower.
@@ -40,6 +43,7 @@ impl Default for ReplicationConfig {
             election_timeout: Duration::from_millis(1200),
             round_interval: Duration::from_millis(150),
             elections_max: 512,
+            absent_heartbeats_max: 512,
             message_bytes: 256 << 10,
             in_flight_max: 64,
             link_bytes_max: 2 << 20,
@@ -56,6 +60,7 @@ impl ReplicationConfig {
     pub fn tiny() -> Self {
         ReplicationConfig {
             elections_max: 4,
+            absent_heartbeats_max: 4,
             message_bytes: 1 << 10,
             in_flight_max: 4,
             link_bytes_max: 4 << 10,

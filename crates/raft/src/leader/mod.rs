@@ -88,7 +88,7 @@ impl Raft {
     }
 
     /// Returns whether a majority has answered this leader within the election timeout.
-    fn hears_majority(&self, now: u64) -> bool {
+    pub(crate) fn hears_majority(&self, now: u64) -> bool {
         let RaftRole::Leader(leadership) = &self.role else { return false };
         let hears = |voter: &ReplicaId| {
             *voter == self.id

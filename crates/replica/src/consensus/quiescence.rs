@@ -1,5 +1,6 @@
 //! The replicas of an idle log become quiescent: their cores get no events, and
-//! [pulses](crate::transport::pulses) take the place of their heartbeats.
+//! [pulses](crate::transport::pulses) take the place of their heartbeats. Members that do not
+//! answer are left out, and get [heartbeats in turns](crate::transport::absent).
 //!
 //! Invariant: the term, the role, the members and the routes of a quiescent replica do not change.
 //! It resumes before any event that could change them.
@@ -10,7 +11,7 @@ use ailurus_rt as rt;
 use super::Consensus;
 use super::routes::Route;
 use crate::format::rows::RowBody;
-use crate::transport::pulses::{Pair, Pairs};
+use crate::transport::pulses::Pair;
 
 impl Consensus {
     /// Returns whether this replica is quiescent.
@@ -22,8 +23,15 @@ impl Consensus {
     pub(super) fn quiesce(&self, now: u64) {
         assert!(!self.is_quiescent.replace(true), "a replica is in each set of pairs once");
         self.links.activity.borrow_mut().deactivate(self.own.replica);
-        self.for_each_pair(|pair, pairs| {
-            pairs.add(pair, now);
+        // Only absent members can lack entries, and the tail is not kept for them.
+        self.log.hold_tail(None);
+        self.for_each_pair(|pair, route| {
+            route.is_absent.set(self.core().is_absent(pair.other, now));
+            if route.is_absent.get() {
+                rt::rare!("replica: a leader becomes quiescent without a member");
+                return route.link.absent.borrow_mut().add(pair);
+            }
+            route.link.pulses.borrow_mut().pairs(self.is_elected()).add(pair, now);
             if self.is_elected() {
                 self.send(pair.other, pair.term, RowBody::Quiesce);
             }
@@ -53,7 +61,12 @@ impl Consensus {
     #[cold]
     fn leave_pairs(&self, resumed: Option<ReplicaId>) {
         self.links.activity.borrow_mut().activate(self.own.replica);
-        self.for_each_pair(|pair, pairs| {
+        self.for_each_pair(|pair, route| {
+            if route.is_absent.take() {
+                return route.link.absent.borrow_mut().remove(pair);
+            }
+            let mut pulses = route.link.pulses.borrow_mut();
+            let pairs = pulses.pairs(self.is_elected());
             pairs.remove(pair);
             self.raft.borrow_mut().note_heard(pair.other, pairs.confirmed_at());
             if resumed != Some(pair.other) {
@@ -66,19 +79,20 @@ impl Consensus {
     /// within the election timeout.
     pub(super) fn hears_pulses(&self, other: ReplicaId, now: u64) -> bool {
         let confirmed_at = |route: &Route| route.link.pulses.borrow_mut().pairs(self.is_elected()).confirmed_at();
-        let is_recent = |route| now < confirmed_at(route) + self.links.config.options().election_timeout;
+        let timeout = self.links.config.options().election_timeout;
+        let is_recent = |route: &Route| !route.is_absent.get() && now < confirmed_at(route) + timeout;
         self.is_quiescent() && self.routes.borrow().get(other).map(is_recent) == Some(true)
     }
 
-    /// Calls `visit` for each pair of this replica, with the set to which the pair belongs.
-    fn for_each_pair(&self, visit: impl Fn(Pair, &mut Pairs)) {
+    /// Calls `visit` for each pair of this replica, with the route to the other replica.
+    fn for_each_pair(&self, visit: impl Fn(Pair, &Route)) {
         let (own, leads, term) = (self.own.replica, self.is_elected(), self.core().term());
         let is_paired = |route: &&Route| match leads {
             true => self.core().progress(route.replica).is_some(),
             false => self.core().leader() == Some(route.replica),
         };
         for route in self.routes.borrow().iter().filter(is_paired) {
-            visit(Pair { own, other: route.replica, term }, route.link.pulses.borrow_mut().pairs(leads));
+            visit(Pair { own, other: route.replica, term }, route);
         }
     }
 }

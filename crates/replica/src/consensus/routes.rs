@@ -21,6 +21,8 @@ pub(super) struct Route {
     pub(super) link: Rc<ShardLink>,
     /// Whether the leader waits for space in the link.
     pub(super) is_blocked: Cell<bool>,
+    /// Whether the leader has become quiescent without this replica.
+    pub(super) is_absent: Cell<bool>,
     /// Until this time in milliseconds, the replica has no space for batches.
     pub(super) busy_until: Cell<u64>,
     /// Until this time in milliseconds, the replica is busy or copies segments.
@@ -50,9 +52,17 @@ impl Routes {
     pub(super) fn add(&mut self, member: Voter, links: &ShardLinks) {
         if self.get(member.replica).is_none() {
             let link = links.link(ShardAddress { node: member.node, shard: ShardId(0) });
-            let (is_blocked, busy_until, lags_until, denies_since) = Default::default();
+            let (is_blocked, is_absent, busy_until, lags_until, denies_since) = Default::default();
             self.0.reserve_exact(1);
-            self.0.push(Route { replica: member.replica, link, is_blocked, busy_until, lags_until, denies_since });
+            self.0.push(Route {
+                replica: member.replica,
+                link,
+                is_blocked,
+                is_absent,
+                busy_until,
+                lags_until,
+                denies_since,
+            });
         }
     }
 

@@ -11,15 +11,17 @@ use std::rc::Rc;
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, Watch};
 use ailurus_model::{NodeId, ReplicaId};
+use ailurus_raft::MessageBody;
 use ailurus_rt as rt;
 
+use super::absent::AbsentMembers;
 use super::network::{ReplicaNetwork, ShardAddress};
 use super::pulses::Pulses;
 use crate::activity::Activity;
 use crate::clock::ShardClock;
 use crate::config::ReplicationConfig;
 use crate::format::fields::FieldWriter;
-use crate::format::rows::MessageRow;
+use crate::format::rows::{MessageRow, RowBody};
 
 /// A message takes no further rows once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;
@@ -50,6 +52,7 @@ pub(crate) struct ShardLinks {
 pub(crate) struct ShardLink {
     pub(crate) to: ShardAddress,
     pub(crate) pulses: RefCell<Pulses>,
+    pub(crate) absent: RefCell<AbsentMembers>,
     messages: RefCell<VecDeque<FieldWriter>>,
     /// Bytes of `messages`.
     bytes: Cell<usize>,
@@ -80,6 +83,7 @@ impl ShardLinks {
         let link = Rc::new(ShardLink {
             to,
             pulses: RefCell::default(),
+            absent: RefCell::default(),
             messages: RefCell::default(),
             bytes: Cell::new(0),
             bytes_max: self.config.link_bytes_max,
@@ -100,11 +104,15 @@ impl ShardLinks {
         replicas
     }
 
-    /// Sends the pulses of one round.
+    /// Sends the pulses of one round, and its heartbeats for absent members.
     pub(crate) fn send_pulses(&self, now: u64) {
         for link in self.links.borrow().values() {
             if let Some(pulse) = link.pulses.borrow().next(link.to.shard, now) {
                 link.push(&MessageRow::of_pulse(pulse));
+            }
+            for pair in link.absent.borrow_mut().take_turns(self.config.absent_heartbeats_max) {
+                let body = RowBody::Core(MessageBody::Heartbeat, Vec::new());
+                link.push(&MessageRow { to: pair.other, from: pair.own, term: pair.term, body });
             }
         }
     }

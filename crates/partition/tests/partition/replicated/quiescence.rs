@@ -2,12 +2,15 @@
 
 use ailurus_replica::ReplicaRole;
 
+use super::by_hand::Packet;
 use super::cluster::{Cluster, MS, Net, SECOND, Setup};
 use super::records::Batch;
 
 const LOGS: usize = 6;
 /// The size of a message that has only a pulse.
 const PULSE_BYTES: usize = 49;
+/// The size of the row of a heartbeat.
+const HEARTBEAT_BYTES: usize = 21;
 
 fn quiescent() -> Cluster {
     let mut cluster = Cluster::new(1, Setup { logs: LOGS, ..Setup::new(Net::ByHand) });
@@ -73,4 +76,37 @@ fn a_quick_restart_of_any_broker_is_noticed() {
         assert!((0..LOGS).all(|log| cluster.leader(log).is_some() && cluster.replica(node, log).leader().is_some()));
         cluster.until(sends_only_pulses);
     }
+}
+
+#[test]
+fn logs_become_quiescent_without_an_absent_member_which_catches_up_when_it_returns() {
+    let mut cluster = quiescent();
+    cluster.isolate(2);
+    (0..LOGS).for_each(|log| cluster.produce(log, [Batch::plain(0)]));
+    cluster.run_for(4 * SECOND);
+    cluster.shard(0, 0).host.take_active();
+    cluster.run_for(3 * SECOND);
+    assert_eq!(cluster.shard(0, 0).host.take_active(), []);
+    assert_eq!(in_sync(&mut cluster), [2; LOGS]);
+    cluster.heal();
+    cluster.until(|cluster| in_sync(cluster) == [3; LOGS]);
+    assert!((0..LOGS).all(|log| cluster.agreed(log).end == 1));
+    cluster.until(sends_only_pulses);
+}
+
+#[test]
+fn quiescent_leaders_find_absent_learners_which_send_nothing_by_themselves() {
+    let mut cluster = Cluster::new(1, Setup { logs: LOGS, nodes: 4, ..Setup::new(Net::ByHand) });
+    cluster.isolate(3);
+    for log in 0..LOGS {
+        cluster.add_replica(3, log);
+        cluster.reconcile(log, &[0, 1, 2, 3]);
+    }
+    cluster.run_for(4 * SECOND);
+    let before = cluster.wire.borrow().sent.len();
+    cluster.run_for(SECOND);
+    let bytes_max = |sent: &[Packet]| sent.iter().map(|packet| packet.content.bytes()).max();
+    assert_eq!(bytes_max(&cluster.wire.borrow().sent[before..]), Some(4 * HEARTBEAT_BYTES));
+    cluster.heal();
+    (0..LOGS).for_each(|log| cluster.until(|cluster| cluster.reconcile(log, &[0, 1, 2, 3])));
 }

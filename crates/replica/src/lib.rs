@@ -61,7 +61,8 @@ pub use membership::ReplicaSet;
 pub use observer::ReplicaObserver;
 pub use refound::{REFOUNDINGS_MAX, refound, refoundings};
 pub use replica::{
-    AckOutcome, LeadError, ProposeError, ProposedBatch, Receipt, Replica, ReplicaRole, Waiter, WaiterRegistration,
+    AckOutcome, LeadError, ProposeError, ProposedBatch, Receipt, Replica, ReplicaRole, StatusChanges, Waiter,
+    WaiterRegistration,
 };
 pub use transport::network::{ReplicaNetwork, ShardAddress};
 pub use transport::rpc::RpcNetwork;

@@ -17,13 +17,15 @@ use crate::controller::command::Command;
 use crate::controller::{orders, voters};
 use crate::metadata::state::ClusterState;
 use crate::shard::ClusterShard;
-use crate::shard::status::Presence;
+use crate::shard::status::{BrokerStatus, Presence};
 use crate::shard::view::View;
 
 /// The interval at which the leaders of a shard are checked.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The shortest time between two checks, while the cluster changes.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
+/// The pause after a check for each partition in it, so that checks take a small part of the time.
+const PAUSE_PER_PARTITION: Duration = Duration::from_micros(25);
 /// Time for which a broker must have served before it takes leaderships from another one that
 /// serves. A broker that fails again and again therefore gets none.
 const PROBATION: Duration = Duration::from_secs(2);
@@ -61,20 +63,26 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
             is_done &= lead_partition(&cluster, partition);
             rt::yield_if_needed().await;
         }
-        cluster.reconciler().report(&partitions);
+        cluster.reconciler().report_in_steps(&partitions).await;
         if !is_done || rt::timeout(INTERVAL, changed).await.is_ok() {
-            rt::sleep_coarse(INTERVAL_MIN).await;
+            rt::sleep_coarse((PAUSE_PER_PARTITION * partitions.len() as u32).clamp(INTERVAL_MIN, INTERVAL)).await;
         }
     }
 }
 
-/// Returns all partitions after a recent change of the view, and otherwise only the active ones.
+/// Returns all partitions if the view has changed or a probation has ended since `checked_at`, and
+/// otherwise only the active ones.
 fn partitions_to_check(cluster: &ClusterShard, checked_at: rt::Instant) -> Vec<Rc<Partition>> {
     let active = cluster.host().take_active();
-    match checked_at <= cluster.view().changed_at() + PROBATION {
+    match concerns_all(cluster.view(), checked_at) {
         true => cluster.partitions(),
         false => active.into_iter().filter_map(|partition| cluster.partition(partition)).collect(),
     }
+}
+
+fn concerns_all(view: &View, checked_at: rt::Instant) -> bool {
+    let ends_probation = |status: BrokerStatus| (checked_at..=rt::now()).contains(&(status.since + PROBATION));
+    checked_at <= view.changed_at() || view.statuses().brokers().any(ends_probation)
 }
 
 /// Ends a broker whose replica of the controller's log has failed. It would otherwise count as a

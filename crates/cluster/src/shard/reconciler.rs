@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_base::sync::{Notify, Semaphore};
+use ailurus_base::sync::Semaphore;
 use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::{Partition, PartitionInTransit, ProducerBudget};
-use ailurus_replica::{ReplicaHost, ReplicaRole};
+use ailurus_replica::{ReplicaHost, ReplicaRole, StatusChanges};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
@@ -41,6 +41,9 @@ const INSIDE_MAX: Duration = Duration::from_secs(10);
 
 /// Time for which changes of roles are collected before they are reported.
 const REPORT_DELAY: Duration = Duration::from_millis(2);
+
+/// Number of replicas that are checked for news before other tasks may run.
+const REPORTS_PER_STEP: usize = 512;
 
 /// The state of a partition on this shard.
 enum Local {
@@ -72,8 +75,8 @@ pub(crate) struct Reconciler {
     storage: Rc<Storage>,
     host: Rc<ReplicaHost>,
     local: RefCell<HashMap<TopicIdPartition, Local>>,
-    /// Notified when an open replica has begun or ceased to lead.
-    roles_changed: Rc<Notify>,
+    /// The open replicas that have begun or ceased to lead since they were last reported.
+    roles_changed: Rc<StatusChanges>,
     /// Logs that storage found at the start and that no partition has taken over yet.
     found: RefCell<HashMap<ReplicaId, Rc<Log>>>,
     /// Replicas that cannot be opened, because a part of their files is missing or damaged.
@@ -408,24 +411,26 @@ impl Reconciler {
     /// dropped.
     pub(crate) async fn report_leaders(self: Rc<Self>) {
         loop {
-            let changed = self.roles_changed.notified();
-            self.report_all();
-            changed.await;
+            self.roles_changed.until_any().await;
             // A thousand replicas may change their roles one after the other.
             if self.view.has_peers() {
                 rt::sleep(REPORT_DELAY).await;
             }
+            let changed: Vec<_> = self.roles_changed.take().into_iter().filter_map(|id| self.partition(id)).collect();
+            self.report_in_steps(&changed).await;
         }
     }
 
-    /// Reports each replica whose status has changed since its last report.
-    fn report_all(&self) {
-        let reports = self.local.borrow_mut().values_mut().filter_map(|local| self.news(local)).collect();
-        self.send_reports(reports);
+    /// Like [`Reconciler::report`], but lets other tasks run in between.
+    pub(crate) async fn report_in_steps(&self, partitions: &[Rc<Partition>]) {
+        for step in partitions.chunks(REPORTS_PER_STEP) {
+            self.report(step);
+            rt::yield_if_needed().await;
+        }
     }
 
     /// Reports those of `partitions` whose status has changed since their last report.
-    pub(crate) fn report(&self, partitions: &[Rc<Partition>]) {
+    fn report(&self, partitions: &[Rc<Partition>]) {
         let news = |partition: &Rc<Partition>| self.news(self.local.borrow_mut().get_mut(&partition.id())?);
         self.send_reports(partitions.iter().filter_map(news).collect());
     }

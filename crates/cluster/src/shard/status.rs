@@ -8,7 +8,7 @@
 //! Invariants: a known leader is a replica of the current state, and the epoch of a partition never
 //! decreases.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
 use ailurus_base::HashMap;
@@ -17,6 +17,10 @@ use ailurus_rt::Instant;
 use serde::{Deserialize, Serialize};
 
 use crate::metadata::state::ClusterState;
+
+/// Number of reports whose partitions are remembered in their order. Only a broker that is further
+/// behind causes a search of all partitions.
+const RECENT_MAX: usize = 4096;
 
 /// The operating state of a broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -149,6 +153,8 @@ pub(crate) struct Statuses {
     version: u64,
     /// For each broker, the version after its latest report.
     versions: BTreeMap<NodeId, u64>,
+    /// The partitions of the latest reports. The last one has led to `version`.
+    recent: VecDeque<TopicIdPartition>,
 }
 
 impl Statuses {
@@ -160,9 +166,13 @@ impl Statuses {
         self.brokers.get(&broker).copied()
     }
 
+    pub(crate) fn brokers(&self) -> impl Iterator<Item = BrokerStatus> {
+        self.brokers.values().copied()
+    }
+
     /// Returns when the presence of any broker last changed.
     pub(crate) fn presence_changed_at(&self) -> Instant {
-        self.brokers.values().map(|status| status.since).max().unwrap_or(Instant::ZERO)
+        self.brokers().map(|status| status.since).max().unwrap_or(Instant::ZERO)
     }
 
     /// Records what a broker is doing.
@@ -177,6 +187,10 @@ impl Statuses {
         self.version += 1;
         self.versions.insert(report.broker, self.version);
         let (partition, version) = (report.partition, self.version);
+        if self.recent.len() == RECENT_MAX {
+            self.recent.pop_front();
+        }
+        self.recent.push_back(partition);
         let new = || PartitionStatus { reports: Vec::new(), leader: None, epoch: Term(0), since: now };
         self.partitions.entry(partition).or_insert_with(new).update(state, now, |reports| {
             reports.retain(|(_, older)| older.replica != report.replica);
@@ -221,11 +235,22 @@ impl Statuses {
         if self.version_of(broker) == version {
             return (Vec::new(), version);
         }
-        let all = self.partitions.values().flat_map(|status| &status.reports);
+        let all = self.reported_since(version).into_iter().flat_map(|status| &status.reports);
         let mut newer: Vec<_> = all.filter(|(of, report)| *of > version && report.broker == broker).collect();
         newer.sort_unstable_by_key(|(version, _)| *version);
+        newer.dedup_by_key(|(version, _)| *version);
         let next = newer.get(count_max).map_or(self.version_of(broker), |(left_out, _)| left_out - 1);
         (newer.into_iter().take(count_max).map(|(_, report)| report.clone()).collect(), next)
+    }
+
+    /// Returns at least the partitions that have a report after `version`, some more than once.
+    fn reported_since(&self, version: u64) -> Vec<&PartitionStatus> {
+        match usize::try_from(self.version.saturating_sub(version)) {
+            Ok(count) if count <= self.recent.len() => {
+                self.recent.iter().rev().take(count).filter_map(|partition| self.partition(*partition)).collect()
+            }
+            _ => self.partitions.values().collect(),
+        }
     }
 }
 
@@ -291,6 +316,23 @@ mod tests {
         assert_eq!(shard.apply(vec![Change::TopicDeleted { id: 9 }]), None);
         assert_eq!(shard.note(1, Some(2)), None);
         assert!(shard.statuses.partitions.is_empty());
+    }
+
+    #[test]
+    fn a_broker_that_keeps_up_costs_only_the_new_reports() {
+        let (mut shard, count) = (Shard::default(), RECENT_MAX as u64 + 10);
+        for number in 1..=count {
+            let partition = TopicIdPartition { partition: PartitionId(number as i32), ..AT };
+            let (broker, replica) = (NodeId(1), ReplicaId(number));
+            let report = OwnerReport { partition, broker, replica, shard: None, leads: None, start: None };
+            shard.statuses.note(&shard.state, report, Instant::ZERO);
+        }
+        assert_eq!(shard.statuses.reported_since(count - 3).len(), 3);
+        for version in [0, 9, 10, 11, count - 3] {
+            let (reports, next) = shard.statuses.reports_since(NodeId(1), version, 2);
+            let replicas: Vec<_> = reports.iter().map(|report| report.replica.0).collect();
+            assert_eq!((replicas, next), (vec![version + 1, version + 2], version + 2));
+        }
     }
 
     #[test]

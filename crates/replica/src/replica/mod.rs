@@ -1,14 +1,15 @@
 //! The replica, and the task that updates its state from the log and the consensus core.
 //!
-//! This file keeps the role and the `positions` current, and notifies `waiters` of their changes.
-//! The operations for the layer above are in `proposals` (appends and acknowledgements),
-//! `leadership`, `members` and `repairs`.
+//! This file keeps the role and the `positions` current, and tells `waiters` and `status_changes`
+//! of their changes. The operations for the layer above are in `proposals` (appends and
+//! acknowledgements), `leadership`, `members` and `repairs`.
 
 mod leadership;
 mod members;
 mod positions;
 mod proposals;
 mod repairs;
+mod status_changes;
 mod waiters;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -26,6 +27,7 @@ use crate::observer::ReplicaObserver;
 pub use leadership::LeadError;
 use positions::{LogEnd, Positions};
 pub use proposals::{AckOutcome, ProposeError, ProposedBatch, Receipt};
+pub use status_changes::StatusChanges;
 use waiters::WaiterList;
 pub use waiters::{Waiter, WaiterRegistration};
 
@@ -65,7 +67,7 @@ pub struct Replica {
     /// The log's number of truncations at the last notification of `moved`.
     told_truncations: Cell<u32>,
     /// See [`Replica::notify_of_status`].
-    status_changed: OnceCell<Rc<Notify>>,
+    status_changed: OnceCell<Rc<StatusChanges>>,
     /// Number of failed repairs of each damaged range, by the offset at its end.
     failed_repairs: RefCell<BTreeMap<Offset, u32>>,
     /// See [`Replica::staged_bytes`].
@@ -133,12 +135,12 @@ impl Replica {
         self.role.get()
     }
 
-    /// Notifies `changed` from now on whenever the role changes, or the log start of a follower.
-    /// Many replicas may share one `Notify`.
+    /// Adds this replica to `changed` from now on whenever its role changes, or its log start as a
+    /// follower.
     ///
     /// # Panics
     /// If the function was called before.
-    pub fn notify_of_status(&self, changed: Rc<Notify>) {
+    pub fn notify_of_status(&self, changed: Rc<StatusChanges>) {
         assert!(self.status_changed.set(changed).is_ok(), "a replica tells one owner of its role");
     }
 
@@ -146,7 +148,7 @@ impl Replica {
     fn change_role(&self, role: ReplicaRole) -> bool {
         let has_changed = self.role.replace(role) != role;
         if let Some(changed) = self.status_changed.get().filter(|_| has_changed) {
-            changed.notify_all();
+            changed.add(self.log.id().topic);
         }
         has_changed
     }
@@ -310,7 +312,7 @@ impl Replica {
             self.notify_moved();
         }
         if start > told && self.role() == ReplicaRole::Follower {
-            self.status_changed.get().into_iter().for_each(|changed| changed.notify_all());
+            self.status_changed.get().into_iter().for_each(|changed| changed.add(self.log.id().topic));
         }
         if before.0 == ReplicaRole::Leader && self.role.get() != ReplicaRole::Leader {
             self.log.progress().notify_all();

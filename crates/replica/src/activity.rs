@@ -9,7 +9,8 @@ use ailurus_model::ReplicaId;
 #[derive(Default)]
 pub(crate) struct Activity {
     active: BTreeSet<ReplicaId>,
-    /// Replicas that have become quiescent since the last [`Activity::take_recent`].
+    /// Replicas that have become quiescent, or have lost a member while they were quiescent, since
+    /// the last [`Activity::take_recent`].
     deactivated: BTreeSet<ReplicaId>,
 }
 

@@ -42,8 +42,8 @@ impl Default for ReplicationConfig {
         ReplicationConfig {
             election_timeout: Duration::from_millis(1200),
             round_interval: Duration::from_millis(150),
-            elections_max: 512,
-            absent_heartbeats_max: 512,
+            elections_max: 256,
+            absent_heartbeats_max: 128,
             message_bytes: 256 << 10,
             in_flight_max: 64,
             link_bytes_max: 2 << 20,

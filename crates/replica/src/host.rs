@@ -173,8 +173,8 @@ impl ReplicaHost {
         self.copies.throttle.copied_bytes() + self.copies.throttle_of_moves.copied_bytes()
     }
 
-    /// Returns the partitions whose replicas were active at any time since the last call. The
-    /// others were quiescent, so their roles, members and in-sync replicas are unchanged.
+    /// Returns the partitions whose replicas were active or have lost a member since the last call.
+    /// The roles, members and in-sync replicas of the others are unchanged.
     pub fn take_active(&self) -> Vec<TopicIdPartition> {
         let recent = self.links.activity.borrow_mut().take_recent();
         recent.into_iter().filter_map(|id| Some(self.replicas.get(id)?.log().id().topic)).collect()
@@ -274,9 +274,10 @@ impl OpenReplicas {
     }
 
     /// Calls `visit` for the open replicas among `ids`, and lets other tasks run in between.
-    async fn visit(&self, ids: Vec<ReplicaId>, mut visit: impl FnMut(Rc<Replica>)) {
+    async fn visit(&self, links: &ShardLinks, ids: Vec<ReplicaId>, mut visit: impl FnMut(Rc<Replica>)) {
         for step in ids.chunks(TIMERS_PER_STEP) {
             step.iter().filter_map(|id| self.get(*id)).for_each(&mut visit);
+            links.send_overdue_pulses();
             rt::yield_if_needed().await;
         }
     }
@@ -287,7 +288,8 @@ impl OpenReplicas {
     /// The elections that have waited longest are chosen. One that fails is due again after its
     /// timeout, and so waits behind all others.
     async fn begin_round(&self, links: &ShardLinks, next_round: u64) -> Vec<(u64, ReplicaId)> {
-        self.visit(links.unconfirmed(links.clock.now()), |replica| replica.consensus().resume(None)).await;
+        let unconfirmed = links.unconfirmed(links.clock.now());
+        self.visit(links, unconfirmed, |replica| replica.consensus().on_unconfirmed(links.clock.now())).await;
         let (mut elections, active) = (Vec::new(), links.activity.borrow().active());
         let pass_time = |replica: Rc<Replica>| {
             let (consensus, now) = (replica.consensus(), links.clock.now());
@@ -298,8 +300,8 @@ impl OpenReplicas {
                 _ => replica.on_time(now),
             }
         };
-        self.visit(active, pass_time).await;
-        links.send_pulses(links.clock.now());
+        self.visit(links, active, pass_time).await;
+        links.end_round();
         elections.sort_unstable_by_key(|(due, id)| (Some(*id) != self.urgent.get(), *due, *id));
         elections.truncate(links.config.elections_max);
         elections.sort_unstable();

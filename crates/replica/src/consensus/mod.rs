@@ -313,6 +313,10 @@ impl Consensus {
             return false;
         }
         let MessageRow { from, term, body, .. } = row;
+        // The replicas of a broker that returns ask for pre-votes, until their leaders answer.
+        if matches!(body, RowBody::Core(MessageBody::RequestPreVote { .. }, _)) && self.rests_with_leader(now) {
+            return false;
+        }
         self.resume(matches!(body, RowBody::Resume).then_some(from));
         if from == self.own.replica || !self.routes.borrow_mut().admit(from, endpoint, &self.links) {
             return false;

@@ -50,6 +50,47 @@ impl Consensus {
         }
     }
 
+    /// Handles the expiry of a set of pairs. A leader that has a majority without this set stays
+    /// quiescent, and counts the member as absent after an election timeout. Others resume.
+    pub(crate) fn on_unconfirmed(&self, now: u64) {
+        let expiry = self.links.expiry(now);
+        let is_confirmed = |route: &Route| route.link.pulses.borrow_mut().pairs(true).is_confirmed_since(expiry);
+        if !self.is_quiescent()
+            || !self.is_elected()
+            || !self.has_majority(|it| !it.is_absent.get() && is_confirmed(it))
+        {
+            return self.resume(None);
+        }
+        self.for_each_pair(|pair, route| {
+            if route.is_absent.get() || is_confirmed(route) {
+                return;
+            }
+            let mut pulses = route.link.pulses.borrow_mut();
+            self.raft.borrow_mut().note_heard(pair.other, pulses.pairs(true).confirmed_at());
+            if self.core().is_absent(pair.other, now) {
+                rt::rare!("replica: a quiescent leader loses a member");
+                pulses.pairs(true).remove(pair);
+                route.is_absent.set(true);
+                route.link.absent.borrow_mut().add(pair);
+                // The in-sync replicas have changed.
+                self.links.activity.borrow_mut().deactivate(self.own.replica);
+            }
+        });
+    }
+
+    /// Returns whether this replica and the others for which `counts` is true are a majority.
+    fn has_majority(&self, counts: impl Fn(&Route) -> bool) -> bool {
+        let (core, routes) = (self.core(), self.routes.borrow());
+        let counts = |voter: &&ReplicaId| **voter == self.own.replica || routes.get(**voter).is_some_and(&counts);
+        core.members().is_majority(core.members().voters.iter().filter(counts).count())
+    }
+
+    /// Returns whether this replica is a quiescent follower that hears its leader. It would refuse a
+    /// pre-vote, and need not resume for that.
+    pub(super) fn rests_with_leader(&self, now: u64) -> bool {
+        !self.is_elected() && self.core().leader().is_some_and(|leader| self.hears_pulses(leader, now))
+    }
+
     /// Resumes this replica if it is quiescent, and tells the other replicas except `resumed`.
     #[inline]
     pub(crate) fn resume(&self, resumed: Option<ReplicaId>) {

@@ -21,7 +21,7 @@ pub(super) struct Route {
     pub(super) link: Rc<ShardLink>,
     /// Whether the leader waits for space in the link.
     pub(super) is_blocked: Cell<bool>,
-    /// Whether the leader has become quiescent without this replica.
+    /// Whether the leader is quiescent without this replica.
     pub(super) is_absent: Cell<bool>,
     /// Until this time in milliseconds, the replica has no space for batches.
     pub(super) busy_until: Cell<u64>,

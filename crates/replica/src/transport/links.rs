@@ -43,6 +43,8 @@ pub(crate) struct ShardLinks {
     pub(crate) is_used: Watch<bool>,
     pub(crate) activity: RefCell<Activity>,
     pub(crate) clock: ShardClock,
+    /// When pulses were last sent.
+    pulsed_at: Cell<rt::Instant>,
     links: RefCell<HashMap<ShardAddress, Rc<ShardLink>>>,
     senders: RefCell<Vec<rt::Task<()>>>,
     on_space: OnSpace,
@@ -70,8 +72,8 @@ impl ShardLinks {
         on_space: OnSpace,
     ) -> Rc<ShardLinks> {
         let (is_used, links, senders) = (Watch::new(false), RefCell::default(), RefCell::default());
-        let (activity, clock) = (RefCell::default(), ShardClock::new());
-        Rc::new(ShardLinks { node, config, network, is_used, activity, clock, links, senders, on_space })
+        let (activity, clock, pulsed_at) = (RefCell::default(), ShardClock::new(), Cell::new(rt::now()));
+        Rc::new(ShardLinks { node, config, network, is_used, activity, clock, pulsed_at, links, senders, on_space })
     }
 
     /// Returns the link to an endpoint.
@@ -96,23 +98,43 @@ impl ShardLinks {
         link
     }
 
-    /// Returns the quiescent replicas whose pairs were not confirmed for half an election timeout.
-    /// The other half is left for their own heartbeats.
+    /// Returns the time since which a set of pairs must be confirmed: half an election timeout ago.
+    /// The other half is left for the heartbeats of its replicas.
+    pub(crate) fn expiry(&self, now: u64) -> u64 {
+        now.saturating_sub(self.config.options().election_timeout / 2)
+    }
+
+    /// Returns the quiescent replicas that are in an expired set of pairs.
     pub(crate) fn unconfirmed(&self, now: u64) -> Vec<ReplicaId> {
-        let (time, mut replicas) = (now.saturating_sub(self.config.options().election_timeout / 2), Vec::new());
+        let (time, mut replicas) = (self.expiry(now), Vec::new());
         self.links.borrow().values().for_each(|link| replicas.extend(link.pulses.borrow().unconfirmed_since(time)));
         replicas
     }
 
     /// Sends the pulses of one round, and its heartbeats for absent members.
-    pub(crate) fn send_pulses(&self, now: u64) {
+    pub(crate) fn end_round(&self) {
+        self.send_pulses();
         for link in self.links.borrow().values() {
-            if let Some(pulse) = link.pulses.borrow().next(link.to.shard, now) {
-                link.push(&MessageRow::of_pulse(pulse));
-            }
             for pair in link.absent.borrow_mut().take_turns(self.config.absent_heartbeats_max) {
                 let body = RowBody::Core(MessageBody::Heartbeat, Vec::new());
                 link.push(&MessageRow { to: pair.other, from: pair.own, term: pair.term, body });
+            }
+        }
+    }
+
+    /// Sends pulses in the middle of a round that is late. Otherwise the quiescent replicas of other
+    /// shards would resume, and add to the load of this one.
+    pub(crate) fn send_overdue_pulses(&self) {
+        if self.pulsed_at.get().elapsed() > self.config.round_interval * 3 / 2 {
+            self.send_pulses();
+        }
+    }
+
+    fn send_pulses(&self) {
+        self.pulsed_at.set(rt::now());
+        for link in self.links.borrow().values() {
+            if let Some(pulse) = link.pulses.borrow().next(link.to.shard, self.clock.now()) {
+                link.push(&MessageRow::of_pulse(pulse));
             }
         }
     }

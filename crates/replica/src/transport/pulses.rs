@@ -3,8 +3,9 @@
 //! Both shards keep the set of quiescent pairs of a leader and a follower. In each round, the
 //! leaders' shard sends a checksum of its set. If the followers' shard has the same checksum, the
 //! pulse counts as a heartbeat for every pair, and the next pulse in the other direction confirms
-//! it. A set that is not confirmed for a while expires: its replicas resume, and exchange their own
-//! heartbeats again. So lost rows and restarts need no further handling.
+//! it. A set that is not confirmed for a while expires: its replicas resume and exchange their own
+//! heartbeats again, except for leaders that have a majority in other sets. So lost rows and
+//! restarts need no further handling.
 
 use std::collections::BTreeSet;
 
@@ -77,7 +78,7 @@ impl Pulses {
     /// Iterates over the replicas of the sets that were not confirmed since `time`.
     pub(crate) fn unconfirmed_since(&self, time: u64) -> impl Iterator<Item = ReplicaId> {
         let sets = [&self.leading, &self.following].into_iter();
-        sets.filter(move |set| set.confirmed_at.max(set.filled_at) < time).flat_map(|set| set.own.iter().copied())
+        sets.filter(move |set| !set.is_confirmed_since(time)).flat_map(|set| set.own.iter().copied())
     }
 }
 
@@ -93,6 +94,11 @@ impl Pairs {
     pub(crate) fn remove(&mut self, pair: Pair) {
         self.own.remove(&pair.own);
         self.checksum ^= pair.hash();
+    }
+
+    /// Returns whether the set was confirmed, or was still empty, at `time` or later.
+    pub(crate) fn is_confirmed_since(&self, time: u64) -> bool {
+        self.confirmed_at.max(self.filled_at) >= time
     }
 
     /// Returns the last time at which both shards are known to have had the same set.

@@ -110,3 +110,30 @@ fn quiescent_leaders_find_absent_learners_which_send_nothing_by_themselves() {
     cluster.heal();
     (0..LOGS).for_each(|log| cluster.until(|cluster| cluster.reconcile(log, &[0, 1, 2, 3])));
 }
+
+#[test]
+fn the_loss_of_a_follower_resumes_no_replica_and_is_reported() {
+    let mut cluster = quiescent();
+    let before = cluster.wire.borrow().sent.len();
+    cluster.shard(0, 0).host.take_active();
+    cluster.crash(2);
+    cluster.run_for(2 * SECOND);
+    assert_eq!((in_sync(&mut cluster), cluster.shard(0, 0).host.take_active().len()), (vec![2; LOGS], LOGS));
+    let is_rows = |packet: &Packet| packet.to == 1 && packet.content.bytes() != PULSE_BYTES;
+    assert!(!cluster.wire.borrow().sent[before..].iter().any(is_rows));
+    // The leaders have no majority without the other follower.
+    cluster.crash(1);
+    cluster.run_for(1400 * MS);
+    assert!((0..LOGS).all(|log| cluster.replica(0, log).role() == ReplicaRole::Follower));
+}
+
+#[test]
+fn a_pre_vote_resumes_no_follower_that_hears_its_leader() {
+    let mut cluster = quiescent();
+    cluster.cut(0, 2);
+    cluster.cut(2, 0);
+    cluster.shard(1, 0).host.take_active();
+    cluster.run_for(6 * SECOND);
+    assert!(cluster.wire.borrow().sent.iter().rev().take(200).any(|packet| (packet.from, packet.to) == (2, 1)));
+    assert_eq!(cluster.shard(1, 0).host.take_active(), []);
+}

@@ -4,10 +4,11 @@
 //! Of the in-sync replicas whose brokers serve and are not drained, the first one in the
 //! partition's list should lead. The planner keeps these lists even.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::{NodeId, ReplicaId, Voter};
+use ailurus_model::{NodeId, ReplicaId, TopicIdPartition, Voter};
 use ailurus_partition::Partition;
 use ailurus_replica::{Replica, ReplicaSet};
 use ailurus_rt::{self as rt, TaskClass};
@@ -26,6 +27,9 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// The pause after a check for each partition in it, so that checks take a small part of the time.
 const PAUSE_PER_PARTITION: Duration = Duration::from_micros(25);
+/// Maximum number of transfers that one check begins. Each is an election, and a broker that returns
+/// may be due tens of thousands of leaderships.
+const TRANSFERS_MAX: usize = 256;
 /// Time for which a broker must have served before it takes leaderships from another one that
 /// serves. A broker that fails again and again therefore gets none.
 const PROBATION: Duration = Duration::from_secs(2);
@@ -37,10 +41,31 @@ const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
 /// The interval at which offline replicas are replaced. A failing disk fails the new ones, too.
 const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 
+/// The transfers of leadership that one check finds due.
+#[derive(Default)]
+struct Transfers {
+    begun: usize,
+    /// The partitions that wait for the next check.
+    deferred: BTreeSet<TopicIdPartition>,
+}
+
+impl Transfers {
+    /// Returns whether the transfer of `partition` may begin in this check, and defers it otherwise.
+    fn admit(&mut self, partition: TopicIdPartition) -> bool {
+        if self.begun == TRANSFERS_MAX {
+            self.deferred.insert(partition);
+            return false;
+        }
+        self.begun += 1;
+        true
+    }
+}
+
 /// Performs the duties of this shard's leaders. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     until_several_brokers(cluster.view()).await;
     let (mut checked_at, mut relay_due_at) = (rt::Instant::ZERO, rt::Instant::ZERO);
+    let mut transfers = Transfers::default();
     loop {
         let changed = cluster.changed().notified();
         let mut is_done = true;
@@ -58,9 +83,10 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
                 _ => {}
             }
         }
-        let partitions = partitions_to_check(&cluster, std::mem::replace(&mut checked_at, rt::now()));
+        let since = std::mem::replace(&mut checked_at, rt::now());
+        let partitions = partitions_to_check(&cluster, since, std::mem::take(&mut transfers).deferred);
         for partition in partitions.iter().filter(|partition| partition.is_leader()) {
-            is_done &= lead_partition(&cluster, partition);
+            is_done &= lead_partition(&cluster, partition, &mut transfers);
             rt::yield_if_needed().await;
         }
         cluster.reconciler().report_in_steps(&partitions).await;
@@ -71,12 +97,16 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
 }
 
 /// Returns all partitions if the view has changed or a probation has ended since `checked_at`, and
-/// otherwise only the active ones.
-fn partitions_to_check(cluster: &ClusterShard, checked_at: rt::Instant) -> Vec<Rc<Partition>> {
-    let active = cluster.host().take_active();
+/// otherwise only the active ones and those that are `due`.
+fn partitions_to_check(
+    cluster: &ClusterShard,
+    checked_at: rt::Instant,
+    mut due: BTreeSet<TopicIdPartition>,
+) -> Vec<Rc<Partition>> {
+    due.extend(cluster.host().take_active());
     match concerns_all(cluster.view(), checked_at) {
         true => cluster.partitions(),
-        false => active.into_iter().filter_map(|partition| cluster.partition(partition)).collect(),
+        false => due.into_iter().filter_map(|partition| cluster.partition(partition)).collect(),
     }
 }
 
@@ -119,7 +149,7 @@ pub(crate) fn needs_steps(view: &View, partition: &Partition) -> bool {
 }
 
 /// Performs the duties of one leader. Returns false if it should be checked again soon.
-fn lead_partition(cluster: &ClusterShard, partition: &Partition) -> bool {
+fn lead_partition(cluster: &ClusterShard, partition: &Partition, transfers: &mut Transfers) -> bool {
     let (view, replica) = (cluster.view(), partition.replica());
     let Some(ReplicaSet { voters: mut preferred, .. }) = desired_members(view, partition) else { return true };
     let is_new = needs_steps(view, partition) && cluster.balancing().pending.borrow_mut().insert(partition.id());
@@ -132,7 +162,12 @@ fn lead_partition(cluster: &ClusterShard, partition: &Partition) -> bool {
     {
         preferred = placed.replicas.iter().map(|replica| replica.voter()).collect();
     }
-    hand_over(view, replica, &preferred);
+    // A leader that accepts no proposals already hands over, or is being relocated.
+    match successor(view, replica, &preferred).filter(|_| replica.accepts()) {
+        Some(_) if !transfers.admit(partition.id()) => return false,
+        Some(successor) => begin_transfer(replica, successor),
+        None => {}
+    }
     !is_new
 }
 

@@ -26,6 +26,20 @@ impl Raft {
         self.ask_voters(step, term, &MessageBody::RequestPreVote { last });
     }
 
+    /// Ends the wait for the leader, because the host has seen its process end. This replica grants
+    /// pre-votes from now on, and soon asks for them. A message of the leader undoes both, and the
+    /// voters that still hear the leader refuse, so a false report deposes no leader.
+    ///
+    /// The voters begin in their order, because candidates that begin together split the votes.
+    /// The first one leaves the others time to learn of the end.
+    pub fn note_leader_ended(&mut self, now: u64) {
+        let Some(leader) = self.leader.filter(|leader| *leader != self.id) else { return };
+        let earlier = self.members.current().voters.iter().filter(|voter| **voter != leader && **voter < self.id);
+        let delay = (1 + 2 * earlier.count() as u64) * self.options.round_interval / 3;
+        self.heard_at = self.heard_at.min(now.saturating_sub(self.options.election_timeout));
+        self.election_at = self.election_at.min(now + delay);
+    }
+
     fn ask_voters(&self, step: &mut StepContext<'_>, term: Term, body: &MessageBody) {
         for voter in self.members.current().voters.iter().filter(|voter| **voter != self.id) {
             step.send(*voter, term, body.clone());

@@ -8,6 +8,7 @@
 //! Invariant: the clock never goes back, and is never ahead of the monotonic clock.
 
 use std::cell::Cell;
+use std::time::Duration;
 
 use ailurus_rt as rt;
 
@@ -38,9 +39,9 @@ impl ShardClock {
         next_round
     }
 
-    /// Waits until `time`, which must not be after the next round.
-    pub(crate) async fn sleep_until(&self, time: u64) {
-        rt::sleep(rt::Instant::from_nanos((time + self.lag.get()) * 1_000_000) - rt::now()).await;
+    /// Returns how long it is until `time`, which must not be after the next round.
+    pub(crate) fn duration_until(&self, time: u64) -> Duration {
+        rt::Instant::from_nanos((time + self.lag.get()) * 1_000_000) - rt::now()
     }
 }
 

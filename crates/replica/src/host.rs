@@ -14,6 +14,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_base::HashMap;
+use ailurus_base::sync::Notify;
 use ailurus_model::{NodeId, ReplicaId, TopicIdPartition, Voter};
 use ailurus_rpc::{Content, Received};
 use ailurus_rt::{self as rt, TaskClass};
@@ -57,6 +58,9 @@ struct OpenReplicas {
     by_id: RefCell<HashMap<ReplicaId, Weak<Replica>>>,
     /// See [`ReplicaHost::elect_first`].
     urgent: Cell<Option<ReplicaId>>,
+    /// Brokers whose processes have ended, until their followers are told.
+    ended: RefCell<BTreeSet<NodeId>>,
+    more_ended: Notify,
 }
 
 /// The copies that are in progress on one shard.
@@ -153,6 +157,13 @@ impl ReplicaHost {
     /// Lets the elections of `replica` begin before all others that wait for their turn.
     pub fn elect_first(&self, replica: ReplicaId) {
         self.replicas.urgent.set(Some(replica));
+    }
+
+    /// Lets the replicas whose leaders are on `broker` begin elections without waiting for their
+    /// timeouts, because its process has ended.
+    pub fn on_broker_ended(&self, broker: NodeId) {
+        self.replicas.ended.borrow_mut().insert(broker);
+        self.replicas.more_ended.notify_all();
     }
 
     /// Keeps a replica from copying segments until the result is dropped. Returns `None` if a copy
@@ -282,6 +293,21 @@ impl OpenReplicas {
         }
     }
 
+    /// Tells the followers of the brokers that have ended.
+    async fn tell_followers(&self, links: &ShardLinks) {
+        for broker in self.ended.take() {
+            let followers = [links.activity.borrow().active(), links.quiescent_followers(broker)].concat();
+            self.visit(links, followers, |replica| replica.consensus().on_broker_ended(links.clock.now(), broker))
+                .await;
+        }
+    }
+
+    /// Waits until `time`. Returns false as soon as a broker has ended.
+    async fn sleep_until(&self, links: &ShardLinks, time: u64) -> bool {
+        let has_ended = self.more_ended.until(|| (!self.ended.borrow().is_empty()).then_some(()));
+        rt::timeout(links.clock.duration_until(time), has_ended).await.is_err()
+    }
+
     /// Passes the time to all active replicas, except those whose election is due before
     /// `next_round`. Returns the elections of this round, ordered by their times.
     ///
@@ -314,20 +340,23 @@ fn if_open(replica: &Weak<Replica>) -> Option<Rc<Replica>> {
 }
 
 /// Wakes the replicas at each round. Elections begin at their own times between the rounds, because
-/// candidates that begin together split the votes.
+/// candidates that begin together split the votes. The end of a broker begins the round again.
 async fn run_timers(replicas: Rc<OpenReplicas>, links: Rc<ShardLinks>) {
     links.is_used.until(|is_used| is_used).await;
     let interval = links.config.options().round_interval;
     loop {
+        replicas.tell_followers(&links).await;
         let next_round = links.clock.begin_round(interval);
         for (due, id) in replicas.begin_round(&links, next_round).await {
-            links.clock.sleep_until(due).await;
+            if !replicas.sleep_until(&links, due).await {
+                break;
+            }
             if let Some(replica) = replicas.get(id) {
                 replica.on_time(links.clock.now());
             }
             rt::yield_if_needed().await;
         }
-        links.clock.sleep_until(next_round).await;
+        replicas.sleep_until(&links, next_round).await;
     }
 }
 

@@ -46,6 +46,8 @@ struct PeerState {
     connection: RefCell<Option<Rc<Connection>>>,
     /// Why there is no connection.
     problem: RefCell<String>,
+    /// Number of attempts to connect that found no process at the broker's port.
+    refusals: Cell<u64>,
     /// Something was to be sent since the last attempt to connect.
     is_wanted: Cell<bool>,
     wanted: Notify,
@@ -61,6 +63,7 @@ impl Peer {
             shard,
             connection: RefCell::new(None),
             problem: RefCell::new("the connection is being opened".to_owned()),
+            refusals: Cell::new(0),
             is_wanted: Cell::new(true),
             wanted: Notify::new(),
             attempted: Notify::new(),
@@ -77,6 +80,14 @@ impl Peer {
     /// Waits until a connection is open. Attempts to connect continue until the future is dropped.
     pub async fn until_connected(&self) -> Rc<Connection> {
         self.state.attempted.until(|| self.connection()).await
+    }
+
+    /// Waits until an attempt to connect finds no process at the broker's port. Attempts continue
+    /// while there is no connection, until the future is dropped.
+    pub(crate) async fn until_refused(&self) {
+        let before = self.state.refusals.get();
+        let is_refused = || self.connection().is_none() && self.state.refusals.get() > before;
+        self.state.attempted.until(|| is_refused().then_some(())).await;
     }
 
     /// Returns the reason why there is no connection.
@@ -240,6 +251,7 @@ async fn stay_connected(state: Rc<PeerState>) {
             }
             Err(error) => {
                 state.core.stats.openings_failed.add(1);
+                state.refusals.update(|count| count + u64::from(matches!(error, OpenError::NotListening(_))));
                 state.note(error.to_string());
             }
         }

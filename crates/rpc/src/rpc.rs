@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_base::HashMap;
 use ailurus_model::{FormatLevel, NodeId, ShardId};
-use ailurus_rt::LocalBoxFuture;
+use ailurus_rt::{self as rt, LocalBoxFuture};
 
 use crate::channel::Channel;
 use crate::config::RpcConfig;
@@ -100,6 +100,16 @@ impl Rpc {
     /// a cluster.
     pub fn peer_at(&self, address: PeerAddress) -> Peer {
         Peer::new(self.core.clone(), Destination::Address(address), ShardId(0))
+    }
+
+    /// Waits until `connection` ends, and returns whether the process of the other broker has ended:
+    /// its machine has closed or reset the connection, and then refuses a new one. The end of a
+    /// connection alone does not show this.
+    pub async fn ends_with_process(&self, connection: &Connection) -> bool {
+        let is_cut = matches!(connection.until_ended().await, CloseReason::Closed | CloseReason::Lost(_));
+        let Some(node) = connection.remote().broker.node.filter(|_| is_cut) else { return false };
+        // The port of a process that ends may stay open a little longer than its connections.
+        rt::timeout(self.core.config.opening_max, self.peer(node, ShardId(0)).until_refused()).await.is_ok()
     }
 
     /// Returns the metrics of this shard.

@@ -291,6 +291,16 @@ impl Consensus {
         self.take_at(now, RaftEvent::Time, &[])
     }
 
+    /// Ends the wait for the leader if it is on `broker`, whose process has ended.
+    pub(crate) fn on_broker_ended(&self, now: u64, broker: NodeId) {
+        let leader = self.core().leader().and_then(|leader| self.endpoint(leader));
+        if leader.is_some_and(|leader| leader.node == broker) {
+            rt::rare!("replica: the process of a leader has ended");
+            self.resume(None);
+            self.raft.borrow_mut().note_leader_ended(now);
+        }
+    }
+
     /// Returns when [`Consensus::on_time`] is due, in milliseconds.
     pub(crate) fn next_time(&self) -> u64 {
         if self.is_quiescent() { u64::MAX } else { self.core().next_time() }

@@ -111,6 +111,14 @@ impl ShardLinks {
         replicas
     }
 
+    /// Returns the quiescent replicas whose leaders are on `broker`.
+    pub(crate) fn quiescent_followers(&self, broker: NodeId) -> Vec<ReplicaId> {
+        let (links, mut replicas) = (self.links.borrow(), Vec::new());
+        let to_broker = links.values().filter(|link| link.to.node == broker);
+        to_broker.for_each(|link| replicas.extend(link.pulses.borrow().followers()));
+        replicas
+    }
+
     /// Sends the pulses of one round, and its heartbeats for absent members.
     pub(crate) fn end_round(&self) {
         self.send_pulses();

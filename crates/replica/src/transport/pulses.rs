@@ -75,6 +75,11 @@ impl Pulses {
         }
     }
 
+    /// Iterates over the replicas of this shard that follow a leader on the other shard.
+    pub(crate) fn followers(&self) -> impl Iterator<Item = ReplicaId> {
+        self.following.own.iter().copied()
+    }
+
     /// Iterates over the replicas of the sets that were not confirmed since `time`.
     pub(crate) fn unconfirmed_since(&self, time: u64) -> impl Iterator<Item = ReplicaId> {
         let sets = [&self.leading, &self.following].into_iter();

@@ -4,7 +4,7 @@
 //! one connection. A message that arrives on the wrong shard is passed to the other shards.
 
 use std::cell::RefCell;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_base::HashMap;
@@ -32,6 +32,9 @@ pub struct RpcNetwork {
     rpc: Rc<Rpc>,
     /// The connection that is used for each endpoint, until it ends. Rows keep their order so long.
     connections: RefCell<HashMap<ShardAddress, Rc<Connection>>>,
+    /// For each of `connections`, the task that tells `host` if it ends with the other process.
+    watchers: RefCell<HashMap<ShardAddress, rt::Task<()>>>,
+    host: RefCell<Weak<ReplicaHost>>,
     /// The time from which a message for each endpoint may wait for a connection again.
     next_waits: RefCell<HashMap<ShardAddress, rt::Instant>>,
 }
@@ -39,13 +42,15 @@ pub struct RpcNetwork {
 impl RpcNetwork {
     /// Creates the network of this shard. It receives nothing before [`RpcNetwork::deliver_to`].
     pub fn new(rpc: Rc<Rpc>) -> Rc<RpcNetwork> {
-        Rc::new(RpcNetwork { rpc, connections: RefCell::default(), next_waits: RefCell::default() })
+        let (connections, watchers, host, next_waits) = Default::default();
+        Rc::new(RpcNetwork { rpc, connections, watchers, host, next_waits })
     }
 
     /// Gives the messages and requests that arrive on this shard to `hosts`. The connections of all
     /// shards must be closed before `hosts` is stopped.
     pub fn deliver_to(self: &Rc<Self>, hosts: Sharded<ReplicaHost>) {
         let (this, host) = (self.clone(), hosts.local());
+        self.host.replace(Rc::downgrade(&host));
         self.rpc.on_messages(Channel::Raft, move |connection, message| {
             let Some(node) = connection.remote().broker.node else { return };
             let from = ShardAddress { node, shard: connection.remote().shard };
@@ -65,9 +70,23 @@ impl RpcNetwork {
     ) -> Option<Rc<Connection>> {
         let mut connections = self.connections.borrow_mut();
         if connections.get(&to).is_none_or(|connection| connection.is_ended()) {
-            connections.insert(to, other()?);
+            let connection = other()?;
+            self.watch(to, connection.clone());
+            connections.insert(to, connection);
         }
         connections.get(&to).cloned()
+    }
+
+    fn watch(&self, to: ShardAddress, connection: Rc<Connection>) {
+        let (rpc, host) = (self.rpc.clone(), self.host.borrow().clone());
+        let watch = async move {
+            if rpc.ends_with_process(&connection).await
+                && let Some(host) = host.upgrade()
+            {
+                host.on_broker_ended(to.node);
+            }
+        };
+        self.watchers.borrow_mut().insert(to, rt::spawn(rt::TaskClass::Raft, watch));
     }
 
     /// Returns an open connection to the shard, or else to shard 0 of its broker, which may have

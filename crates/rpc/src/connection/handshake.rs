@@ -18,6 +18,9 @@ use crate::protocol::hello::{ENVELOPE_BYTES, Envelope, Hello, HelloError, MAGIC,
 pub(crate) enum OpenError {
     #[error("{0}")]
     Lost(String),
+    /// The machine answers, but no process listens on the port.
+    #[error("{0}")]
+    NotListening(String),
     #[error(
         "the other end closed the connection instead of answering; is this the port for other brokers, and not the \
          one for Kafka clients?"
@@ -46,6 +49,7 @@ impl From<io::Error> for OpenError {
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::UnexpectedEof => OpenError::Closed,
+            io::ErrorKind::ConnectionRefused => OpenError::NotListening(error.to_string()),
             _ => OpenError::Lost(error.to_string()),
         }
     }

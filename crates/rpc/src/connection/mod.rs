@@ -17,6 +17,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::sync::Notify;
 use ailurus_model::{FormatLevel, ShardId};
 use ailurus_rt as rt;
 
@@ -128,6 +129,8 @@ pub struct Connection {
     pub(crate) served: Served,
     closer: rt::Closer,
     ended: RefCell<Option<CloseReason>>,
+    /// Notified when `ended` is set.
+    has_ended: Notify,
     pub(crate) progress: Cell<ReceiveProgress>,
     pub(crate) stats: Rc<RpcStats>,
 }
@@ -154,6 +157,7 @@ impl Connection {
             served: Served::new(own.calls_bytes_max),
             closer,
             ended: RefCell::new(None),
+            has_ended: Notify::new(),
             progress: Cell::default(),
             stats,
         })
@@ -268,6 +272,12 @@ impl Connection {
         self.outbox.close();
         self.calls.clear();
         self.served.clear();
+        self.has_ended.notify_all();
+    }
+
+    /// Waits until the connection has ended, and returns the reason.
+    pub(crate) async fn until_ended(&self) -> CloseReason {
+        self.has_ended.until(|| self.end_reason()).await
     }
 
     /// Returns the reason why the connection has ended, or `None` if it is open.

@@ -13,6 +13,7 @@ mod by_hand;
 mod catch_up;
 mod cluster;
 mod conformance;
+mod ended;
 mod flow;
 mod history;
 mod leadership;

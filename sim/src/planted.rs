@@ -2,8 +2,9 @@
 //! code would have it.
 
 /// The bugs of a single broker, each with the number of seeds within which it must be found.
-pub const BUGS: [(&str, u64); 6] = [
+pub const BUGS: [(&str, u64); 7] = [
     ("forget to flush an early write", 100),
+    ("forget to flush a spill file", 100),
     ("forget to flush the journal", 40),
     ("acknowledge records before they are flushed", 40),
     ("forget some notifications", 10),

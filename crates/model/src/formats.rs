@@ -61,7 +61,7 @@ pub enum Format {
     Identity,
     /// The files of a journal.
     Journal,
-    /// The checkpoint of a log that no journal has.
+    /// The checkpoint of a log, in a journal or in a file, and the spill files that it lists.
     CheckpointFile,
     /// The segments of a log.
     Segment,
@@ -93,7 +93,7 @@ impl Format {
             Format::DataDirectory => &[(FIRST, 5), (SECOND, 6)],
             Format::Identity => &[(FIRST, 2)],
             Format::Journal => &[(FIRST, 3), (SECOND, 4)],
-            Format::CheckpointFile => &[(FIRST, 3)],
+            Format::CheckpointFile => &[(FIRST, 3), (SECOND, 4)],
             Format::Segment => &[(FIRST, 1)],
             Format::SegmentCheckpoint => &[(FIRST, 1)],
             Format::IndexFile => &[(FIRST, 1)],

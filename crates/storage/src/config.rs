@@ -52,6 +52,14 @@ pub struct StorageConfig {
     /// When a journal file is recycled, tails up to this size in bytes are written again at the
     /// journal's head. Larger tails are drained.
     pub carry_bytes_max: u64,
+    /// Tails below this size in bytes may be spilled. Larger ones are worth a write of their own.
+    pub spill_tail_bytes_max: u64,
+    /// Fewer tails than this are drained instead of spilled.
+    pub spill_logs_min: usize,
+    /// Maximum size of all spill files of this shard in bytes; 0 turns spilling off.
+    pub spill_bytes_max: u64,
+    /// Maximum number of spill files of this shard. A log has at most one extent in each.
+    pub spill_files_max: u64,
     /// Size of the batch cache for reads on this shard, in bytes.
     pub cache_bytes: u64,
     /// Maximum number of open segment files on this shard.
@@ -100,6 +108,10 @@ impl StorageConfig {
             tail_bytes_max: 96 << 20,
             drain_idle: Duration::from_secs(5),
             carry_bytes_max: 16 << 10,
+            spill_tail_bytes_max: 64 << 10,
+            spill_logs_min: 128,
+            spill_bytes_max: 2 << 30,
+            spill_files_max: 64,
             cache_bytes: 32 << 20,
             handles_max: 1024,
             min_free_bytes: 256 << 20,
@@ -131,6 +143,10 @@ impl StorageConfig {
             tail_bytes_max: 48 << 10,
             drain_idle: Duration::from_millis(50),
             carry_bytes_max: 512,
+            spill_tail_bytes_max: 4 << 10,
+            spill_logs_min: 2,
+            spill_bytes_max: 128 << 10,
+            spill_files_max: 8,
             cache_bytes: 64 << 10,
             handles_max: 4,
             min_free_bytes: 0,

@@ -24,6 +24,7 @@
 //!   the memory for reading stored records in the background.
 //! - [`journal`]: the journal, which has each new entry or a reference to it.
 //! - [`segment`]: the segment files, where entries are stored permanently.
+//! - `spill`: files that many slow logs share, until their entries are worth a write to a segment.
 //! - [`shared`], `offline`, `erasures`: the state that all logs of a shard share.
 //! - [`mod@log`]: one log, with its tail in memory, and the operations on it.
 //! - [`recovery`]: how the logs are rebuilt from the journal after a restart.
@@ -50,6 +51,7 @@ mod recovery;
 mod relocation;
 pub mod segment;
 mod shared;
+mod spill;
 mod storage;
 mod tasks;
 

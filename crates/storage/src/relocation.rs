@@ -63,7 +63,7 @@ impl Departure {
     /// Prepares `log` to leave `storage`. Appends and reads continue, but drains wait.
     ///
     /// # Errors
-    /// The log is offline, or its segments cannot be flushed.
+    /// The log is offline, its segments cannot be flushed, or its extents cannot be drained.
     pub fn begin(storage: &Storage, log: Rc<Log>) -> ailurus_rt::BorrowingFuture<'_, Result<Departure, StorageError>> {
         Box::pin(async move {
             let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
@@ -78,6 +78,10 @@ impl Departure {
             }
             let checkpoint = log.drainer().flush_segments().await?;
             log.checkpointer().finish_drain(checkpoint.clone());
+            // Spill files stay with their shard, and the drain has found no space to empty them.
+            if log.segments_end() != log.drained() {
+                return Err(StorageError::Full);
+            }
             storage.flush_all().await;
             let frozen = FrozenSegments { id: log.id(), config: log.config(), checkpoint, start: log.log_start() };
             Ok(Departure { logs, log: frozen_log, frozen, _locks: locks })

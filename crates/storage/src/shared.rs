@@ -1,6 +1,6 @@
 //! The state that all logs of a shard share and that belongs to no single log: the journal, the
-//! cache and the open files of the segments, the memory budget of the tails, and the signals
-//! between the logs and the background tasks of the shard.
+//! cache and the open files of the segments, the spill files, the memory budget of the tails, and
+//! the signals between the logs and the background tasks of the shard.
 //!
 //! Every log holds a reference to it. It does not know the logs: a log reports by how much its own
 //! numbers changed, and this module adds them up.
@@ -18,6 +18,7 @@ use crate::erasures::Erasures;
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
 use crate::segment::SegmentShard;
+use crate::spill::SpillFiles;
 
 /// Stalled logs together may fill one part in this many of the tails' memory. A log is stalled if
 /// its entries are flushed here and not committed, for example because too few replicas are
@@ -39,6 +40,7 @@ pub(crate) struct SharedStorage {
     pub(crate) config: Rc<StorageConfig>,
     pub(crate) journal: Rc<Journal>,
     pub(crate) segments: Rc<SegmentShard>,
+    pub(crate) spill: SpillFiles,
     /// Memory of all tails in bytes.
     tail_bytes: Cell<u64>,
     /// Uncommitted bytes of all stalled logs.
@@ -76,6 +78,8 @@ pub struct DrainCounts {
     pub logs: u64,
     /// Bytes written to segments.
     pub bytes: u64,
+    /// Bytes written to spill files.
+    pub spilled_bytes: u64,
     /// Number of flushes of a single segment file.
     pub flushes: u64,
     /// Number of flushes of the whole file system, each for many logs at once.
@@ -94,6 +98,7 @@ impl SharedStorage {
         config: Rc<StorageConfig>,
         journal: Rc<Journal>,
         segments: Rc<SegmentShard>,
+        spill: SpillFiles,
         volume: Option<rt::fs::Volume>,
     ) -> Rc<Self> {
         Rc::new(SharedStorage {
@@ -104,6 +109,7 @@ impl SharedStorage {
             config,
             journal,
             segments,
+            spill,
             tail_bytes: Cell::new(0),
             stalled_bytes: Cell::new(0),
             ready_bytes: Cell::new(0),

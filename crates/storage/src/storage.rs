@@ -24,6 +24,7 @@ use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, Rec
 use crate::recovery::scan::scan;
 use crate::segment::{CacheStats, DamagedRange, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, SharedStorage};
+use crate::spill::SpillFiles;
 use crate::tasks::scrubber::{ScrubCounts, Scrubber};
 use crate::tasks::{drain, eraser, housekeeping};
 use crate::{Log, LogStart, StorageError};
@@ -91,6 +92,8 @@ pub struct StorageStats {
     pub logs_offline: u64,
     /// Memory of all tails in bytes.
     pub tail_bytes: u64,
+    /// Size of all spill files in bytes.
+    pub spill_file_bytes: u64,
     /// Number of open segment files.
     pub segment_handles: u64,
     /// Number of batches that compaction copied unchanged, because decompressing them needs more
@@ -140,9 +143,10 @@ impl Storage {
                 logs = logs.len(),
                 "journal read"
             );
-            let journal = Journal::new(config.clone(), dir, layout.salt, scanned.files, scanned.last);
+            let journal = Journal::new(config.clone(), dir.clone(), layout.salt, scanned.files, scanned.last);
             let (segments, volume) = (SegmentShard::new(&config), datadir::open_volume(&config.dir).await?);
-            let shared = SharedStorage::new(layout.shards, scanned.clean, config.clone(), journal, segments, volume);
+            let spill = SpillFiles::open(config.clone(), shard.0, dir, segments.clone()).await?;
+            let shared = SharedStorage::new(layout.shards, scanned.clean, config, journal, segments, spill, volume);
             let storage = Rc::new(Storage {
                 logs: ShardLogs::new(shared.clone()),
                 shared,
@@ -198,7 +202,7 @@ impl Storage {
     fn offline_segments(&self, found: &RecoveredLog) -> Result<OpenedSegments, StorageError> {
         let (shard, dir) = (self.shared.segments.clone(), self.log_dir(found));
         let at = datadir::segment_checkpoint(&dir, found)?;
-        Ok((SegmentSet::offline(shard, dir, found.replica, LogConfig::keeping(), found.checkpoint.drained), at))
+        Ok((SegmentSet::offline(shard, dir, found.replica, LogConfig::keeping(), at.end), at))
     }
 
     /// Creates the log that `found` describes and adds it to the known logs.
@@ -407,6 +411,7 @@ impl Storage {
     /// storage writes those of the first level.
     pub fn set_format_level(&self, level: FormatLevel) {
         self.shared.journal.set_level(level);
+        self.shared.spill.set_level(level);
     }
 
     /// Waits until everything that was appended before the call is durable.
@@ -492,6 +497,7 @@ impl Storage {
             logs: logs.len() as u64,
             logs_offline: logs.iter().filter(|log| log.failed()).count() as u64,
             tail_bytes: self.shared.tail_bytes(),
+            spill_file_bytes: self.shared.spill.bytes(),
             segment_handles: self.shared.segments.handles_count() as u64,
             unread_batches: self.shared.segments.unread_batches.get(),
             disk_full: u64::from(self.shared.is_full()),

@@ -7,8 +7,9 @@ use crate::metadata::release::Release;
 use crate::metadata::state::ClusterState;
 
 /// What each format level allows beyond the level before it.
-const GAINS: [(FormatLevel, &str); 7] = [
+const GAINS: [(FormatLevel, &str); 8] = [
     (FormatLevel::SECOND, "busy partitions write their records to the disk once instead of twice"),
+    (FormatLevel::SECOND, "thousands of slow partitions share files for their recent records"),
     (FormatLevel::SECOND, "`kafka-features` can change group.version, share.version and transaction.version"),
     (FormatLevel::SECOND, "a batch can decompress to more than 256 MiB"),
     (FormatLevel::SECOND, "max.decompressed.message.bytes can be set while brokers run"),

@@ -6,6 +6,7 @@
 //! ailurus.version                              the version of the directory's format level
 //! journal/layout                               number of shards, salt; written before the first journal file
 //! journal/<shard>/<number>.journal             see docs/formats/journal.md
+//! journal/<shard>/<number>.spill               see docs/formats/spill.md
 //! journal.retired/                             journals of another number of shards; no longer needed
 //! set-aside-<number>/                          earlier content of the directory; never read
 //! topics/<topic id>/<partition>-<replica id>/    segments of one log; see docs/formats/segment.md
@@ -35,6 +36,7 @@ use crate::recovery::collect::{Collector, EndedLog, RecoveredLog, RecoveredLogs}
 use crate::recovery::references::read_referenced;
 use crate::recovery::scan::scan;
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
+use crate::spill::{SpillFiles, read_frames};
 use set_aside::LOCK_FILE;
 
 /// The lock on the data directory. The first shard holds it as long as the process runs.
@@ -389,13 +391,18 @@ pub(crate) async fn collected_logs(
 async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), StorageError> {
     tracing::info!(shards = layout.shards, "moving logs out of the journals of another number of shards");
     let mut collector = Collector::default();
+    let (segments, mut spills) = (SegmentShard::new(config), Vec::new());
     for shard in 0..layout.shards {
         let dir = journal_dir(&config.dir, shard);
         scan(config, &dir, layout.salt, &mut collector).await?;
+        spills.push(SpillFiles::open(Rc::new(config.clone()), shard, dir, segments.clone()).await?);
     }
     for (replica, found) in collected_logs(config, &config.dir.join("journal"), collector).await? {
         match found {
-            Ok(found) => complete(config, found).await?,
+            Ok(mut found) => {
+                drain_extents(config, &segments, &spills, &mut found).await?;
+                complete(config, found).await?;
+            }
             Err(EndedLog::Removed(topic)) => remove_dir(&log_dir(&config.dir, topic, replica)).await?,
             Err(EndedLog::Released) => {}
         }
@@ -410,6 +417,29 @@ async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), Sto
     rt::fs::rename(&old, &retired).await.map_err(StorageError::io("a rename", &old))?;
     rt::fs::sync_dir(&config.dir).await.map_err(StorageError::io("a flush", &config.dir))?;
     remove_dir(&retired).await
+}
+
+/// Moves the spilled entries of one log to its segments, because the spill files of all shards are
+/// deleted with the journals. For these journals, this is like a drain that a crash has interrupted.
+async fn drain_extents(
+    config: &StorageConfig,
+    shard: &Rc<SegmentShard>,
+    spills: &[SpillFiles],
+    found: &mut RecoveredLog,
+) -> Result<(), StorageError> {
+    let Some(listed) = &found.checkpoint.spilled else { return Ok(()) };
+    let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
+    let files = spills.get(usize::from(listed.shard));
+    let files = files.ok_or_else(|| StorageError::corrupt(&dir, "the checkpoint names spill files of no shard"))?;
+    let extents: Vec<_> = listed.extents.iter().map(|extent| files.hold(*extent)).collect();
+    let mut frames = read_frames(files, found.replica, &extents, rt::IoClass::Raft).await?;
+    let (segments, at) = open_segments(shard, &dir, found, LogConfig::keeping()).await?;
+    frames.retain(|frame| frame.index >= at.end.index);
+    segments.writer().append(&frames).await?;
+    found.checkpoint.segments = segments.flusher().flush().await?.encode().into();
+    found.checkpoint.spilled = None;
+    segments.files().close().await;
+    Ok(())
 }
 
 /// Writes the checkpoint file of one log, with the entries that are only in the journals. They are
@@ -429,7 +459,11 @@ pub(crate) type OpenedSegments = (SegmentSet, SegmentCheckpoint);
 pub(crate) fn segment_checkpoint(dir: &Path, found: &RecoveredLog) -> Result<SegmentCheckpoint, StorageError> {
     let checkpoint = SegmentCheckpoint::decode(&found.checkpoint.segments, found.replica)
         .ok_or_else(|| StorageError::corrupt(dir, "the checkpoint's part about segments cannot be read"))?;
-    if checkpoint.end != found.checkpoint.drained || found.cut.is_some() {
+    let is_continued = match &found.checkpoint.spilled {
+        Some(listed) => listed.extents.iter().all(|extent| extent.end_index > checkpoint.end.index),
+        None => checkpoint.end == found.checkpoint.drained,
+    };
+    if !is_continued || found.cut.is_some() {
         return Err(StorageError::corrupt(dir, "the checkpoint describes other segments than the journal"));
     }
     Ok(checkpoint)

@@ -57,11 +57,6 @@ impl TailAccount {
     pub(super) fn stalled_bytes(&self) -> u64 {
         self.stalled.get()
     }
-
-    /// Returns the index after which entries are held in the tail.
-    pub(super) fn held_after(&self) -> Option<Index> {
-        self.hold.get()
-    }
 }
 
 /// Keeps a [`TailAccount`] up to date, and wakes the drain task when a drain becomes due.
@@ -93,7 +88,7 @@ impl<'a> TailBudget<'a> {
     /// cannot be drained until the next start, so it does not count. Otherwise one failed log would
     /// make the producers of all other logs wait forever.
     pub(super) fn charge(&self, state: &LogState) {
-        let memory = if state.status == LogStatus::Open { state.tail.memory() } else { 0 };
+        let memory = if state.status == LogStatus::Open { state.tail.memory() + state.spilled.memory() } else { 0 };
         self.shared.tail_changed(self.account.charged.get(), memory);
         self.account.charged.set(memory);
         let is_stalled = state.status == LogStatus::Open && state.committed() < state.durable_before;
@@ -114,6 +109,12 @@ impl<'a> TailBudget<'a> {
     fn drain_bytes(&self) -> u64 {
         let most = self.shared.config.drain_bytes;
         if self.config.borrow().is_loaded_whole() { most.min(self.segments.writer().roll_bytes()) } else { most }
+    }
+
+    /// Returns the last index that may leave the tail.
+    pub(super) fn drain_limit(&self, state: &LogState, hold: Hold) -> Index {
+        let held = self.account.hold.get().filter(|_| hold == Hold::Respect);
+        held.map_or(state.committed(), |after| after.min(state.committed()))
     }
 
     /// Returns how the log is drained now because of its tail's size or idleness, or `None` if no
@@ -144,7 +145,7 @@ impl<'a> TailBudget<'a> {
         if cost < large || state.status != LogStatus::Open {
             return 0;
         }
-        let upto = self.account.hold.get().map_or(state.committed(), |after| after.min(state.committed()));
+        let upto = self.drain_limit(state, Hold::Respect);
         Some(cost - state.tail.cost_after(upto)).filter(|ready| *ready >= large).unwrap_or(0)
     }
 

@@ -102,10 +102,10 @@ impl<'a> CopyReceiver<'a> {
         Box::pin(async move {
             self.run_to_completion(async move |log| {
                 let offset = || at.max(log.segments().start_offset());
-                if offset() >= log.drained().offset {
+                if offset() >= log.segments_end().offset {
                     log.drainer().drain_committed().await?;
                 }
-                while offset() < log.drained().offset {
+                while offset() < log.segments_end().offset {
                     let wanted = offset();
                     log.early_writer().close_segment(wanted).await?;
                     let begun = log

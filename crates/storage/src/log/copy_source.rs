@@ -4,9 +4,10 @@ use ailurus_model::{Index, Offset};
 use bytes::Bytes;
 
 use super::replica_log::Log;
+use super::spilled::first_with;
 use crate::error::LogReadError;
 use crate::position::LogPosition;
-use crate::segment::{PieceRange, SegmentError, SegmentPiece};
+use crate::segment::{PieceRange, SegmentPiece};
 
 /// The state of a log that a receiver cannot derive from the entries that it copies.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -70,17 +71,52 @@ impl<'a> CopySource<'a> {
                 let version = || (self.log.segments().revision(), self.tombstones_removed_below());
                 let (before, drained) = (version(), self.log.drained());
                 let until = until.filter(|until| until.index < drained.index).unwrap_or(drained);
-                let range = PieceRange { from, until, stored_from: self.log.first_boundary().index };
-                return match self.log.segments().pieces().try_piece(range, max_bytes).await {
+                return match self.try_piece(from, until, max_bytes).await {
                     _ if version() != before => continue,
                     Ok(piece) => Ok(SegmentPiece {
                         ends_segment: piece.ends_segment || piece.end.index >= drained.index,
                         ..piece
                     }),
-                    Err(SegmentError::Damaged(damage)) => Err(self.log.segments().pieces().damaged(*damage).into()),
-                    Err(other) => Err(other.into()),
+                    Err(LogReadError::Damaged(damage)) => Err(self.log.segments().pieces().damaged(*damage).into()),
+                    Err(other) => Err(other),
                 };
             }
         })
+    }
+
+    /// Reads the first piece of `from..until`, from the segments or from the extents after them.
+    async fn try_piece(
+        self,
+        from: LogPosition,
+        until: LogPosition,
+        max_bytes: usize,
+    ) -> Result<SegmentPiece, LogReadError> {
+        let (in_segments, stored_from) = (self.log.segments_end(), self.log.first_boundary().index);
+        if from.index < in_segments.index || from.index >= until.index {
+            let until = if until.index <= in_segments.index { until } else { in_segments };
+            return Ok(self
+                .log
+                .segments()
+                .pieces()
+                .try_piece(PieceRange { from, until, stored_from }, max_bytes)
+                .await?);
+        }
+        let extents = {
+            let state = self.log.state();
+            let all = state.spilled.extents();
+            first_with(&all[all.partition_point(|held| held.extent.end_index <= from.index)..], max_bytes)
+        };
+        let empty = self.log.segments().pieces().try_piece(PieceRange { from, until: from, stored_from }, 0).await?;
+        let mut frames = self.log.reader().spilled_frames(&extents, ailurus_rt::IoClass::Background).await?;
+        let mut left = max_bytes.max(1);
+        frames.retain(|frame| {
+            let is_wanted = left > 0 && (from.index..until.index).contains(&frame.index);
+            left = left.saturating_sub(if is_wanted { frame.payload_len() } else { 0 });
+            is_wanted
+        });
+        let begins_at_from = frames.first().is_some_and(|first| first.index == from.index);
+        let end =
+            frames.last().map(|last| last.header().end()).filter(|end| begins_at_from && end.index <= until.index);
+        Ok(SegmentPiece { end: end.ok_or(LogReadError::OutOfRange)?, frames, ..empty })
     }
 }

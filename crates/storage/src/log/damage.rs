@@ -81,9 +81,8 @@ impl<'a> DamageRepair<'a> {
     }
 
     fn damaged_offsets(self, at: Option<Offset>) -> BTreeSet<Offset> {
-        // Only drained records are read from files, so only they can be found damaged while the
-        // broker runs.
-        let at = at.filter(|at| *at < self.log.drained().offset);
+        // Only segments have damaged ranges. A damaged spill file takes the log offline.
+        let at = at.filter(|at| *at < self.log.segments_end().offset);
         self.log
             .shared()
             .segments

@@ -17,6 +17,7 @@ use ailurus_rt as rt;
 
 use super::replica_log::Log;
 use super::tail::TailEntry;
+use crate::entry::JournalTicket;
 use crate::segment::{SegmentError, SegmentFrame};
 
 /// An early write begins with the entries that wait for their drain. They may be at most this many
@@ -24,7 +25,6 @@ use crate::segment::{SegmentError, SegmentFrame};
 const BACKLOG_FACTOR: u64 = 4;
 
 /// The early writes of one log.
-#[derive(Default)]
 pub(super) struct EarlyState {
     /// The log's number of truncations when the first write since the last withdrawal began.
     began_at: Cell<Option<u32>>,
@@ -32,12 +32,25 @@ pub(super) struct EarlyState {
     referenced_end: Cell<Option<Index>>,
     /// The number of [`EarlyPause`] values.
     pauses: Cell<u32>,
+    /// There is no early write until this journal entry is durable: the first checkpoint after a
+    /// spill that lists no extents. Recovery expects early frames to continue the segments.
+    blocked_until: Cell<JournalTicket>,
 }
 
 impl EarlyState {
     /// Returns the state of a log whose recovered entries before `end` were written early.
-    pub(super) fn recovered(end: Option<Index>) -> Self {
-        EarlyState { began_at: Cell::new(end.map(|_| 0)), referenced_end: Cell::new(end), pauses: Cell::new(0) }
+    pub(super) fn recovered(end: Option<Index>, has_extents: bool) -> Self {
+        EarlyState {
+            began_at: Cell::new(end.map(|_| 0)),
+            referenced_end: Cell::new(end),
+            pauses: Cell::new(0),
+            blocked_until: Cell::new(if has_extents { JournalTicket::NEVER } else { JournalTicket(0) }),
+        }
+    }
+
+    /// Records that the journal entry of `ticket` is a checkpoint without extents.
+    pub(super) fn on_checkpoint_without_extents(&self, ticket: JournalTicket) {
+        self.blocked_until.update(|until| if until == JournalTicket::NEVER { ticket } else { until });
     }
 
     /// Records that a durable checkpoint covers the entries before `drained`.
@@ -74,7 +87,11 @@ impl EarlyWriter<'_> {
     /// Returns false if that is not possible at once; the journal then stores the entries itself.
     pub(super) async fn write(self, sequences: &[u64]) -> bool {
         let (state, file) = (self.log.early_state(), self.log.segments().early_frames());
-        if self.log.failed() || state.pauses.get() > 0 || self.is_outdated() {
+        if self.log.failed()
+            || state.pauses.get() > 0
+            || self.is_outdated()
+            || !self.log.is_durable(state.blocked_until.get())
+        {
             return false;
         }
         let Some((lock, from)) = file.try_begin() else { return false };
@@ -116,6 +133,17 @@ impl EarlyWriter<'_> {
     /// other entries than those of the tail then, so they must not be drained.
     pub(super) fn is_outdated(self) -> bool {
         self.log.early_state().began_at.get().is_some_and(|then| then != self.log.frontiers().truncations)
+    }
+
+    /// Lets no early write begin until a checkpoint without extents is durable. Returns false if
+    /// the log has early frames, or is writing some.
+    pub(super) fn try_block(self) -> bool {
+        let state = self.log.early_state();
+        let has_none = state.referenced_end.get().is_none() && self.log.segments().early_frames().is_idle();
+        if has_none {
+            state.blocked_until.set(JournalTicket::NEVER);
+        }
+        has_none
     }
 
     /// Lets no early write begin until the result is dropped.

@@ -14,6 +14,7 @@
 //! - [`frontiers`], [`epochs`], `controls`, `aborts`, [`tail`]: the positions, the terms, the kept
 //!   control entries, the aborted transactions, and the entries in memory.
 //! - `spans`, `journal_progress`: the log's progress in the journal, and the files that it needs.
+//! - `spilled`: the entries between the segments and the tail.
 //! - `state`: the state in memory, and the rules for moving its positions.
 //! - `budget`, `erasure`, `hooks`: the tail's memory, the deadlines for deleted records, and the
 //!   functions of the layer above.
@@ -42,6 +43,7 @@ mod outcomes;
 mod read;
 mod replica_log;
 mod spans;
+mod spilled;
 mod state;
 pub(crate) mod tail;
 mod write;

@@ -1,14 +1,17 @@
-//! Reads a log: recent entries from its tail in memory, older ones from segments.
+//! Reads a log: recent entries from its tail in memory, older ones from spill files and segments.
 
 use ailurus_model::{Index, Offset, Term};
 use ailurus_record::{BatchHeader, Limits, RecordTime, record};
+use ailurus_rt::IoClass;
 use bytes::Bytes;
 
 use super::replica_log::Log;
+use super::spilled::{bytes_of, first_with};
 use super::state::LogState;
 use crate::Background;
 use crate::error::LogReadError;
-use crate::segment::{SegmentError, or_start};
+use crate::segment::{FrameBody, SegmentError, SegmentFrame, or_start};
+use crate::spill::{HeldExtent, read_frames};
 
 /// The result of a read: batches as they are stored.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -61,7 +64,7 @@ impl<'a> LogReader<'a> {
             if bytes >= max_bytes && !first {
                 break;
             }
-            let drained = self.log.drained().offset;
+            let drained = self.log.segments_end().offset;
             let before = read.next;
             if read.next < drained {
                 let part =
@@ -74,6 +77,12 @@ impl<'a> LogReader<'a> {
                 bytes += part.batches.iter().map(Bytes::len).sum::<usize>();
                 read.batches.extend(part.batches);
                 read.next = part.next;
+            } else if read.next < self.log.drained().offset {
+                bytes += Box::pin(self.read_spilled(below, max_bytes - bytes, first, &mut read)).await?;
+                // The extents were read up to the limit, and are not cached for another attempt.
+                if read.next < self.log.drained().offset {
+                    break;
+                }
             } else {
                 self.check_range(read.next)?;
                 read_tail(&self.log.state(), below, max_bytes.saturating_sub(bytes), first, &mut read);
@@ -84,6 +93,34 @@ impl<'a> LogReader<'a> {
             }
         }
         Ok(read)
+    }
+
+    /// Reads spilled batches from `read.next` on, up to `max_bytes`. Returns their size in bytes.
+    async fn read_spilled(
+        self,
+        below: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+        read: &mut LogRead,
+    ) -> Result<usize, LogReadError> {
+        self.check_range(read.next)?;
+        let extents = first_with(self.log.state().spilled.extents_from(read.next), max_bytes);
+        let (frames, from) = (self.spilled_frames(&extents, IoClass::Fetch).await?, read.next);
+        let batches = frames.iter().filter_map(|frame| Some((batch_of(frame)?, frame.header().end().offset)));
+        Ok(add_batches(batches.filter(|(_, end)| *end > from), below, max_bytes, at_least_one, read))
+    }
+
+    /// Returns the entries of `extents`. If they are damaged, the log goes offline.
+    pub(super) async fn spilled_frames(
+        self,
+        extents: &[HeldExtent],
+        class: IoClass,
+    ) -> Result<Vec<SegmentFrame>, LogReadError> {
+        ailurus_rt::rare!("storage: a reader reads a spill file");
+        match read_frames(&self.log.shared().spill, self.log.id().replica, extents, class).await {
+            Err(error @ SegmentError::Corrupt { .. }) => Err(self.log.failed_if(error).into()),
+            frames => Ok(frames?),
+        }
     }
 
     /// Records that a consumer has read the offsets `from..to`, or waits at `from` if they are
@@ -97,10 +134,12 @@ impl<'a> LogReader<'a> {
     /// completely. This is cheap and precise enough to decide whether a fetch waits.
     pub fn bytes_between(self, from: Offset, below: Offset) -> u64 {
         let state = self.log.state();
-        let drained = if from < state.drained().offset.min(below) { self.log.segments().bytes_from(from) } else { 0 };
+        let drained =
+            if from < state.segments_end().offset.min(below) { self.log.segments().bytes_from(from) } else { 0 };
+        let spilled = if from < below { bytes_of(state.spilled.extents_from(from)) } else { 0 };
         let entries = state.tail.entries().iter().skip(state.tail.place_of(from));
         let batches = entries.take_while(|entry| entry.end_offset <= below).filter_map(|entry| entry.batch());
-        drained + batches.map(|batch| batch.len() as u64).sum::<u64>()
+        drained + spilled + batches.map(|batch| batch.len() as u64).sum::<u64>()
     }
 
     /// Returns the first readable record below `below` whose timestamp is `timestamp` or later.
@@ -125,7 +164,7 @@ impl<'a> LogReader<'a> {
                 searched = drained;
             }
             self.log.check_open_for_read()?;
-            for (batch, _) in self.candidates(below, |max| max >= timestamp) {
+            for (batch, _) in self.candidates(below, |max| max >= timestamp).await? {
                 let found = record::find_by_time(&batch, timestamp, start, &Limits::STORED, &Background).await;
                 if let Some(found) = or_start(&batch, start, found)?
                     && found.offset < below
@@ -162,7 +201,7 @@ impl<'a> LogReader<'a> {
                     .is_ok_and(|header| range.contains(&Offset(header.base_offset)) && header.next_offset() <= below)
             };
             let most = best.map_or(-1, |(_, timestamp, _)| timestamp);
-            let candidates = self.candidates(below, |max| max > most);
+            let candidates = self.candidates(below, |max| max > most).await?;
             let largest = candidates.iter().filter(|(batch, _)| is_whole(batch)).map(|(_, max)| *max).max();
             for (batch, max) in candidates {
                 // In a batch that begins before the log start, the records before the log start
@@ -182,13 +221,24 @@ impl<'a> LogReader<'a> {
         })
     }
 
-    /// Returns the batches of the tail that begin before `below` and whose largest timestamp is
-    /// `wanted`, each with this timestamp.
-    fn candidates(self, below: Offset, wanted: impl Fn(i64) -> bool) -> Vec<(Bytes, i64)> {
-        let state = self.log.state();
-        let entries = state.tail.entries().iter().take_while(|entry| entry.offset() < below);
-        let entries = entries.filter(|entry| entry.max_timestamp >= 0 && wanted(entry.max_timestamp));
-        entries.filter_map(|entry| Some((entry.batch()?.clone(), entry.max_timestamp))).collect()
+    /// Returns the batches after the segments that begin before `below` and whose largest timestamp
+    /// is `wanted`, each with this timestamp. `wanted` holds for all timestamps from some one on.
+    async fn candidates(self, below: Offset, wanted: impl Fn(i64) -> bool) -> Result<Vec<(Bytes, i64)>, LogReadError> {
+        let is_wanted = |offset, max| offset < below && max >= 0 && wanted(max);
+        let (extents, in_tail): (_, Vec<_>) = {
+            let state = self.log.state();
+            let entries = state.tail.entries().iter().filter(|entry| is_wanted(entry.offset(), entry.max_timestamp));
+            (
+                state.spilled.max_timestamp().filter(|max| wanted(*max)).map(|_| state.spilled.extents().to_vec()),
+                entries.filter_map(|entry| Some((entry.batch()?.clone(), entry.max_timestamp))).collect(),
+            )
+        };
+        let Some(extents) = extents else { return Ok(in_tail) };
+        let candidate = |frame: &SegmentFrame| {
+            let header = Some(frame.header()).filter(|header| is_wanted(header.offset, header.max_timestamp()))?;
+            Some((batch_of(frame)?.clone(), header.max_timestamp()))
+        };
+        Ok(self.spilled_frames(&extents, IoClass::Fetch).await?.iter().filter_map(candidate).chain(in_tail).collect())
     }
 
     /// Calls `visit` with every batch and its header, in order, from the one that contains or
@@ -224,11 +274,11 @@ impl<'a> LogReader<'a> {
         Ok(whole)
     }
 
-    /// Returns the end of the drained entries, or `below` if that is earlier. Returns `None` if
+    /// Returns the end of the segments, or `below` if that is earlier. Returns `None` if
     /// this is not after `searched`. Callers must ask again after each search in segments, because
     /// entries may have been drained from the tail meanwhile.
     fn drained_since(self, searched: Offset, below: Offset) -> Option<Offset> {
-        Some(self.log.drained().offset.min(below)).filter(|drained| searched < *drained)
+        Some(self.log.segments_end().offset.min(below)).filter(|drained| searched < *drained)
     }
 
     fn check_range(self, offset: Offset) -> Result<(), LogReadError> {
@@ -241,20 +291,41 @@ impl<'a> LogReader<'a> {
 
 /// Reads batches of the tail from `read.next` on, up to `max_bytes`.
 fn read_tail(state: &LogState, below: Offset, max_bytes: usize, at_least_one: bool, read: &mut LogRead) {
+    let entries = state.tail.entries().iter().skip(state.tail.place_of(read.next));
+    let batches = entries.filter_map(|entry| Some((entry.batch()?, entry.end_offset)));
+    add_batches(batches, below, max_bytes, at_least_one, read);
+}
+
+/// Adds `batches`, each with the offset after it, to `read`, up to `max_bytes`. Returns the size of
+/// the added ones in bytes.
+fn add_batches<'a>(
+    batches: impl Iterator<Item = (&'a Bytes, Offset)>,
+    below: Offset,
+    max_bytes: usize,
+    at_least_one: bool,
+    read: &mut LogRead,
+) -> usize {
     let mut bytes = 0;
-    for entry in state.tail.entries().iter().skip(state.tail.place_of(read.next)) {
-        let Some(batch) = entry.batch() else { continue };
+    for (batch, end) in batches {
         let fits = bytes + batch.len() <= max_bytes || (at_least_one && bytes == 0);
-        if entry.end_offset > below || !fits {
+        if end > below || !fits {
             break;
         }
         bytes += batch.len();
         read.batches.push(batch.clone());
-        read.next = entry.end_offset;
+        read.next = end;
+    }
+    bytes
+}
+
+fn batch_of(frame: &SegmentFrame) -> Option<&Bytes> {
+    match &frame.body {
+        FrameBody::Batch(batch) => Some(batch),
+        FrameBody::Control { .. } => None,
     }
 }
 
-/// Adds the term to a record that was found in the tail.
+/// Adds the term to a record that was found after the segments.
 fn with_term(state: &LogState, found: RecordTime) -> FoundByTime {
     (found.offset, found.timestamp, state.epochs.term_of(found.offset).unwrap_or(state.start().term))
 }

@@ -61,9 +61,9 @@ impl Log {
         segment_checkpoint: SegmentCheckpoint,
     ) -> Rc<Self> {
         let chunk_bytes = shared.config.tail_chunk_bytes;
-        let early = EarlyState::recovered(found.early_end.map(|end| end.index));
-        let state = LogState::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint);
-        assert_eq!(segments.end().index, state.drained().index, "the segments end where the checkpoint does");
+        let early = EarlyState::recovered(found.early_end.map(|end| end.index), found.checkpoint.spilled.is_some());
+        let state = LogState::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint, &shared.spill);
+        assert_eq!(segments.end().index, state.segments_end().index, "the segments end where the checkpoint does");
         let log = Rc::new_cyclic(|this| Log {
             this: this.clone(),
             id,
@@ -258,9 +258,15 @@ impl Log {
         }
     }
 
-    /// Returns the position before which all entries were drained and removed from the tail.
+    /// Returns the position before which all entries have left the tail, for segments or for spill
+    /// files.
     pub fn drained(&self) -> LogPosition {
         self.state.borrow().drained()
+    }
+
+    /// Returns the position before which all entries are flushed in segments.
+    pub fn segments_end(&self) -> LogPosition {
+        self.state.borrow().segments_end()
     }
 
     /// Returns the offset of the next record.
@@ -339,9 +345,10 @@ impl Log {
         self.segments.revision() + u64::from(self.frontiers().truncations)
     }
 
-    /// Returns the size of the log in bytes, in segments and in the tail.
+    /// Returns the size of the log in bytes: in segments, in spill files and in the tail.
     pub fn size_bytes(&self) -> u64 {
-        self.segments.size_bytes() + self.state.borrow().tail.cost()
+        let state = self.state.borrow();
+        self.segments.size_bytes() + state.spilled.bytes() + state.tail.cost()
     }
 
     /// Returns the producer state of the last checkpoint, and the last index that it includes. The

@@ -10,6 +10,7 @@ use super::controls::KeptControls;
 use super::epochs::EpochTable;
 use super::frontiers::Frontiers;
 use super::journal_progress::JournalProgress;
+use super::spilled::Spilled;
 use super::tail::Tail;
 use crate::entry::StoredHardState;
 use crate::journal::format::EntryKind;
@@ -18,6 +19,7 @@ use crate::recovery::checkpoint::Checkpoint;
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::format::frame::FrameHeader;
 use crate::segment::{FrameBody, SegmentCheckpoint};
+use crate::spill::{HeldExtent, SpillFiles};
 
 /// Whether a log accepts and serves entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,7 +51,8 @@ pub(super) struct LogState {
     starts: VecDeque<(u64, LogStart)>,
     pub(super) end_offset: Offset,
     pub(super) tail: Tail,
-    /// Approximate time at which the oldest entry of the tail was appended, in ms since 1970.
+    pub(super) spilled: Spilled,
+    /// Approximate time at which the oldest entry after the segments was appended, in ms since 1970.
     pub(super) tail_since_ms: i64,
     /// The last index that was durable before the latest flush of the log. If it is not committed,
     /// the commits lag behind the disk, and the log is stalled.
@@ -59,7 +62,7 @@ pub(super) struct LogState {
     pub(super) controls: KeptControls,
     pub(super) hard_state: StoredHardState,
     pub(super) journal: JournalProgress,
-    /// Entries before this position are flushed in segments and no longer in the tail.
+    /// Entries before this position are flushed in segments or spill files, and have left the tail.
     drained: LogPosition,
     /// The producer state in the checkpoint that recovery found, and the last index that it
     /// includes.
@@ -75,8 +78,11 @@ impl LogState {
         chunk_bytes: (usize, usize),
         failed: bool,
         segment_checkpoint: SegmentCheckpoint,
+        spill: &SpillFiles,
     ) -> Self {
         let checkpoint = found.checkpoint;
+        let extents = checkpoint.spilled.into_iter().flat_map(|listed| listed.extents);
+        let spilled = Spilled::recovered(segment_checkpoint.end, extents.map(|extent| spill.hold(extent)).collect());
         let mut epochs = checkpoint.epochs;
         let mut tail = Tail::new(chunk_bytes);
         let mut end = checkpoint.drained;
@@ -103,6 +109,7 @@ impl LogState {
             starts: VecDeque::new(),
             end_offset: end.offset,
             tail,
+            spilled,
             tail_since_ms,
             durable_before: committed,
             epochs,
@@ -169,9 +176,34 @@ impl LogState {
         self.drained
     }
 
-    /// Records that the entries before `end` are flushed in segments, and removes them from the
-    /// tail. Returns whether there were any.
+    /// Returns the position before which all entries are flushed in segments.
+    pub(super) fn segments_end(&self) -> LogPosition {
+        self.spilled.base().unwrap_or(self.drained)
+    }
+
+    /// Records that the entries before `end` are flushed in segments, and drops their extents and
+    /// their part of the tail. Returns whether the oldest remaining entry is in the tail and has
+    /// changed.
     pub(super) fn on_drained(&mut self, end: LogPosition) -> bool {
+        let had_extents = !self.spilled.is_empty();
+        self.spilled.on_drained(end);
+        self.spilled.is_empty() && (self.drop_from_tail(end) || had_extents)
+    }
+
+    /// Records that the first entries of the tail are flushed in `extent`, and removes them. Records
+    /// without a timestamp count as those of `now_ms`.
+    pub(super) fn on_spilled(&mut self, extent: HeldExtent, now_ms: i64) {
+        let entries = self.tail.entries().iter().take_while(|entry| entry.last < extent.extent.end_index);
+        let batches = entries.clone().filter(|entry| entry.batch().is_some());
+        let max_timestamp =
+            batches.map(|entry| if entry.max_timestamp < 0 { now_ms } else { entry.max_timestamp }).max();
+        let end = entries.last().expect("the tail has the entries of the extent").end();
+        self.spilled.push(self.drained, extent, max_timestamp.unwrap_or(-1));
+        self.drop_from_tail(end);
+    }
+
+    /// Removes the entries before `end` from the tail. Returns whether there were any.
+    fn drop_from_tail(&mut self, end: LogPosition) -> bool {
         assert!(end.index >= self.drained.index, "the drained entries end at {}, not before at {end}", self.drained);
         self.drained = end;
         // Entries before the log start are committed as a whole, also if the start divides one.
@@ -199,6 +231,7 @@ impl LogState {
         assert!(last > self.committed, "a copy ends at {end}, but entries up to {} are committed", self.committed);
         self.journal.on_copied(segments);
         self.tail.truncate_suffix(self.drained.index);
+        self.spilled = Spilled::default();
         self.frontiers = Frontiers { truncations: self.frontiers.truncations + 1, ..Frontiers::all_at(last) };
         (self.committed, self.durable_before) = (last, last);
         (self.drained, self.end_offset) = (end, end.offset);

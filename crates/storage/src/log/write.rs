@@ -150,7 +150,7 @@ impl<'a> LogWriter<'a> {
             }
         };
         state.last_append = rt::now();
-        if before == 0 {
+        if before == 0 && state.spilled.is_empty() {
             state.tail_since_ms = rt::unix_ms();
         }
         self.log.charge(state);
@@ -164,7 +164,7 @@ impl<'a> LogWriter<'a> {
     /// growing segment is closed first; the drain then copies the batch.
     fn next_batch_position(self, state: &LogState) -> u64 {
         let undrained = state.tail.encoded_len_after(self.log.segments().end().index.plus(-1));
-        self.log.segments().writer().next_position() + undrained + FRAME_HEADER_LEN as u64
+        self.log.segments().writer().next_position() + state.spilled.bytes() + undrained + FRAME_HEADER_LEN as u64
     }
 
     fn check_size(self, entry: &LogEntry) -> Result<(), StorageError> {

@@ -2,19 +2,24 @@
 //! of the journal, or as a file in the directory of a log that a shard has released.
 //!
 //! ```text
-//! body | version u8 = 3 | topic id [u8; 16] | partition i32 | log start: index i64, offset i64, term i32
+//! body | version u8 | topic id [u8; 16] | partition i32 | log start: index i64, offset i64, term i32
 //!      | hard state: term i32, vote: node i32 (-1: none), replica id u64 | internal u8
 //!      | drained: index i64, offset i64, term i32
 //!      | rows u32 | rows: index i64, offset i64, term i32, control u8
 //!      | state u8 (0: none, 1) | state index i64 | state len u32 | state | segments len u32 | segments
 //!      | controls u32 | controls: index i64, len u32, payload
+//!      | in version 4: shard u16 | extents u32
+//!      | extents: file u64, position u32, len u32, end index i64, end offset i64
 //! file | magic "AILURUSC" | crc32c u32 of all that follows | replica id u64 | owner epoch u32 | body
 //!      | tail: the entries after `drained`, each as in a journal
 //! ```
-//! Version 2 has no controls. Version 1 also has no replica id in the vote, and no tail.
+//! A checkpoint without extents is written as version 3. Version 2 has no controls. Version 1 also
+//! has no replica id in the vote, and no tail.
 
 use ailurus_base::crc;
-use ailurus_model::{Format, Index, Offset, OwnerEpoch, PartitionId, ReplicaId, TopicId, TopicIdPartition};
+use ailurus_model::{
+    Format, FormatLevel, Index, Offset, OwnerEpoch, PartitionId, ReplicaId, TopicId, TopicIdPartition,
+};
 use bytes::Bytes;
 
 use super::payload::{Frames, frame, with_payload};
@@ -24,8 +29,10 @@ use crate::journal::format::{EntryHead, decode_entries};
 use crate::log::controls::KeptControls;
 use crate::log::epochs::{EpochRow, EpochTable};
 use crate::position::LogStart;
+use crate::spill::{Extent, ListedExtents};
 
-const VERSION: u8 = Format::CheckpointFile.only_version() as u8;
+const VERSION: u8 = Format::CheckpointFile.newest() as u8;
+const VERSION_WITHOUT_EXTENTS: u8 = Format::CheckpointFile.version_at(FormatLevel::FIRST) as u8;
 const FILE_MAGIC: [u8; 8] = *b"AILURUSC";
 
 /// The state of a log. It replaces all earlier journal entries of the log, except the batches after
@@ -38,7 +45,7 @@ pub(crate) struct Checkpoint {
     /// Whether the log belongs to the broker itself. Such logs are recovered first and accept
     /// appends on a full disk.
     pub(crate) internal: bool,
-    /// The position up to which all entries are flushed in segments.
+    /// The position up to which all entries are flushed in segments or in spill files.
     pub(crate) drained: LogStart,
     /// Leader epochs of the entries before `drained`.
     pub(crate) epochs: EpochTable,
@@ -48,6 +55,8 @@ pub(crate) struct Checkpoint {
     pub(crate) segments: Bytes,
     /// The latest control entries before `drained`.
     pub(crate) controls: KeptControls,
+    /// The entries between the end of the segments and `drained`.
+    pub(crate) spilled: Option<ListedExtents>,
 }
 
 impl Checkpoint {
@@ -63,12 +72,13 @@ impl Checkpoint {
             state: None,
             segments,
             controls: KeptControls::default(),
+            spilled: None,
         }
     }
 
     /// Encodes the checkpoint as in a journal entry.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = vec![VERSION];
+        let mut out = vec![if self.spilled.is_some() { VERSION } else { VERSION_WITHOUT_EXTENTS }];
         out.extend_from_slice(&self.topic.topic.to_bytes());
         out.extend_from_slice(&self.topic.partition.0.to_le_bytes());
         put_position(&mut out, &self.start);
@@ -95,6 +105,9 @@ impl Checkpoint {
             out.extend_from_slice(&index.0.to_le_bytes());
             put_len(&mut out, payload.len());
             out.extend_from_slice(payload);
+        }
+        if let Some(spilled) = &self.spilled {
+            put_extents(&mut out, spilled);
         }
         out
     }
@@ -129,6 +142,7 @@ impl Checkpoint {
         let segments = cursor.bytes()?;
         let controls = if version >= 3 { cursor.len()? } else { 0 };
         let controls = (0..controls).map(|_| Some((Index(cursor.word()?), cursor.bytes()?))).collect::<Option<_>>()?;
+        let spilled = if version > VERSION_WITHOUT_EXTENTS { Some(cursor.extents(drained)?) } else { None };
         Some(Checkpoint {
             topic,
             start,
@@ -139,6 +153,7 @@ impl Checkpoint {
             state: has_state.then_some((index, state)),
             segments,
             controls,
+            spilled,
         })
     }
 }
@@ -219,6 +234,18 @@ fn put_position(out: &mut Vec<u8>, position: &LogStart) {
     out.extend_from_slice(&position.term.0.to_le_bytes());
 }
 
+fn put_extents(out: &mut Vec<u8>, listed: &ListedExtents) {
+    out.extend_from_slice(&listed.shard.to_le_bytes());
+    put_len(out, listed.extents.len());
+    for extent in &listed.extents {
+        out.extend_from_slice(&extent.file.to_le_bytes());
+        out.extend_from_slice(&extent.position.to_le_bytes());
+        out.extend_from_slice(&extent.len.to_le_bytes());
+        out.extend_from_slice(&extent.end_index.0.to_le_bytes());
+        out.extend_from_slice(&extent.end_offset.0.to_le_bytes());
+    }
+}
+
 fn put_len(out: &mut Vec<u8>, len: usize) {
     let len = u32::try_from(len).expect("parts of a checkpoint are far below 4 GiB");
     out.extend_from_slice(&len.to_le_bytes());
@@ -239,6 +266,23 @@ impl ByteCursor<'_> {
 
     fn log_start(&mut self) -> Option<LogStart> {
         Some(LogStart { index: Index(self.word()?), offset: Offset(self.word()?), term: self.term()? })
+    }
+
+    /// Reads a list of extents, which must end at `end`.
+    fn extents(&mut self, end: LogStart) -> Option<ListedExtents> {
+        let (shard, count) = (self.take().map(u16::from_le_bytes)?, self.len()?);
+        let extents = (0..count).map(|_| self.extent()).collect::<Option<Vec<_>>>()?;
+        (extents.last()?.end_index == end.index).then_some(ListedExtents { shard, extents })
+    }
+
+    fn extent(&mut self) -> Option<Extent> {
+        Some(Extent {
+            file: self.word()? as u64,
+            position: self.number()? as u32,
+            len: self.number()? as u32,
+            end_index: Index(self.word()?),
+            end_offset: Offset(self.word()?),
+        })
     }
 
     fn row(&mut self) -> Option<EpochRow> {
@@ -273,6 +317,7 @@ mod tests {
             state: Some((Index(20), Bytes::from_static(b"producers"))),
             segments: Bytes::from_static(b"position"),
             controls: [(Index(3), Bytes::from_static(b"members"))].into_iter().collect(),
+            spilled: None,
         }
     }
 
@@ -280,7 +325,10 @@ mod tests {
     fn a_checkpoint_is_read_back_or_refused() {
         let full = checkpoint();
         let topic = full.topic;
-        for checkpoint in [full, Checkpoint::genesis(topic, false, Bytes::new())] {
+        let extent = Extent { file: 5, position: 4096, len: 700, end_index: Index(12), end_offset: Offset(10) };
+        let spilled = Checkpoint { spilled: Some(ListedExtents { shard: 3, extents: vec![extent] }), ..full.clone() };
+        assert_eq!([&full, &spilled].map(|checkpoint| checkpoint.encode()[0]), [3, 4]);
+        for checkpoint in [full, spilled, Checkpoint::genesis(topic, false, Bytes::new())] {
             let bytes = checkpoint.encode();
             assert_eq!(Checkpoint::decode(&bytes, REPLICA), Some(checkpoint));
             for cut in 0..bytes.len() {

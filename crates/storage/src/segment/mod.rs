@@ -69,6 +69,7 @@ pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};
 pub(crate) use write::append::DrainRound;
 pub use write::append::SegmentWriter;
+pub(crate) use write::blocks::BlockWriter;
 pub(crate) use write::early::read_early;
 pub(crate) use write::roll::TailFacts;
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
+use super::spill::{self, ReadAhead};
 use crate::Log;
 use crate::disk_error::disk_failed;
 use crate::log::budget::Hold;
@@ -48,7 +49,8 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
     let shared = logs.shared().clone();
     loop {
         let turned = shared.journal.turned().notified();
-        let mut worked = drain_round(&shared, &due(&shared, &logs.all())).await;
+        let mut worked = move_entries(&shared, &logs.all()).await;
+        spill::remove_unused(&shared).await;
         worked |= make_space(&logs).await;
         if worked {
             rt::yield_if_needed().await;
@@ -56,7 +58,7 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
         }
         // Logs can become due without a notification: an idle tail after some time, and any tail
         // after its commit while the tails are too large.
-        if shared.tail_bytes() > 0 {
+        if shared.tail_bytes() > 0 || !shared.spill.is_empty() {
             let soon = shared.is_pressed() || shared.has_full_round();
             let _ = rt::timeout(if soon { SOON } else { shared.config.drain_idle / 2 }, turned).await;
         } else {
@@ -65,11 +67,24 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
     }
 }
 
+/// Spills and drains those of `logs` that are due. Returns false if nothing was moved.
+async fn move_entries(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
+    let mut due = due(shared, logs);
+    let has_spilled = spill::spill_if_it_pays(shared, logs, &due).await;
+    if has_spilled {
+        due.retain(|(log, _)| log.drainer().tail_cost() >= shared.config.spill_tail_bytes_max);
+    }
+    drain_round(shared, &spill::plan_round(shared, logs, due)).await || has_spilled
+}
+
 /// Returns the logs to drain: those whose tail is full or has been idle for long enough, the large
 /// ones if they fill a round, and the largest ones while all tails together are too large.
 fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
-    let mut logs: Vec<(u64, &Rc<Log>)> =
-        logs.iter().filter(|log| log.drainer().is_drainable()).map(|log| (log.drainer().tail_cost(), log)).collect();
+    let mut logs: Vec<(u64, &Rc<Log>)> = logs
+        .iter()
+        .filter(|log| log.drainer().is_tail_drainable())
+        .map(|log| (log.drainer().tail_cost(), log))
+        .collect();
     let (now, is_crowded) = (rt::now(), logs.len() > CROWD);
     let due_drain = |cost, log: &Rc<Log>| log.drainer().due_drain(now, idle_max(shared, log, cost, is_crowded));
     let mut excess = shared.excess_bytes();
@@ -110,9 +125,9 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
     let _turn = shared.drains.acquire(1).await;
     let is_behind = shared.tail_bytes() > BEHIND_FACTOR * shared.config.drain_bytes;
     let (mut drained, mut round, mut finished) = (Vec::new(), DrainRound::new(is_behind), false);
-    let mut open_files = Vec::new();
-    for (log, hold) in logs {
-        match log.drainer().drain(*hold, &mut round).await {
+    let (mut open_files, mut ahead) = (Vec::new(), ReadAhead::new(shared));
+    for (place, (log, hold)) in logs.iter().enumerate() {
+        match log.drainer().drain(*hold, ahead.take(&logs[place..]).await, &mut round).await {
             Ok(Some(one)) => {
                 shared.count(|counts| {
                     counts.logs += 1;
@@ -142,6 +157,7 @@ async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bo
         }
         rt::yield_if_needed().await;
     }
+    drop(ahead);
     let files: usize = drained.iter().map(|(_, one)| one.log.segments().flusher().unflushed_files()).sum();
     let flushed = match &shared.volume {
         Some(volume) if files > FLUSH_EACH_MAX => flush_file_system(shared, volume, drained).await,
@@ -266,6 +282,6 @@ async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
 
 fn is_small(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) -> bool {
     let reach = log.recycler().reach(oldest);
-    !log.drainer().is_drainable()
+    !log.drainer().is_tail_drainable()
         || reach.is_none_or(|reach| log.recycler().tail_cost_until(reach) <= shared.config.carry_bytes_max)
 }

@@ -1,14 +1,14 @@
 //! The background tasks that erase deleted records from files that are not deleted as a whole.
 //!
 //! Retention, compaction and the removal of a log delete whole files. Deleted records remain in
-//! the journal, and in the segment or the tail in which the log start lies. Within
+//! the journal, in spill files, and in the segment or the tail in which the log start lies. Within
 //! [`crate::LogConfig::erase_within`], they are erased in two steps:
 //!
 //! 1. After a quarter of the time, the records before the log start leave the tail and the first
 //!    segment. Truncated or lost records are cut from the end of the growing segment.
 //! 2. After another half, the journal files that existed at the end of the first step are retired,
-//!    and what is left of them is overwritten. A journal that gets many bytes has done both by itself
-//!    until then.
+//!    and what is left of them is overwritten. A journal that gets many bytes has done both by
+//!    itself until then. The spill files of that time are emptied and removed.
 //!
 //! Invariant: both tasks run only after a deletion or a start, and neither deletes a record itself.
 //! So an idle shard comes to rest. The deadlines are only in memory: a start finds what is left to
@@ -24,6 +24,7 @@ use super::drain::{drain_together, retire_files};
 use crate::Log;
 use crate::logs::ShardLogs;
 use crate::recovery::collect::Journaled;
+use crate::shared::SharedStorage;
 
 /// Maximum number of logs that are drained together. They share a flush, for which the drains of
 /// all other logs wait.
@@ -106,12 +107,14 @@ async fn has_deleted(logs: &ShardLogs, journaled: Vec<Journaled>) -> bool {
 /// some of them.
 async fn erase_commits(logs: &ShardLogs, mut commit: u64) -> io::Result<bool> {
     let (shared, journal) = (logs.shared(), &logs.shared().journal);
+    erase_spilled(shared, commit);
     journal.flush_all().await;
     if let Some(last) = journal.last_file_before(commit) {
         if last == journal.newest_file() {
             rt::rare!("storage: the journal leaves a file to erase it");
             // All commits so far leave with the head, so later deadlines are met, too.
             commit = journal.last_flushed() + 1;
+            erase_spilled(shared, commit);
             journal.leave_file(last).await?;
         }
         let turn = shared.retiring.acquire(1).await;
@@ -124,4 +127,12 @@ async fn erase_commits(logs: &ShardLogs, mut commit: u64) -> io::Result<bool> {
     journal.erase_remnants(commit).await?;
     shared.erasures.on_journal_erased(commit);
     Ok(true)
+}
+
+/// Lets the drain task empty and remove the spill files with entries of the commits before `commit`.
+fn erase_spilled(shared: &SharedStorage, commit: u64) {
+    shared.spill.erase_commits(commit);
+    if !shared.spill.is_empty() {
+        shared.wake_drain();
+    }
 }

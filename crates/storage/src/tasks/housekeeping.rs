@@ -18,6 +18,10 @@ const OVERDUE_MAX: usize = 256;
 /// [housekeeping intervals](crate::StorageConfig::housekeeping_interval), or twice as many at most.
 const CACHE_IDLE_INTERVALS: u32 = 2;
 
+/// Spilling needs free disk space of this many times the spill files and the next one. Their
+/// entries take space twice while the files are emptied, and still count as not in segments.
+const SPILL_SPACE_FACTOR: u64 = 3;
+
 /// Refuses appends of clients while free disk space is below `storage.min.free.bytes`, and accepts
 /// them again when there is enough.
 ///
@@ -37,7 +41,10 @@ pub(crate) async fn check_space(shared: Rc<SharedStorage>) {
         }
         let turned = shared.journal.turned().notified();
         let short = match rt::fs::free_space(&shared.config.dir).await {
-            Ok(free) => is_short(&shared, free),
+            Ok(free) => {
+                plan_spills(&shared, free);
+                is_short(&shared, free)
+            }
             Err(error) => {
                 tracing::warn!(%error, "cannot determine the free disk space");
                 false
@@ -52,8 +59,19 @@ pub(crate) async fn check_space(shared: Rc<SharedStorage>) {
 }
 
 fn is_short(shared: &SharedStorage, free: u64) -> bool {
-    let Some(left) = free.checked_sub(shared.config.min_free_bytes) else { return true };
-    left / u64::from(shared.shards) < shared.tail_bytes() + shared.journal.unprepared_bytes()
+    let needed = shared.tail_bytes() + shared.spill.bytes() + shared.journal.unprepared_bytes();
+    own_share(shared, free).is_none_or(|share| share < needed)
+}
+
+/// Ends spilling long before producers would be refused because of it.
+fn plan_spills(shared: &SharedStorage, free: u64) {
+    let wanted = SPILL_SPACE_FACTOR * (shared.spill.bytes() + shared.config.tail_bytes_max);
+    shared.spill.set_space_short(own_share(shared, free).is_none_or(|share| share < wanted));
+}
+
+/// Returns this shard's share of the `free` bytes beyond the reserve, unless the reserve is used.
+fn own_share(shared: &SharedStorage, free: u64) -> Option<u64> {
+    Some(free.checked_sub(shared.config.min_free_bytes)? / u64::from(shared.shards))
 }
 
 /// Applies retention, closes overdue segments, and deletes directories that a removal left behind.

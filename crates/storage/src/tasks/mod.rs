@@ -2,7 +2,8 @@
 //! operations on a single log are in [`crate::log`].
 //!
 //! Modules in reading order:
-//! - [`drain`]: moves entries from tails to segments, and frees journal files.
+//! - [`drain`]: moves entries from tails to segments, and frees journal files. `spill` is its part
+//!   for many slow logs.
 //! - [`housekeeping`]: the check of free disk space, retention and compaction.
 //! - [`eraser`]: erases deleted records from the files that stay.
 //! - [`scrubber`]: reads all segments to find damage.
@@ -11,3 +12,4 @@ pub(crate) mod drain;
 pub(crate) mod eraser;
 pub(crate) mod housekeeping;
 pub(crate) mod scrubber;
+mod spill;

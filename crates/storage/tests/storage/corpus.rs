@@ -182,8 +182,57 @@ fn references_are_read() {
     sim().run(check).finished();
 }
 
+/// Writes four logs whose first two batches are in a spill file, and does not stop the storage.
+async fn write_spilled() {
+    let config = StorageConfig { level_initial: FormatLevel::SECOND, ..spilling() };
+    let _dir = DataDir::open(&config, 1).await.expect("it opens");
+    let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
+    storage.set_format_level(FormatLevel::SECOND);
+    for replica in 1..=4 {
+        let log = storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created");
+        (0..3).for_each(|_| append(&log, 2));
+    }
+    storage.flush_all().await;
+    storage.logs().iter().for_each(|log| log.committed(Index(3)));
+    while storage.logs().iter().any(|log| log.drained().offset < Offset(4)) {
+        rt::sleep(std::time::Duration::from_millis(1)).await;
+    }
+    storage.flush_all().await;
+}
+
+fn spilling() -> StorageConfig {
+    StorageConfig {
+        drain_bytes: 64 << 10,
+        spill_tail_bytes_max: 16 << 10,
+        drain_idle: std::time::Duration::from_secs(5),
+        ..config()
+    }
+}
+
+#[test]
+fn spill_files_are_read() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/spilled");
+    if std::env::var_os("AILURUS_WRITE_CORPUS").is_some() {
+        write_corpus(root.clone(), write_spilled);
+    }
+    let check = move || async move {
+        load(&root).await;
+        let _dir = DataDir::open(&spilling(), 1).await.expect("it opens");
+        let (_storage, logs) = Storage::open(spilling(), ShardId(0)).await.expect("it opens");
+        assert_eq!(logs.len(), 4);
+        for log in &logs {
+            assert_eq!((log.segments_end().offset, log.drained().offset), (Offset(0), Offset(4)));
+            let expected: Vec<String> = (0..6).map(|offset| format!("{} in term 2", offset / 2 * 2)).collect();
+            assert_eq!(values(log, Offset(0)).await, expected);
+        }
+    };
+    sim().run(check).finished();
+}
+
 /// Copies the files below `root` to the data directory on the simulated disk.
 async fn load(root: &Path) {
+    // Git keeps no empty directories.
+    rt::fs::create_dir_all("/data/topics".as_ref()).await.expect("it is made");
     for path in files_below(root) {
         let to = Path::new("/data").join(path.strip_prefix(root).expect("it lies below"));
         rt::fs::create_dir_all(to.parent().expect("it lies below")).await.expect("it is made");

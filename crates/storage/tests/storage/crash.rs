@@ -633,13 +633,14 @@ fn a_missing_flush_is_detected() {
     }
 }
 
-/// Shows that the crash test reaches the early writes, and each rule that protects them.
+/// Shows that the crash test reaches early writes and spills, and each rule that protects them.
 #[test]
-fn each_planted_bug_of_early_writes_is_detected() {
+fn each_planted_bug_is_detected() {
     for bug in [
         "forget to flush an early write",
         "discard early frames that the journal refers to",
         "drain early frames that were truncated",
+        "forget to flush a spill file",
     ] {
         let is_noticed = |seed| catch_unwind(AssertUnwindSafe(|| live(seed, Liar::Planted(bug)))).is_err();
         assert!((0..400).any(is_noticed), "no seed has noticed: {bug}");

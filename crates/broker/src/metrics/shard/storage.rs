@@ -39,6 +39,10 @@ pub(crate) fn storage_families(shards: &[ShardMetrics]) -> Vec<Family> {
             |s| s.storage.drain.logs,
         ),
         counters(shards, "ailurus_drained_bytes_total", "Bytes moved to segments.", |s| s.storage.drain.bytes),
+        counters(shards, "ailurus_spilled_bytes_total", "Bytes moved to spill files.", |s| {
+            s.storage.drain.spilled_bytes
+        }),
+        gauges(shards, "ailurus_spill_file_bytes", "Size of all spill files.", |s| s.storage.spill_file_bytes as f64),
         counters(shards, "ailurus_segment_flushes_total", "Flushes of single segments.", |s| s.storage.drain.flushes),
         counters(shards, "ailurus_filesystem_flushes_total", "Flushes of the whole file system for many logs.", |s| {
             s.storage.drain.fs_flushes

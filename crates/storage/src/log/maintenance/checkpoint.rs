@@ -15,6 +15,7 @@ use crate::log::epochs::EpochTable;
 use crate::log::replica_log::Log;
 use crate::recovery::checkpoint::Checkpoint;
 use crate::segment::{SegmentCheckpoint, SegmentError};
+use crate::spill::ListedExtents;
 
 /// How long a checkpoint waits to be written together with another commit. With a shorter time,
 /// each drain would cost a flush of its own.
@@ -112,8 +113,9 @@ impl<'a> Checkpointer<'a> {
         Ok(())
     }
 
-    /// Writes the last checkpoint of a failed log again. The journal must keep the log's state
-    /// until its files are repaired.
+    /// Writes a checkpoint with the segments of the last one. This is for a log that has spilled
+    /// entries, and for a failed log, whose state the journal must keep until its files are
+    /// repaired.
     pub(crate) fn repeat_checkpoint(self) {
         let last = self.log.state().journal.last_checkpoint().clone();
         self.write_checkpoint(last);
@@ -130,6 +132,9 @@ impl<'a> Checkpointer<'a> {
         // the journal itself.
         let due = Due::By(rt::now() + CHECKPOINT_AFTER);
         let ticket = self.log.journal().add_by(due, EntryKind::Checkpoint, term, drained, &[&encoded]);
+        if checkpoint.spilled.is_none() {
+            self.log.early_state().on_checkpoint_without_extents(ticket);
+        }
         self.log.state_mut().journal.on_checkpoint_added(ticket.0, segments, encoded.len() as u64);
     }
 
@@ -137,7 +142,9 @@ impl<'a> Checkpointer<'a> {
     pub(super) fn current(self, segments: &SegmentCheckpoint) -> Checkpoint {
         let known = self.log.hooks().state_at(|| self.log.committed_end());
         let state = self.log.state();
-        let drained = segments.end;
+        let extents = state.spilled.extents().iter().map(|held| held.extent);
+        let extents: Vec<_> = extents.filter(|extent| extent.end_index > segments.end.index).collect();
+        let drained = if extents.is_empty() { segments.end } else { state.drained() };
         let rows = state.epochs.rows().iter().copied().filter(|row| row.index < drained.index).collect();
         Checkpoint {
             topic: self.log.id().topic,
@@ -149,6 +156,7 @@ impl<'a> Checkpointer<'a> {
             state: known.map(|bytes| (state.committed(), bytes)).or_else(|| state.recovered.clone()),
             segments: Bytes::from(segments.encode()),
             controls: state.controls_before(drained.index),
+            spilled: (!extents.is_empty()).then(|| ListedExtents { shard: self.log.shared().spill.shard(), extents }),
         }
     }
 }

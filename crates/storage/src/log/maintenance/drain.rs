@@ -1,4 +1,4 @@
-//! Moves committed entries from the tail to segments.
+//! Moves committed entries from extents and from the tail to segments.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use crate::log::budget::Hold;
 use crate::log::replica_log::Log;
 use crate::log::state::LogStatus;
 use crate::segment::{DrainRound, SegmentCheckpoint, SegmentError, SegmentFrame, TailFacts};
+use crate::spill::read_frames;
 
 /// A part of the tail that was written to segments but is not flushed there yet. Holds the lock
 /// that keeps drains and checkpoints of this log apart.
@@ -39,30 +40,42 @@ impl Drainer<'_> {
         self.log.state().tail.cost()
     }
 
-    /// Returns whether the tail has entries that may be drained.
+    /// Returns whether the log has entries that may be drained.
     pub(crate) fn is_drainable(self) -> bool {
+        self.is_tail_drainable() || (self.is_active() && !self.log.state().spilled.is_empty())
+    }
+
+    /// Returns whether the tail has entries that may be drained.
+    pub(crate) fn is_tail_drainable(self) -> bool {
         let state = self.log.state();
-        let front = state.tail.entries().front();
-        state.status == LogStatus::Open
-            && !self.log.maintenance().is_frozen()
-            && front.is_some_and(|entry| entry.last <= state.committed())
+        self.is_active() && state.tail.entries().front().is_some_and(|entry| entry.last <= state.committed())
+    }
+
+    fn is_active(self) -> bool {
+        !self.log.failed() && !self.log.maintenance().is_frozen()
     }
 
     /// Returns whether the log's configuration requires that the tail is drained or the growing
     /// segment is closed now, although nothing is appended.
     pub(crate) fn is_overdue(self, now_ms: i64) -> bool {
-        let bytes = if self.is_drainable() { self.tail_cost() } else { 0 };
+        let bytes = if self.is_drainable() { self.log.state().spilled.bytes() + self.tail_cost() } else { 0 };
         let since_ms = self.log.state().tail_since_ms;
         !self.log.failed() && self.log.segments().writer().is_overdue(now_ms, TailFacts { bytes, since_ms })
     }
 
-    /// Writes the committed and durable entries of the tail to segments, and closes the last
-    /// segment if this is due. Does not flush. Returns `None` if there is nothing to flush.
+    /// Writes the spilled entries and the committed entries of the tail to segments, and closes the
+    /// last segment if this is due. Does not flush. Returns `None` if there is nothing to flush.
+    /// `spilled` has the spilled entries if the caller has read them, and none was added since.
     ///
     /// # Errors
     /// [`SegmentError`]. Any error other than a lack of disk space or file handles takes the log
     /// offline.
-    pub(crate) async fn drain(self, hold: Hold, round: &mut DrainRound) -> Result<Option<Drained>, SegmentError> {
+    pub(crate) async fn drain(
+        self,
+        hold: Hold,
+        spilled: Option<Vec<SegmentFrame>>,
+        round: &mut DrainRound,
+    ) -> Result<Option<Drained>, SegmentError> {
         if self.log.maintenance().is_frozen() {
             return Ok(None);
         }
@@ -72,24 +85,33 @@ impl Drainer<'_> {
                 true => Some(Box::pin(self.log.early_writer().withdraw()).await),
                 false => None,
             };
+        let spilled = match spilled {
+            Some(frames) => frames,
+            None if self.log.failed() || self.log.state().spilled.is_empty() => Vec::new(),
+            None => Box::pin(self.read_spilled()).await.map_err(|error| self.log.failed_if(error))?,
+        };
         let (frames, since_ms) = {
             let state = self.log.state();
             if state.status != LogStatus::Open {
                 return Ok(None);
             }
-            let held = self.log.account().held_after().filter(|_| hold == Hold::Respect);
-            let upto = held.map_or(state.committed(), |after| after.min(state.committed()));
+            let upto = self.log.budget().drain_limit(&state, hold);
             // Some entries may already be in the segments, if an earlier round wrote them but could
             // not flush them.
             let written = self.log.segments().end().index;
-            let frames = state.tail.frames_until(upto).into_iter();
+            let frames = spilled.into_iter().chain(state.tail.frames_until(upto));
             (frames.filter(|frame| frame.index >= written).collect::<Vec<SegmentFrame>>(), state.tail_since_ms)
         };
         let bytes = frames.iter().map(SegmentFrame::encoded_len).sum();
         let written = self.write_segments(&frames, since_ms, round).await;
         let rolled = written.map_err(|error| self.log.failed_if(error))?;
-        let is_new = !frames.is_empty() || rolled || self.log.segments().end().index > self.log.drained().index;
+        let is_new = !frames.is_empty() || rolled || self.log.segments().end().index > self.log.segments_end().index;
         Ok(is_new.then(|| Drained { log: self.log.clone(), bytes, _maintenance: maintenance }))
+    }
+
+    async fn read_spilled(self) -> Result<Vec<SegmentFrame>, SegmentError> {
+        let extents = self.log.state().spilled.extents().to_vec();
+        read_frames(&self.log.shared().spill, self.log.id().replica, &extents, rt::IoClass::Raft).await
     }
 
     /// Appends `frames` to the segments. Returns whether the last segment was closed afterwards.
@@ -113,7 +135,7 @@ impl Drainer<'_> {
 
     /// Drains and flushes all committed entries, whatever the hold.
     pub(in crate::log) async fn drain_committed(self) -> Result<(), StorageError> {
-        if let Some(_drained) = self.drain(Hold::Ignore, &mut DrainRound::new(false)).await? {
+        if let Some(_drained) = self.drain(Hold::Ignore, None, &mut DrainRound::new(false)).await? {
             self.log.checkpointer().finish_drain(self.flush_segments().await?);
         }
         self.log.check_open()

@@ -56,8 +56,8 @@ impl LogEraser<'_> {
     }
 
     /// Begins the erasure that is due: drops the segments and tail entries before the log start.
-    /// Returns whether deleted records are left in the tail. A batch that the log start divides
-    /// must be drained, because it is rewritten only in a segment.
+    /// Returns whether deleted records are left in the tail or in an extent. A batch or an extent
+    /// that the log start divides must be drained, because it is rewritten only in a segment.
     pub(crate) async fn drop_deleted(self) -> bool {
         self.log.erasure().update(|erasure| LogErasure { due: None, ..erasure });
         let start = self.log.state().durable_start();
@@ -67,7 +67,7 @@ impl LogEraser<'_> {
         if dropped.is_err() || start != self.log.log_start() {
             self.log.erasure().erase_at(rt::now() + self.log.erasure().erase_within() / RETRY_SHARE);
         }
-        self.log.drained().offset < start.offset
+        self.log.segments_end().offset < start.offset
     }
 
     /// Completes the erasure: tells the journal of the records that have left the tail, and
@@ -154,7 +154,8 @@ impl LogEraser<'_> {
         !rt::fs::free_space(&config.dir).await.is_ok_and(|free| free < bytes.saturating_add(config.min_free_bytes))
     }
 
+    /// Returns whether the tail or an extent has deleted records.
     fn has_deleted_in_tail(self) -> bool {
-        self.log.drained().offset < self.log.log_start().offset
+        self.log.segments_end().offset < self.log.log_start().offset
     }
 }

@@ -7,6 +7,7 @@ use ailurus_model::{Index, Offset, OwnerEpoch};
 use crate::journal::format::EntryKind;
 use crate::journal::gather::{Due, Payload};
 use crate::log::replica_log::Log;
+use crate::log::spilled::Spilled;
 use crate::log::state::LogStatus;
 use crate::log::tail::TailEntry;
 use crate::position::LogPosition;
@@ -90,6 +91,7 @@ impl Handover<'_> {
         let mut state = self.log.state_mut();
         state.status = LogStatus::Gone(kind);
         state.tail.truncate_suffix(Index(i64::MIN));
+        state.spilled = Spilled::default();
         self.log.charge(&state);
         drop(state);
         self.log.progress().notify_all();

@@ -3,6 +3,7 @@
 //! Modules in reading order:
 //! - `state`: the maintenance lock, and the requests for the tasks.
 //! - `checkpoint`, `drain`: moving entries to segments, and recording this in the journal.
+//! - `spill`: moving them to a shared file first.
 //! - `recycle`: freeing old journal files.
 //! - `retention`, `compact`, `erase`: deleting records, and erasing their bytes.
 //! - `handover`: how a log enters and leaves a shard.
@@ -14,4 +15,5 @@ mod erase;
 mod handover;
 mod recycle;
 pub(super) mod retention;
+pub(crate) mod spill;
 pub(super) mod state;

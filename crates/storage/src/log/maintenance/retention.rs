@@ -10,6 +10,7 @@ use ailurus_model::{Index, Offset};
 
 use crate::config::LogConfig;
 use crate::log::replica_log::Log;
+use crate::log::spilled::bytes_of;
 use crate::log::state::LogState;
 use crate::log::tail::TailEntry;
 use crate::position::{LogPosition, LogStart};
@@ -70,23 +71,34 @@ impl LogRetention<'_> {
         self.log.maintenance().take_expired()
     }
 
-    /// Returns the number of bytes that the tail will add to the segments. Entries that a drain has
-    /// already written there are not counted again.
+    /// Returns the number of bytes that the extents and the tail will add to the segments. Entries
+    /// that a drain has already written there are not counted again.
     fn undrained_bytes(self) -> u64 {
         let written = self.log.segments().end().index;
         let state = self.log.state();
         let entries = state.tail.entries().iter().filter(|entry| entry.frame.index >= written);
-        entries.map(|entry| entry.frame.encoded_len()).sum()
+        let spilled = state.spilled.extents();
+        let spilled = bytes_of(&spilled[spilled.partition_point(|held| held.extent.end_index <= written)..]);
+        spilled + entries.map(|entry| entry.frame.encoded_len()).sum::<u64>()
     }
 
-    /// Returns the position after the expired batches at the front of the tail.
+    /// Returns the position after the expired batches at the front of the tail. The extents before
+    /// it expire all together.
     fn expired_in_tail(self, now_ms: i64) -> Option<LogStart> {
         let (config, state) = (self.log.borrow_config(), self.log.state());
+        let spilled = state.spilled.max_timestamp();
+        if spilled.is_some_and(|youngest_ms| !is_expired(&config, youngest_ms, now_ms)) {
+            return None;
+        }
         let upto = state.committed();
         let committed = state.tail.entries().iter().take_while(|entry| entry.last <= upto);
         // Control entries hold no records. They are deleted together with the next batch.
         let batches = committed.filter(|entry| entry.batch().is_some());
-        batches.take_while(|entry| is_expired(&state, entry, &config, now_ms)).last().map(TailEntry::end)
+        // For a batch without timestamps the time of the append counts.
+        let youngest_ms =
+            |entry: &TailEntry| if entry.max_timestamp >= 0 { entry.max_timestamp } else { state.tail_since_ms };
+        let last = batches.take_while(|entry| is_expired(&config, youngest_ms(entry), now_ms)).last();
+        last.map(TailEntry::end).or(spilled.map(|_| state.drained()))
     }
 
     /// Removes segments and tail entries that lie completely before the durable log start. Removed
@@ -126,16 +138,15 @@ impl LogRetention<'_> {
     }
 }
 
-fn is_expired(state: &LogState, entry: &TailEntry, config: &LogConfig, now_ms: i64) -> bool {
-    // For a batch without timestamps the time of the append counts.
-    let youngest_ms = if entry.max_timestamp >= 0 { entry.max_timestamp } else { state.tail_since_ms };
+fn is_expired(config: &LogConfig, youngest_ms: i64, now_ms: i64) -> bool {
     let too_old = config.retention_ms.is_some_and(|limit| now_ms.saturating_sub(youngest_ms) > limit);
     config.delete && (too_old || config.retention_bytes == Some(0))
 }
 
 /// Returns the position after the last tail entry that lies completely before the durable log
-/// start.
+/// start, or else that after the extents, if they all do.
 fn tail_end_before_start(state: &LogState) -> Option<LogPosition> {
     let start: Index = state.durable_start().index;
-    state.tail.entries().iter().take_while(|entry| entry.last < start).last().map(TailEntry::end)
+    let after_extents = Some(state.drained()).filter(|end| end.index <= start && !state.spilled.is_empty());
+    state.tail.entries().iter().take_while(|entry| entry.last < start).last().map(TailEntry::end).or(after_extents)
 }

@@ -30,6 +30,11 @@ impl MaintenanceState {
         self.lock.acquire(1)
     }
 
+    /// Acquires the maintenance lock if it is free.
+    pub(super) fn try_lock(&self) -> Option<Units> {
+        self.lock.try_acquire(1)
+    }
+
     /// Returns whether a relocation holds the lock. Drains then skip the log, so that other logs
     /// need not wait.
     pub(super) fn is_frozen(&self) -> bool {

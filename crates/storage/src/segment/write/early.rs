@@ -54,6 +54,11 @@ impl<'a> EarlyFrames<'a> {
         Some((lock, early.map_or(self.files.end().index, |early| early.index)))
     }
 
+    /// Returns whether there are no early frames, and no write is in progress.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.files.try_lock().is_some() && self.files.list().growing().and_then(Growing::early).is_none()
+    }
+
     /// Returns whether frames of `bytes` bytes can follow before the growing segment must be closed.
     pub(crate) fn fits(&self, bytes: u64) -> bool {
         let list = self.files.list();

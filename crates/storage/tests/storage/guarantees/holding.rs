@@ -9,7 +9,7 @@ fn roomy() -> StorageConfig {
 
 /// Runs `test` with a log whose entries are all held.
 fn with_held(config: StorageConfig, test: impl AsyncFnOnce(&Storage, &Rc<Log>) + 'static) {
-    sim(1, DiskFaults::default())
+    sim(1, DiskFaults { space: Some(1 << 30), ..DiskFaults::default() })
         .run(|| async {
             let (_dir, storage, _) = open_with(config).await.expect("it opens");
             let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");

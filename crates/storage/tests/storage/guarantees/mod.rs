@@ -32,6 +32,7 @@ mod memory;
 mod placement;
 mod scrubbing;
 mod set_aside;
+mod spill;
 mod stalled;
 
 const TERM: Term = Term(1);

@@ -151,6 +151,29 @@ impl DataDir {
         })
     }
 
+    /// Returns the segment files that the journals refer to, each with the position of the first
+    /// referenced frame. A start reads them from there on, and reads no other records of segments.
+    /// The directory must not be in use.
+    ///
+    /// # Errors
+    /// As [`DataDir::open`].
+    pub fn referenced_parts(
+        config: &StorageConfig,
+    ) -> rt::BorrowingFuture<'_, Result<Vec<(PathBuf, u64)>, StorageError>> {
+        Box::pin(async move {
+            let Some(layout) = read_layout(&config.dir).await? else { return Ok(Vec::new()) };
+            let logs = scan_all(config, layout).await?.finish();
+            let logs = logs.map_err(|error| StorageError::corrupt(&config.dir, error.to_string()))?;
+            let mut parts = Vec::new();
+            for found in logs.into_iter().filter_map(|(_, found)| found.ok()).filter(|found| !found.unread.is_empty()) {
+                let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
+                let growing = segment_checkpoint(&dir, &found)?.growing;
+                parts.extend(growing.map(|growing| (dir.join(growing.name.log()), growing.summary.bytes)));
+            }
+            Ok(parts)
+        })
+    }
+
     /// Returns the directories of all logs except `kept`. The caller passes the logs that should
     /// exist and the logs that are in a journal. The remaining logs were complete in their
     /// directories, without an owner, when their partitions were deleted, so nothing refers to them
@@ -387,14 +410,22 @@ pub(crate) async fn collected_logs(
     Ok(logs)
 }
 
+/// Reads the journals of all shards.
+async fn scan_all(config: &StorageConfig, layout: JournalLayout) -> Result<Collector, StorageError> {
+    let mut collector = Collector::default();
+    for shard in 0..layout.shards {
+        scan(config, &journal_dir(&config.dir, shard), layout.salt, &mut collector).await?;
+    }
+    Ok(collector)
+}
+
 /// Completes every log of the old journals in its directory, then deletes the journals.
 async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), StorageError> {
     tracing::info!(shards = layout.shards, "moving logs out of the journals of another number of shards");
-    let mut collector = Collector::default();
+    let collector = scan_all(config, layout).await?;
     let (segments, mut spills) = (SegmentShard::new(config), Vec::new());
     for shard in 0..layout.shards {
         let dir = journal_dir(&config.dir, shard);
-        scan(config, &dir, layout.salt, &mut collector).await?;
         spills.push(SpillFiles::open(Rc::new(config.clone()), shard, dir, segments.clone()).await?);
     }
     for (replica, found) in collected_logs(config, &config.dir.join("journal"), collector).await? {

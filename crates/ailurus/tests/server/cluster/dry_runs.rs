@@ -275,6 +275,27 @@ fn a_lost_broker(compared: &Compared) {
     rescue(1, 0);
 }
 
+/// After a crash, the journal refers to records that are only in a segment.
+#[test]
+fn the_dry_run_of_a_rescue_reads_referenced_records() {
+    let site = Site::new(40, 1);
+    let [one] = site.start([1]);
+    let record = format!("{}\n", "x".repeat(600_000));
+    let referenced = || {
+        let metrics = one.get("/metrics");
+        metrics.lines().find(|line| line.starts_with("ailurus_journal_referenced_bytes_total{")).unwrap().to_owned()
+    };
+    one.out(&words("topic create t"));
+    let before = referenced();
+    until("a batch is written only to its segment", || {
+        one.feed(&words("produce t"), &record);
+        referenced() != before
+    });
+    drop(one);
+    let (code, said) = failed_start(&site.dir(1), &words(&format!("{} --rescue --dry-run", site.flags(1, 1))));
+    assert_eq!(code, 0, "{said}");
+}
+
 fn a_shrinking_cluster(compared: &Compared) {
     let (blocked, site) = (Site::new(8, 1), Site::new(9, 1));
     std::thread::scope(|scope| {

@@ -36,7 +36,8 @@ pub(crate) async fn plan(broker: &BrokerOptions, stand_in: Option<PathBuf>) -> R
     }
     let mut prepared = prepare(broker, Rescue::Plan).await?;
     if let Some(copy) = stand_in {
-        stand_in::fill(std::mem::replace(&mut prepared.cluster_options.storage.dir, copy.clone()), copy).await?;
+        let storage = &mut prepared.cluster_options.storage;
+        stand_in::fill(std::mem::replace(&mut storage.dir, copy), storage).await?;
     }
     match node::start(prepared.cluster_options).await {
         Err(NodeStartError::RescuePlanned(plan)) => Ok(plan),

@@ -2,18 +2,19 @@
 //!
 //! Opening a data directory changes it: recovery writes to the journals and trims segments, and an
 //! older format or another number of shards is converted. The plan needs only the journals and the
-//! controller's log. So the segments of all other logs become sparse files of the same length.
+//! controller's log. So the segments of all other logs become sparse files of the same length,
+//! except for the parts that the journals refer to.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the copy outlives the reactor that reads it")]
 
 use std::fs::{self, DirBuilder, File};
-use std::io;
+use std::io::{self, Seek, SeekFrom};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use ailurus_client::error::plain;
 use ailurus_cluster::metadata::change::CONTROLLER;
 use ailurus_rt as rt;
-use ailurus_storage::StorageError;
+use ailurus_storage::{DataDir, StorageConfig, StorageError};
 
 use crate::output::report::tell;
 use ailurus_broker::StartError;
@@ -38,13 +39,33 @@ impl StandIn {
     }
 }
 
-/// Copies the data directory `original` to the directory of a [`StandIn`].
-pub(super) async fn fill(original: PathBuf, copy: PathBuf) -> Result<(), StartError> {
+/// Copies the data directory `original` to the directory of a [`StandIn`], which `storage` names.
+pub(super) async fn fill(original: PathBuf, storage: &StorageConfig) -> Result<(), StartError> {
+    let copy = storage.dir.clone();
     let _lock = match rt::fs::lock(&original.join("ailurus.lock")).await {
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(StorageError::InUse(original).into()),
         lock => lock.map_err(|error| cannot_copy(&copy, &error))?,
     };
-    rt::run_blocking(move || copy_dir(&original, &copy, &original).map_err(|error| cannot_copy(&copy, &error))).await
+    let (from, to) = (original.clone(), copy.clone());
+    rt::run_blocking(move || copy_dir(&from, &to, &from)).await.map_err(|error| cannot_copy(&copy, &error))?;
+    // The start on the copy meets the same error, and reports it as a real start would.
+    let Ok(parts) = DataDir::referenced_parts(storage).await else { return Ok(()) };
+    for (to, position) in parts {
+        let from = original.join(to.strip_prefix(&copy).expect("segments are in the data directory"));
+        rt::run_blocking(move || copy_end(&from, &to, position)).await.map_err(|error| cannot_copy(&copy, &error))?;
+    }
+    Ok(())
+}
+
+/// Copies the bytes of a file from `position` on, unless the file is missing.
+fn copy_end(from: &Path, to: &Path, position: u64) -> io::Result<()> {
+    if !from.try_exists()? {
+        return Ok(());
+    }
+    let (mut from, mut to) = (File::open(from)?, File::options().write(true).open(to)?);
+    from.seek(SeekFrom::Start(position))?;
+    to.seek(SeekFrom::Start(position))?;
+    io::copy(&mut from, &mut to).map(drop)
 }
 
 fn cannot_copy(to: &Path, error: &io::Error) -> StartError {

@@ -59,6 +59,7 @@ pub use fs::file::{File, IoClass, OpenOptions};
 pub use limits::Limit;
 pub use limits::log_limit::{LOG_KEYS_MAX, LOG_WINDOW, LogLimit, log_excerpt};
 pub use marks::stuck::stuck_call;
+pub use marks::work::unit_of_work;
 pub use memory::chunk::Chunk;
 pub use memory::dma::DmaBuf;
 pub use memory::{DecompressionMemory, Memory, Permit, decompression_memory, memory};

@@ -63,6 +63,8 @@ pub(crate) struct SimMachine {
     pub(crate) disk: RefCell<SimDisk>,
     /// The process that holds the lock on each path.
     pub(crate) locks: RefCell<BTreeMap<PathBuf, u32>>,
+    /// Number of calls of [`crate::unit_of_work`] so far.
+    pub(crate) work: Cell<u64>,
     disk_jitter: Random,
     wall: Cell<WallClock>,
     /// The number of the current process, or of the last one.
@@ -98,6 +100,7 @@ impl SimMachine {
             shared: shared.clone(),
             disk: RefCell::new(SimDisk::new(mix(seed ^ 0xd15c), faults)),
             locks: RefCell::default(),
+            work: Cell::new(0),
             disk_jitter: Random::new(mix(seed ^ 0x1a7e)),
             wall: Cell::new(wall),
             process: Cell::new(0),

@@ -102,6 +102,8 @@ pub(crate) struct Seat {
     pub(crate) is_listed: bool,
     /// True if messages of the shard wait for a free slot in a queue.
     pub(crate) is_blocked: bool,
+    /// The time until which the work of the shard occupies its CPU.
+    pub(crate) works_until_ns: u64,
 }
 
 impl Process {
@@ -128,7 +130,7 @@ impl Process {
             inbox.parked.store(true, Ordering::Relaxed);
             let seed = mix(seed ^ mix(id as u64 + 1));
             let shard = Shard::new(shard, hub.clone(), crossing, seed, Machine::Sim(machine.clone()));
-            Seat { shard, waker, is_listed: false, is_blocked: false }
+            Seat { shard, waker, is_listed: false, is_blocked: false, works_until_ns: 0 }
         });
         Process { number, seats: seats.collect(), life, hash_seed: seed }
     }

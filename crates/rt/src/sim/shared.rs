@@ -32,6 +32,8 @@ pub(crate) enum TimedEvent {
     Message { to: ProcessShard, from: ShardId, direction: Direction },
     /// The pause of a machine ends.
     Resume(MachineId),
+    /// The work of this shard ends, so that it can run its ready tasks.
+    WorkEnds(ProcessShard),
 }
 
 /// The state that all machines share.

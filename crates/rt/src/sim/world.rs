@@ -80,6 +80,8 @@ struct MachineState {
     config: MachineConfig,
     process: Option<Process>,
     paused_until_ns: u64,
+    /// See [`World::set_work_cost`].
+    work_cost_ns: u64,
     disks: u64,
 }
 
@@ -151,7 +153,7 @@ impl World {
         };
         self.network().add_machine(id, &config.name, address);
         let machine = SimMachine::new(id, &self.shared, self.seed_of(id), config.disk.clone());
-        self.nodes.push(MachineState { machine, config, process: None, paused_until_ns: 0, disks: 1 });
+        self.nodes.push(MachineState { machine, config, process: None, paused_until_ns: 0, work_cost_ns: 0, disks: 1 });
         id
     }
 
@@ -243,6 +245,17 @@ impl World {
                 }
             }
         }
+    }
+
+    /// Sets the CPU time of each [`crate::unit_of_work`] on `machine`, which is zero at first. Each
+    /// shard has a CPU of its own.
+    pub fn set_work_cost(&mut self, machine: MachineId, cost: Duration) {
+        self.node_mut(machine).work_cost_ns = cost.as_nanos() as u64;
+    }
+
+    /// Returns the number of units of work that `machine` has done.
+    pub fn work_done(&self, machine: MachineId) -> u64 {
+        self.node(machine).machine.work.get()
     }
 
     /// Sets the number of shards of the next process on `machine`.
@@ -388,6 +401,7 @@ impl World {
                 TimedEvent::Timer(place) => self.fire_timers(place, due_ns),
                 TimedEvent::Message { to, from, direction } => self.arrive(to, from, direction),
                 TimedEvent::Resume(machine) => self.resume(machine),
+                TimedEvent::WorkEnds(place) => self.end_work(place),
             }
         }
         for place in std::mem::take(&mut self.blocked) {
@@ -412,7 +426,12 @@ impl World {
     fn poll(&mut self, place: ProcessShard) {
         let now = self.now_ns();
         let shared = self.shared.clone();
-        self.seat(place).expect("a choice is of a current process").is_listed = false;
+        let seat = self.seat(place).expect("a choice is of a current process");
+        if now < seat.works_until_ns {
+            // The shard counts as listed until the event.
+            return shared.at(seat.works_until_ns, TimedEvent::WorkEnds(place));
+        }
+        seat.is_listed = false;
         self.visit(place, |shard| {
             let ready = shard.queues.borrow().ready();
             let nth = shared.schedule.below(ready as u64) as usize;
@@ -422,6 +441,13 @@ impl World {
         });
         if self.node(place.machine).process.as_ref().is_some_and(|process| process.life.get() == Life::Returned) {
             self.end(place.machine, Life::Finished);
+        }
+    }
+
+    fn end_work(&mut self, place: ProcessShard) {
+        if let Some(seat) = self.seat(place) {
+            seat.is_listed = false;
+            self.exchange_messages(place);
         }
     }
 
@@ -499,6 +525,7 @@ impl World {
         }
         let node = &mut self.nodes[usize::from(place.machine.0)];
         let process = node.process.as_mut().expect("only shards of a current process are visited");
+        let work_before = node.machine.work.get();
         let visited = catch_unwind(AssertUnwindSafe(|| {
             process.enter(place.shard, |shard| {
                 f(shard);
@@ -510,6 +537,8 @@ impl World {
         match visited {
             Ok((is_ready, is_blocked)) => {
                 let seat = &mut process.seats[usize::from(place.shard.0)];
+                let work_ns = (node.machine.work.get() - work_before) * node.work_cost_ns;
+                seat.works_until_ns = seat.works_until_ns.max(self.shared.now_ns()) + work_ns;
                 if is_ready && !seat.is_listed {
                     seat.is_listed = true;
                     self.choices.push(SchedulerChoice::Poll(place));

@@ -217,3 +217,21 @@ fn each_machine_has_its_own_order_of_hash_maps_and_its_own_random_numbers() {
         assert!(seen[one].0 != seen[other].0 && seen[one].1 != seen[other].1);
     }
 }
+
+#[test]
+fn work_delays_the_tasks_of_its_shard_and_of_no_other() {
+    let (mut world, [a, b, _]) = three_machines(1);
+    world.set_work_cost(a, SECOND);
+    let work = async || {
+        let (shards, begun) = (Sharded::start(|_| ()).await, rt::now());
+        (0..3).for_each(|_| rt::unit_of_work());
+        let other = shards.on_async(ShardId(1), Lane::Kafka, async |_| {
+            rt::yield_now().await;
+            rt::now()
+        });
+        [other.await - begun, begun.elapsed()].map(|time| time.as_secs())
+    };
+    let runs = [a, b].map(|machine| world.start(machine, work));
+    assert_eq!(runs.map(|run| end_of(&mut world, &run).finished()), [[0, 3], [0, 0]]);
+    assert_eq!(world.work_done(a), 3);
+}

@@ -323,8 +323,7 @@ impl Consensus {
             return false;
         }
         let MessageRow { from, term, body, .. } = row;
-        // The replicas of a broker that returns ask for pre-votes, until their leaders answer.
-        if matches!(body, RowBody::Core(MessageBody::RequestPreVote { .. }, _)) && self.rests_with_leader(now) {
+        if self.is_quiescent() && self.stays_quiescent(now, (from, endpoint), term, &body) {
             return false;
         }
         self.resume(matches!(body, RowBody::Resume).then_some(from));

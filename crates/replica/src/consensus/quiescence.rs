@@ -6,11 +6,13 @@
 //! It resumes before any event that could change them.
 
 use ailurus_model::{ReplicaId, Term};
+use ailurus_raft::{AppendResponse, LogMatch, MessageBody};
 use ailurus_rt as rt;
 
 use super::Consensus;
 use super::routes::Route;
 use crate::format::rows::RowBody;
+use crate::transport::network::ShardAddress;
 use crate::transport::pulses::Pair;
 
 impl Consensus {
@@ -85,10 +87,36 @@ impl Consensus {
         core.members().is_majority(core.members().voters.iter().filter(counts).count())
     }
 
-    /// Returns whether this replica is a quiescent follower that hears its leader. It would refuse a
-    /// pre-vote, and need not resume for that.
-    pub(super) fn rests_with_leader(&self, now: u64) -> bool {
-        !self.is_elected() && self.core().leader().is_some_and(|leader| self.hears_pulses(leader, now))
+    /// Returns whether this quiescent replica drops a row of `sender`, because it changes nothing.
+    ///
+    /// If an answer takes longer than a round, some are on their way whenever a leader becomes
+    /// quiescent. If they resumed it, the heartbeats that delay the answers would never end.
+    pub(super) fn stays_quiescent(
+        &self,
+        now: u64,
+        sender: (ReplicaId, ShardAddress),
+        term: Term,
+        body: &RowBody,
+    ) -> bool {
+        let (RowBody::Core(body, _), core) = (body, self.core()) else { return false };
+        let is_known = |route: &Route| !route.is_absent.get() && route.link.to == sender.1;
+        let is_late_answer = || {
+            let is_present = self.routes.borrow().get(sender.0).is_some_and(is_known);
+            term == core.term() && is_present && !rt::planted!("resume for an answer that is late")
+        };
+        match body {
+            // The replicas of a broker that returns ask for pre-votes, until their leaders answer.
+            MessageBody::RequestPreVote { .. } => {
+                !self.is_elected() && core.leader().is_some_and(|leader| self.hears_pulses(leader, now))
+            }
+            MessageBody::AppendResponse(AppendResponse { position: LogMatch::Agrees { flushed, .. }, .. }) => {
+                *flushed == core.log().last().index && is_late_answer()
+            }
+            MessageBody::HeartbeatResponse { complete: true }
+            | MessageBody::PreVoteResponse { .. }
+            | MessageBody::VoteResponse { .. } => is_late_answer(),
+            _ => false,
+        }
     }
 
     /// Resumes this replica if it is quiescent, and tells the other replicas except `resumed`.

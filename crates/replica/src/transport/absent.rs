@@ -1,7 +1,7 @@
 //! The members on one shard of another broker that do not answer their quiescent leaders. Pure.
 //!
 //! They get heartbeats in turns, a limited number per round, so a broker that is down costs the
-//! same with any number of idle logs. The answer to a heartbeat resumes the leader, like any row.
+//! same with any number of idle logs. The answer to a heartbeat resumes the leader.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

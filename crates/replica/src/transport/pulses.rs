@@ -39,6 +39,8 @@ pub(crate) struct Pulses {
     following: Pairs,
     /// See [`Pulse::confirmed`].
     confirmed: u64,
+    /// The highest [`Pulse::confirmed`] that has arrived.
+    answered: u64,
 }
 
 /// A set of pairs whose leaders are all on the same shard.
@@ -69,9 +71,10 @@ impl Pulses {
         if pulse.checksum == self.following.checksum {
             (self.following.confirmed_at, self.confirmed) = (now, pulse.sent_at);
         }
-        // A later time is from before a reboot of this machine.
-        if pulse.confirmed <= now {
-            self.leading.confirmed_at = self.leading.confirmed_at.max(pulse.confirmed);
+        // A time after `now` is from before a reboot of this machine. Like the answer to a heartbeat,
+        // a confirmation counts from its arrival, so that a delay alone resumes no replica.
+        if (self.answered + 1..=now).contains(&pulse.confirmed) {
+            (self.leading.confirmed_at, self.answered) = (now, pulse.confirmed);
         }
     }
 
@@ -106,7 +109,7 @@ impl Pairs {
         self.confirmed_at.max(self.filled_at) >= time
     }
 
-    /// Returns the last time at which both shards are known to have had the same set.
+    /// Returns when a pulse last showed that the other shard has the same set.
     pub(crate) fn confirmed_at(&self) -> u64 {
         self.confirmed_at
     }

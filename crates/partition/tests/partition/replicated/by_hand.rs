@@ -13,7 +13,6 @@ use ailurus_rpc::{CallError, Content, Received};
 use ailurus_rt::sim::Dice;
 use ailurus_rt::{self as rt, LocalBoxFuture};
 
-const LATENCY: Duration = Duration::from_micros(200);
 const CALL_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// Bytes on their way from one broker to another.
@@ -43,6 +42,8 @@ pub(crate) struct Wire {
     pub(crate) deaf: Option<usize>,
     /// The probability of each fault: loss, repetition, delay, and the return of an old packet.
     pub(crate) fault_ppm: u32,
+    /// The time that a packet without a fault takes.
+    pub(crate) latency: Duration,
     /// The times at which packets arrive, with their places in `sent`.
     arrivals: BTreeSet<(rt::Instant, usize)>,
     dice: Dice,
@@ -51,11 +52,19 @@ pub(crate) struct Wire {
 impl Wire {
     pub(crate) fn new(seed: u64) -> Wire {
         let (sent, cuts, arrivals) = Default::default();
-        Wire { sent, cuts, deaf: None, fault_ppm: 0, arrivals, dice: Dice::new(seed) }
+        Wire {
+            sent,
+            cuts,
+            deaf: None,
+            fault_ppm: 0,
+            latency: Duration::from_micros(200),
+            arrivals,
+            dice: Dice::new(seed),
+        }
     }
 
     fn send(&mut self, packet: Packet) {
-        let (place, due) = (self.sent.len(), rt::now() + LATENCY);
+        let (place, due) = (self.sent.len(), rt::now() + self.latency);
         let is_lost = self.cuts.contains(&(packet.from, packet.to)) || self.dice.chance(self.fault_ppm);
         self.sent.push(packet);
         if is_lost {

@@ -137,3 +137,17 @@ fn a_pre_vote_resumes_no_follower_that_hears_its_leader() {
     assert!(cluster.wire.borrow().sent.iter().rev().take(200).any(|packet| (packet.from, packet.to) == (2, 1)));
     assert_eq!(cluster.shard(1, 0).host.take_active(), []);
 }
+
+#[test]
+fn logs_become_quiescent_and_stay_so_although_answers_take_several_rounds() {
+    let mut cluster = quiescent();
+    let term = cluster.replica(0, 0).term();
+    cluster.wire.borrow_mut().latency = 130 * MS;
+    (0..LOGS).for_each(|log| cluster.produce(log, [Batch::plain(0)]));
+    cluster.until(sends_only_pulses);
+    cluster.wire.borrow_mut().latency = 250 * MS;
+    cluster.run_for(SECOND);
+    cluster.wire.borrow_mut().latency = 400 * MS;
+    assert!(sends_only_pulses(&mut cluster));
+    assert_eq!((in_sync(&mut cluster), cluster.replica(0, 0).term()), (vec![3; LOGS], term));
+}

@@ -14,21 +14,30 @@ const IDLE_ROUNDS: u64 = 8;
 impl Raft {
     /// Returns whether all entries are flushed and committed, and only heartbeats are left to
     /// exchange. For a leader, each member must either be [absent](Raft::is_absent), or have all
-    /// entries and have answered the last round. The latter must be a majority.
-    pub fn is_idle(&self, now: u64) -> bool {
+    /// entries and know that they are committed. The latter must be a majority.
+    pub fn is_settled(&self, now: u64) -> bool {
         let last = self.log.last().index;
         let is_complete = self.committed == last && self.flushed == last;
         match &self.role {
             RaftRole::Follower => is_complete && self.leader.is_some(),
-            RaftRole::Leader(leadership) if is_complete && leadership.round > leadership.changed_in + IDLE_ROUNDS => {
-                let answers = |peer: &FollowerProgress| now < peer.heard_at + 2 * self.options.round_interval;
+            RaftRole::Leader(leadership) if is_complete && leadership.round > leadership.changed_in => {
                 let knows_all = |peer: &FollowerProgress| peer.flushed == last && peer.round > leadership.changed_in;
                 let has_no_task = leadership.transfer.is_none() && leadership.reads.first().is_none();
                 let mut present = leadership.peers.iter().filter(|(member, _)| !self.is_absent(*member, now));
-                has_no_task && present.all(|(_, peer)| knows_all(peer) && answers(peer)) && self.hears_majority(now)
+                has_no_task && present.all(|(_, peer)| knows_all(peer)) && self.hears_majority(now)
             }
             RaftRole::Leader(_) | RaftRole::PreCandidate(_) | RaftRole::Candidate { .. } => false,
         }
+    }
+
+    /// Returns whether this replica is [settled](Raft::is_settled). A leader must have been so for
+    /// several rounds, and the members that are not absent must have answered the last one.
+    pub fn is_idle(&self, now: u64) -> bool {
+        let RaftRole::Leader(leadership) = &self.role else { return self.is_settled(now) };
+        let answers = |peer: &FollowerProgress| now < peer.heard_at + 2 * self.options.round_interval;
+        leadership.round > leadership.changed_in + IDLE_ROUNDS
+            && leadership.peers.iter().all(|(member, peer)| answers(peer) || self.is_absent(*member, now))
+            && self.is_settled(now)
     }
 
     /// Returns whether this replica leads, and `member` has not answered for an election timeout.

@@ -30,6 +30,11 @@ impl Activity {
         self.deactivated.remove(&replica);
     }
 
+    /// Returns the number of active replicas.
+    pub(crate) fn active_count(&self) -> usize {
+        self.active.len()
+    }
+
     /// Returns the replicas that are active now.
     pub(crate) fn active(&self) -> Vec<ReplicaId> {
         self.active.iter().copied().collect()

@@ -159,6 +159,12 @@ impl ReplicaHost {
         self.replicas.urgent.set(Some(replica));
     }
 
+    /// Returns the number of elections that this shard can begin together now. It is lower while
+    /// other shards answer late.
+    pub fn elections_allowed(&self) -> usize {
+        self.links.elections_allowed()
+    }
+
     /// Lets the replicas whose leaders are on `broker` begin elections without waiting for their
     /// timeouts, because its process has ended.
     pub fn on_broker_ended(&self, broker: NodeId) {
@@ -210,6 +216,7 @@ impl ReplicaHost {
     }
 
     fn deliver(&self, now: u64, from: ShardAddress, row: MessageRow) -> bool {
+        rt::unit_of_work();
         if let RowBody::Pulse(pulse) = row.body {
             let is_here = pulse.shard == rt::this_shard();
             if is_here {
@@ -329,7 +336,7 @@ impl OpenReplicas {
         self.visit(links, active, pass_time).await;
         links.end_round();
         elections.sort_unstable_by_key(|(due, id)| (Some(*id) != self.urgent.get(), *due, *id));
-        elections.truncate(links.config.elections_max);
+        elections.truncate(links.elections_allowed());
         elections.sort_unstable();
         elections
     }

@@ -34,6 +34,7 @@
 //! - `format`: control entries and messages; `transport`: carries the messages to other brokers.
 //! - `activity`: the bookkeeping that lets idle logs cost no CPU.
 //! - `clock`: the time of the replicas, which stands still while the shard is late.
+//! - `pace`: how many idle logs may wake in a round.
 //! - `consensus`: connects the core with the log and the transport.
 //! - `replica`: what the layer above sees of one replica.
 //! - `copy`: catch-up and repair; `refound`: the way out after a majority is lost.
@@ -49,6 +50,7 @@ mod host;
 mod inspection;
 mod membership;
 mod observer;
+mod pace;
 mod refound;
 mod replica;
 mod transport;

@@ -27,9 +27,6 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// The pause after a check for each partition in it, so that checks take a small part of the time.
 const PAUSE_PER_PARTITION: Duration = Duration::from_micros(25);
-/// Maximum number of transfers that one check begins. Each is an election, and a broker that returns
-/// may be due tens of thousands of leaderships.
-const TRANSFERS_MAX: usize = 256;
 /// Time for which a broker must have served before it takes leaderships from another one that
 /// serves. A broker that fails again and again therefore gets none.
 const PROBATION: Duration = Duration::from_secs(2);
@@ -41,10 +38,12 @@ const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
 /// The interval at which offline replicas are replaced. A failing disk fails the new ones, too.
 const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 
-/// The transfers of leadership that one check finds due.
+/// The transfers of leadership that one check finds due. Each is an election, and a broker that
+/// returns may be due tens of thousands of leaderships.
 #[derive(Default)]
 struct Transfers {
-    begun: usize,
+    /// Number of transfers that may still begin in this check.
+    allowed: usize,
     /// The partitions that wait for the next check.
     deferred: BTreeSet<TopicIdPartition>,
 }
@@ -52,11 +51,11 @@ struct Transfers {
 impl Transfers {
     /// Returns whether the transfer of `partition` may begin in this check, and defers it otherwise.
     fn admit(&mut self, partition: TopicIdPartition) -> bool {
-        if self.begun == TRANSFERS_MAX {
+        if self.allowed == 0 {
             self.deferred.insert(partition);
             return false;
         }
-        self.begun += 1;
+        self.allowed -= 1;
         true
     }
 }
@@ -84,7 +83,8 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
             }
         }
         let since = std::mem::replace(&mut checked_at, rt::now());
-        let partitions = partitions_to_check(&cluster, since, std::mem::take(&mut transfers).deferred);
+        let partitions = partitions_to_check(&cluster, since, std::mem::take(&mut transfers.deferred));
+        transfers.allowed = cluster.host().elections_allowed();
         for partition in partitions.iter().filter(|partition| partition.is_leader()) {
             is_done &= lead_partition(&cluster, partition, &mut transfers);
             rt::yield_if_needed().await;

@@ -313,7 +313,8 @@ impl Consensus {
     }
 
     fn may_quiesce(&self, now: u64) -> bool {
-        self.mode.get() == CoreMode::Running && self.core().is_idle(now) && self.links.config.allows_quiescence()
+        let is_idle = if self.links.is_crowded() { self.core().is_settled(now) } else { self.core().is_idle(now) };
+        self.mode.get() == CoreMode::Running && is_idle && self.links.config.allows_quiescence()
     }
 
     /// Takes a row of another replica. Returns whether the role or a position may have changed.

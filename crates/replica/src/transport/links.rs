@@ -22,6 +22,7 @@ use crate::clock::ShardClock;
 use crate::config::ReplicationConfig;
 use crate::format::fields::FieldWriter;
 use crate::format::rows::{MessageRow, RowBody};
+use crate::pace::Pace;
 
 /// A message takes no further rows once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;
@@ -30,6 +31,10 @@ const MESSAGE_BYTES: usize = 192 << 10;
 /// without entries. This is sufficient for the heartbeats of 100,000 logs. Raft repeats what is
 /// lost.
 const OVERFLOW_BYTES: usize = 4 << 20;
+
+/// Answers are late if the confirmation of a pulse takes more rounds. It waits up to one round for
+/// the next pulse of the other shard.
+const DELAY_ROUNDS_MAX: u64 = 3;
 
 /// A function that tells a replica that its link to an endpoint has space again.
 type OnSpace = Rc<dyn Fn(ReplicaId, ShardAddress)>;
@@ -42,7 +47,8 @@ pub(crate) struct ShardLinks {
     /// Whether there is a link. Until then no replica knows of another one, and none needs a timer.
     pub(crate) is_used: Watch<bool>,
     pub(crate) activity: RefCell<Activity>,
-    pub(crate) clock: ShardClock,
+    pub(crate) clock: Rc<ShardClock>,
+    pace: Cell<Pace>,
     /// When pulses were last sent.
     pulsed_at: Cell<rt::Instant>,
     links: RefCell<HashMap<ShardAddress, Rc<ShardLink>>>,
@@ -59,6 +65,10 @@ pub(crate) struct ShardLink {
     /// Bytes of `messages`.
     bytes: Cell<usize>,
     bytes_max: usize,
+    /// Number of rows since a pulse was last due.
+    rows: Cell<usize>,
+    rows_per_pulse: usize,
+    clock: Rc<ShardClock>,
     filled: Notify,
     /// Leaders that wait for space, in the order of their arrival.
     blocked: RefCell<VecDeque<ReplicaId>>,
@@ -72,8 +82,21 @@ impl ShardLinks {
         on_space: OnSpace,
     ) -> Rc<ShardLinks> {
         let (is_used, links, senders) = (Watch::new(false), RefCell::default(), RefCell::default());
-        let (activity, clock, pulsed_at) = (RefCell::default(), ShardClock::new(), Cell::new(rt::now()));
-        Rc::new(ShardLinks { node, config, network, is_used, activity, clock, pulsed_at, links, senders, on_space })
+        let (activity, pace) = Default::default();
+        let (clock, pulsed_at) = (Rc::new(ShardClock::new()), Cell::new(rt::now()));
+        Rc::new(ShardLinks {
+            node,
+            config,
+            network,
+            is_used,
+            activity,
+            clock,
+            pace,
+            pulsed_at,
+            links,
+            senders,
+            on_space,
+        })
     }
 
     /// Returns the link to an endpoint.
@@ -89,6 +112,9 @@ impl ShardLinks {
             messages: RefCell::default(),
             bytes: Cell::new(0),
             bytes_max: self.config.link_bytes_max,
+            rows: Cell::new(0),
+            rows_per_pulse: self.config.rows_per_pulse,
+            clock: self.clock.clone(),
             filled: Notify::new(),
             blocked: RefCell::default(),
         });
@@ -119,11 +145,24 @@ impl ShardLinks {
         replicas
     }
 
-    /// Sends the pulses of one round, and its heartbeats for absent members.
+    /// Returns whether so many replicas are active that their heartbeats are a load of their own.
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.activity.borrow().active_count() > self.config.crowded_replicas
+    }
+
+    /// Returns the number of elections that may begin in this round.
+    pub(crate) fn elections_allowed(&self) -> usize {
+        self.pace.get().of(self.config.elections_max)
+    }
+
+    /// Adapts the pace, and sends the pulses of one round and its heartbeats for absent members.
     pub(crate) fn end_round(&self) {
+        let delay = self.links.borrow().values().map(|link| link.pulses.borrow_mut().take_delay()).max();
+        self.pace.update(|pace| pace.next(delay > Some(DELAY_ROUNDS_MAX * self.config.options().round_interval)));
         self.send_pulses();
+        let turns = self.pace.get().of(self.config.absent_heartbeats_max);
         for link in self.links.borrow().values() {
-            for pair in link.absent.borrow_mut().take_turns(self.config.absent_heartbeats_max) {
+            for pair in link.absent.borrow_mut().take_turns(turns) {
                 let body = RowBody::Core(MessageBody::Heartbeat, Vec::new());
                 link.push(&MessageRow { to: pair.other, from: pair.own, term: pair.term, body });
             }
@@ -140,11 +179,7 @@ impl ShardLinks {
 
     fn send_pulses(&self) {
         self.pulsed_at.set(rt::now());
-        for link in self.links.borrow().values() {
-            if let Some(pulse) = link.pulses.borrow().next(link.to.shard, self.clock.now()) {
-                link.push(&MessageRow::of_pulse(pulse));
-            }
-        }
+        self.links.borrow().values().for_each(|link| link.push_pulse());
     }
 
     /// Stops sending.
@@ -169,6 +204,8 @@ impl ShardLink {
         if self.bytes.get() >= self.bytes_max + OVERFLOW_BYTES {
             return;
         }
+        rt::unit_of_work();
+        self.rows.update(|rows| rows + 1);
         let mut messages = self.messages.borrow_mut();
         if messages.back().is_none_or(|last| last.bytes() >= MESSAGE_BYTES) {
             messages.push_back(FieldWriter::default());
@@ -180,12 +217,22 @@ impl ShardLink {
         self.bytes.set(self.bytes.get() + message.bytes() - before);
     }
 
+    fn push_pulse(&self) {
+        if let Some(pulse) = self.pulses.borrow().next(self.to.shard, self.clock.now()) {
+            self.push(&MessageRow::of_pulse(pulse));
+        }
+        self.rows.set(0);
+    }
+
     /// Sends messages until the future is dropped.
     async fn send(self: Rc<Self>, network: Rc<dyn ReplicaNetwork>, on_space: OnSpace) {
         loop {
             self.filled.until(|| (self.bytes.get() > 0).then_some(())).await;
             // The other replicas that are ready to run add their rows to the same message.
             rt::yield_now().await;
+            if self.rows.get() >= self.rows_per_pulse {
+                self.push_pulse();
+            }
             let message = self.messages.borrow_mut().pop_front().expect("only this task takes messages");
             self.bytes.set(self.bytes.get() - message.bytes());
             network.send(self.to, message.finish()).await;

@@ -41,6 +41,8 @@ pub(crate) struct Pulses {
     confirmed: u64,
     /// The highest [`Pulse::confirmed`] that has arrived.
     answered: u64,
+    /// See [`Pulses::take_delay`].
+    delay: u64,
 }
 
 /// A set of pairs whose leaders are all on the same shard.
@@ -71,11 +73,20 @@ impl Pulses {
         if pulse.checksum == self.following.checksum {
             (self.following.confirmed_at, self.confirmed) = (now, pulse.sent_at);
         }
+        if pulse.confirmed > 0 {
+            self.delay = self.delay.max(now.saturating_sub(pulse.confirmed));
+        }
         // A time after `now` is from before a reboot of this machine. Like the answer to a heartbeat,
         // a confirmation counts from its arrival, so that a delay alone resumes no replica.
         if (self.answered + 1..=now).contains(&pulse.confirmed) {
             (self.leading.confirmed_at, self.answered) = (now, pulse.confirmed);
         }
+    }
+
+    /// Returns the age of the oldest confirmation that has arrived since the last call, in
+    /// milliseconds. It includes the time for which rows have waited on both shards.
+    pub(crate) fn take_delay(&mut self) -> u64 {
+        std::mem::take(&mut self.delay)
     }
 
     /// Iterates over the replicas of this shard that follow a leader on the other shard.

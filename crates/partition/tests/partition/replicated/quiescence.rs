@@ -1,6 +1,6 @@
 //! Idle logs become quiescent, and still notice every failure in time.
 
-use ailurus_replica::ReplicaRole;
+use ailurus_replica::{ReplicaRole, ReplicationConfig};
 
 use super::by_hand::Packet;
 use super::cluster::{Cluster, MS, Net, SECOND, Setup};
@@ -150,4 +150,27 @@ fn logs_become_quiescent_and_stay_so_although_answers_take_several_rounds() {
     cluster.wire.borrow_mut().latency = 400 * MS;
     assert!(sends_only_pulses(&mut cluster));
     assert_eq!((in_sync(&mut cluster), cluster.replica(0, 0).term()), (vec![3; LOGS], term));
+}
+
+#[test]
+fn a_crowded_shard_lets_its_logs_become_quiescent_at_once() {
+    for (crowded_replicas, active) in [(0, 0), (1, 1)] {
+        let replica = ReplicationConfig { crowded_replicas, ..ReplicationConfig::tiny() };
+        let mut cluster = Cluster::new(1, Setup { replica, ..Setup::new(Net::ByHand) });
+        cluster.produce(0, [Batch::plain(0)]);
+        cluster.run_for(400 * MS);
+        cluster.shard(0, 0).host.take_active();
+        assert_eq!(cluster.shard(0, 0).host.take_active().len(), active);
+    }
+}
+
+#[test]
+fn fewer_elections_begin_while_answers_are_late() {
+    let mut cluster = quiescent();
+    let (allowed, usual) = (|cluster: &mut Cluster| cluster.shard(0, 0).host.elections_allowed(), 4);
+    assert_eq!(allowed(&mut cluster), usual);
+    cluster.wire.borrow_mut().latency = 320 * MS;
+    cluster.until(|cluster| allowed(cluster) == 1);
+    cluster.wire.borrow_mut().latency = MS;
+    cluster.until(|cluster| allowed(cluster) == usual);
 }

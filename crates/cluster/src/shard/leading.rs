@@ -39,7 +39,7 @@ const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
 const RENEW_INTERVAL: Duration = Duration::from_secs(6);
 
 /// The transfers of leadership that one check finds due. Each is an election, and a broker that
-/// returns may be due tens of thousands of leaderships.
+/// returns may be the preferred leader of tens of thousands of partitions.
 #[derive(Default)]
 struct Transfers {
     /// Number of transfers that may still begin in this check.
@@ -91,7 +91,9 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
         }
         cluster.reconciler().report_in_steps(&partitions).await;
         if !is_done || rt::timeout(INTERVAL, changed).await.is_ok() {
-            rt::sleep_coarse((PAUSE_PER_PARTITION * partitions.len() as u32).clamp(INTERVAL_MIN, INTERVAL)).await;
+            // A stop has a time limit for handing over all leaderships.
+            let pause_max = if cluster.view().own_presence() == Presence::Stopping { INTERVAL_MIN } else { INTERVAL };
+            rt::sleep_coarse((PAUSE_PER_PARTITION * partitions.len() as u32).clamp(INTERVAL_MIN, pause_max)).await;
         }
     }
 }
@@ -104,13 +106,13 @@ fn partitions_to_check(
     mut due: BTreeSet<TopicIdPartition>,
 ) -> Vec<Rc<Partition>> {
     due.extend(cluster.host().take_active());
-    match concerns_all(cluster.view(), checked_at) {
+    match must_check_all(cluster.view(), checked_at) {
         true => cluster.partitions(),
         false => due.into_iter().filter_map(|partition| cluster.partition(partition)).collect(),
     }
 }
 
-fn concerns_all(view: &View, checked_at: rt::Instant) -> bool {
+fn must_check_all(view: &View, checked_at: rt::Instant) -> bool {
     let ends_probation = |status: BrokerStatus| (checked_at..=rt::now()).contains(&(status.since + PROBATION));
     checked_at <= view.changed_at() || view.statuses().brokers().any(ends_probation)
 }

@@ -28,10 +28,11 @@ impl Raft {
 
     /// Ends the wait for the leader, because the host has seen its process end. This replica grants
     /// pre-votes from now on, and soon asks for them. A message of the leader undoes both, and the
-    /// voters that still hear the leader refuse, so a false report deposes no leader.
+    /// voters that still hear the leader refuse, so a false report at a minority of the voters
+    /// deposes no leader.
     ///
     /// The voters begin in their order, because candidates that begin together split the votes.
-    /// The first one leaves the others time to learn of the end.
+    /// The first voter waits a third of a round, so that the others also learn of the end.
     pub fn note_leader_ended(&mut self, now: u64) {
         let Some(leader) = self.leader.filter(|leader| *leader != self.id) else { return };
         let earlier = self.members.current().voters.iter().filter(|voter| **voter != leader && **voter < self.id);

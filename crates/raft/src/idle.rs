@@ -14,7 +14,8 @@ const IDLE_ROUNDS: u64 = 8;
 impl Raft {
     /// Returns whether all entries are flushed and committed, and only heartbeats are left to
     /// exchange. For a leader, each member must either be [absent](Raft::is_absent), or have all
-    /// entries and know that they are committed. The latter must be a majority.
+    /// entries and know that they are committed. The leader and the voters that answer must be
+    /// a majority.
     pub fn is_settled(&self, now: u64) -> bool {
         let last = self.log.last().index;
         let is_complete = self.committed == last && self.flushed == last;

@@ -25,7 +25,7 @@ pub(crate) struct Faults {
     pub(crate) trim: u64,
     /// A replica is sent a copy that it has not asked for, as if its request was long ago.
     pub(crate) copy: u64,
-    /// A host holds entries back or releases them, hastens an election, or changes an option.
+    /// A host holds entries back or releases them, moves a timer, or changes an option.
     pub(crate) interfere: u64,
     /// A reader asks for a position.
     pub(crate) read: u64,

@@ -46,6 +46,7 @@ impl World {
         assert_eq!(self.news_of_leaders, messages, "there is no news, and the leader sends more than heartbeats");
         let leader = &self.hosts[before.0];
         let members = leader.raft.as_ref().unwrap().members();
+        assert!(leader.raft.as_ref().unwrap().is_idle(leader.now), "a leader without news is not idle");
         assert!(members.is_voter(leader.id), "{} leads and is not a voter", leader.id);
         for host in members.iter().map(|member| &self.hosts[member.0 as usize - 1]) {
             assert_eq!(host.committed, self.truth.committed.len(), "{} lacks committed entries", host.id);
@@ -101,6 +102,9 @@ impl World {
             self.commit_more("while a follower is cut off");
         }
         self.run_for(10);
+        let leader = &self.hosts[self.leader().0];
+        let raft = leader.raft.as_ref().unwrap();
+        assert!(raft.is_absent(follower, leader.now) && raft.is_idle(leader.now), "an absent member prevents idleness");
         self.cuts = 0;
         self.run_for(5);
         self.commit_more("after a follower was cut off");

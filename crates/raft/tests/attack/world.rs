@@ -75,6 +75,8 @@ pub(crate) struct World {
     /// Messages with entries do not reach this replica.
     pub(crate) starved: Option<ReplicaId>,
     pub(crate) are_disks_stalled: bool,
+    /// Whether hosts move the timers of their replicas, which they do in a third of the worlds.
+    moves_timers: bool,
     /// Number of messages from leaders to other replicas, apart from heartbeats.
     pub(crate) news_of_leaders: u64,
     /// Empty. It is kept so that an event needs no allocation.
@@ -116,6 +118,7 @@ impl World {
             blocked: 0,
             starved: None,
             are_disks_stalled: false,
+            moves_timers: seed % 3 == 2,
             news_of_leaders: 0,
             empty,
             actions: Vec::new(),
@@ -181,6 +184,9 @@ impl World {
             self.send_copy(leader, self.hosts[place].id);
         } else if is(f.interfere) {
             self.interfere(victim);
+            if self.moves_timers {
+                self.move_timers(victim);
+            }
         } else if is(f.read) {
             // The token is the number of entries that the reader must not miss.
             self.event(leader, RaftEvent::Read { token: self.truth.committed.len() as u64 });
@@ -347,6 +353,20 @@ impl World {
             _ => {
                 self.blocked = 0;
                 self.event(place, RaftEvent::Unblocked);
+            }
+        }
+    }
+
+    /// Gives a replica another clock, or a report about another replica that may be false.
+    fn move_timers(&mut self, place: usize) {
+        let host = &mut self.hosts[place];
+        let Some(raft) = &mut host.raft else { return };
+        match self.random.below(3) {
+            0 => raft.note_leader_ended(host.now),
+            1 => raft.note_heard(ReplicaId(self.random.below(7) + 1), host.now),
+            _ => {
+                let other_clock = self.random.below(2 * host.now + 1);
+                raft.change_clock(std::mem::replace(&mut host.now, other_clock), other_clock);
             }
         }
     }

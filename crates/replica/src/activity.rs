@@ -21,6 +21,11 @@ impl Activity {
 
     pub(crate) fn deactivate(&mut self, replica: ReplicaId) {
         self.active.remove(&replica);
+        self.note_changed(replica);
+    }
+
+    /// Records that the in-sync replicas of a quiescent leader may have changed.
+    pub(crate) fn note_changed(&mut self, replica: ReplicaId) {
         self.deactivated.insert(replica);
     }
 

@@ -5,7 +5,7 @@
 //! - A row reaches only the replica that it names. Replica ids are never reused, so a row for a
 //!   former replica of the same partition reaches none (S17).
 //! - One timer serves all active replicas. It does not run while no replica knows of another one.
-//! - The timer begins a limited number of elections per round.
+//! - The timer begins a limited number of elections per round, beside the first one of new logs.
 //! - A replica runs one copy at a time.
 
 use std::cell::{Cell, RefCell};
@@ -154,7 +154,8 @@ impl ReplicaHost {
         replica
     }
 
-    /// Lets the elections of `replica` begin before all others that wait for their turn.
+    /// Exempts `replica` from the wait behind other logs: its elections begin in the round in which
+    /// they are due, and its absent members get a heartbeat in every round.
     pub fn elect_first(&self, replica: ReplicaId) {
         self.replicas.urgent.set(Some(replica));
     }
@@ -334,7 +335,7 @@ impl OpenReplicas {
             }
         };
         self.visit(links, active, pass_time).await;
-        links.end_round();
+        links.end_round(self.urgent.get());
         elections.sort_unstable_by_key(|(due, id)| (Some(*id) != self.urgent.get(), *due, *id));
         elections.truncate(links.elections_allowed());
         elections.sort_unstable();

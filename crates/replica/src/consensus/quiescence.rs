@@ -1,6 +1,6 @@
 //! The replicas of an idle log become quiescent: their cores get no events, and
 //! [pulses](crate::transport::pulses) take the place of their heartbeats. Members that do not
-//! answer are left out, and get [heartbeats in turns](crate::transport::absent).
+//! answer are left out, and get [occasional heartbeats](crate::transport::absent).
 //!
 //! Invariant: the term, the role, the members and the routes of a quiescent replica do not change.
 //! It resumes before any event that could change them.
@@ -74,8 +74,7 @@ impl Consensus {
                 pulses.pairs(true).remove(pair);
                 route.is_absent.set(true);
                 route.link.absent.borrow_mut().add(pair);
-                // The in-sync replicas have changed.
-                self.links.activity.borrow_mut().deactivate(self.own.replica);
+                self.links.activity.borrow_mut().note_changed(self.own.replica);
             }
         });
     }

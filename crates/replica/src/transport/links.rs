@@ -156,13 +156,13 @@ impl ShardLinks {
     }
 
     /// Adapts the pace, and sends the pulses of one round and its heartbeats for absent members.
-    pub(crate) fn end_round(&self) {
+    pub(crate) fn end_round(&self, urgent: Option<ReplicaId>) {
         let delay = self.links.borrow().values().map(|link| link.pulses.borrow_mut().take_delay()).max();
         self.pace.update(|pace| pace.next(delay > Some(DELAY_ROUNDS_MAX * self.config.options().round_interval)));
         self.send_pulses();
-        let turns = self.pace.get().of(self.config.absent_heartbeats_max);
+        let count_max = self.pace.get().of(self.config.absent_heartbeats_max);
         for link in self.links.borrow().values() {
-            for pair in link.absent.borrow_mut().take_turns(turns) {
+            for pair in link.absent.borrow_mut().next_batch(count_max, urgent) {
                 let body = RowBody::Core(MessageBody::Heartbeat, Vec::new());
                 link.push(&MessageRow { to: pair.other, from: pair.own, term: pair.term, body });
             }

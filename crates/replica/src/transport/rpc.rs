@@ -32,7 +32,7 @@ pub struct RpcNetwork {
     rpc: Rc<Rpc>,
     /// The connection that is used for each endpoint, until it ends. Rows keep their order so long.
     connections: RefCell<HashMap<ShardAddress, Rc<Connection>>>,
-    /// For each of `connections`, the task that tells `host` if it ends with the other process.
+    /// For each of `connections`, the task that tells `host` when the other broker's process ends.
     watchers: RefCell<HashMap<ShardAddress, rt::Task<()>>>,
     host: RefCell<Weak<ReplicaHost>>,
     /// The time from which a message for each endpoint may wait for a connection again.

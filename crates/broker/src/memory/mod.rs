@@ -7,7 +7,7 @@
 pub mod plan;
 pub mod shortfall;
 
-use ailurus_settings::{BrokerSettings, Layer};
+use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
 
 use plan::{Chosen, JOURNAL_COMMITS, TooLittle, partition_bytes, requests_part};
 pub use plan::{MemoryPlan, Part};
@@ -35,6 +35,9 @@ const TELEMETRY_PART: u64 = 64;
 const TELEMETRY_COPIES: u64 = 4;
 /// The limit in bytes if the available memory cannot be determined.
 const UNKNOWN_LIMIT: u64 = 1 << 30;
+/// The highest default of `max.partitions` in a cluster. `bench/cluster wide-failover` shows that a
+/// cluster recovers from the loss of a broker with this many. A single broker holds no elections.
+const CLUSTER_PARTITIONS_MAX: u64 = 100_000;
 
 /// Returns the memory in bytes that the kernel allows for this process and its kernel buffers. This
 /// is the memory of the machine, or the smallest limit of the cgroups that contain the process.
@@ -90,7 +93,8 @@ pub fn divide(
     derive("storage.cache.bytes", plan.per_shard(Part::Cache));
     derive("storage.write.caching.max.bytes", plan.commit_bytes_max());
     derive("log.cleaner.dedupe.buffer.size", plan.size(Part::Compaction));
-    derive("max.partitions", plan.partitions_max(config.internal_partitions()));
+    let recoverable = if is_member(&config) { CLUSTER_PARTITIONS_MAX } else { u64::MAX };
+    derive("max.partitions", plan.partitions_max(config.internal_partitions()).min(recoverable));
     if config.telemetry_enable {
         derive("telemetry.memory.bytes", plan.size(Part::Telemetry) / TELEMETRY_COPIES);
     }
@@ -130,8 +134,12 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
 fn replication_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
     let config = settings.config();
     let peers = config.cluster_seeds.len().max(3) as u64 - 1;
-    let is_member = config.cluster_listener.is_some() || !config.cluster_seeds.is_empty();
-    is_member.then(|| shards * ailurus_cluster::replication_bytes(peers))
+    is_member(&config).then(|| shards * ailurus_cluster::replication_bytes(peers))
+}
+
+/// Returns whether the settings prepare the broker for a cluster.
+fn is_member(config: &BrokerConfig) -> bool {
+    config.cluster_listener.is_some() || !config.cluster_seeds.is_empty()
 }
 
 /// Returns the memory for audit events if auditing is enabled.
@@ -176,6 +184,20 @@ mod tests {
             }
         }
         assert!(divided > 100, "only {divided} limits were enough");
+    }
+
+    #[test]
+    fn a_member_of_a_cluster_accepts_no_more_partitions_than_are_shown_to_recover() {
+        let partitions_max = |pairs: &str| {
+            let mut settings = BrokerSettings::default();
+            pairs.split(' ').for_each(|pair| settings.set_pair(pair).unwrap());
+            divide(&mut settings, None, 2, 2).unwrap();
+            settings.config().max_partitions.unwrap()
+        };
+        assert!(partitions_max("memory.bytes=16GiB") > 500_000);
+        assert!(partitions_max("memory.bytes=1GiB cluster.seeds=a:1") < 20_000);
+        assert_eq!(partitions_max("memory.bytes=16GiB cluster.seeds=a:1"), 100_000);
+        assert_eq!(partitions_max("memory.bytes=16GiB cluster.seeds=a:1 max.partitions=300000"), 300_000);
     }
 
     #[test]

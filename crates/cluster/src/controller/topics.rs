@@ -106,7 +106,8 @@ impl<'a> Defaults<'a> {
         };
         let text = format!(
             "{added} more partitions would exceed the limit: broker {broker} has {present}, and max.partitions is \
-             {most}{and_reserve}; unless it is set, it depends on memory.bytes (--memory)"
+             {most}{and_reserve}; unless it is set, it depends on memory.bytes (--memory), and in a cluster \
+             it is at most the number with which a failover is known to succeed"
         );
         ailurus_rt::Limit::Partitions.reached(&text);
         Err(TopicRefusal::PolicyViolation(text))

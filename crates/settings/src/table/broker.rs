@@ -176,7 +176,7 @@ settings! {
     memory_bytes: Option<i64> = "memory.bytes" { unit: Bytes, valid: AtLeast(1 << 25), example: "4294967296" }
     "Memory that requests and responses in progress may use, for all shards together. -1 means a part of `memory.bytes`."
     queued_max_request_bytes: i64 = "queued.max.request.bytes" { unit: Bytes, default: Some("-1"), valid: AtLeast(-1), example: "536870912" }
-    "Maximum number of partitions with a replica on one broker. The controller refuses to create more, and applies its own value to all brokers. If unset, the number for which the partitions' part of `memory.bytes` is sufficient."
+    "Maximum number of partitions with a replica on one broker. The controller refuses to create more, and applies its own value to all brokers. If unset, the number for which the partitions' part of `memory.bytes` is sufficient, and in a cluster at most 100,000, with which a failover is known to succeed."
     max_partitions: Option<i32> = "max.partitions" { valid: AtLeast(1), example: "10000" }
     "Maximum number of ACLs and members of roles together. Their names may take 84 bytes each on average, and 4 MiB in any case. They must also fit their part of `memory.bytes`. The controller applies its own value."
     max_acls: i32 = "max.acls" { default: Some("50000"), valid: Between(1, 250_000), example: "200000" }

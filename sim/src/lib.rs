@@ -13,6 +13,8 @@
 //! In a quarter of the runs, the cluster begins with the previous release, and is
 //! [upgraded](upgrade).
 //!
+//! Separate runs [overload] the CPUs of the brokers.
+//!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
 //! - A violation is a bug of a broker, or of the simulation. It is never expected.
@@ -27,6 +29,7 @@ pub mod example;
 pub mod faults;
 pub mod history;
 pub mod monitor;
+pub mod overload;
 pub mod planted;
 pub mod run;
 pub mod scenario;

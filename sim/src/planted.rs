@@ -36,3 +36,6 @@ pub const TRANSACTION_BUGS: [(&str, u64); 6] = [
     ("end a transaction on an old connection", 100),
     ("send markers before the decision is committed", 200),
 ];
+
+/// Like [`BUGS`], for a cluster under [overload](crate::overload).
+pub const OVERLOAD_BUGS: [(&str, u64); 1] = [("resume for an answer that is late", 4)];

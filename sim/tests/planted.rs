@@ -4,9 +4,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
-use ailurus_sim::planted::{BUGS, CLUSTER_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS};
-use ailurus_sim::run_scenario;
+use ailurus_sim::planted::{BUGS, CLUSTER_BUGS, OVERLOAD_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS};
 use ailurus_sim::scenario::{FaultPlan, Scenario};
+use ailurus_sim::{Report, overload, run_scenario};
 
 #[test]
 fn every_planted_bug_of_a_broker_is_found() {
@@ -26,6 +26,11 @@ fn every_planted_bug_of_transactions_is_found() {
 #[test]
 fn every_planted_bug_of_upgrades_is_found() {
     find(&UPGRADE_BUGS, upgrade);
+}
+
+#[test]
+fn every_planted_bug_under_overload_is_found() {
+    find_with(&OVERLOAD_BUGS, overload::run);
 }
 
 /// Returns a cheap scenario with many changes of the release.
@@ -58,7 +63,10 @@ fn transactions(seed: u64) -> Scenario {
 }
 
 fn find(bugs: &[(&'static str, u64)], scenario: fn(u64) -> Scenario) {
-    let run_with = |seed, bug| run_scenario(scenario(seed), bug);
+    find_with(bugs, |seed, bug| run_scenario(scenario(seed), bug));
+}
+
+fn find_with(bugs: &[(&'static str, u64)], run_with: impl Fn(u64, Option<&'static str>) -> Report) {
     for &(bug, seeds_max) in bugs {
         // A broken invariant in the broker counts as well.
         let is_clean = |seed: &u64| {

@@ -1,7 +1,7 @@
 //! A few seeds of the simulator. `cargo xtask sim` runs many more.
 
 use ailurus_rt::sim::seeds;
-use ailurus_sim::{Report, run};
+use ailurus_sim::{Report, overload, run};
 
 #[test]
 fn clients_lose_nothing_and_each_seed_is_repeatable() {
@@ -18,5 +18,13 @@ fn brokers_and_shards_come_and_go_as_in_the_documentation() {
     for seed in seeds(1) {
         let Report { violations, stored, .. } = ailurus_sim::example::run(seed);
         assert!(violations.is_empty() && stored > 0, "seed {seed}: {violations:#?}");
+    }
+}
+
+#[test]
+fn an_overloaded_cluster_recovers_from_each_failure() {
+    for seed in seeds(overload::FAILURES.len() as u64) {
+        let violations = overload::run(seed, None).violations;
+        assert!(violations.is_empty(), "seed {seed}: {violations:#?}");
     }
 }

@@ -9,15 +9,15 @@ const HALVINGS_MAX: u32 = 4;
 
 /// A share of the limits per round. The default is the whole.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Pace {
+pub(crate) struct WakePace {
     halvings: u32,
 }
 
-impl Pace {
+impl WakePace {
     /// Returns the pace for the next round: a quarter after late answers, and otherwise the double.
-    pub(crate) fn next(self, were_answers_late: bool) -> Pace {
+    pub(crate) fn next(self, were_answers_late: bool) -> WakePace {
         let halvings = if were_answers_late { self.halvings + 2 } else { self.halvings.saturating_sub(1) };
-        Pace { halvings: halvings.min(HALVINGS_MAX) }
+        WakePace { halvings: halvings.min(HALVINGS_MAX) }
     }
 
     /// Returns the share of `limit` that applies.
@@ -32,7 +32,7 @@ mod tests {
 
     #[test]
     fn the_pace_falls_faster_than_it_rises_and_never_stops() {
-        let mut pace = Pace::default();
+        let mut pace = WakePace::default();
         let shares = [false, true, true, true, false, false, false, false, false].map(|is_late| {
             pace = pace.next(is_late);
             assert_eq!(pace.of(1), 1);

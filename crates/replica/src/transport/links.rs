@@ -22,7 +22,7 @@ use crate::clock::ShardClock;
 use crate::config::ReplicationConfig;
 use crate::format::fields::FieldWriter;
 use crate::format::rows::{MessageRow, RowBody};
-use crate::pace::Pace;
+use crate::pace::WakePace;
 
 /// A message takes no further rows once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;
@@ -48,7 +48,7 @@ pub(crate) struct ShardLinks {
     pub(crate) is_used: Watch<bool>,
     pub(crate) activity: RefCell<Activity>,
     pub(crate) clock: Rc<ShardClock>,
-    pace: Cell<Pace>,
+    pace: Cell<WakePace>,
     /// When pulses were last sent.
     pulsed_at: Cell<rt::Instant>,
     links: RefCell<HashMap<ShardAddress, Rc<ShardLink>>>,

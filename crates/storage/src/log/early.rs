@@ -9,7 +9,6 @@
 //! the batch itself or its truncation. So a task that cannot wait for the drain calls
 //! [`EarlyWriter::withdraw`] before it closes, cuts or removes the growing segment.
 
-use std::cell::Cell;
 use std::rc::Rc;
 
 use ailurus_model::{Index, Offset};
@@ -23,41 +22,6 @@ use crate::segment::{SegmentError, SegmentFrame};
 /// An early write begins with the entries that wait for their drain. They may be at most this many
 /// times [`crate::StorageConfig::drain_bytes`], because all logs of the commit wait for the write.
 const BACKLOG_FACTOR: u64 = 4;
-
-/// The early writes of one log.
-pub(super) struct EarlyState {
-    /// The log's number of truncations when the first write since the last withdrawal began.
-    began_at: Cell<Option<u32>>,
-    /// The index after the last batch whose reference recovery may need.
-    referenced_end: Cell<Option<Index>>,
-    /// The number of [`EarlyPause`] values.
-    pauses: Cell<u32>,
-    /// There is no early write until this journal entry is durable: the first checkpoint after a
-    /// spill that lists no extents. Recovery expects early frames to continue the segments.
-    blocked_until: Cell<JournalTicket>,
-}
-
-impl EarlyState {
-    /// Returns the state of a log whose recovered entries before `end` were written early.
-    pub(super) fn recovered(end: Option<Index>, has_extents: bool) -> Self {
-        EarlyState {
-            began_at: Cell::new(end.map(|_| 0)),
-            referenced_end: Cell::new(end),
-            pauses: Cell::new(0),
-            blocked_until: Cell::new(if has_extents { JournalTicket::NEVER } else { JournalTicket(0) }),
-        }
-    }
-
-    /// Records that the journal entry of `ticket` is a checkpoint without extents.
-    pub(super) fn on_checkpoint_without_extents(&self, ticket: JournalTicket) {
-        self.blocked_until.update(|until| if until == JournalTicket::NEVER { ticket } else { until });
-    }
-
-    /// Records that a durable checkpoint covers the entries before `drained`.
-    pub(super) fn on_checkpoint_durable(&self, drained: Index) {
-        self.referenced_end.update(|end| end.filter(|end| *end > drained));
-    }
-}
 
 /// Prevents early writes of a log until it is dropped.
 #[must_use]

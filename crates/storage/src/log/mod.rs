@@ -32,6 +32,7 @@ mod copy;
 mod copy_source;
 mod damage;
 mod early;
+mod early_state;
 pub(crate) mod epochs;
 mod erasure;
 pub(crate) mod frontiers;

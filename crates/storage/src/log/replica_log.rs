@@ -9,7 +9,7 @@ use ailurus_model::{Index, Offset, Term};
 use bytes::Bytes;
 
 use super::budget::{TailAccount, TailBudget};
-use super::early::EarlyState;
+use super::early_state::EarlyState;
 use super::erasure::ErasureSchedule;
 use super::frontiers::Frontiers;
 use super::hooks::LogHooks;

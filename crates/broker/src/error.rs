@@ -79,6 +79,8 @@ impl From<StorageError> for StartError {
             StorageError::NoSpaceToMove { found, .. } => StartError::new(rt::Fatal::DiskFull, &error).hint(format!(
                 "free some disk space, or start with --shards {found} as before, which needs no space; no data was lost"
             )),
+            StorageError::UnreadableSpill { found, .. } => StartError::new(rt::Fatal::DataDirCorrupt, &error)
+                .hint(format!("start with --shards {found} as before; only this partition is offline then")),
             error if error.is_full() => StartError::new(rt::Fatal::DiskFull, error)
                 .hint("free some space on the disk of the data directory; no data was lost"),
             StorageError::InUse(_) => StartError::new(rt::Fatal::DataDirInUse, &error)

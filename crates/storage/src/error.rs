@@ -82,6 +82,17 @@ pub enum StorageError {
         /// Number of shards that this process is to run.
         expected: u16,
     },
+    /// The journals are for another number of shards, and the spilled records of a log cannot be
+    /// read to move it out of them. The journals were not changed.
+    #[error("the log in {} cannot leave the journals of {found} shards: {source}", path.display())]
+    UnreadableSpill {
+        /// The directory of the log.
+        path: PathBuf,
+        /// Number of shards that wrote the journals.
+        found: u16,
+        /// The error of the read.
+        source: Box<SegmentError>,
+    },
     /// An operation on a segment file failed.
     #[error(transparent)]
     Segment(#[from] SegmentError),

@@ -61,7 +61,7 @@ impl DataDir {
     ///
     /// # Errors
     /// [`StorageError::InUse`], [`StorageError::Version`], [`StorageError::Corrupt`],
-    /// [`StorageError::NoSpaceToMove`], or an I/O error.
+    /// [`StorageError::NoSpaceToMove`], [`StorageError::UnreadableSpill`], or an I/O error.
     pub fn open(config: &StorageConfig, shards: u16) -> rt::BorrowingFuture<'_, Result<DataDir, StorageError>> {
         Box::pin(async move {
             let dir = &config.dir;
@@ -463,7 +463,9 @@ async fn drain_extents(
     let files = spills.get(usize::from(listed.shard));
     let files = files.ok_or_else(|| StorageError::corrupt(&dir, "the checkpoint names spill files of no shard"))?;
     let extents: Vec<_> = listed.extents.iter().map(|extent| files.hold(*extent)).collect();
-    let mut frames = read_frames(files, found.replica, &extents, rt::IoClass::Raft).await?;
+    let mut frames = read_frames(files, found.replica, &extents, rt::IoClass::Raft).await.map_err(|error| {
+        StorageError::UnreadableSpill { path: dir.clone(), found: spills.len() as u16, source: Box::new(error) }
+    })?;
     let (segments, at) = open_segments(shard, &dir, found, LogConfig::keeping()).await?;
     frames.retain(|frame| frame.index >= at.end.index);
     segments.writer().append(&frames).await?;

@@ -17,6 +17,8 @@ struct Extents {
     /// The end of the flushed segments.
     base: LogPosition,
     list: Vec<HeldExtent>,
+    /// The size of `list` on the disk.
+    bytes: u64,
     /// No record has a larger timestamp.
     max_timestamp: i64,
 }
@@ -24,7 +26,8 @@ struct Extents {
 impl Spilled {
     /// Returns the entries that a checkpoint lists after segments that end at `base`.
     pub(super) fn recovered(base: LogPosition, list: Vec<HeldExtent>) -> Self {
-        Spilled((!list.is_empty()).then(|| Box::new(Extents { base, list, max_timestamp: i64::MAX })))
+        let bytes = bytes_of(&list);
+        Spilled((!list.is_empty()).then(|| Box::new(Extents { base, list, bytes, max_timestamp: i64::MAX })))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -53,7 +56,7 @@ impl Spilled {
 
     /// Returns the size of the extents on the disk, in bytes.
     pub(super) fn bytes(&self) -> u64 {
-        bytes_of(self.extents())
+        self.0.as_ref().map_or(0, |extents| extents.bytes)
     }
 
     /// Returns the memory of the list of extents in bytes.
@@ -64,7 +67,9 @@ impl Spilled {
 
     /// Adds an extent that begins at `from`, and in which no record is later than `max_timestamp`.
     pub(super) fn push(&mut self, from: LogPosition, extent: HeldExtent, max_timestamp: i64) {
-        let extents = self.0.get_or_insert_with(|| Box::new(Extents { base: from, list: Vec::new(), max_timestamp }));
+        let extents =
+            self.0.get_or_insert_with(|| Box::new(Extents { base: from, list: Vec::new(), bytes: 0, max_timestamp }));
+        extents.bytes += u64::from(extent.extent.len);
         extents.list.reserve_exact(1);
         extents.list.push(extent);
         extents.max_timestamp = extents.max_timestamp.max(max_timestamp);
@@ -76,6 +81,7 @@ impl Spilled {
         assert!(end.index >= extents.base.index, "the segments end at {}, not before at {end}", extents.base);
         extents.base = end;
         extents.list.retain(|held| held.extent.end_index > end.index);
+        extents.bytes = bytes_of(&extents.list);
         self.0.take_if(|extents| extents.list.is_empty());
     }
 }

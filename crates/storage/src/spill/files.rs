@@ -16,8 +16,8 @@ use crate::segment::{SegmentError, SegmentShard};
 const EXTENSION: &str = "spill";
 /// The first version of checkpoints that can list extents.
 const CHECKPOINT_VERSION_MIN: u32 = 4;
-/// The oldest files are emptied once all files reach their limits divided by this number. The rest
-/// is for the spills that follow meanwhile.
+/// The oldest files are emptied once the number or the size of all files exceeds its limit divided
+/// by this number. The remainder is for the spills that follow meanwhile.
 const CROWDED_SHARE: u64 = 2;
 /// A file is emptied after this many times [`StorageConfig::drain_idle`] at the latest.
 const AGE_FACTOR: u32 = 60;
@@ -55,6 +55,8 @@ pub(crate) struct SpillFiles {
     is_space_short: Cell<bool>,
     /// Files that were begun before this commit of the journal may have deleted records.
     erase_before: Cell<u64>,
+    /// The number up to which the files are being emptied.
+    emptying: Cell<Option<u64>>,
 }
 
 impl SpillFiles {
@@ -69,10 +71,20 @@ impl SpillFiles {
         handles: Rc<SegmentShard>,
     ) -> Result<Self, SegmentError> {
         let entries = rt::fs::read_dir(&dir).await.map_err(SegmentError::io("list", &dir))?;
-        let (files, is_allowed, is_space_short, erase_before) = Default::default();
+        let (files, is_allowed, is_space_short, erase_before, emptying) = Default::default();
         let next_number = Cell::new(1);
-        let found =
-            SpillFiles { config, shard, dir, handles, files, next_number, is_allowed, is_space_short, erase_before };
+        let found = SpillFiles {
+            config,
+            shard,
+            dir,
+            handles,
+            files,
+            next_number,
+            is_allowed,
+            is_space_short,
+            erase_before,
+            emptying,
+        };
         for entry in entries {
             if let Some(number) = file_number(Path::new(&entry.name)) {
                 found.add(number, entry.len, 0);
@@ -122,8 +134,24 @@ impl SpillFiles {
         if may_add { self.config.spill_bytes_max.saturating_sub(self.bytes()).min(u32::MAX.into()) } else { 0 }
     }
 
-    /// Returns the number up to which the files are to be emptied, if any.
-    pub(crate) fn due(&self) -> Option<u64> {
+    /// Returns the number up to which the files are to be emptied, if any. It stays the same until
+    /// [`SpillFiles::on_emptied`], so that logs that spill again do not go before the others.
+    pub(crate) fn emptying(&self) -> Option<u64> {
+        self.emptying.update(|file| file.or_else(|| self.newest_due()));
+        self.emptying.get()
+    }
+
+    /// Records that no log can be drained to empty these files. Returns whether newer ones are due.
+    pub(crate) fn on_emptied(&self) -> bool {
+        self.emptying.take() < self.newest_due()
+    }
+
+    /// Returns the number of the next file.
+    pub(crate) fn next_number(&self) -> u64 {
+        self.next_number.get()
+    }
+
+    fn newest_due(&self) -> Option<u64> {
         let (config, mut count, mut bytes) = (&self.config, 0, 0);
         let is_due = |file: &&Rc<SpillFile>| {
             (count, bytes) = (count + 1, bytes + file.bytes);
@@ -166,7 +194,8 @@ impl SpillFiles {
         self.files.borrow().values().filter(|file| Rc::strong_count(file) == 1).map(|file| file.number).collect()
     }
 
-    /// Removes a file that was [unused](SpillFiles::unused) before the journal's last flush.
+    /// Removes a file that no checkpoint has listed, or that was [unused](SpillFiles::unused) before
+    /// the journal's last flush.
     ///
     /// # Errors
     /// An error of the disk. The call can be repeated.

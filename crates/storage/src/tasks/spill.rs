@@ -18,9 +18,11 @@ const READ_AHEAD_SHARE: u64 = 16;
 /// A round drains extents of this many times [`crate::StorageConfig::drain_bytes`]. The next spill
 /// waits for it, and producers may wait for that spill.
 const ROUND_FACTOR: u64 = 2;
+/// For the same reason, a round drains the extents of at most this many logs.
+const ROUND_LOGS_MAX: usize = 256;
 
 /// Spills small tails if enough of them are among the logs that are `due` for a drain. `logs` are
-/// all logs, ordered by replica id. Returns whether it did.
+/// all logs, ordered by replica id. Returns whether a spill file was written.
 pub(super) async fn spill_if_it_pays(shared: &SharedStorage, logs: &[Rc<Log>], due: &[(Rc<Log>, Hold)]) -> bool {
     if due.is_empty() || shared.spill.space() == 0 {
         return false;
@@ -45,10 +47,12 @@ pub(super) async fn spill_if_it_pays(shared: &SharedStorage, logs: &[Rc<Log>], d
     if spills.len() < shared.config.spill_logs_min {
         return false;
     }
-    let spilled = spill(shared, spills, bytes).await;
-    spilled
-        .inspect_err(|error| tracing::warn!(%error, "a spill file could not be written; its logs are drained"))
-        .is_ok()
+    let number = shared.spill.next_number();
+    let Err(error) = spill(shared, spills, bytes).await else { return true };
+    tracing::warn!(%error, "a spill file could not be written; its logs are drained");
+    // On a full disk, the next flush of the journal may need this space.
+    remove(shared, number).await;
+    false
 }
 
 /// Returns all small tails, if the memory cannot be freed without draining a small one. Entries
@@ -57,9 +61,14 @@ fn for_memory<'a>(logs: &'a [Rc<Log>], due: &[(Rc<Log>, Hold)]) -> Vec<(&'a Rc<L
     if due.iter().all(|(log, hold)| log.spiller().spillable_bytes(*hold) == 0) {
         return Vec::new();
     }
-    let bytes = |hold| logs.iter().map(|log| log.spiller().spillable_bytes(hold)).sum::<u64>();
-    let hold = if 2 * bytes(Hold::Respect) >= bytes(Hold::Ignore) { Hold::Respect } else { Hold::Ignore };
-    logs.iter().filter(|log| log.spiller().spillable_bytes(hold) > 0).map(|log| (log, hold)).collect()
+    let sizes = |log: &'a Rc<Log>| {
+        let all = Some(log.spiller().spillable_bytes(Hold::Ignore)).filter(|all| *all > 0)?;
+        Some((log, all, log.spiller().spillable_bytes(Hold::Respect)))
+    };
+    let small: Vec<_> = logs.iter().filter_map(sizes).collect();
+    let (all, sent) = small.iter().fold((0, 0), |sum, (_, all, sent)| (sum.0 + all, sum.1 + sent));
+    let hold = if 2 * sent >= all { Hold::Respect } else { Hold::Ignore };
+    small.into_iter().filter(|(_, _, sent)| hold == Hold::Ignore || *sent > 0).map(|(log, ..)| (log, hold)).collect()
 }
 
 /// Returns the idle tails of logs that have extents. Draining them would read the files in small
@@ -86,9 +95,13 @@ async fn spill(shared: &SharedStorage, spills: Vec<Spilling>, bytes: u64) -> Res
     shared.count(|counts| counts.spilled_bytes += bytes);
     for (extent, spilling) in written {
         spilling.finish(extent);
+        // Each log writes a checkpoint, and producers share the journal's memory.
+        if !shared.journal.has_space() {
+            shared.journal.flush_all().await;
+        }
         rt::yield_if_needed().await;
     }
-    // The free disk space is checked again.
+    // This wakes the free-space check, because the new file has taken space.
     shared.wake_drain();
     Ok(())
 }
@@ -97,29 +110,35 @@ async fn spill(shared: &SharedStorage, spills: Vec<Spilling>, bytes: u64) -> Res
 /// be emptied. Logs with extents come last, in the order of the files, and only as many as fill a
 /// round.
 pub(super) fn plan_round(shared: &SharedStorage, logs: &[Rc<Log>], due: Vec<(Rc<Log>, Hold)>) -> Vec<(Rc<Log>, Hold)> {
-    if shared.spill.is_empty() {
-        return due;
-    }
     let (mut spilled, mut round): (Vec<_>, Vec<_>) =
         due.into_iter().partition(|(log, _)| log.spiller().spilled_bytes() > 0);
     take_round(shared, &mut spilled);
-    if let Some(file) = shared.spill.due() {
-        let needing = logs.iter().filter(|log| log.spiller().needs(file) && log.drainer().is_drainable());
-        let mut needing = needing.map(|log| (log.clone(), Hold::Respect)).collect();
-        take_round(shared, &mut needing);
-        spilled.append(&mut needing);
-    }
+    spilled.append(&mut next_to_empty(shared, logs));
     spilled.sort_by_key(|(log, _)| log.id().replica);
     spilled.dedup_by_key(|(log, _)| log.id().replica);
     round.append(&mut spilled);
     round
 }
 
-fn take_round(shared: &SharedStorage, logs: &mut Vec<(Rc<Log>, Hold)>) {
-    logs.truncate(count_with(logs, ROUND_FACTOR * shared.config.drain_bytes));
+/// Returns one round of the logs that have extents in the files that are being emptied.
+fn next_to_empty(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
+    while let Some(file) = shared.spill.emptying() {
+        let needing = logs.iter().filter(|log| log.spiller().needs(file) && log.drainer().is_drainable());
+        let mut needing: Vec<_> = needing.take(ROUND_LOGS_MAX).map(|log| (log.clone(), Hold::Respect)).collect();
+        take_round(shared, &mut needing);
+        if !needing.is_empty() || !shared.spill.on_emptied() {
+            return needing;
+        }
+    }
+    Vec::new()
 }
 
-/// Returns how many of the first `logs` it takes for extents of `bytes` bytes.
+fn take_round(shared: &SharedStorage, logs: &mut Vec<(Rc<Log>, Hold)>) {
+    logs.truncate(count_with(logs, ROUND_FACTOR * shared.config.drain_bytes).min(ROUND_LOGS_MAX));
+}
+
+/// Returns the length of the shortest prefix of `logs` whose extents have at least `bytes` bytes,
+/// or the number of all logs.
 fn count_with(logs: &[(Rc<Log>, Hold)], bytes: u64) -> usize {
     let mut sum = 0;
     let last = logs.iter().position(|(log, _)| {
@@ -193,8 +212,12 @@ pub(super) async fn remove_unused(shared: &SharedStorage) {
         shared.journal.flush_all().await;
     }
     for number in unused {
-        if let Err(error) = shared.spill.remove(number).await {
-            tracing::warn!(%error, "a spill file could not be removed; trying again");
-        }
+        remove(shared, number).await;
+    }
+}
+
+async fn remove(shared: &SharedStorage, number: u64) {
+    if let Err(error) = shared.spill.remove(number).await {
+        tracing::warn!(%error, "a spill file could not be removed; trying again");
     }
 }

@@ -113,7 +113,7 @@ impl<'a> Checkpointer<'a> {
         Ok(())
     }
 
-    /// Writes a checkpoint with the segments of the last one. This is for a log that has spilled
+    /// Writes a checkpoint that repeats the segments of the previous one. This is for a log that has spilled
     /// entries, and for a failed log, whose state the journal must keep until its files are
     /// repaired.
     pub(crate) fn repeat_checkpoint(self) {

@@ -59,8 +59,8 @@ impl Drainer<'_> {
     /// segment is closed now, although nothing is appended.
     pub(crate) fn is_overdue(self, now_ms: i64) -> bool {
         let bytes = if self.is_drainable() { self.log.state().spilled.bytes() + self.tail_cost() } else { 0 };
-        let since_ms = self.log.state().tail_since_ms;
-        !self.log.failed() && self.log.segments().writer().is_overdue(now_ms, TailFacts { bytes, since_ms })
+        let (since_ms, is_spilled) = (self.log.state().tail_since_ms, !self.log.state().spilled.is_empty());
+        !self.log.failed() && self.log.segments().writer().is_overdue(now_ms, TailFacts { bytes, since_ms, is_spilled })
     }
 
     /// Writes the spilled entries and the committed entries of the tail to segments, and closes the

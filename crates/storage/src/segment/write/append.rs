@@ -198,11 +198,12 @@ impl<'a> SegmentWriter<'a> {
     pub(crate) fn is_overdue(&self, now_ms: i64, tail: TailFacts) -> bool {
         let list = self.files.list();
         let config = list.config();
-        // Retention by time covers the tail. Compaction does not, and retention by size removes
-        // whole segments only.
+        // Retention by time covers the tail, but spilled records expire only all together.
+        // Compaction covers neither, and retention by size removes whole segments only.
         let grown = list.growing().map_or(0, |growing| growing.summary().bytes);
-        let needs_tail =
-            config.compact || (config.retention_bytes.is_some() && grown + tail.bytes > close_at(&list, true));
+        let needs_tail = config.compact
+            || (tail.is_spilled && config.retention_ms.is_some())
+            || (config.retention_bytes.is_some() && grown + tail.bytes > close_at(&list, true));
         is_overdue(&list, now_ms, None) || (tail.bytes > 0 && needs_tail && is_overdue(&list, now_ms, Some(tail)))
     }
 

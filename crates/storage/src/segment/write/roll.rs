@@ -15,6 +15,8 @@ pub(crate) struct TailFacts {
     pub(crate) bytes: u64,
     /// Time at which the oldest entry was appended, in ms since 1970.
     pub(crate) since_ms: i64,
+    /// Whether some of the entries are in spill files.
+    pub(crate) is_spilled: bool,
 }
 
 /// Returns the size above which a segment is closed: the configured size if `exact`, otherwise

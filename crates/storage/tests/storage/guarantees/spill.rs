@@ -242,3 +242,25 @@ fn a_spill_file_outlasts_the_checkpoints_that_list_it() {
         assert_eq!(sim.run(is_whole).finished(), !is_planted);
     }
 }
+
+#[test]
+fn a_damaged_extent_prevents_another_number_of_shards() {
+    let test = || async {
+        rt::fs::remove_file(&spill_files().await[0]).await.expect("it is there");
+        let refused = DataDir::open(&config(), 2).await.err();
+        assert!(matches!(refused, Some(StorageError::UnreadableSpill { found: 1, .. })), "{refused:?}");
+        open_with(config()).await.expect("it opens with one shard");
+    };
+    crashed_with_extents().run(test).finished();
+}
+
+/// Retention could not delete the oldest of them while the log keeps spilling.
+#[test]
+fn spilled_records_reach_a_segment_at_the_age_at_which_it_is_closed() {
+    let test = || async {
+        let (_dir, _storage, logs) = with_extents(LogConfig::keeping()).await;
+        logs[0].set_config(LogConfig { retention_ms: Some(1 << 50), segment_ms: 1000, ..LogConfig::default() });
+        until(|| logs[0].segments_end().offset == Offset(5)).await;
+    };
+    sim(1, DiskFaults::default()).run(test).finished();
+}

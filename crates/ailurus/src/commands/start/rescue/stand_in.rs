@@ -70,7 +70,7 @@ fn copy_end(from: &Path, to: &Path, position: u64) -> io::Result<()> {
 
 fn cannot_copy(to: &Path, error: &io::Error) -> StartError {
     StartError::new(rt::Fatal::System, format!("cannot copy the data directory to {}: {}", to.display(), plain(error)))
-        .hint("a dry run needs room for the journals; TMPDIR says where")
+        .hint("a dry run needs room for the journals and spill files; TMPDIR says where")
 }
 
 impl Drop for StandIn {

@@ -53,6 +53,11 @@ impl ShardLogs {
         self.known.borrow().values().cloned().collect()
     }
 
+    /// Returns the logs with large tails, ordered by replica id.
+    pub(crate) fn large(&self) -> Vec<Rc<Log>> {
+        self.shared.large_tails().into_iter().filter_map(|replica| self.get(replica)).collect()
+    }
+
     /// Adds a log.
     pub(crate) fn add(&self, log: Rc<Log>) {
         let replica = log.id().replica;

@@ -5,12 +5,13 @@
 //! Every log holds a reference to it. It does not know the logs: a log reports by how much its own
 //! numbers changed, and this module adds them up.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Semaphore, Watch};
-use ailurus_model::ShardId;
+use ailurus_model::{ReplicaId, ShardId};
 use ailurus_rt as rt;
 
 use crate::config::StorageConfig;
@@ -47,6 +48,8 @@ pub(crate) struct SharedStorage {
     stalled_bytes: Cell<u64>,
     /// Bytes that can be drained from large tails; see [`SharedStorage::has_full_round`].
     ready_bytes: Cell<u64>,
+    /// The logs with these tails.
+    large: RefCell<BTreeSet<ReplicaId>>,
     /// Notified when a log should be compacted before the next round.
     pub(crate) compact: Notify,
     /// Whether a shared log start has moved, and the records before it are not removed yet.
@@ -80,6 +83,8 @@ pub struct DrainCounts {
     pub bytes: u64,
     /// Bytes written to spill files.
     pub spilled_bytes: u64,
+    /// Number of times all logs were checked for a drain.
+    pub scans: u64,
     /// Number of flushes of a single segment file.
     pub flushes: u64,
     /// Number of flushes of the whole file system, each for many logs at once.
@@ -113,6 +118,7 @@ impl SharedStorage {
             tail_bytes: Cell::new(0),
             stalled_bytes: Cell::new(0),
             ready_bytes: Cell::new(0),
+            large: RefCell::default(),
             compact: Notify::new(),
             start_moved: Watch::new(false),
             drains: Semaphore::new(1),
@@ -189,15 +195,25 @@ impl SharedStorage {
         (self.config.tail_bytes_max / STALLED_SHARE).saturating_sub(self.stalled_bytes.get())
     }
 
-    /// Updates the bytes that can be drained from large tails, after those of one tail changed from
-    /// `before` to `after`.
-    pub(crate) fn ready_changed(&self, before: u64, after: u64) {
+    /// Updates the bytes that can be drained from large tails, after those of `replica` changed
+    /// from `before` to `after`.
+    pub(crate) fn ready_changed(&self, replica: ReplicaId, before: u64, after: u64) {
+        match (before, after) {
+            (_, 0) => _ = self.large.borrow_mut().remove(&replica),
+            (0, _) => _ = self.large.borrow_mut().insert(replica),
+            _ => {}
+        }
         let (held, was_full) = (self.ready_bytes.get(), self.has_full_round());
         assert!(before <= held, "a large tail gives back {before} bytes, but all of them have {held}");
         self.ready_bytes.set(held + after - before);
         if !was_full && self.has_full_round() {
             self.wake_drain();
         }
+    }
+
+    /// Returns the logs with large tails, in ascending order.
+    pub(crate) fn large_tails(&self) -> Vec<ReplicaId> {
+        self.large.borrow().iter().copied().collect()
     }
 
     /// Returns whether the large tails together are worth the flush of a drain.

@@ -7,7 +7,7 @@
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-use ailurus_model::Index;
+use ailurus_model::{Index, ReplicaId};
 use ailurus_rt as rt;
 
 use super::state::{LogState, LogStatus};
@@ -61,6 +61,7 @@ impl TailAccount {
 
 /// Keeps a [`TailAccount`] up to date, and wakes the drain task when a drain becomes due.
 pub(super) struct TailBudget<'a> {
+    replica: ReplicaId,
     account: &'a TailAccount,
     shared: &'a SharedStorage,
     config: &'a RefCell<LogConfig>,
@@ -69,12 +70,13 @@ pub(super) struct TailBudget<'a> {
 
 impl<'a> TailBudget<'a> {
     pub(super) fn new(
+        replica: ReplicaId,
         account: &'a TailAccount,
         shared: &'a SharedStorage,
         config: &'a RefCell<LogConfig>,
         segments: &'a SegmentSet,
     ) -> Self {
-        TailBudget { account, shared, config, segments }
+        TailBudget { replica, account, shared, config, segments }
     }
 
     /// Sets or ends the hold; see [`crate::Log::hold_tail`].
@@ -135,7 +137,7 @@ impl<'a> TailBudget<'a> {
         }
         let ready = self.ready_bytes(state);
         if ready != self.account.ready_bytes.get() {
-            self.shared.ready_changed(self.account.ready_bytes.replace(ready), ready);
+            self.shared.ready_changed(self.replica, self.account.ready_bytes.replace(ready), ready);
         }
     }
 

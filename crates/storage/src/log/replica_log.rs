@@ -525,7 +525,7 @@ impl Log {
     }
 
     pub(super) fn budget(&self) -> TailBudget<'_> {
-        TailBudget::new(&self.account, &self.shared, &self.config, &self.segments)
+        TailBudget::new(self.id().replica, &self.account, &self.shared, &self.config, &self.segments)
     }
 
     pub(super) fn erasure(&self) -> ErasureSchedule<'_> {

@@ -43,13 +43,25 @@ const CROWD: usize = 1024;
 /// Factor by which small tails may then be idle for longer. Their memory is still free within a
 /// minute.
 const SMALL_IDLE_FACTOR: u32 = 6;
+/// With more than [`CROWD`] logs, a check of all of them is followed by this time for each one, in
+/// which only large tails are drained. One busy log would otherwise cause a check for each round.
+const SCAN_PAUSE_PER_LOG: Duration = Duration::from_micros(20);
 
 /// Runs the drain task until it is dropped. There is one such task per shard.
 pub(crate) async fn run(logs: Rc<ShardLogs>) {
     let shared = logs.shared().clone();
+    let mut scan_at = rt::Instant::ZERO;
     loop {
         let turned = shared.journal.turned().notified();
-        let mut worked = move_entries(&shared, &logs.all()).await;
+        let is_scan = rt::now() >= scan_at || needs_small_tails(&shared);
+        let candidates = if is_scan { logs.all() } else { logs.large() };
+        if is_scan {
+            shared.count(|counts| counts.scans += 1);
+            let paused = if candidates.len() > CROWD { candidates.len() as u32 } else { 0 };
+            scan_at = rt::now() + paused * SCAN_PAUSE_PER_LOG;
+        }
+        let mut worked = move_entries(&shared, &candidates).await;
+        drop(candidates);
         spill::remove_unused(&shared).await;
         worked |= make_space(&logs).await;
         if worked {
@@ -58,13 +70,18 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
         }
         // Logs can become due without a notification: an idle tail after some time, and any tail
         // after its commit while the tails are too large.
-        if shared.tail_bytes() > 0 || !shared.spill.is_empty() {
-            let soon = shared.is_pressed() || shared.has_full_round();
+        if !is_scan || shared.tail_bytes() > 0 || !shared.spill.is_empty() {
+            let soon = !is_scan || shared.is_pressed() || shared.has_full_round();
             let _ = rt::timeout(if soon { SOON } else { shared.config.drain_idle / 2 }, turned).await;
         } else {
             turned.await;
         }
     }
+}
+
+/// Returns whether memory or spill files must be freed, and the large tails are not enough for it.
+fn needs_small_tails(shared: &SharedStorage) -> bool {
+    (shared.is_pressed() && !shared.has_full_round()) || shared.spill.emptying().is_some()
 }
 
 /// Spills and drains those of `logs` that are due. Returns false if nothing was moved.
@@ -212,6 +229,7 @@ async fn flush_file_system(
             // This log is flushed separately.
             None => _ = flush_one(one).await,
         }
+        rt::yield_if_needed().await;
     }
     true
 }

@@ -115,3 +115,23 @@ fn thousands_of_slow_logs_write_no_file_for_each_record() {
         assert!(storage.stats().tail_bytes < 200 * elected.len() as u64, "only control entries are left");
     });
 }
+
+#[test]
+fn the_drains_of_a_busy_log_do_not_check_all_idle_logs() {
+    let test = || async {
+        let config = StorageConfig { drain_bytes: 16 << 10, ..StorageConfig::new("/data") };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        for replica in 2..1100 {
+            storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created");
+        }
+        let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
+        let before = storage.stats().drain.scans;
+        for _ in 0..200 {
+            commit(&log, append(&log, 9000)).await;
+        }
+        until(|| storage.stats().tail_bytes == 0).await;
+        let drain = storage.stats().drain;
+        assert!(drain.logs > 20 && drain.scans - before < drain.logs / 2, "{drain:?}");
+    };
+    sim(1, DiskFaults { latency: Duration::from_micros(100), ..DiskFaults::default() }).run(test).finished();
+}

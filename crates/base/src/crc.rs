@@ -5,7 +5,7 @@ use crc_fast::{CrcAlgorithm::Crc32Iscsi, Digest};
 
 /// Returns the checksum of `bytes`.
 pub fn crc32c(bytes: &[u8]) -> u32 {
-    crc32c_append(0, bytes)
+    crc_fast::crc32_iscsi(bytes)
 }
 
 /// Extends a checksum. If `crc` is the checksum of some data, returns the checksum of this data

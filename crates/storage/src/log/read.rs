@@ -130,16 +130,14 @@ impl<'a> LogReader<'a> {
     }
 
     /// Returns the approximate size in bytes of the batches that a read of `from..below` would
-    /// find. The number may be a little too high for the growing segment, and closed segments count
-    /// completely. This is cheap and precise enough to decide whether a fetch waits.
+    /// find. The number may be a little too high, and closed segments count completely.
+    /// This is cheap and precise enough to decide whether a fetch waits.
     pub fn bytes_between(self, from: Offset, below: Offset) -> u64 {
         let state = self.log.state();
         let drained =
             if from < state.segments_end().offset.min(below) { self.log.segments().bytes_from(from) } else { 0 };
         let spilled = if from < below { bytes_of(state.spilled.extents_from(from)) } else { 0 };
-        let entries = state.tail.entries().iter().skip(state.tail.place_of(from));
-        let batches = entries.take_while(|entry| entry.end_offset <= below).filter_map(|entry| entry.batch());
-        drained + spilled + batches.map(|batch| batch.len() as u64).sum::<u64>()
+        drained + spilled + state.tail.payload_between(from, below)
     }
 
     /// Returns the first readable record below `below` whose timestamp is `timestamp` or later.

@@ -305,6 +305,16 @@ impl Tail {
         }
     }
 
+    /// Returns the size of the payloads of the entries that end after `from` and not after `below`.
+    pub(crate) fn payload_between(&self, from: Offset, below: Offset) -> u64 {
+        let (first, end) = (self.place_of(from), self.place_of(below));
+        if first >= end {
+            return 0;
+        }
+        let (front, back) = (&self.entries[first], &self.entries[end - 1]);
+        back.cost_until_end - front.cost_until_end + front.cost() - (end - first) as u64 * ENTRY_OVERHEAD
+    }
+
     /// Returns the bytes that the entries after `index` will take in a segment.
     pub(crate) fn encoded_len_after(&self, index: Index) -> u64 {
         let count = self.entries.len() - self.entries.partition_point(|entry| entry.last <= index);

@@ -234,11 +234,17 @@ fn batch_header(payload: &[u8], len: u32) -> Result<BatchHeader, FrameFault> {
 }
 
 fn header_crc(header: &[u8; FRAME_HEADER_LEN], covered: &[u8], seal: Seal) -> u32 {
-    let mut crc = crc::crc32c(&seal.replica.0.to_le_bytes());
-    crc = crc::crc32c_append(crc, &seal.salt.to_le_bytes());
-    crc = crc::crc32c_append(crc, &header[0..4]);
-    crc = crc::crc32c_append(crc, &header[8..]);
-    crc::crc32c_append(crc, covered)
+    const FIXED: usize = 16 + FRAME_HEADER_LEN - 4;
+    // Copying the pieces together costs less than a call for each one.
+    let (front, rest) = covered.split_at(covered.len().min(BATCH_BYTES_COVERED));
+    let mut bytes = [0; FIXED + BATCH_BYTES_COVERED];
+    bytes[..8].copy_from_slice(&seal.replica.0.to_le_bytes());
+    bytes[8..16].copy_from_slice(&seal.salt.to_le_bytes());
+    bytes[16..20].copy_from_slice(&header[..4]);
+    bytes[20..FIXED].copy_from_slice(&header[8..]);
+    bytes[FIXED..FIXED + front.len()].copy_from_slice(front);
+    let crc = crc::crc32c(&bytes[..FIXED + front.len()]);
+    if rest.is_empty() { crc } else { crc::crc32c_append(crc, rest) }
 }
 
 impl SegmentFrame {

@@ -19,6 +19,9 @@ use super::walker::{FrameOrDamage, StoredFrame, Walker};
 use crate::segment::SegmentError;
 use crate::segment::format::frame::{FrameHeader, SegmentFrame};
 
+/// Consecutive small batches of this many bytes are taken in one step, and share a row of the index.
+const STEP_BYTES: u64 = 16 << 10;
+
 /// The result of [`SegmentReader::read`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SegmentRead {
@@ -179,6 +182,12 @@ impl SegmentReader {
             }
             let (base, end) = (walked.header.offset, walked.header.end().offset);
             batches.push(CachedBatch { base, end, bytes: walked.payload });
+            let step_end = walker.position() + STEP_BYTES;
+            while walker.position() < step_end
+                && let Some(StoredFrame { header, payload, .. }) = walker.next_checked()
+            {
+                batches.push(CachedBatch { base: header.offset, end: header.end().offset, bytes: payload });
+            }
             position = walker.position();
             ailurus_rt::yield_if_needed().await;
         }

@@ -111,6 +111,24 @@ impl Walker {
         FrameHeader::parse(here, self.walk.seal).is_ok_and(|header| header.frame_len() <= here.len() as u64)
     }
 
+    /// Returns the next frame if it is a valid batch in memory that follows a checked batch.
+    /// Otherwise changes nothing, so that [`Walker::meet`] judges the frame.
+    pub(crate) fn next_checked(&mut self) -> Option<StoredFrame> {
+        let (here, position) = (self.here(), self.walk.position);
+        if self.last.is_some() || position >= self.walk.limit {
+            return None;
+        }
+        let header = FrameHeader::parse(here, self.walk.seal).ok()?;
+        let payload = here.get(FRAME_HEADER_LEN..header.frame_len() as usize)?;
+        if header.batch.is_none() || !self.follows(&header) || !header.payload_ok(payload) {
+            return None;
+        }
+        let (payload, end) = (self.piece.slice_ref(payload), header.end());
+        self.walk.position += header.frame_len();
+        (self.walk.from, self.walk.span.from) = (Some(end), end.offset);
+        Some(StoredFrame { header, position, payload })
+    }
+
     /// Returns the next frame, or an error if there is no valid frame at the position.
     pub(crate) async fn next(&mut self) -> Result<Option<StoredFrame>, SegmentError> {
         match self.step().await? {

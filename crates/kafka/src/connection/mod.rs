@@ -43,7 +43,7 @@ use std::net::IpAddr;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, oneshot};
@@ -78,6 +78,9 @@ const UNANSWERED_MAX: usize = 8 << 20;
 /// When this many bytes of responses are ready but not sent, the connection does not read its next
 /// request.
 const UNSENT_MAX: usize = 1 << 20;
+
+/// Responses to produce requests that are ready join a send until it has this many buffers.
+const JOINED_PARTS_MAX: usize = 16;
 
 /// After the client has closed its sending direction, some part of a response must be sent at least
 /// this often. Otherwise the connection is closed, because the broker cannot distinguish this
@@ -153,10 +156,27 @@ impl Replies {
             return None;
         }
         let answer = poll_fn(|context| self.poll_first(context)).await;
+        self.remove_first();
+        Some(answer)
+    }
+
+    /// Removes the first response if it is ready and answers a produce request. Other requests may
+    /// wait until the responses before them are sent.
+    fn take_produced(&self) -> Option<Answer> {
+        let polled = {
+            let mut queue = self.queue.borrow_mut();
+            let first = queue.front_mut().filter(|first| first.produced > 0)?;
+            Pin::new(&mut first.task).poll(&mut Context::from_waker(Waker::noop()))
+        };
+        let Poll::Ready(answer) = polled else { return None };
+        self.remove_first();
+        Some(answer)
+    }
+
+    fn remove_first(&self) {
         let answered = self.queue.borrow_mut().pop_front().map_or(0, |reply| reply.produced);
         self.unanswered.set(self.unanswered.get() - answered);
         self.changed.notify_all();
-        Some(answer)
     }
 
     fn poll_first(&self, context: &mut Context<'_>) -> Poll<Answer> {
@@ -364,18 +384,32 @@ async fn answer(replies: Rc<Replies>, request: RequestContext) -> Answer {
 /// Sends responses, and returns `tx` after the last one.
 async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) -> Option<ConnTx> {
     loop {
-        let Some(answer) = replies.first().await else { return Some(tx) };
-        let bytes = answer.len();
-        let (parts, held) = match answer {
-            Answer::Send(parts, held) => (parts, held),
-            Answer::Silence => continue,
-            Answer::Close => break,
-        };
-        let written = liveness.sending(!held.is_empty(), tx.write(parts)).await;
-        drop(held);
-        replies.unsent.set(replies.unsent.get() - bytes);
-        replies.changed.notify_all();
-        if written.is_err() {
+        let mut next = replies.first().await;
+        if next.is_none() {
+            return Some(tx);
+        }
+        let (mut bytes, mut parts, mut held, mut closes) = (0, Vec::new(), Vec::new(), false);
+        // One commit completes several produce requests, and a send costs more than their responses.
+        while let Some(answer) = next {
+            bytes += answer.len();
+            match answer {
+                Answer::Send(first, memory) if parts.is_empty() => (parts, held) = (first, memory),
+                Answer::Send(more, memory) => {
+                    parts.extend(more);
+                    held.extend(memory);
+                }
+                Answer::Silence => {}
+                Answer::Close => closes = true,
+            }
+            next = if closes || parts.len() >= JOINED_PARTS_MAX { None } else { replies.take_produced() };
+        }
+        if !parts.is_empty() {
+            closes |= liveness.sending(!held.is_empty(), tx.write(parts)).await.is_err();
+            drop(held);
+            replies.unsent.set(replies.unsent.get() - bytes);
+            replies.changed.notify_all();
+        }
+        if closes {
             break;
         }
     }

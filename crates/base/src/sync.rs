@@ -250,14 +250,15 @@ impl Semaphore {
 
     /// Returns the number of waiting requests.
     pub fn waiting(&self) -> usize {
-        self.state.borrow().queue.iter().filter(|waiter| !waiter.granted).count()
+        let state = self.state.borrow();
+        state.queue.len() - state.granted()
     }
 
     /// Takes `units` immediately. Returns `None` if they are not free or if other requests are
     /// already waiting.
     pub fn try_acquire(self: &Rc<Self>, units: u64) -> Option<Units> {
         let mut state = self.state.borrow_mut();
-        if state.free < units || state.queue.iter().any(|waiter| !waiter.granted) {
+        if state.free < units || state.queue.back().is_some_and(|waiter| !waiter.granted) {
             return None;
         }
         state.free -= units;
@@ -283,8 +284,13 @@ impl Semaphore {
 }
 
 impl SemaphoreState {
+    /// Returns the number of waiters that have their units. They are the first ones in the queue.
+    fn granted(&self) -> usize {
+        self.queue.partition_point(|waiter| waiter.granted)
+    }
+
     fn grant(&mut self) {
-        for waiter in self.queue.iter_mut().filter(|waiter| !waiter.granted) {
+        for waiter in self.queue.range_mut(self.granted()..) {
             if self.free < waiter.units {
                 break;
             }

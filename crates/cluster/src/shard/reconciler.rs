@@ -256,15 +256,11 @@ impl Reconciler {
         }
         if broker {
             self.configure_cleaning();
+            return self.partitions().iter().for_each(|partition| self.configure(partition));
         }
-        if !broker && topics.is_empty() {
-            return;
-        }
-        for partition in self.partitions() {
-            if broker || topics.contains(&partition.id().topic) {
-                self.configure(&partition);
-            }
-        }
+        let state = self.view.state();
+        let ids = topics.into_iter().filter_map(|id| state.topic_by_id(id)).flat_map(|topic| topic.iter());
+        ids.filter_map(|(id, _)| self.partition(id)).for_each(|partition| self.configure(&partition));
     }
 
     fn configure_cleaning(&self) {

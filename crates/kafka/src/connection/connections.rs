@@ -33,7 +33,11 @@ pub(crate) struct RegisteredConnection {
 impl Drop for RegisteredConnection {
     fn drop(&mut self) {
         self.connections.count.set(self.connections.count.get() - 1);
-        self.connections.open.borrow_mut().retain(|liveness| liveness.strong_count() > 0);
+        // Removing each one at once would take quadratic time when many clients leave together.
+        let mut open = self.connections.open.borrow_mut();
+        if open.len() > 2 * self.connections.count.get() {
+            open.retain(|liveness| liveness.strong_count() > 0);
+        }
     }
 }
 

@@ -28,7 +28,7 @@ use self::clients::{lag, quotas, telemetry};
 use self::process::{proc_file, process_families};
 use self::security::{acls, audit, certificates, listeners, sasl};
 use self::shard::runtime::{disk_families, reactor_families, waiting_families};
-use self::shard::storage::{scrub_families, storage_families};
+use self::shard::storage::{journal_families, log_families, scrub_families};
 use self::shard::topics::{damage_family, topic_families, transaction_families};
 use self::shard::{ShardMetrics, ask_shard};
 use crate::admin::gather::gather;
@@ -81,7 +81,8 @@ fn shard_families(shards: Vec<ShardMetrics>) -> Vec<Family> {
     families.extend(reactor_families(&shards));
     families.extend(waiting_families(&shards));
     families.extend(disk_families(&shards));
-    families.extend(storage_families(&shards));
+    families.extend(journal_families(&shards));
+    families.extend(log_families(&shards));
     families.extend(scrub_families(&shards));
     families.push(damage_family(&shards));
     families

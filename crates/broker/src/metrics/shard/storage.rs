@@ -4,7 +4,7 @@ use ailurus_admin::Family;
 
 use super::{ShardMetrics, counters, gauges};
 
-pub(crate) fn storage_families(shards: &[ShardMetrics]) -> Vec<Family> {
+pub(crate) fn journal_families(shards: &[ShardMetrics]) -> Vec<Family> {
     vec![
         counters(shards, "ailurus_journal_commits_total", "Commits written to the journal.", |s| {
             s.storage.journal.commits
@@ -32,6 +32,11 @@ pub(crate) fn storage_families(shards: &[ShardMetrics]) -> Vec<Family> {
         gauges(shards, "ailurus_journal_live_files", "Journal files that hold part of the journal.", |s| {
             s.storage.journal.live_files as f64
         }),
+    ]
+}
+
+pub(crate) fn log_families(shards: &[ShardMetrics]) -> Vec<Family> {
+    vec![
         counters(
             shards,
             "ailurus_drains_total",

@@ -67,8 +67,8 @@ async fn spill_files() -> Vec<PathBuf> {
     all.filter(|path| path.extension().is_some_and(|extension| extension == "spill")).collect()
 }
 
-/// Returns the bytes per drain, and the largest size of the spill files, while 400 logs get 14 MB in
-/// turns.
+/// Returns the bytes per drain, and the largest size of the spill files, while 400 logs get 14 MB
+/// in turns.
 fn bytes_per_drain(level: FormatLevel) -> (u64, u64) {
     let measure = move || async move {
         let config = StorageConfig {
@@ -231,7 +231,9 @@ fn a_spill_file_outlasts_the_checkpoints_that_list_it() {
             sim.plant("remove a spill file before its checkpoints are durable");
         }
         let empty = || async {
-            let (_dir, storage, _) = open_with(config()).await.expect("it opens");
+            // The files are too many. An erasure would flush the journal by itself.
+            let config = StorageConfig { spill_files_max: 1, erase_within_min: Duration::from_secs(3600), ..config() };
+            let (_dir, storage, _) = open_with(config).await.expect("it opens");
             until(|| storage.stats().spill_file_bytes == 0).await;
         };
         sim.run(empty).finished();

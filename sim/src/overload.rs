@@ -97,8 +97,8 @@ fn until(stage: &mut Stage, what: &str, holds: fn(&mut Stage) -> Result<bool, St
     Ok(())
 }
 
-/// Runs the world for a while, and returns whether each broker has handled fewer rows than there are
-/// partitions.
+/// Runs the world for a while, and returns whether each broker has handled fewer rows than there
+/// are partitions.
 fn is_calm(stage: &mut Stage) -> Result<bool, String> {
     let rows = |stage: &Stage| -> Vec<u64> {
         stage.clusters[0].brokers.iter().map(|broker| stage.world.work_done(broker.machine)).collect()

@@ -102,9 +102,9 @@ impl Rpc {
         Peer::new(self.core.clone(), Destination::Address(address), ShardId(0))
     }
 
-    /// Waits until `connection` ends, and returns whether the process of the other broker has ended:
-    /// its machine has closed or reset the connection, and then refuses a new one. The end of a
-    /// connection alone does not show this.
+    /// Waits until `connection` ends, and returns whether the process of the other broker has
+    /// ended: its machine has closed or reset the connection, and then refuses a new one. The end
+    /// of a connection alone does not show this.
     pub async fn ends_with_process(&self, connection: &Connection) -> bool {
         let is_cut = matches!(connection.until_ended().await, CloseReason::Closed | CloseReason::Lost(_));
         let Some(node) = connection.remote().broker.node.filter(|_| is_cut) else { return false };

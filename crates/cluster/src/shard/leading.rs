@@ -49,7 +49,8 @@ struct Transfers {
 }
 
 impl Transfers {
-    /// Returns whether the transfer of `partition` may begin in this check, and defers it otherwise.
+    /// Returns whether the transfer of `partition` may begin in this check, and defers it
+    /// otherwise.
     fn admit(&mut self, partition: TopicIdPartition) -> bool {
         if self.allowed == 0 {
             self.deferred.insert(partition);

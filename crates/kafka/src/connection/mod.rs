@@ -389,7 +389,8 @@ async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) -> 
             return Some(tx);
         }
         let (mut bytes, mut parts, mut held, mut closes) = (0, Vec::new(), Vec::new(), false);
-        // One commit completes several produce requests, and a send costs more than their responses.
+        // One commit completes several produce requests, and a send costs more than their
+        // responses.
         while let Some(answer) = next {
             bytes += answer.len();
             match answer {

@@ -169,8 +169,8 @@ impl ShardLinks {
         }
     }
 
-    /// Sends pulses in the middle of a round that is late. Otherwise the quiescent replicas of other
-    /// shards would resume, and add to the load of this one.
+    /// Sends pulses in the middle of a round that is late. Otherwise the quiescent replicas of
+    /// other shards would resume, and add to the load of this one.
     pub(crate) fn send_overdue_pulses(&self) {
         if self.pulsed_at.get().elapsed() > self.config.round_interval * 3 / 2 {
             self.send_pulses();

@@ -76,8 +76,9 @@ impl Pulses {
         if pulse.confirmed > 0 {
             self.delay = self.delay.max(now.saturating_sub(pulse.confirmed));
         }
-        // A time after `now` is from before a reboot of this machine. Like the answer to a heartbeat,
-        // a confirmation counts from its arrival, so that a delay alone resumes no replica.
+        // A time after `now` is from before a reboot of this machine. Like the answer to a
+        // heartbeat, a confirmation counts from its arrival, so that a delay alone resumes no
+        // replica.
         if (self.answered + 1..=now).contains(&pulse.confirmed) {
             (self.leading.confirmed_at, self.answered) = (now, pulse.confirmed);
         }

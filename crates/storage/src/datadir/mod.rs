@@ -451,7 +451,8 @@ async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), Sto
 }
 
 /// Moves the spilled entries of one log to its segments, because the spill files of all shards are
-/// deleted with the journals. For these journals, this is like a drain that a crash has interrupted.
+/// deleted with the journals. For these journals, this is like a drain that a crash has
+/// interrupted.
 async fn drain_extents(
     config: &StorageConfig,
     shard: &Rc<SegmentShard>,

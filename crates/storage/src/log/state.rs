@@ -52,7 +52,8 @@ pub(super) struct LogState {
     pub(super) end_offset: Offset,
     pub(super) tail: Tail,
     pub(super) spilled: Spilled,
-    /// Approximate time at which the oldest entry after the segments was appended, in ms since 1970.
+    /// Approximate time at which the oldest entry after the segments was appended, in ms since
+    /// 1970.
     pub(super) tail_since_ms: i64,
     /// The last index that was durable before the latest flush of the log. If it is not committed,
     /// the commits lag behind the disk, and the log is stalled.
@@ -190,8 +191,8 @@ impl LogState {
         self.spilled.is_empty() && (self.drop_from_tail(end) || had_extents)
     }
 
-    /// Records that the first entries of the tail are flushed in `extent`, and removes them. Records
-    /// without a timestamp count as those of `now_ms`.
+    /// Records that the first entries of the tail are flushed in `extent`, and removes them.
+    /// Records without a timestamp count as those of `now_ms`.
     pub(super) fn on_spilled(&mut self, extent: HeldExtent, now_ms: i64) {
         let entries = self.tail.entries().iter().take_while(|entry| entry.last < extent.extent.end_index);
         let batches = entries.clone().filter(|entry| entry.batch().is_some());

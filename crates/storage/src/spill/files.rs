@@ -194,8 +194,8 @@ impl SpillFiles {
         self.files.borrow().values().filter(|file| Rc::strong_count(file) == 1).map(|file| file.number).collect()
     }
 
-    /// Removes a file that no checkpoint has listed, or that was [unused](SpillFiles::unused) before
-    /// the journal's last flush.
+    /// Removes a file that no checkpoint has listed, or that was [unused](SpillFiles::unused)
+    /// before the journal's last flush.
     ///
     /// # Errors
     /// An error of the disk. The call can be repeated.

@@ -62,7 +62,8 @@ pub(crate) async fn read_extents(
             result.map_err(SegmentError::io("read", &extents[read.places[0]].file.path))?;
             for place in &read.places {
                 let Range { start, end } = range_of(&extents[*place]);
-                // The bytes after the end of a file that is too short are missing, and decoding fails.
+                // The bytes after the end of a file that is too short are missing, and decoding
+                // fails.
                 let bytes = buffer.get((start - read.blocks.start) as usize..(end - read.blocks.start) as usize);
                 found[*place] = Bytes::copy_from_slice(bytes.unwrap_or_default());
             }

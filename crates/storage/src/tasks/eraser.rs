@@ -129,7 +129,8 @@ async fn erase_commits(logs: &ShardLogs, mut commit: u64) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Lets the drain task empty and remove the spill files with entries of the commits before `commit`.
+/// Lets the drain task empty and remove the spill files with entries of the commits before
+/// `commit`.
 fn erase_spilled(shared: &SharedStorage, commit: u64) {
     shared.spill.erase_commits(commit);
     if !shared.spill.is_empty() {

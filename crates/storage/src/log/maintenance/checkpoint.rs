@@ -113,9 +113,9 @@ impl<'a> Checkpointer<'a> {
         Ok(())
     }
 
-    /// Writes a checkpoint that repeats the segments of the previous one. This is for a log that has spilled
-    /// entries, and for a failed log, whose state the journal must keep until its files are
-    /// repaired.
+    /// Writes a checkpoint that repeats the segments of the previous one. This is for a log that
+    /// has spilled entries, and for a failed log, whose state the journal must keep until its files
+    /// are repaired.
     pub(crate) fn repeat_checkpoint(self) {
         let last = self.log.state().journal.last_checkpoint().clone();
         self.write_checkpoint(last);

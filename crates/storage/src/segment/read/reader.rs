@@ -19,7 +19,8 @@ use super::walker::{FrameOrDamage, StoredFrame, Walker};
 use crate::segment::SegmentError;
 use crate::segment::format::frame::{FrameHeader, SegmentFrame};
 
-/// Consecutive small batches of this many bytes are taken in one step, and share a row of the index.
+/// Consecutive small batches of this many bytes are taken in one step, and share a row of the
+/// index.
 const STEP_BYTES: u64 = 16 << 10;
 
 /// The result of [`SegmentReader::read`].

@@ -59,7 +59,8 @@ impl<'a> EarlyFrames<'a> {
         self.files.try_lock().is_some() && self.files.list().growing().and_then(Growing::early).is_none()
     }
 
-    /// Returns whether frames of `bytes` bytes can follow before the growing segment must be closed.
+    /// Returns whether frames of `bytes` bytes can follow before the growing segment must be
+    /// closed.
     pub(crate) fn fits(&self, bytes: u64) -> bool {
         let list = self.files.list();
         let early = list.growing().map_or(0, |growing| growing.written_bytes() - growing.summary().bytes);

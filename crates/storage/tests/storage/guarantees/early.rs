@@ -50,8 +50,8 @@ async fn segment_path() -> PathBuf {
     dir.join(&names[0].name)
 }
 
-/// Returns the bytes that the journal has written per byte of batches, while each of 16 logs appends
-/// `count` batches of `len` bytes to each commit.
+/// Returns the bytes that the journal has written per byte of batches, while each of 16 logs
+/// appends `count` batches of `len` bytes to each commit.
 fn journaled_share(level: FormatLevel, len: usize, count: usize) -> f64 {
     let measure = move || async move {
         let config = StorageConfig::new("/data");

@@ -38,4 +38,4 @@ pub const TRANSACTION_BUGS: [(&str, u64); 6] = [
 ];
 
 /// Like [`BUGS`], for a cluster under [overload](crate::overload).
-pub const OVERLOAD_BUGS: [(&str, u64); 1] = [("resume for an answer that is late", 4)];
+pub const OVERLOAD_BUGS: [(&str, u64); 1] = [("begin rounds however much they cost", 4)];

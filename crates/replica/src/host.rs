@@ -40,6 +40,10 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Number of replicas whose timers are checked before other tasks may run.
 const TIMERS_PER_STEP: usize = 256;
+/// On a crowded shard, a round lasts at least this many times the work of its timers. Receiving and
+/// answering the heartbeats takes three times that work. If the next round began earlier, the rows
+/// would queue up until their leaders counted as failed.
+const ROUND_WORK_FACTOR: u32 = 8;
 
 /// Number of warnings of one kind that are logged in a minute.
 const WARNINGS_MAX: u64 = 5;
@@ -293,12 +297,17 @@ impl OpenReplicas {
     }
 
     /// Calls `visit` for the open replicas among `ids`, and lets other tasks run in between.
-    async fn visit(&self, links: &ShardLinks, ids: Vec<ReplicaId>, mut visit: impl FnMut(Rc<Replica>)) {
+    /// Returns the time that the calls have taken.
+    async fn visit(&self, links: &ShardLinks, ids: Vec<ReplicaId>, mut visit: impl FnMut(Rc<Replica>)) -> Duration {
+        let mut work = Duration::ZERO;
         for step in ids.chunks(TIMERS_PER_STEP) {
+            let begun = rt::now();
             step.iter().filter_map(|id| self.get(*id)).for_each(&mut visit);
+            work += begun.elapsed();
             links.send_overdue_pulses();
             rt::yield_if_needed().await;
         }
+        work
     }
 
     /// Tells the followers of the brokers that have ended.
@@ -317,11 +326,12 @@ impl OpenReplicas {
     }
 
     /// Passes the time to all active replicas, except those whose election is due before
-    /// `next_round`. Returns the elections of this round, ordered by their times.
+    /// `next_round`. Returns the elections of this round, ordered by their times, and the time
+    /// that the timers have taken.
     ///
     /// The elections that have waited longest are chosen. One that fails is due again after its
     /// timeout, and so waits behind all others.
-    async fn begin_round(&self, links: &ShardLinks, next_round: u64) -> Vec<(u64, ReplicaId)> {
+    async fn begin_round(&self, links: &ShardLinks, next_round: u64) -> (Vec<(u64, ReplicaId)>, Duration) {
         let unconfirmed = links.unconfirmed(links.clock.now());
         self.visit(links, unconfirmed, |replica| replica.consensus().on_unconfirmed(links.clock.now())).await;
         let (mut elections, active) = (Vec::new(), links.activity.borrow().active());
@@ -334,12 +344,18 @@ impl OpenReplicas {
                 _ => replica.on_time(now),
             }
         };
-        self.visit(links, active, pass_time).await;
+        let mut work = self.visit(links, active, pass_time).await;
         links.end_round(self.urgent.get());
+        if links.is_crowded() {
+            // The links take their rows meanwhile.
+            let begun = rt::now();
+            rt::yield_now().await;
+            work += begun.elapsed();
+        }
         elections.sort_unstable_by_key(|(due, id)| (Some(*id) != self.urgent.get(), *due, *id));
         elections.truncate(links.elections_allowed());
         elections.sort_unstable();
-        elections
+        (elections, work)
     }
 }
 
@@ -352,10 +368,12 @@ fn if_open(replica: &Weak<Replica>) -> Option<Rc<Replica>> {
 async fn run_timers(replicas: Rc<OpenReplicas>, links: Rc<ShardLinks>) {
     links.is_used.until(|is_used| is_used).await;
     let interval = links.config.options().round_interval;
+    let mut last_work = Duration::ZERO;
     loop {
         replicas.tell_followers(&links).await;
-        let next_round = links.clock.begin_round(interval);
-        for (due, id) in replicas.begin_round(&links, next_round).await {
+        let (next_round, begun) = (links.clock.begin_round(interval), rt::now());
+        let (elections, work) = replicas.begin_round(&links, next_round).await;
+        for (due, id) in elections {
             if !replicas.sleep_until(&links, due).await {
                 break;
             }
@@ -365,6 +383,11 @@ async fn run_timers(replicas: Rc<OpenReplicas>, links: Rc<ShardLinks>) {
             rt::yield_if_needed().await;
         }
         replicas.sleep_until(&links, next_round).await;
+        // A single slow round may have met a pause of the process.
+        let lasting_work = std::mem::replace(&mut last_work, work).min(work);
+        if links.is_crowded() && !rt::planted!("begin rounds however much they cost") {
+            links.pulse_until(begun + ROUND_WORK_FACTOR * lasting_work).await;
+        }
     }
 }
 

@@ -99,10 +99,7 @@ impl Consensus {
     ) -> bool {
         let (RowBody::Core(body, _), core) = (body, self.core()) else { return false };
         let is_known = |route: &Route| !route.is_absent.get() && route.link.to == sender.1;
-        let is_late_answer = || {
-            let is_present = self.routes.borrow().get(sender.0).is_some_and(is_known);
-            term == core.term() && is_present && !rt::planted!("resume for an answer that is late")
-        };
+        let is_late_answer = || term == core.term() && self.routes.borrow().get(sender.0).is_some_and(is_known);
         match body {
             // The replicas of a broker that returns ask for pre-votes, until their leaders answer.
             MessageBody::RequestPreVote { .. } => {

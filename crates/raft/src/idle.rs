@@ -22,7 +22,9 @@ impl Raft {
         match &self.role {
             RaftRole::Follower => is_complete && self.leader.is_some(),
             RaftRole::Leader(leadership) if is_complete && leadership.round > leadership.changed_in => {
-                let knows_all = |peer: &FollowerProgress| peer.flushed == last && peer.round > leadership.changed_in;
+                let knows_all = |peer: &FollowerProgress| {
+                    peer.is_found && peer.flushed == last && peer.round > leadership.changed_in
+                };
                 let has_no_task = leadership.transfer.is_none() && leadership.reads.first().is_none();
                 let mut present = leadership.peers.iter().filter(|(member, _)| !self.is_absent(*member, now));
                 has_no_task && present.all(|(_, peer)| knows_all(peer)) && self.hears_majority(now)
@@ -31,8 +33,9 @@ impl Raft {
         }
     }
 
-    /// Returns whether this replica is [settled](Raft::is_settled). A leader must have been so for
-    /// several rounds, and the members that are not absent must have answered the last one.
+    /// Returns whether this replica is [settled](Raft::is_settled). A leader must have had no
+    /// change for several rounds, and the members that are not absent must have answered the last
+    /// one.
     pub fn is_idle(&self, now: u64) -> bool {
         let RaftRole::Leader(leadership) = &self.role else { return self.is_settled(now) };
         let answers = |peer: &FollowerProgress| now < peer.heard_at + 2 * self.options.round_interval;

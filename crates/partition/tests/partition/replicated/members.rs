@@ -90,3 +90,16 @@ fn a_follower_whose_disk_has_gone_back_gets_its_entries_again() {
     assert_eq!(cluster.agreed(0).records.len(), 30);
     assert!(cluster.has_reached("a follower has lost flushed entries"));
 }
+
+#[test]
+fn a_leader_on_a_crowded_shard_stays_active_for_a_follower_whose_disk_has_gone_back() {
+    let replica =
+        ailurus_replica::ReplicationConfig { crowded_replicas: 0, ..ailurus_replica::ReplicationConfig::tiny() };
+    let mut cluster = Cluster::new(1, Setup { replica, ..Setup::new(Net::ByHand) });
+    cluster.produce(0, (0..30).map(Batch::plain));
+    cluster.run_for(3 * SECOND);
+    cluster.crash(2);
+    cluster.world.replace_disk(cluster.machine(2));
+    cluster.start(2);
+    assert_eq!(cluster.agreed(0).records.len(), 30);
+}

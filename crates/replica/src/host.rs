@@ -170,6 +170,11 @@ impl ReplicaHost {
         self.links.elections_allowed()
     }
 
+    /// Returns the highest value of [`ReplicaHost::elections_allowed`].
+    pub fn elections_max(&self) -> usize {
+        self.links.config.elections_max
+    }
+
     /// Lets the replicas whose leaders are on `broker` begin elections without waiting for their
     /// timeouts, because its process has ended.
     pub fn on_broker_ended(&self, broker: NodeId) {
@@ -321,8 +326,26 @@ impl OpenReplicas {
 
     /// Waits until `time`. Returns false as soon as a broker has ended.
     async fn sleep_until(&self, links: &ShardLinks, time: u64) -> bool {
+        self.sleep(links.clock.duration_until(time)).await
+    }
+
+    async fn sleep(&self, duration: Duration) -> bool {
         let has_ended = self.more_ended.until(|| (!self.ended.borrow().is_empty()).then_some(()));
-        rt::timeout(links.clock.duration_until(time), has_ended).await.is_err()
+        rt::timeout(duration, has_ended).await.is_err()
+    }
+
+    /// Delays the next round until `end`, or until a broker has ended. The pulses and the
+    /// heartbeats of the urgent replica keep their interval.
+    async fn lengthen_round(&self, links: &ShardLinks, end: rt::Instant) {
+        while rt::now() < end {
+            links.send_pulses();
+            if let Some(urgent) = self.urgent.get().and_then(|id| self.get(id)) {
+                urgent.consensus().send_heartbeats();
+            }
+            if !self.sleep(links.config.round_interval.min(end - rt::now())).await {
+                return;
+            }
+        }
     }
 
     /// Passes the time to all active replicas, except those whose election is due before
@@ -347,7 +370,7 @@ impl OpenReplicas {
         let mut work = self.visit(links, active, pass_time).await;
         links.end_round(self.urgent.get());
         if links.is_crowded() {
-            // The links take their rows meanwhile.
+            // The links send their rows during this yield, which counts as work of the round.
             let begun = rt::now();
             rt::yield_now().await;
             work += begun.elapsed();
@@ -386,7 +409,7 @@ async fn run_timers(replicas: Rc<OpenReplicas>, links: Rc<ShardLinks>) {
         // A single slow round may have met a pause of the process.
         let lasting_work = std::mem::replace(&mut last_work, work).min(work);
         if links.is_crowded() && !rt::planted!("begin rounds however much they cost") {
-            links.pulse_until(begun + ROUND_WORK_FACTOR * lasting_work).await;
+            replicas.lengthen_round(&links, begun + ROUND_WORK_FACTOR * lasting_work).await;
         }
     }
 }

@@ -14,7 +14,7 @@ pub(crate) struct WakePace {
 }
 
 impl WakePace {
-    /// Returns the pace for the next round: a quarter after late answers, and otherwise the double.
+    /// Returns the pace for the next round: divided by four after late answers, otherwise doubled.
     pub(crate) fn next(self, were_answers_late: bool) -> WakePace {
         let halvings = if were_answers_late { self.halvings + 2 } else { self.halvings.saturating_sub(1) };
         WakePace { halvings: halvings.min(HALVINGS_MAX) }

@@ -85,15 +85,17 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
         }
         let since = std::mem::replace(&mut checked_at, rt::now());
         let partitions = partitions_to_check(&cluster, since, std::mem::take(&mut transfers.deferred));
-        transfers.allowed = cluster.host().elections_allowed();
+        // A stop has a time limit for handing over all leaderships.
+        let is_stopping = cluster.view().own_presence() == Presence::Stopping;
+        transfers.allowed =
+            if is_stopping { cluster.host().elections_max() } else { cluster.host().elections_allowed() };
         for partition in partitions.iter().filter(|partition| partition.is_leader()) {
             is_done &= lead_partition(&cluster, partition, &mut transfers);
             rt::yield_if_needed().await;
         }
         cluster.reconciler().report_in_steps(&partitions).await;
         if !is_done || rt::timeout(INTERVAL, changed).await.is_ok() {
-            // A stop has a time limit for handing over all leaderships.
-            let pause_max = if cluster.view().own_presence() == Presence::Stopping { INTERVAL_MIN } else { INTERVAL };
+            let pause_max = if is_stopping { INTERVAL_MIN } else { INTERVAL };
             rt::sleep_coarse((PAUSE_PER_PARTITION * partitions.len() as u32).clamp(INTERVAL_MIN, pause_max)).await;
         }
     }

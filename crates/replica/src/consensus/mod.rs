@@ -291,6 +291,16 @@ impl Consensus {
         self.take_at(now, RaftEvent::Time, &[])
     }
 
+    /// Tells the other members between two rounds that this replica still leads, if it is active.
+    pub(crate) fn send_heartbeats(&self) {
+        if self.mode.get() == CoreMode::Running && self.is_elected() && !self.is_quiescent() {
+            let core = self.core();
+            for member in core.members().iter().filter(|member| *member != self.own.replica) {
+                self.send(member, core.term(), RowBody::Core(MessageBody::Heartbeat, Vec::new()));
+            }
+        }
+    }
+
     /// Ends the wait for the leader if it is on `broker`, whose process has ended.
     pub(crate) fn on_broker_ended(&self, now: u64, broker: NodeId) {
         let leader = self.core().leader().and_then(|leader| self.endpoint(leader));

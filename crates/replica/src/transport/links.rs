@@ -177,15 +177,8 @@ impl ShardLinks {
         }
     }
 
-    /// Waits until `time`, and sends pulses meanwhile as if there were rounds.
-    pub(crate) async fn pulse_until(&self, time: rt::Instant) {
-        while rt::now() < time {
-            self.send_pulses();
-            rt::sleep(self.config.round_interval.min(time - rt::now())).await;
-        }
-    }
-
-    fn send_pulses(&self) {
+    /// Sends a pulse on each link that has quiescent pairs.
+    pub(crate) fn send_pulses(&self) {
         self.pulsed_at.set(rt::now());
         self.links.borrow().values().for_each(|link| link.push_pulse());
     }

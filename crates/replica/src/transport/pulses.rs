@@ -73,18 +73,16 @@ impl Pulses {
         if pulse.checksum == self.following.checksum {
             (self.following.confirmed_at, self.confirmed) = (now, pulse.sent_at);
         }
-        if pulse.confirmed > 0 {
-            self.delay = self.delay.max(now.saturating_sub(pulse.confirmed));
-        }
         // A time after `now` is from before a reboot of this machine. Like the answer to a
         // heartbeat, a confirmation counts from its arrival, so that a delay alone resumes no
         // replica.
         if (self.answered + 1..=now).contains(&pulse.confirmed) {
             (self.leading.confirmed_at, self.answered) = (now, pulse.confirmed);
+            self.delay = self.delay.max(now - pulse.confirmed);
         }
     }
 
-    /// Returns the age of the oldest confirmation that has arrived since the last call, in
+    /// Returns the age of the oldest new confirmation that has arrived since the last call, in
     /// milliseconds. It includes the time for which rows have waited on both shards.
     pub(crate) fn take_delay(&mut self) -> u64 {
         std::mem::take(&mut self.delay)

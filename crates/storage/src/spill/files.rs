@@ -18,7 +18,7 @@ const EXTENSION: &str = "spill";
 const CHECKPOINT_VERSION_MIN: u32 = 4;
 /// The oldest files are emptied once the number or the size of all files exceeds its limit divided
 /// by this number. The remainder is for the spills that follow meanwhile.
-const CROWDED_SHARE: u64 = 2;
+const EMPTIED_SHARE: u64 = 2;
 /// A file is emptied after this many times [`StorageConfig::drain_idle`] at the latest.
 const AGE_FACTOR: u32 = 60;
 
@@ -141,6 +141,11 @@ impl SpillFiles {
         self.emptying.get()
     }
 
+    /// Returns whether logs are being drained to empty files.
+    pub(crate) fn is_emptying(&self) -> bool {
+        self.emptying.get().is_some()
+    }
+
     /// Records that no log can be drained to empty these files. Returns whether newer ones are due.
     pub(crate) fn on_emptied(&self) -> bool {
         self.emptying.take() < self.newest_due()
@@ -155,8 +160,8 @@ impl SpillFiles {
         let (config, mut count, mut bytes) = (&self.config, 0, 0);
         let is_due = |file: &&Rc<SpillFile>| {
             (count, bytes) = (count + 1, bytes + file.bytes);
-            count > config.spill_files_max / CROWDED_SHARE
-                || bytes > config.spill_bytes_max / CROWDED_SHARE
+            count > config.spill_files_max / EMPTIED_SHARE
+                || bytes > config.spill_bytes_max / EMPTIED_SHARE
                 || file.commit < self.erase_before.get()
                 || file.begun.elapsed() >= AGE_FACTOR * config.drain_idle
                 || self.is_space_short.get()

@@ -43,8 +43,8 @@ const CROWD: usize = 1024;
 /// Factor by which small tails may then be idle for longer. Their memory is still free within a
 /// minute.
 const SMALL_IDLE_FACTOR: u32 = 6;
-/// With more than [`CROWD`] logs, a check of all of them is followed by this time for each one, in
-/// which only large tails are drained. One busy log would otherwise cause a check for each round.
+/// Pause per log between two checks of all logs, if there are more than [`CROWD`]. Only large tails
+/// are drained meanwhile. One busy log would otherwise cause a check for each round.
 const SCAN_PAUSE_PER_LOG: Duration = Duration::from_micros(20);
 
 /// Runs the drain task until it is dropped. There is one such task per shard.
@@ -81,7 +81,7 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
 
 /// Returns whether memory or spill files must be freed, and the large tails are not enough for it.
 fn needs_small_tails(shared: &SharedStorage) -> bool {
-    (shared.is_pressed() && !shared.has_full_round()) || shared.spill.emptying().is_some()
+    (shared.is_pressed() && !shared.has_full_round()) || shared.spill.is_emptying()
 }
 
 /// Spills and drains those of `logs` that are due. Returns false if nothing was moved.

@@ -22,7 +22,7 @@ const ROUND_FACTOR: u64 = 2;
 const ROUND_LOGS_MAX: usize = 256;
 
 /// Spills small tails if enough of them are among the logs that are `due` for a drain. `logs` are
-/// all logs, ordered by replica id. Returns whether a spill file was written.
+/// the candidates, ordered by replica id. Returns whether a spill file was written.
 pub(super) async fn spill_if_it_pays(shared: &SharedStorage, logs: &[Rc<Log>], due: &[(Rc<Log>, Hold)]) -> bool {
     if due.is_empty() || shared.spill.space() == 0 {
         return false;
@@ -97,7 +97,10 @@ async fn spill(shared: &SharedStorage, spills: Vec<Spilling>, bytes: u64) -> Res
         spilling.finish(extent);
         // Each log writes a checkpoint, and producers share the journal's memory.
         if !shared.journal.has_space() {
-            shared.journal.flush_all().await;
+            shared.journal.flush_now();
+            // On a full disk, retention may need the locks of the remaining logs to free space.
+            let may_continue = || (shared.journal.has_space() || shared.is_full()).then_some(());
+            shared.journal.space_freed().until(may_continue).await;
         }
         rt::yield_if_needed().await;
     }

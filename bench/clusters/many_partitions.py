@@ -11,7 +11,10 @@ from driver.cluster import Cluster
 
 from .load import Line
 
-COUNTS = [20_000, 30_000, 50_000]
+#: The last number is the highest default of `max.partitions` in a cluster.
+COUNTS = [20_000, 30_000, 50_000, 100_000]
+#: The memory for which that is the default.
+SETTINGS = {"memory.bytes": str(6 << 30)}
 #: The goal is 15 s for 50,000 partitions, and less in proportion for fewer.
 PARTITIONS_PER_SECOND = 50_000 / 15
 #: Partitions of one topic, so that no request for metadata has all of them.

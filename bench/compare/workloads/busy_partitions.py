@@ -12,7 +12,7 @@ from bench import COST_COLUMNS, MEMORY_COLUMNS, Bench, Row
 
 NAME = "busy-partitions"
 ABOUT = "25 batches of 4 KiB in a request, over 1,000 and 10,000 partitions"
-MINUTES = 25
+MINUTES = 35
 COLUMNS = {**floods.RATE_COLUMNS, **floods.DISK_COLUMNS, **COST_COLUMNS, **MEMORY_COLUMNS}
 CLASSES = {"ailurus": D, "kafka": R, "krabka": R, "null": D}
 TOPICS = 4
@@ -30,7 +30,7 @@ def measure(bench: Bench) -> None:
                 floods.warm_with_bytes(bench, subject, klass)
                 bench.create(subject, "wide", flood.partitions, klass, CREATE_SECONDS_MAX, TOPICS)
                 bench.settle()
-                found = floods.steady(bench, subject, "wide", flood, bench.pick(5, 2), bench.pick(10, 3))
+                found = floods.steady(bench, subject, "wide", flood, bench.pick(15, 2), bench.pick(20, 3))
                 bench.keep(NAME, subject, klass, case, repeat, found)
 
 

@@ -139,7 +139,7 @@ class Null(brokers.Process):
         file = str(self.folder / "ring")
         # Memory for consumers that fall behind. They would wait for records that are no longer in
         # memory.
-        options = ["--class", self.klass.lower(), "--file", file, "--shards", str(self.shards), "--memory-mib", "1536"]
+        options = ["--class", self.klass.lower(), "--file", file, "--shards", str(self.shards), "--memory-mib", "1280"]
         return [str(self.program), "--listen", self.address, *options]
 
 

@@ -2,7 +2,6 @@
 //! and follows changes of the cluster's state.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -152,25 +151,9 @@ impl GroupCoordinator {
     /// two topics.
     fn forget_deleted_topics(&self) {
         let gone = self.cluster.take_deleted_topics();
-        let Ok(pass) = self.gate.enter() else { return };
-        if gone.is_empty() {
-            return;
+        if !gone.is_empty() {
+            self.runtimes().iter().for_each(|runtime| driver::on_topics_deleted(runtime, &gone));
         }
-        let names: BTreeSet<Rc<str>> = gone.values().cloned().collect();
-        let end = |runtime: Rc<GroupRuntime>| {
-            // A state machine that is loading removes these offsets itself once it is loaded.
-            driver::note_deleted(&runtime, names.iter().cloned());
-            Some((runtime.look(GroupStm::offsets_end).ok()?, runtime))
-        };
-        let runtimes: Vec<_> = self.runtimes().into_iter().filter_map(end).collect();
-        let forget = async move {
-            let _inside = pass;
-            let gone = |name: &str, id| if id == TopicId::NONE { names.contains(name) } else { gone.contains_key(&id) };
-            for (end, runtime) in runtimes {
-                driver::forget_topics(&runtime, gone, end).await;
-            }
-        };
-        rt::spawn(rt::TaskClass::Compaction, forget).detach();
     }
 }
 

@@ -21,6 +21,7 @@ use bytes::Bytes;
 use crate::codec::FormatError;
 use crate::error::CoordinatorError;
 use crate::group::config::GroupCoordinatorConfig;
+use crate::group::deletions::Deletions;
 use crate::group::effects::{GroupEffects, ParkedReply};
 use crate::group::event_log::GroupEventLog;
 use crate::group::format::GroupRecord;
@@ -46,6 +47,7 @@ pub struct GroupEffectSink {
     next_token: Cell<u64>,
     /// Names of topics that were deleted while the state machine was loading.
     deleted_meanwhile: RefCell<BTreeSet<Rc<str>>>,
+    deletions: RefCell<Deletions>,
     /// For producer ids, the time at which their newest connection was accepted.
     connections: RefCell<BTreeMap<i64, Tick>>,
 }
@@ -149,6 +151,7 @@ pub(crate) fn start(
         parked: RefCell::default(),
         next_token: Cell::new(0),
         deleted_meanwhile: RefCell::default(),
+        deletions: RefCell::default(),
         connections: RefCell::default(),
     };
     let runtime = Runtime::new(partition, sink, attention);
@@ -175,7 +178,7 @@ async fn load(runtime: Rc<GroupRuntime>, held: Rc<Cell<u64>>, cluster: Rc<Cluste
     // by the name of the deleted topic.
     let deleted = runtime.sink.deleted_meanwhile.take();
     let gone = |name: &str, id| gone(name, id) || (id == TopicId::NONE && deleted.contains(name));
-    forget_topics(&runtime, gone, loaded_end).await;
+    forget_topics(&runtime, gone, |_| loaded_end).await;
     runtime.spawn(rt::TaskClass::Compaction, sweep(runtime.clone()));
 }
 
@@ -227,20 +230,32 @@ async fn sweep(runtime: Rc<GroupRuntime>) {
     }
 }
 
-/// Records the names of deleted topics while the state machine is loading. Their offsets are
-/// removed after the load.
-pub(crate) fn note_deleted(runtime: &GroupRuntime, names: impl Iterator<Item = Rc<str>>) {
+/// Removes the offsets of deleted topics in the background. A state machine that is loading does
+/// so after the load.
+pub(crate) fn on_topics_deleted(runtime: &Rc<GroupRuntime>, topics: &BTreeMap<TopicId, Rc<str>>) {
     if runtime.is_loading() {
-        runtime.sink.deleted_meanwhile.borrow_mut().extend(names);
+        runtime.sink.deleted_meanwhile.borrow_mut().extend(topics.values().cloned());
+    }
+    if let Ok(end) = runtime.look(GroupStm::offsets_end)
+        && runtime.sink.deletions.borrow_mut().add(topics, end)
+    {
+        runtime.spawn(rt::TaskClass::Compaction, forget_deleted(runtime.clone()));
+    }
+}
+
+async fn forget_deleted(runtime: Rc<GroupRuntime>) {
+    let next_scan = || runtime.sink.deletions.borrow_mut().next_scan();
+    while let Some(topics) = next_scan() {
+        forget_topics(&runtime, |name, id| topics.contains(name, id), |name| topics.offsets_end(name)).await;
     }
 }
 
 /// Removes the offsets of deleted topics; see [`GroupStm::forget_topics`].
-pub(crate) async fn forget_topics(runtime: &GroupRuntime, gone: impl Fn(&str, TopicId) -> bool, before: u64) {
+async fn forget_topics(runtime: &GroupRuntime, gone: impl Fn(&str, TopicId) -> bool, before: impl Fn(&str) -> u64) {
     let Ok(groups) = runtime.look(GroupStm::group_ids) else { return };
     for group in groups {
         let forget = |stm: &mut GroupStm, now, effects: &mut GroupEffects| {
-            stm.forget_topics(now, &group, &gone, before, effects)
+            stm.forget_topics(now, &group, &gone, &before, effects)
         };
         if runtime.carry_out(forget).is_err() {
             return;

@@ -20,7 +20,7 @@
 //! - `offsets`, `classic`, `consumer`: the decisions about one group, and the replay of its
 //!   records; `assignor`: the strategies with which the broker assigns partitions; `state`: one
 //!   group, made of these parts
-//! - `stm`: all groups of a partition, with one timer
+//! - `stm`: all groups of a partition, with one timer; `deletions`: the topics that it must forget
 //! - `event_log`: log lines about groups; `driver`: runs the state machine, with parked requests;
 //!   `coordinator`: all state machines of a shard
 //! - `handle`: the interface for the Kafka API and the admin HTTP server
@@ -31,6 +31,7 @@ mod classic;
 pub(crate) mod config;
 mod consumer;
 pub(crate) mod coordinator;
+mod deletions;
 pub(crate) mod driver;
 pub(crate) mod effects;
 pub(crate) mod event;

@@ -245,12 +245,17 @@ impl CommittedOffsets {
     }
 
     /// Writes tombstones for the offsets of topics that were `deleted`. Offsets without a topic id
-    /// are removed only if their sequence number is below `before`: later ones belong to a new
-    /// topic with the same name.
-    pub(crate) fn forget_topics(&self, cx: &mut Cx<'_>, deleted: impl Fn(&str, TopicId) -> bool, before: u64) {
+    /// are removed only if their sequence number is below `before(name)`: later ones belong to a
+    /// new topic with the same name.
+    pub(crate) fn forget_topics(
+        &self,
+        cx: &mut Cx<'_>,
+        deleted: impl Fn(&str, TopicId) -> bool,
+        before: impl Fn(&str) -> u64,
+    ) {
         self.remove_offsets(cx, |topic, kept| {
             let id = kept.stored.topic_id;
-            (id != TopicId::NONE || kept.place < before) && deleted(topic, id)
+            (id != TopicId::NONE || kept.place < before(topic)) && deleted(topic, id)
         });
     }
 

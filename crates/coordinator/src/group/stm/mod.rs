@@ -430,14 +430,14 @@ impl GroupStm {
 
     /// Writes tombstones for the group's offsets of topics for which `deleted` returns true; its
     /// arguments are those of `there` in [`GroupStm::fetch`]. Offsets without a topic id are kept
-    /// if they were committed after [`GroupStm::offsets_end`] returned `before`: they belong to a
-    /// new topic with the same name.
+    /// if they were committed after [`GroupStm::offsets_end`] returned `before(name)`: they belong
+    /// to a new topic with the same name.
     pub fn forget_topics(
         &mut self,
         now: Now,
         group_id: &str,
         deleted: impl Fn(&str, TopicId) -> bool,
-        before: u64,
+        before: impl Fn(&str) -> u64,
         effects: &mut GroupEffects,
     ) {
         effects.records.extend(records(group_id, self.shares.forget_topics(group_id, &deleted)));

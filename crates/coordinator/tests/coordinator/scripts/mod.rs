@@ -10,11 +10,11 @@
 //! events                                            from now on, show the broker's log output
 //! client NAME ...                                   arguments for later joins of this client
 //! stable NAME ...                                   these join and sync silently; NAME gets `for-NAME`
-//! join NAME [id=ID|-] [instance=I] [v=0..9] [session=MS] [rebalance=MS] [type=T] [protocols=range:t1+t2,sticky:t1]
-//! sync NAME [gen=N] [id=ID] [instance=I] [type=T] [protocol=P] [assign=NAME:text,...]
-//! heartbeat NAME [gen=N] [id=ID] [instance=I]
-//! leave NAME|instance=I|id=ID ...
-//! commit NAME|- topic/partition=offset[@epoch][:metadata] ... [gen=N] [id=ID] [instance=I] [retain=MS]
+//! join NAME [id=ID|-] [instance=I] [v=0..9] [session=MS] [rebalance=MS] [type=T]
+//! [protocols=range:t1+t2,sticky:t1] sync NAME [gen=N] [id=ID] [instance=I] [type=T] [protocol=P]
+//! [assign=NAME:text,...] heartbeat NAME [gen=N] [id=ID] [instance=I] leave NAME|instance=I|id=ID
+//! ... commit NAME|- topic/partition=offset[@epoch][:metadata] ... [gen=N] [id=ID] [instance=I]
+//! [retain=MS]
 //!        [v=8] [type=transactional]
 //! fetch [topic/partition ...] [id=ID] [member-epoch=N]
 //! offset-delete topic/partition ...
@@ -199,7 +199,8 @@ impl World {
             "expire" => self.with_effects(|stm, now, fx| stm.expire(now, &args.group(), fx)),
             "drop-topic" => {
                 self.with_effects(|stm, now, fx| {
-                    stm.forget_topics(now, "g", |name, _| args.words.contains(&name), stm.offsets_end(), fx)
+                    let end = stm.offsets_end();
+                    stm.forget_topics(now, "g", |name, _| args.words.contains(&name), |_| end, fx)
                 });
             }
             "after" => self.after(args.words[0].parse().expect("milliseconds")),

@@ -83,6 +83,9 @@ pub(crate) struct Sessions {
     /// Number of partitions in all sessions together.
     partitions: usize,
     by_id: HashMap<i32, FetchSession>,
+    /// A lower bound of `last_used` of all sessions. Consumers without a session ask for one with
+    /// each fetch, and must not cause a search of the full cache each time.
+    used_since: Instant,
 }
 
 /// The principal, the session id and the epoch of a request.
@@ -110,7 +113,7 @@ impl Sessions {
     }
 
     fn bounded(slots: usize, partitions_max: usize) -> Self {
-        Sessions { slots, partitions_max, partitions: 0, by_id: HashMap::default() }
+        Sessions { slots, partitions_max, partitions: 0, by_id: HashMap::default(), used_since: Instant::ZERO }
     }
 
     #[cfg(test)]
@@ -193,6 +196,7 @@ impl Sessions {
     /// Adds a session from another shard. Drops it if there is no space, or its id is in use.
     pub(crate) fn adopt(&mut self, id: i32, session: FetchSession, now: Instant) {
         if !self.by_id.contains_key(&id) && self.make_space(session.order.len(), now) {
+            self.used_since = self.used_since.min(session.last_used);
             self.partitions += session.order.len();
             self.by_id.insert(id, session);
         }
@@ -239,11 +243,14 @@ impl Sessions {
     }
 
     fn evict(&mut self, now: Instant) -> bool {
-        let oldest = self.by_id.iter().min_by_key(|(id, session)| (session.last_used, **id));
-        match oldest.map(|(id, session)| (*id, session.last_used)) {
-            Some((id, last_used)) if now - last_used >= EVICTABLE_AFTER => self.end(id),
-            _ => false,
+        if now - self.used_since < EVICTABLE_AFTER {
+            return false;
         }
+        let Some((last_used, id)) = self.by_id.iter().map(|(id, session)| (session.last_used, *id)).min() else {
+            return false;
+        };
+        self.used_since = last_used;
+        now - last_used >= EVICTABLE_AFTER && self.end(id)
     }
 
     /// Records what the response contains about a partition. Returns whether the partition must be
@@ -396,6 +403,18 @@ mod tests {
         let later = NOW + EVICTABLE_AFTER;
         assert_eq!(begin(&mut sessions, (0, 0), &[2], &[], later), Ok((2, vec![2])));
         assert_eq!(begin(&mut sessions, (1, 1), &[], &[], later), Err(ErrorCode::FetchSessionIdNotFound));
+    }
+
+    #[test]
+    fn a_full_cache_is_searched_again_only_when_a_session_can_be_old() {
+        let (mut sessions, mut other) = (Sessions::new(2, u64::MAX), Sessions::new(1, u64::MAX));
+        let later = NOW + 5 * EVICTABLE_AFTER;
+        let ids = [1, 2, 3].map(|partition| begin(&mut sessions, (0, 0), &[partition], &[], later).unwrap().0);
+        assert_eq!((ids, sessions.used_since), ([1, 2, 0], later));
+        begin(&mut other, (0, 0), &[4], &[], NOW).unwrap();
+        sessions.end(2);
+        sessions.adopt(9, other.take(1).unwrap(), later);
+        assert_eq!(begin(&mut sessions, (0, 0), &[5], &[], later), Ok((3, vec![5])), "the adopted one is old");
     }
 
     #[test]

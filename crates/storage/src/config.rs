@@ -29,8 +29,8 @@ pub struct StorageConfig {
     /// Maximum unflushed bytes in the journal while logs with `write.caching` acknowledge from
     /// memory. When a quarter of this limit is reached, the bytes are written and flushed at once.
     pub write_caching_bytes_max: u64,
-    /// Initial and maximum size of a chunk of a log's tail in bytes. Both are powers of two and
-    /// whole pages.
+    /// The size of a log's tail in bytes from which it uses chunks, and the maximum size of a
+    /// chunk. Both are powers of two.
     pub tail_chunk_bytes: (usize, usize),
     /// Batches of at least this size in bytes are aligned in the tail, and written from there
     /// without a copy. Each of them costs up to one block of padding in the journal.
@@ -41,6 +41,9 @@ pub struct StorageConfig {
     /// A log that has at least this many bytes of such batches in one commit writes them to its
     /// segment instead. That costs a write and a flush for this log alone.
     pub early_write_bytes_min: u64,
+    /// Maximum disk space in bytes that such a log reserves at a time. ext4 limits an unwritten
+    /// range to just under 128 MiB.
+    pub reserved_bytes_max: u64,
     /// Undrained bytes of one log at which this log is drained. Logs with an eighth of this are
     /// drained when they have this much together.
     pub drain_bytes: u64,
@@ -100,10 +103,11 @@ impl StorageConfig {
             journal_bytes_max: 256 << 20,
             commit_bytes_max: 16 << 20,
             write_caching_bytes_max: 16 << 20,
-            tail_chunk_bytes: (4 << 10, 1 << 20),
+            tail_chunk_bytes: (64 << 10, 1 << 20),
             aligned_bytes_min: 32 << 10,
             referenced_bytes_min: 8 << 10,
             early_write_bytes_min: 56 << 10,
+            reserved_bytes_max: 127 << 20,
             drain_bytes: 4 << 20,
             tail_bytes_max: 96 << 20,
             drain_idle: Duration::from_secs(5),
@@ -135,10 +139,11 @@ impl StorageConfig {
             journal_bytes_max: 96 << 10,
             commit_bytes_max: 12 << 10,
             write_caching_bytes_max: 8 << 10,
-            tail_chunk_bytes: (4 << 10, 16 << 10),
+            tail_chunk_bytes: (256, 16 << 10),
             aligned_bytes_min: 2 << 10,
             referenced_bytes_min: 96,
             early_write_bytes_min: 160,
+            reserved_bytes_max: 96 << 10,
             drain_bytes: 4 << 10,
             tail_bytes_max: 48 << 10,
             drain_idle: Duration::from_millis(50),

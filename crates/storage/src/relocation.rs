@@ -23,7 +23,7 @@ use crate::logs::ShardLogs;
 use crate::position::LogPosition;
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::{SegmentCheckpoint, SegmentSet};
-use crate::tasks::drain;
+use crate::tasks::round;
 use crate::{Log, Storage, StorageError, datadir};
 
 /// A log that is about to leave this shard. If this value is dropped, the log stays.
@@ -68,7 +68,7 @@ impl Departure {
         Box::pin(async move {
             let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
             log.segments().files().end_compaction().await;
-            drain::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
+            round::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
             log.maintenance().set_frozen(true);
             // The next owner may change the segments while this journal still counts.
             let _pause = log.early_writer().withdraw().await;

@@ -26,7 +26,7 @@ use crate::segment::{CacheStats, DamagedRange, SegmentCheckpoint, SegmentSet, Se
 use crate::shared::{DrainCounts, SharedStorage};
 use crate::spill::SpillFiles;
 use crate::tasks::scrubber::{ScrubCounts, Scrubber};
-use crate::tasks::{drain, eraser, housekeeping};
+use crate::tasks::{drain, eraser, housekeeping, round};
 use crate::{Log, LogStart, StorageError};
 
 /// Maximum time that a shutdown waits for the last flush while the drain task still runs.
@@ -361,7 +361,7 @@ impl Storage {
     pub async fn release_log(&self, replica: ReplicaId) -> Result<(), StorageError> {
         let Some(log) = self.log(replica) else { return Ok(()) };
         self.shared.journal.flush_all().await;
-        drain::drain_together(&self.shared, std::slice::from_ref(&log)).await;
+        round::drain_together(&self.shared, std::slice::from_ref(&log)).await;
         let maintenance = log.maintenance().lock().await;
         if log.failed() {
             return Err(StorageError::Offline);

@@ -53,7 +53,7 @@ const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
 /// repeats in each round that it is busy, and one of these rows may be late.
 const BUSY_ROUNDS: u64 = 2;
 
-/// A disk counts as hung if a commit of the journal takes longer than this.
+/// A disk counts as hung if a commit of the journal makes no progress for this long.
 const DISK_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Whether the core takes events.

@@ -211,7 +211,7 @@ settings! {
     storage_cache_bytes: i64 = "storage.cache.bytes" { unit: Bytes, default: Some("33554432"), valid: AtLeast(0), example: "268435456" }
     "Maximum size of the appends that were not moved from the journal to segments yet, per shard. When it is reached, producers wait. By default a part of `memory.bytes`, at most the value shown here."
     storage_tail_max_bytes: i64 = "storage.tail.max.bytes" { unit: Bytes, default: Some("100663296"), valid: AtLeast(1 << 20), example: "268435456" }
-    "Maximum size of the spill files, per shard. They hold recent records of many slow partitions, until these are worth a write to each partition's segment. They are emptied from half of this size on. 0 turns them off."
+    "Maximum size of the spill files, per shard. They hold recent records of many slow partitions, until these are worth a write to each partition's segment. They are emptied from a quarter of this size on. 0 turns them off."
     storage_spill_max_bytes: i64 = "storage.spill.max.bytes" { unit: Bytes, default: Some("2147483648"), valid: AtLeast(0), example: "8589934592" }
     "Maximum size of unflushed appends, per shard, up to which appends to topics with `write.caching` are acknowledged from memory. Beyond it, they are acknowledged after their flush. So this value limits how much a crash can lose. When a quarter of it is reached, the appends are flushed without waiting for `flush.ms`. By default a part of `memory.bytes`, at most the value shown here."
     storage_write_caching_max_bytes: i64 = "storage.write.caching.max.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 16), example: "4194304" }

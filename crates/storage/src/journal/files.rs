@@ -18,8 +18,9 @@ use crate::disk_error::is_full;
 const PREPARE_BYTES: usize = 256 << 10;
 const _: () = assert!(PREPARE_BYTES.is_multiple_of(BLOCK), "direct I/O writes whole blocks");
 
-/// A file is this many times as large as the full one before it, up to the configured size.
-pub(super) const GROWTH: u64 = 4;
+/// A file is this many times as large as the full one before it, up to the configured size. It
+/// is filled with zeros in advance, so a larger factor would make a new broker write much more.
+pub(super) const GROWTH: u64 = 2;
 
 /// A journal file.
 pub(crate) struct JournalFile {

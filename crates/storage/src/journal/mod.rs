@@ -17,10 +17,11 @@
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
 //! log; [`gather`] is a commit that collects entries; `deferred` replaces the batches of busy logs
-//! by a [`mod@reference`]; [`files`] has the files, and [`remnants`] their old content. After a
-//! restart, [`crate::recovery`] reads the journal.
+//! by a [`mod@reference`]; [`files`] has the files, and [`remnants`] their old content; `delay`
+//! slows producers. After a restart, [`crate::recovery`] reads the journal.
 
 mod deferred;
+mod delay;
 pub(crate) mod files;
 pub(crate) mod format;
 pub(crate) mod gather;
@@ -42,6 +43,7 @@ use ailurus_rt::{self as rt, File, IoClass};
 use crate::config::StorageConfig;
 use crate::disk_error::{disk_failed, is_full, is_out_of_handles};
 use crate::pages::Pages;
+use delay::CommitDelay;
 use files::{GROWTH, JournalFile, JournalFiles, create_file};
 use format::{BLOCK, EntryHead, FileHead, REFERENCES_VERSION, WRITTEN_VERSION_MIN};
 use gather::{Due, Gathering, Payload, Sealed};
@@ -113,8 +115,9 @@ pub(crate) struct Journal {
     turned: Notify,
     /// Whether entries are added to the last commit even if it becomes too large.
     in_one_commit: Cell<bool>,
-    /// The time at which the commit that is being written has begun.
+    /// The time at which the commit that is being written has begun, or has last made progress.
     writing_since: Cell<Option<rt::Instant>>,
+    pub(crate) delay: CommitDelay,
     opened: rt::Instant,
     closing: Cell<bool>,
     out_of_space: Cell<bool>,
@@ -146,6 +149,7 @@ impl Journal {
             turned: Notify::new(),
             in_one_commit: Cell::new(false),
             writing_since: Cell::new(None),
+            delay: CommitDelay::new(),
             opened: rt::now(),
             closing: Cell::new(false),
             out_of_space: Cell::new(false),
@@ -227,7 +231,12 @@ impl Journal {
         self.unflushed_bytes.get()
     }
 
-    /// Returns for how long the current commit has been waiting for the disk.
+    /// Records that the disk has completed an operation of the current commit.
+    pub(crate) fn on_disk_progress(&self) {
+        self.writing_since.update(|since| since.map(|_| rt::now()));
+    }
+
+    /// Returns for how long the current commit has made no progress.
     pub(crate) fn disk_wait(&self) -> Duration {
         self.writing_since.get().map_or(Duration::ZERO, |since| since.elapsed())
     }
@@ -417,8 +426,13 @@ impl Journal {
             while let Some(commit) = self.take_due() {
                 self.writing_since.set(Some(rt::now()));
                 self.commit(commit, false).await;
+                self.writing_since.set(None);
+                let delay = self.delay.left();
+                if !delay.is_zero() {
+                    rt::rare!("storage: a commit waits for the emptying of spill files");
+                    rt::sleep(delay).await;
+                }
             }
-            self.writing_since.set(None);
             if self.closing.get() {
                 self.commit(self.next_commit(Due::Now), true).await;
                 return;
@@ -544,6 +558,7 @@ impl Journal {
         {
             return;
         }
+        self.on_disk_progress();
         for (log, mark) in &members {
             log.on_written(mark);
         }

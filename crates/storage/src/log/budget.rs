@@ -48,8 +48,10 @@ pub(super) struct TailAccount {
     hold: Cell<Option<Index>>,
     /// Whether `hold` blocks the drains that are due to the tail's size or to idleness.
     held_back: Cell<bool>,
-    /// Bytes that a drain would take from the tail, if they make it a large one. Otherwise 0.
+    /// The last result of [`TailBudget::ready_bytes`].
     ready_bytes: Cell<u64>,
+    /// Whether an early write has found no growing segment since the last drain.
+    pub(super) wants_segment: Cell<bool>,
 }
 
 impl TailAccount {
@@ -142,13 +144,17 @@ impl<'a> TailBudget<'a> {
     }
 
     /// Returns the cost of the committed entries that are not held, or 0 unless the tail is large.
+    /// A log that needs a segment for early writes counts as large, so that it is drained soon.
     fn ready_bytes(&self, state: &LogState) -> u64 {
         let (cost, large) = (state.tail.cost(), self.shared.config.drain_bytes / LARGE_SHARE);
-        if cost < large || state.status != LogStatus::Open {
+        let wants_segment = self.account.wants_segment.get()
+            && cost >= self.shared.config.spill_tail_bytes_max
+            && self.segments.early_frames().lacks_segment();
+        if (cost < large && !wants_segment) || state.status != LogStatus::Open {
             return 0;
         }
-        let upto = self.drain_limit(state, Hold::Respect);
-        Some(cost - state.tail.cost_after(upto)).filter(|ready| *ready >= large).unwrap_or(0)
+        let ready = cost - state.tail.cost_after(self.drain_limit(state, Hold::Respect));
+        if ready >= large || (wants_segment && ready > 0) { ready.max(large) } else { 0 }
     }
 
     /// Returns the drain that the hold allows. While committed entries are held, the entries before

@@ -58,13 +58,15 @@ impl EarlyWriter<'_> {
         {
             return false;
         }
+        self.log.account().wants_segment.set(file.lacks_segment());
         let Some((lock, from)) = file.try_begin() else { return false };
         let Some((frames, end)) = self.frames_until(from, sequences) else { return false };
         if !file.fits(frames.iter().map(SegmentFrame::encoded_len).sum()) {
             return false;
         }
         state.began_at.set(Some(self.log.frontiers().truncations));
-        if let Err(error) = file.write(&lock, &frames).await {
+        state.written_at.set(rt::now());
+        if let Err(error) = file.write(&lock, &frames, || self.log.shared().journal.on_disk_progress()).await {
             rt::rare!("storage: an early write fails");
             self.log.failed_if(error);
             return false;

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 
 use ailurus_model::Index;
+use ailurus_rt::Instant;
 
 use crate::entry::JournalTicket;
 
@@ -12,6 +13,8 @@ pub(super) struct EarlyState {
     pub(super) began_at: Cell<Option<u32>>,
     /// The index after the last batch whose reference recovery may need.
     pub(super) referenced_end: Cell<Option<Index>>,
+    /// The time at which the last write began.
+    pub(super) written_at: Cell<Instant>,
     /// The number of tasks that prevent early writes.
     pub(super) pauses: Cell<u32>,
     /// There is no early write until this journal entry is durable: the first checkpoint after a
@@ -25,6 +28,7 @@ impl EarlyState {
         EarlyState {
             began_at: Cell::new(end.map(|_| 0)),
             referenced_end: Cell::new(end),
+            written_at: Cell::new(Instant::ZERO),
             pauses: Cell::new(0),
             blocked_until: Cell::new(if has_extents { JournalTicket::NEVER } else { JournalTicket(0) }),
         }

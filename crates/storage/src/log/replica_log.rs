@@ -405,7 +405,7 @@ impl Log {
         has_memory
     }
 
-    /// Returns for how long the journal's current commit has been waiting for the disk.
+    /// Returns for how long the journal's current commit has made no progress on the disk.
     pub fn disk_wait(&self) -> Duration {
         self.shared.journal.disk_wait()
     }

@@ -1,10 +1,11 @@
 //! The end of a log in memory: entries that are in the journal, or being written to it, and not yet
 //! in segments.
 //!
-//! The entries are stored in chunks. The first chunk is small; the chunks double in size while the
-//! log is busy and are freed when the tail is empty. When only a small part of a large chunk is
-//! still used, its entries move to a smaller one. A batch always lies in a single chunk, so that
-//! readers, the segment writer and the batch cache can share it by reference.
+//! Each small entry of a small tail has memory of its own, because thousands of slow logs would
+//! leave most of their chunks unused. A larger tail stores its entries in chunks, which double in
+//! size while the log is busy. When only a small part of a chunk is still used, its entries move
+//! out of it. A batch is always in one piece, so that readers, the segment writer and the batch
+//! cache can share it by reference.
 //!
 //! A large batch is usually *aligned*: it begins at the same place within a page of its chunk as
 //! within a block of its future segment. It is then written to the disk without a further copy.
@@ -27,12 +28,10 @@ use crate::segment::{FrameBody, SegmentFrame};
 /// its share of the queue.
 const ENTRY_OVERHEAD: u64 = 128;
 
-/// Maximum size in bytes of a control entry that is stored outside of chunks. Each log gets a
-/// control entry whenever it is opened, and a chunk for each of ten thousand idle logs would cost
-/// megabytes.
-const OWN_MEMORY_MAX: usize = 64;
+/// The allocator has this many block sizes between two powers of two.
+const SIZE_CLASSES: usize = 4;
 
-/// A tail moves to a smaller chunk when it costs less than the size of its open chunk divided by
+/// A tail moves to less memory when it costs less than the size of its open chunk divided by
 /// this number.
 const SMALL_SHARE: usize = 8;
 // A chunk is up to twice as large as the entries in it, and the new one must be smaller.
@@ -49,8 +48,8 @@ pub(crate) struct TailEntry {
     /// The largest timestamp; -1 for control entries and batches without records.
     pub(crate) max_timestamp: i64,
     pub(crate) sequence: u64,
-    /// Unused bytes of this entry's chunk: before the entry if it is aligned, and after it if the
-    /// next entry did not fit.
+    /// Unused bytes of this entry's own memory, or of its chunk: before the entry if it is aligned,
+    /// and after it if the next entry did not fit.
     unused: usize,
     /// Cost of this entry and all entries that were before it in the tail, in bytes. Only
     /// differences between entries have a meaning.
@@ -94,12 +93,12 @@ pub(crate) struct Tail {
     chunk: Option<Chunk>,
     chunk_sizes: (usize, usize),
     cost: u64,
-    /// Bytes of the gaps before aligned batches, and of the unused ends of closed chunks.
+    /// The unused bytes of all entries.
     unused: u64,
 }
 
 impl Tail {
-    /// Creates an empty tail. `chunk_sizes` are the initial and the maximum size of its chunks in
+    /// Creates an empty tail. `chunk_sizes` are the minimum and the maximum size of its chunks in
     /// bytes.
     pub(crate) fn new(chunk_sizes: (usize, usize)) -> Self {
         Tail { entries: VecDeque::new(), chunk: None, chunk_sizes, cost: 0, unused: 0 }
@@ -116,15 +115,42 @@ impl Tail {
         bytes: &[u8],
         position: Option<u64>,
     ) -> Bytes {
-        let gap = position.map_or(0, |position| self.align(bytes.len(), position as usize));
-        let bytes = self.chunk(bytes.len()).push(bytes.len(), |place| {
-            place[HEADER_LEN..].copy_from_slice(&bytes[HEADER_LEN..]);
-            header.write(&mut place[..HEADER_LEN]);
-        });
+        let (bytes, unused) = match position {
+            None if self.stays_small(bytes.len()) => {
+                let mut copy = bytes.to_vec();
+                header.write(&mut copy[..HEADER_LEN]);
+                (Bytes::from(copy), rounding_of(bytes.len()))
+            }
+            _ => {
+                let gap = position.map_or(0, |position| self.align(bytes.len(), position as usize));
+                let fill = |place: &mut [u8]| {
+                    place[HEADER_LEN..].copy_from_slice(&bytes[HEADER_LEN..]);
+                    header.write(&mut place[..HEADER_LEN]);
+                };
+                (self.chunk(bytes.len()).push(bytes.len(), fill), gap)
+            }
+        };
         self.push(sequence, SegmentFrame { term, index, body: FrameBody::Batch(bytes.clone()) }, Some(header));
-        self.entries.back_mut().expect("it was just added").unused = gap;
-        self.unused += gap as u64;
+        self.add_unused(self.entries.len() - 1, unused);
         bytes
+    }
+
+    /// Returns whether the tail needs no chunk with `len` more bytes.
+    fn stays_small(&self, len: usize) -> bool {
+        self.chunk.is_none() && self.cost + (len as u64) < self.chunk_sizes.0 as u64
+    }
+
+    /// Returns a copy of `bytes`, and the number of unused bytes that it adds.
+    fn copy(&mut self, bytes: &[u8], is_small: bool) -> (Bytes, usize) {
+        match is_small {
+            true => (Bytes::copy_from_slice(bytes), rounding_of(bytes.len())),
+            false => (self.chunk(bytes.len()).push(bytes.len(), |place| place.copy_from_slice(bytes)), 0),
+        }
+    }
+
+    fn add_unused(&mut self, place: usize, bytes: usize) {
+        self.entries[place].unused += bytes;
+        self.unused += bytes as u64;
     }
 
     /// Prepares the open chunk for a batch of `len` bytes that is aligned with `position`. Returns
@@ -154,15 +180,13 @@ impl Tail {
         offset: Offset,
         payload: &[u8],
     ) -> Bytes {
-        let payload = match payload.len() {
-            ..=OWN_MEMORY_MAX => Bytes::copy_from_slice(payload),
-            len => self.chunk(len).push(len, |place| place.copy_from_slice(payload)),
-        };
+        let (payload, unused) = self.copy(payload, self.stays_small(payload.len()));
         self.push(
             sequence,
             SegmentFrame { term, index, body: FrameBody::Control { offset, payload: payload.clone() } },
             None,
         );
+        self.add_unused(self.entries.len() - 1, unused);
         payload
     }
 
@@ -254,23 +278,23 @@ impl Tail {
         if self.entries.len() * 4 < self.entries.capacity() {
             self.entries.shrink_to(self.entries.len() * 2);
         }
-        let least = self.chunk_sizes.0;
-        let open = self.chunk.as_ref().map_or(0, Chunk::capacity);
-        if open > least && self.cost < (open / SMALL_SHARE) as u64 {
-            self.move_to_small_chunk();
+        if self.chunk.as_ref().is_some_and(|open| self.cost < (open.capacity() / SMALL_SHARE) as u64) {
+            self.shrink();
         }
     }
 
-    /// Copies the entries to a chunk that is just large enough. After a burst of appends, a slow
+    /// Copies the entries to memory that is just large enough. After a burst of appends, a slow
     /// log would otherwise keep the last, large chunk for a long time.
-    fn move_to_small_chunk(&mut self) {
+    fn shrink(&mut self) {
         self.chunk = None;
         self.unused = 0;
         self.entries.iter_mut().for_each(|entry| entry.unused = 0);
+        let is_small = self.stays_small(0);
         for at in 0..self.entries.len() {
             let bytes = self.entries[at].frame.body.bytes().clone();
-            let copied = self.chunk(bytes.len()).push(bytes.len(), |place| place.copy_from_slice(&bytes));
+            let (copied, unused) = self.copy(&bytes, is_small);
             *self.entries[at].frame.body.bytes_mut() = copied;
+            self.add_unused(at, unused);
         }
     }
 
@@ -327,6 +351,11 @@ impl Tail {
     }
 }
 
+/// Returns the bytes that the allocator adds to a block of `len` bytes.
+fn rounding_of(len: usize) -> usize {
+    len.next_multiple_of((len.next_power_of_two() / (2 * SIZE_CLASSES)).max(1)) - len
+}
+
 /// Returns the base offset, which is in the first eight bytes of a batch.
 pub(crate) fn base_offset(batch: &[u8]) -> Offset {
     Offset(i64::from_be_bytes(batch[..8].try_into().expect("a batch is longer than its offset")))
@@ -334,6 +363,8 @@ pub(crate) fn base_offset(batch: &[u8]) -> Offset {
 
 #[cfg(test)]
 mod tests {
+    use ailurus_rt::memory::dma::PAGE;
+
     use super::*;
     use crate::StorageConfig;
 
@@ -366,16 +397,27 @@ mod tests {
     fn the_unused_part_of_a_chunk_counts_as_memory() {
         let mut tail = Tail::new((4 << 10, 16 << 10));
         push(&mut tail, 0, 3000);
-        assert_eq!(tail.memory(), 4096 + 8 + ENTRY_OVERHEAD);
-        // The second entry does not fit into the first chunk.
+        assert_eq!(tail.memory(), 3072 + 8 + ENTRY_OVERHEAD, "a small tail has no chunk");
         push(&mut tail, 1, 3000);
-        assert_eq!(tail.memory(), 2 * (4096 + 8 + ENTRY_OVERHEAD));
+        assert_eq!(tail.memory(), 3072 + 4096 + 2 * (8 + ENTRY_OVERHEAD));
+        // The third entry does not fit into the first chunk.
+        push(&mut tail, 2, 3000);
+        assert_eq!(tail.memory(), 3072 + 4096 + 8192 + 3 * (8 + ENTRY_OVERHEAD));
         tail.truncate_suffix(Index(1));
         assert_eq!(tail.entries().len(), 1);
         tail.truncate_prefix(Index(1));
         assert_eq!(tail.memory(), 0);
-        push(&mut tail, 2, 8);
-        assert_eq!(tail.memory(), 16 + ENTRY_OVERHEAD, "a small control entry takes no chunk");
+    }
+
+    #[test]
+    fn a_small_tail_wastes_a_quarter_at_most() {
+        for len in [8, 100, 1025, 4101, 16_500, 31_000] {
+            let mut tail = Tail::new(StorageConfig::new("/data").tail_chunk_bytes);
+            for at in 0..2 {
+                push(&mut tail, at, len);
+                assert!(tail.memory() <= tail.cost() * 5 / 4, "{} bytes for {len}", tail.memory());
+            }
+        }
     }
 
     /// Appends entries of 1000 bytes until a new chunk is opened, and returns the size of this
@@ -385,8 +427,8 @@ mod tests {
             let (last, space) = (tail.entries.back(), tail.chunk.as_ref().map_or(0, Chunk::space));
             let next = last.map_or(0, |entry| entry.last.0 + 1);
             push(tail, next, 1000);
-            if space < 1000 {
-                return (tail.chunk.as_ref().expect("it holds the entry").space() + 1000) >> 10;
+            if let Some(chunk) = tail.chunk.as_ref().filter(|_| space < 1000) {
+                return (chunk.space() + 1000) >> 10;
             }
         }
     }
@@ -395,7 +437,7 @@ mod tests {
     fn chunk_sizes_follow_the_size_of_the_tail() {
         let mut tail = Tail::new((4 << 10, 64 << 10));
         let sizes: Vec<usize> = (0..7).map(|_| next_chunk(&mut tail)).collect();
-        assert_eq!(sizes, [4, 8, 16, 32, 64, 64, 64]);
+        assert_eq!(sizes, [4, 8, 32, 64, 64, 64, 64]);
         // After a part of the tail was drained, the last chunk is still used, unless nearly all of
         // it is unused.
         let last = tail.entries.back().expect("it has entries").last;
@@ -418,7 +460,8 @@ mod tests {
         for config in [StorageConfig::new("/data"), StorageConfig::tiny("/data")] {
             let (least, most) = config.tail_chunk_bytes;
             assert!(least < most);
-            assert_eq!([least, most].map(|size| Chunk::new(size).space()), [least, most]);
+            let sizes = [least.max(PAGE), most];
+            assert_eq!(sizes.map(|size| Chunk::new(size).space()), sizes);
         }
     }
 }

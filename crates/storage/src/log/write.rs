@@ -130,13 +130,19 @@ impl<'a> LogWriter<'a> {
         let state = &mut *state;
         let (index, offset, sequence) =
             (state.frontiers.appended.next(), state.end_offset, state.journal.sequence() + 1);
-        let before = state.tail.cost();
+        let (before, shared) = (state.tail.cost(), self.log.shared());
         let pushed = match entry {
             LogEntry::Batch { header, bytes } => {
                 assert_eq!(Offset(header.base_offset), offset, "a batch carries the log's end offset");
                 assert_eq!(header.size_in_bytes(), bytes.len(), "a batch is as long as its header says");
                 state.epochs.on_appended(index, offset, term, false);
                 let position = self.log.journal().is_large_batch(&bytes).then(|| self.next_batch_position(state));
+                if let Some(delay) = shared.spill.delay_for(bytes.len())
+                    && before + (bytes.len() as u64) < shared.config.spill_tail_bytes_max
+                    && !self.log.borrow_config().internal
+                {
+                    shared.journal.delay.add(delay);
+                }
                 let payload = state.tail.push_batch(sequence, term, index, &header, &bytes, position);
                 state.frontiers.on_appended(index.plus(header.offsets_count() - 1));
                 state.end_offset = header.next_offset();
@@ -154,8 +160,8 @@ impl<'a> LogWriter<'a> {
             state.tail_since_ms = rt::unix_ms();
         }
         self.log.charge(state);
-        if state.tail.cost() >= self.log.shared().config.drain_bytes && before < self.log.shared().config.drain_bytes {
-            self.log.shared().wake_drain();
+        if state.tail.cost() >= shared.config.drain_bytes && before < shared.config.drain_bytes {
+            shared.wake_drain();
         }
         pushed
     }

@@ -12,6 +12,7 @@ use super::damage::Damages;
 use super::format::index::SparseIndex;
 use super::read::cache::{BatchCache, CacheStats};
 use super::read::lru::Lru;
+use super::write::reserve::Reservations;
 use crate::config::StorageConfig;
 
 /// The block size for direct I/O in bytes: all reads and writes are whole blocks. Every file system
@@ -28,6 +29,8 @@ const INTERNAL_MAP_SHARE: u64 = 8;
 pub struct SegmentLimits {
     /// Minimum and maximum number of bytes by which the file of a growing segment is extended.
     pub grow_bytes: (u64, u64),
+    /// See [`StorageConfig::reserved_bytes_max`].
+    pub reserved_bytes_max: u64,
     /// Minimum and maximum size of a read in bytes.
     pub read_bytes: (usize, usize),
     /// Number of collected bytes at which they are written.
@@ -51,6 +54,7 @@ impl SegmentLimits {
     pub fn of(config: &StorageConfig) -> Self {
         SegmentLimits {
             grow_bytes: (64 << 10, 32 << 20),
+            reserved_bytes_max: config.reserved_bytes_max,
             read_bytes: (64 << 10, 1 << 20),
             write_bytes: 1 << 20,
             aligned_bytes_min: config.aligned_bytes_min,
@@ -66,6 +70,7 @@ impl SegmentLimits {
     pub fn tiny() -> Self {
         SegmentLimits {
             grow_bytes: (4 << 10, 16 << 10),
+            reserved_bytes_max: 64 << 10,
             read_bytes: (4 << 10, 16 << 10),
             write_bytes: 8 << 10,
             aligned_bytes_min: 4 << 10,
@@ -88,6 +93,7 @@ pub struct SegmentShard {
     pub(crate) cache: RefCell<BatchCache>,
     pub(crate) indexes: RefCell<Lru<Rc<SparseIndex>>>,
     pub(crate) damages: Damages,
+    pub(crate) reservations: Reservations,
     /// Allows one compaction pass at a time, so that only one key map is in memory.
     compaction: Rc<Semaphore>,
     /// Like `compaction`, for the broker's internal logs, which must not wait for the compaction of
@@ -111,6 +117,7 @@ impl SegmentShard {
             cache: RefCell::new(BatchCache::new(limits.cache_bytes)),
             indexes: RefCell::new(Lru::new(limits.index_bytes)),
             damages: Damages::default(),
+            reservations: Reservations::new(limits.reserved_bytes_max),
             handles: RefCell::new(Lru::new(limits.handles_max as u64)),
             compaction: Semaphore::new(1),
             compaction_internal: Semaphore::new(1),

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_model::{Format, FormatLevel};
 use ailurus_rt::{self as rt, File};
 
+use super::emptying::Emptying;
 use super::extent::Extent;
 use crate::config::StorageConfig;
 use crate::segment::{SegmentError, SegmentShard};
@@ -18,7 +20,7 @@ const EXTENSION: &str = "spill";
 const CHECKPOINT_VERSION_MIN: u32 = 4;
 /// The oldest files are emptied once the number or the size of all files exceeds its limit divided
 /// by this number. The remainder is for the spills that follow meanwhile.
-const EMPTIED_SHARE: u64 = 2;
+const EMPTIED_SHARE: u64 = 4;
 /// A file is emptied after this many times [`StorageConfig::drain_idle`] at the latest.
 const AGE_FACTOR: u32 = 60;
 
@@ -55,8 +57,9 @@ pub(crate) struct SpillFiles {
     is_space_short: Cell<bool>,
     /// Files that were begun before this commit of the journal may have deleted records.
     erase_before: Cell<u64>,
-    /// The number up to which the files are being emptied.
-    emptying: Cell<Option<u64>>,
+    emptying: Cell<Option<Emptying>>,
+    /// The delay of commits for each byte that will be spilled, in seconds.
+    seconds_per_byte: Cell<f64>,
 }
 
 impl SpillFiles {
@@ -71,7 +74,7 @@ impl SpillFiles {
         handles: Rc<SegmentShard>,
     ) -> Result<Self, SegmentError> {
         let entries = rt::fs::read_dir(&dir).await.map_err(SegmentError::io("list", &dir))?;
-        let (files, is_allowed, is_space_short, erase_before, emptying) = Default::default();
+        let (files, is_allowed, is_space_short, erase_before, emptying, seconds_per_byte) = Default::default();
         let next_number = Cell::new(1);
         let found = SpillFiles {
             config,
@@ -84,6 +87,7 @@ impl SpillFiles {
             is_space_short,
             erase_before,
             emptying,
+            seconds_per_byte,
         };
         for entry in entries {
             if let Some(number) = file_number(Path::new(&entry.name)) {
@@ -137,8 +141,9 @@ impl SpillFiles {
     /// Returns the number up to which the files are to be emptied, if any. It stays the same until
     /// [`SpillFiles::on_emptied`], so that logs that spill again do not go before the others.
     pub(crate) fn emptying(&self) -> Option<u64> {
-        self.emptying.update(|file| file.or_else(|| self.newest_due()));
-        self.emptying.get()
+        let begin = || self.newest_due().map(|file| Emptying::begin(file, self.fill(), rt::now()));
+        self.emptying.update(|emptying| emptying.or_else(begin));
+        self.emptying.get().map(|emptying| emptying.last_file)
     }
 
     /// Returns whether logs are being drained to empty files.
@@ -146,9 +151,55 @@ impl SpillFiles {
         self.emptying.get().is_some()
     }
 
+    /// Records how many logs must still be drained to empty these files, and how many logs have
+    /// extents in any file.
+    pub(crate) fn on_logs_left(&self, logs_left: usize, spilled_logs: usize) {
+        let mut emptying = self.emptying.get().expect("files are being emptied");
+        emptying.set_logs(logs_left, spilled_logs);
+        self.emptying.set(Some(emptying));
+        if self.space() == 0 || self.bytes() == 0 || rt::planted!("spill however far the drain is behind") {
+            // The drain may be stopped by a full disk, so this time says nothing about its speed.
+            self.emptying.set(Some(Emptying::begin(emptying.last_file, self.fill(), rt::now())));
+            return self.seconds_per_byte.set(0.0);
+        }
+        // Tails are spilled when they fill half of their memory, so the other half is space, too.
+        let tails = (self.config.tail_bytes_max / 2) as f64;
+        // The present files may be tiny. Under load, each takes a quarter of that memory or more.
+        let files_bytes = tails / 2.0 * self.config.spill_files_max as f64;
+        let bytes_per_fill =
+            (self.bytes() as f64 / self.fill()).max(files_bytes).min(self.config.spill_bytes_max as f64);
+        let space = 1.0 - self.fill() + tails / bytes_per_fill;
+        if let Some(seconds) = emptying.seconds_per_fill(space, rt::now()) {
+            self.seconds_per_byte.set(seconds / bytes_per_fill);
+        }
+    }
+
+    /// Returns the delay of commits for `bytes` that will be spilled, so that the space lasts until
+    /// files are free. Returns `None` if no delay is needed.
+    pub(crate) fn delay_for(&self, bytes: usize) -> Option<Duration> {
+        let each = self.seconds_per_byte.get();
+        (each > 0.0).then(|| Duration::from_secs_f64(each * bytes as f64))
+    }
+
+    /// Returns whether the next spill must wait until more logs are drained.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.emptying.get().is_some_and(|emptying| self.space() > 0 && emptying.is_behind(self.fill()))
+            && !rt::planted!("spill however far the drain is behind")
+    }
+
     /// Records that no log can be drained to empty these files. Returns whether newer ones are due.
     pub(crate) fn on_emptied(&self) -> bool {
-        self.emptying.take() < self.newest_due()
+        let has_next = self.emptying.take().map(|emptying| emptying.last_file) < self.newest_due();
+        if !has_next {
+            self.seconds_per_byte.set(0.0);
+        }
+        has_next
+    }
+
+    /// Returns the used share of the limit on bytes or on files, whichever is larger.
+    fn fill(&self) -> f64 {
+        let of_bytes = self.bytes() as f64 / self.config.spill_bytes_max.max(1) as f64;
+        of_bytes.max(self.files.borrow().len() as f64 / self.config.spill_files_max as f64).min(1.0)
     }
 
     /// Returns the number of the next file.

@@ -13,8 +13,9 @@
 //! - A spill file is removed only after durable checkpoints have dropped all of its extents.
 //!
 //! Modules in reading order: `extent` is the format; `files` has the files of a shard, and decides
-//! when they are emptied; `write` and `read` do the I/O.
+//! when they are emptied; `emptying` limits producers meanwhile; `write` and `read` do the I/O.
 
+mod emptying;
 mod extent;
 mod files;
 mod read;

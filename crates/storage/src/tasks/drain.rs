@@ -1,8 +1,4 @@
 //! The background task that drains tails to segments and frees journal files.
-//!
-//! The number of flushes depends on bytes and time, not on the number of logs: a few files are
-//! flushed one by one, many files by a single flush of the file system. Where that flush cannot be
-//! trusted, every file is flushed, several at once.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,31 +6,19 @@ use std::time::Duration;
 use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
-use super::spill::{self, ReadAhead};
+use super::round::{FULL_RETRY, drain_round, drain_together};
+use super::spill;
 use crate::Log;
-use crate::disk_error::disk_failed;
 use crate::log::budget::Hold;
-use crate::log::maintenance::drain::Drained;
 use crate::logs::ShardLogs;
-use crate::segment::{DrainRound, PendingFlush};
 use crate::shared::SharedStorage;
 
-/// Maximum number of files that are flushed one by one. For more files, one flush of the file
-/// system is cheaper.
-const FLUSH_EACH_MAX: usize = 3;
-/// Number of logs whose files are flushed at the same time if the file system cannot be flushed as
-/// a whole. They share the file system's commits, and their files stay open meanwhile.
-const FLUSHES_AT_ONCE: usize = 8;
-/// The drain is behind if the tails have this many times [`crate::StorageConfig::drain_bytes`].
-const BEHIND_FACTOR: u64 = 4;
 /// Tails that are too large together are drained by [`crate::StorageConfig::drain_bytes`] divided
 /// by this number beyond their excess. Each round sorts all logs, and with thousands of small
 /// tails it would otherwise drain only one or two of them.
 const HEADROOM_SHARE: u64 = 4;
 /// Interval at which the drain task checks tails that should be drained as soon as this is allowed.
 const SOON: Duration = Duration::from_millis(50);
-/// Time that the drain task waits for free disk space or for a file handle before it tries again.
-const FULL_RETRY: Duration = Duration::from_millis(200);
 /// While more logs than this have entries to drain, small tails may be idle for longer. Thousands
 /// of logs that each get a record every few seconds would otherwise write a file for most records,
 /// and the commits of the journal would wait behind these writes. Small tails without records are
@@ -84,11 +68,13 @@ fn needs_small_tails(shared: &SharedStorage) -> bool {
     (shared.is_pressed() && !shared.has_full_round()) || shared.spill.is_emptying()
 }
 
-/// Spills and drains those of `logs` that are due. Returns false if nothing was moved.
+/// Spills and drains those of `logs` that are due. Small tails wait while the emptying of spill
+/// files is behind. Returns false if nothing was moved.
 async fn move_entries(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
     let mut due = due(shared, logs);
-    let has_spilled = spill::spill_if_it_pays(shared, logs, &due).await;
-    if has_spilled {
+    let is_behind = shared.spill.is_behind();
+    let has_spilled = !is_behind && spill::spill_if_it_pays(shared, logs, &due).await;
+    if has_spilled || is_behind {
         due.retain(|(log, _)| log.drainer().tail_cost() >= shared.config.spill_tail_bytes_max);
     }
     drain_round(shared, &spill::plan_round(shared, logs, due)).await || has_spilled
@@ -129,109 +115,6 @@ fn idle_max(shared: &SharedStorage, log: &Log, cost: u64, is_crowded: bool) -> D
     }
     let has_records = log.drained().offset < log.end_offset();
     if has_records { SMALL_IDLE_FACTOR * shared.config.drain_idle } else { Duration::MAX }
-}
-
-/// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
-/// nothing could be drained.
-pub(crate) async fn drain_together(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
-    let logs: Vec<_> = logs.iter().map(|log| (log.clone(), Hold::Ignore)).collect();
-    drain_round(shared, &logs).await
-}
-
-async fn drain_round(shared: &Rc<SharedStorage>, logs: &[(Rc<Log>, Hold)]) -> bool {
-    let _turn = shared.drains.acquire(1).await;
-    let is_behind = shared.tail_bytes() > BEHIND_FACTOR * shared.config.drain_bytes;
-    let (mut drained, mut round, mut finished) = (Vec::new(), DrainRound::new(is_behind), false);
-    let (mut open_files, mut ahead) = (Vec::new(), ReadAhead::new(shared));
-    for (place, (log, hold)) in logs.iter().enumerate() {
-        match log.drainer().drain(*hold, ahead.take(&logs[place..]).await, &mut round).await {
-            Ok(Some(one)) => {
-                shared.count(|counts| {
-                    counts.logs += 1;
-                    counts.bytes += one.bytes;
-                });
-                // The kernel may forget a failed write of a file that is closed before its flush.
-                if shared.volume.is_none() || drained.len() < FLUSH_EACH_MAX {
-                    open_files.extend(one.log.segments().flusher().open_unflushed());
-                }
-                drained.push((one.log.segments().flusher().begin_flush(), one));
-            }
-            Ok(None) => {}
-            Err(error) if error.is_passing() => {
-                if error.is_full() {
-                    rt::rare!("storage: a drain meets a full disk");
-                    shared.set_full(true);
-                }
-                rt::sleep(FULL_RETRY).await;
-                break;
-            }
-            // The log is offline now and has reported the error itself.
-            Err(_) => {}
-        }
-        if shared.volume.is_none() && drained.len() == FLUSHES_AT_ONCE {
-            finished |= flush_at_once(shared, std::mem::take(&mut drained)).await;
-            open_files.clear();
-        }
-        rt::yield_if_needed().await;
-    }
-    drop(ahead);
-    let files: usize = drained.iter().map(|(_, one)| one.log.segments().flusher().unflushed_files()).sum();
-    let flushed = match &shared.volume {
-        Some(volume) if files > FLUSH_EACH_MAX => flush_file_system(shared, volume, drained).await,
-        Some(_) => flush_each(shared, drained).await,
-        None => flush_at_once(shared, drained).await,
-    };
-    finished || flushed
-}
-
-async fn flush_each(shared: &SharedStorage, drained: Vec<(PendingFlush, Drained)>) -> bool {
-    let mut finished = false;
-    for (_, one) in drained {
-        let has_files = one.log.segments().flusher().unflushed_files() > 0;
-        shared.count(|counts| counts.flushes += u64::from(has_files));
-        finished |= flush_one(one).await;
-    }
-    finished
-}
-
-async fn flush_at_once(shared: &SharedStorage, drained: Vec<(PendingFlush, Drained)>) -> bool {
-    let with_files = drained.iter().filter(|(_, one)| one.log.segments().flusher().unflushed_files() > 0).count();
-    shared.count(|counts| counts.flushes += with_files as u64);
-    let flushes: Vec<_> =
-        drained.into_iter().map(|(_, one)| rt::spawn(rt::TaskClass::Compaction, flush_one(one))).collect();
-    let mut finished = false;
-    for flush in flushes {
-        finished |= flush.await;
-    }
-    finished
-}
-
-/// Flushes the files and directories of one log. Returns whether its drain is complete.
-async fn flush_one(one: Drained) -> bool {
-    one.log.drainer().flush_segments().await.map(|checkpoint| one.log.checkpointer().finish_drain(checkpoint)).is_ok()
-}
-
-async fn flush_file_system(
-    shared: &SharedStorage,
-    volume: &rt::fs::Volume,
-    drained: Vec<(PendingFlush, Drained)>,
-) -> bool {
-    if let Err(error) = volume.flush().await {
-        // The error does not show which bytes are lost, and bytes of the journal may be among them.
-        // Later flushes might skip these bytes and report success.
-        disk_failed("a flush of the file system", &shared.config.dir, &error);
-    }
-    shared.count(|counts| counts.fs_flushes += 1);
-    for (pending, one) in drained {
-        match one.log.segments().flusher().end_flush(pending) {
-            Some(checkpoint) => one.log.checkpointer().finish_drain(checkpoint),
-            // A compaction changed the files meanwhile, so the started flush does not cover them.
-            // This log is flushed separately.
-            None => _ = flush_one(one).await,
-        }
-        rt::yield_if_needed().await;
-    }
-    true
 }
 
 /// Frees the journal's oldest file if the journal needs the space.

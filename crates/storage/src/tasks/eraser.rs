@@ -20,7 +20,8 @@ use std::time::Duration;
 
 use ailurus_rt as rt;
 
-use super::drain::{drain_together, retire_files};
+use super::drain::retire_files;
+use super::round::drain_together;
 use crate::Log;
 use crate::logs::ShardLogs;
 use crate::recovery::collect::Journaled;

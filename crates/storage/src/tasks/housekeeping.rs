@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_rt as rt;
 
-use super::drain::drain_together;
+use super::round::drain_together;
 use crate::Log;
 use crate::logs::ShardLogs;
 use crate::shared::SharedStorage;
@@ -43,6 +43,7 @@ pub(crate) async fn check_space(shared: Rc<SharedStorage>) {
         let short = match rt::fs::free_space(&shared.config.dir).await {
             Ok(free) => {
                 plan_spills(&shared, free);
+                shared.segments.reservations.set_free_space(own_share(&shared, free).unwrap_or(0));
                 is_short(&shared, free)
             }
             Err(error) => {
@@ -99,7 +100,7 @@ async fn close_overdue(logs: &ShardLogs) {
 }
 
 /// Applies retention: moves the log starts, then removes the records before them. Also removes the
-/// files of copies that were dropped.
+/// files of copies that were dropped, and frees the space of early writes that have ended.
 async fn retain(logs: &ShardLogs) {
     let mut moved = false;
     for log in logs.all() {
@@ -115,6 +116,7 @@ async fn retain(logs: &ShardLogs) {
     for log in logs.all() {
         or_warn(&log, log.retention().drop_before_start().await);
         or_warn(&log, log.segments().files().dir().remove_abandoned().await);
+        or_warn(&log, log.drainer().free_reservation_if_idle().await);
         rt::yield_if_needed().await;
     }
 }

@@ -2,8 +2,8 @@
 //! operations on a single log are in [`crate::log`].
 //!
 //! Modules in reading order:
-//! - [`drain`]: moves entries from tails to segments, and frees journal files. `spill` is its part
-//!   for many slow logs.
+//! - [`drain`]: moves entries from tails to segments, and frees journal files. [`round`] writes and
+//!   flushes several logs, and `spill` is the part for many slow logs.
 //! - [`housekeeping`]: the check of free disk space, retention and compaction.
 //! - [`eraser`]: erases deleted records from the files that stay.
 //! - [`scrubber`]: reads all segments to find damage.
@@ -11,5 +11,6 @@
 pub(crate) mod drain;
 pub(crate) mod eraser;
 pub(crate) mod housekeeping;
+pub(crate) mod round;
 pub(crate) mod scrubber;
 mod spill;

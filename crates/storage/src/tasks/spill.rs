@@ -17,7 +17,7 @@ use crate::spill::{HeldExtent, SpillWriter, read_extents};
 const READ_AHEAD_SHARE: u64 = 16;
 /// A round drains extents of this many times [`crate::StorageConfig::drain_bytes`]. The next spill
 /// waits for it, and producers may wait for that spill.
-const ROUND_FACTOR: u64 = 2;
+const ROUND_FACTOR: u64 = 4;
 /// For the same reason, a round drains the extents of at most this many logs.
 const ROUND_LOGS_MAX: usize = 256;
 
@@ -126,11 +126,17 @@ pub(super) fn plan_round(shared: &SharedStorage, logs: &[Rc<Log>], due: Vec<(Rc<
 /// Returns one round of the logs that have extents in the files that are being emptied.
 fn next_to_empty(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     while let Some(file) = shared.spill.emptying() {
-        let needing = logs.iter().filter(|log| log.spiller().needs(file) && log.drainer().is_drainable());
-        let mut needing: Vec<_> = needing.take(ROUND_LOGS_MAX).map(|log| (log.clone(), Hold::Respect)).collect();
-        take_round(shared, &mut needing);
-        if !needing.is_empty() || !shared.spill.on_emptied() {
-            return needing;
+        let mut spilled: Vec<_> = logs.iter().filter_map(|log| Some((log.spiller().oldest_file()?, log))).collect();
+        let spilled_logs = spilled.len();
+        spilled.retain(|(oldest, log)| *oldest <= file && log.drainer().is_drainable());
+        shared.spill.on_logs_left(spilled.len(), spilled_logs);
+        // The oldest files become free first. The logs of one file stay in its order.
+        spilled.sort_by_key(|(oldest, _)| *oldest);
+        let mut round: Vec<_> =
+            spilled.iter().take(ROUND_LOGS_MAX).map(|(_, log)| (Rc::clone(log), Hold::Respect)).collect();
+        take_round(shared, &mut round);
+        if !round.is_empty() || !shared.spill.on_emptied() {
+            return round;
         }
     }
     Vec::new()

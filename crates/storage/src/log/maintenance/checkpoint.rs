@@ -42,6 +42,7 @@ impl<'a> Checkpointer<'a> {
         if self.log.is_gone() {
             return;
         }
+        self.log.account().wants_segment.set(false);
         {
             let mut state = self.log.state_mut();
             if state.on_drained(checkpoint.end) {

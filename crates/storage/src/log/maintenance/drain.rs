@@ -74,7 +74,7 @@ impl Drainer<'_> {
         self,
         hold: Hold,
         spilled: Option<Vec<SegmentFrame>>,
-        round: &mut DrainRound,
+        round: &DrainRound,
     ) -> Result<Option<Drained>, SegmentError> {
         if self.log.maintenance().is_frozen() {
             return Ok(None);
@@ -119,7 +119,7 @@ impl Drainer<'_> {
         self,
         frames: &[SegmentFrame],
         since_ms: i64,
-        round: &mut DrainRound,
+        round: &DrainRound,
     ) -> Result<bool, SegmentError> {
         self.log.segments().writer().append_within(frames, since_ms, round).await?;
         self.log.segments().writer().roll_if_due(rt::unix_ms()).await
@@ -135,10 +135,22 @@ impl Drainer<'_> {
 
     /// Drains and flushes all committed entries, whatever the hold.
     pub(in crate::log) async fn drain_committed(self) -> Result<(), StorageError> {
-        if let Some(_drained) = self.drain(Hold::Ignore, None, &mut DrainRound::new(false)).await? {
+        if let Some(_drained) = self.drain(Hold::Ignore, None, &DrainRound::new(false)).await? {
             self.log.checkpointer().finish_drain(self.flush_segments().await?);
         }
         self.log.check_open()
+    }
+
+    /// Frees the disk space that the log has reserved for early writes, if these have ended.
+    ///
+    /// # Errors
+    /// As [`Drainer::drain`].
+    pub(crate) async fn free_reservation_if_idle(self) -> Result<(), SegmentError> {
+        if !self.is_active() || self.log.early_state().written_at.get().elapsed() < self.log.shared().config.drain_idle
+        {
+            return Ok(());
+        }
+        self.log.segments().writer().free_reservation().await.map_err(|error| self.log.failed_if(error))
     }
 
     /// Returns how the log is drained now because of its tail's size or idleness, or `None` if no

@@ -49,9 +49,9 @@ impl Spiller<'_> {
         self.log.state().spilled.bytes()
     }
 
-    /// Returns whether the log has an extent in the files up to the number `file`.
-    pub(crate) fn needs(self, file: u64) -> bool {
-        self.log.state().spilled.extents().first().is_some_and(|held| held.extent.file <= file)
+    /// Returns the number of the oldest file in which the log has an extent.
+    pub(crate) fn oldest_file(self) -> Option<u64> {
+        self.log.state().spilled.extents().first().map(|held| held.extent.file)
     }
 
     /// Returns the bytes that a spill would write; 0 if the tail is to be drained instead. The

@@ -9,6 +9,7 @@ use crate::segment::format::header::FileHeader;
 use crate::segment::format::index::{IndexRow, SparseIndex};
 use crate::segment::format::name::SegmentName;
 use crate::segment::format::summary::Summary;
+use crate::segment::write::reserve::Reservation;
 
 /// The end of the early frames of a growing segment; see [`crate::segment::write::early`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,8 +37,11 @@ pub(crate) struct Growing {
     tail: Option<Vec<u8>>,
     /// Size of the file in bytes, including space that is reserved for appends.
     allocated: u64,
+    /// The part of the shard's budget that a large reservation of this file holds.
+    reservation: Option<Reservation>,
     /// Whether there may be non-zero bytes after the end of the last frame, early or not. An
-    /// unfinished write, discarded frames or the previous process may have left them.
+    /// unfinished write, discarded frames or the previous process may have left them. Also set if
+    /// reserved space is to be cut.
     soiled: bool,
 }
 
@@ -55,6 +59,7 @@ impl Growing {
             is_listed: false,
             tail: Some(header.encode().to_vec()),
             allocated: 0,
+            reservation: None,
             soiled: false,
         }
     }
@@ -71,7 +76,8 @@ impl Growing {
     ) -> Self {
         assert!(summary.bytes <= allocated, "the frames have {} bytes, the file has {allocated}", summary.bytes);
         let soiled = allocated > summary.bytes;
-        Growing { id, name, path, summary, index, early: None, is_listed: true, tail: None, allocated, soiled }
+        let (early, tail, reservation) = Default::default();
+        Growing { id, name, path, summary, index, early, is_listed: true, tail, allocated, reservation, soiled }
     }
 
     /// Returns the id of the file. No other file of the shard ever has it.
@@ -169,6 +175,20 @@ impl Growing {
         self.allocated
     }
 
+    /// Returns whether the file has a large reservation.
+    pub(crate) fn has_reservation(&self) -> bool {
+        self.reservation.is_some()
+    }
+
+    pub(crate) fn set_reservation(&mut self, reservation: Option<Reservation>) {
+        self.reservation = reservation;
+    }
+
+    /// Treats the reserved space as bytes that must be cut.
+    pub(crate) fn give_up_reserved_space(&mut self) {
+        self.soiled = true;
+    }
+
     /// Returns whether there may be non-zero bytes after the end of the last frame.
     pub(crate) fn is_soiled(&self) -> bool {
         self.soiled
@@ -194,6 +214,8 @@ impl Growing {
     /// Records that the size of the file is `bytes` now.
     pub(crate) fn on_resized(&mut self, bytes: u64) {
         self.allocated = bytes;
-        self.soiled &= bytes > self.written_bytes();
+        if bytes <= self.written_bytes() {
+            (self.soiled, self.reservation) = (false, None);
+        }
     }
 }

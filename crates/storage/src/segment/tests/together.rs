@@ -213,7 +213,7 @@ fn a_drain_that_is_behind_writes_large_batches_in_fewer_pieces() {
                 SegmentFrame { term: Term(1), index: ailurus_model::Index(n), body: FrameBody::Batch(builder.build()) }
             };
             let frames: Vec<SegmentFrame> = (0..40).map(frame).collect();
-            set.writer().append_within(&frames, 0, &mut DrainRound::new(is_behind)).await.expect("appends");
+            set.writer().append_within(&frames, 0, &DrainRound::new(is_behind)).await.expect("appends");
             set.files().close().await;
             ailurus_rt::stats().disk(ailurus_rt::IoClass::Raft).writes
         };
@@ -242,10 +242,10 @@ fn a_tiny_segment_size_closes_few_segments_per_append() {
         let read = set.reader().read(Offset(0), Offset(i64::MAX), 1 << 20, true).await.expect("readable");
         checked(&read.batches, Offset(0));
 
-        let mut none_left = DrainRound::new(false);
-        none_left.rolls_left = 0;
+        let none_left = DrainRound::new(false);
+        none_left.rolls_left.set(0);
         let before = set.segments_count();
-        set.writer().append_within(&batches(set.end(), 15_000), 0, &mut none_left).await.expect("appends");
+        set.writer().append_within(&batches(set.end(), 15_000), 0, &none_left).await.expect("appends");
         let largest = set.files().list().closed().iter().map(|segment| segment.bytes).max().expect("some are closed");
         assert!((1 << 19..=1 << 20).contains(&largest), "{largest} bytes");
         assert!((2..=4).contains(&(set.segments_count() - before)), "{} segments", set.segments_count() - before);

@@ -1,5 +1,6 @@
 //! Appends drained entries to the growing segment.
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 
 use ailurus_base::sync::Units;
@@ -37,14 +38,14 @@ const _: () = assert!((FILE_HEADER_LEN as u64) < BLOCK);
 pub(crate) struct DrainRound {
     /// Number of small segments that the round may still close. After that, segments grow to
     /// [`HURRIED_BYTES`] even if `segment.bytes` is smaller.
-    pub(crate) rolls_left: usize,
+    pub(crate) rolls_left: Cell<usize>,
     /// Whether entries are appended faster than they are drained.
     is_behind: bool,
 }
 
 impl DrainRound {
     pub(crate) fn new(is_behind: bool) -> Self {
-        DrainRound { rolls_left: ROLLS_MAX, is_behind }
+        DrainRound { rolls_left: Cell::new(ROLLS_MAX), is_behind }
     }
 }
 
@@ -72,7 +73,7 @@ impl<'a> SegmentWriter<'a> {
     /// If the frames do not follow the end of the segments and each other. The journal assigns
     /// their indexes.
     pub async fn append(&self, frames: &[SegmentFrame]) -> Result<(), SegmentError> {
-        self.append_within(frames, ailurus_rt::unix_ms(), &mut DrainRound::new(false)).await
+        self.append_within(frames, ailurus_rt::unix_ms(), &DrainRound::new(false)).await
     }
 
     /// Like [`SegmentWriter::append`], for a drain of several logs. `since_ms` is the time at which
@@ -85,7 +86,7 @@ impl<'a> SegmentWriter<'a> {
         &self,
         frames: &[SegmentFrame],
         since_ms: i64,
-        round: &mut DrainRound,
+        round: &DrainRound,
     ) -> Result<(), SegmentError> {
         self.files.check_online()?;
         let headers: Vec<FrameHeader> = frames.iter().map(SegmentFrame::header).collect();
@@ -114,17 +115,25 @@ impl<'a> SegmentWriter<'a> {
     }
 
     /// Writes and flushes early frames; see [`super::early::EarlyFrames::write`].
-    pub(super) async fn write_early(&self, _lock: &Units, frames: &[SegmentFrame]) -> Result<(), SegmentError> {
+    pub(super) async fn write_early(
+        &self,
+        _lock: &Units,
+        frames: &[SegmentFrame],
+        on_progress: impl Fn(),
+    ) -> Result<(), SegmentError> {
         let index = frames.last().expect("an early write has frames").header().end().index;
         let bytes =
             self.growing(|growing| growing.written_bytes()) + frames.iter().map(SegmentFrame::encoded_len).sum::<u64>();
+        self.reserve_ahead(bytes).await?;
         let (file, path) = self.write(frames, true, IoClass::Produce).await?;
+        on_progress();
         if !ailurus_rt::planted!("forget to flush an early write")
             && let Err(error) = file.sync_data(IoClass::Produce).await
         {
             self.growing(Growing::discard_write);
             return Err(SegmentError::io("flush", &path)(error));
         }
+        on_progress();
         self.growing(|growing| growing.on_written_early(EarlyEnd { index, bytes }));
         Ok(())
     }
@@ -136,21 +145,21 @@ impl<'a> SegmentWriter<'a> {
         frames: &[SegmentFrame],
         headers: &[FrameHeader],
         since_ms: i64,
-        round: &mut DrainRound,
+        round: &DrainRound,
     ) -> Result<usize, SegmentError> {
         let (now, first) = (ailurus_rt::unix_ms(), headers[0].frame_len());
         let (roll, small) = {
             let list = self.files.list();
-            (must_roll(&list, first, now, round.rolls_left > 0), close_at(&list, true) < HURRIED_BYTES)
+            (must_roll(&list, first, now, round.rolls_left.get() > 0), close_at(&list, true) < HURRIED_BYTES)
         };
         if roll {
+            round.rolls_left.update(|left| left.saturating_sub(usize::from(small)));
             self.roll(lock).await?;
-            round.rolls_left = round.rolls_left.saturating_sub(usize::from(small));
         }
         if self.files.list().growing().is_none() {
             self.start_segment(&frames[0], since_ms).await?;
         }
-        let count = how_many_fit(&self.files.list(), headers, round.rolls_left > 0);
+        let count = how_many_fit(&self.files.list(), headers, round.rolls_left.get() > 0);
         self.write(&frames[..count], round.is_behind, IoClass::Raft).await?;
         self.note(&frames[..count], &headers[..count]);
         Ok(count)
@@ -277,7 +286,7 @@ impl<'a> SegmentWriter<'a> {
         let (file, path) = self.open().await?;
         let tail = self.clean_tail(&file, &path).await?;
         let bytes: u64 = frames.iter().map(SegmentFrame::encoded_len).sum();
-        self.grow(&file, &path, position + bytes).await?;
+        self.grow(&file, &path, position + bytes, self.usual_step()).await?;
         // The part of the last block before the end does not change.
         self.growing(Growing::begin_write);
         let limits = &self.files.shard().limits;
@@ -348,18 +357,52 @@ impl<'a> SegmentWriter<'a> {
         Ok(())
     }
 
-    /// Reserves disk space up to `needed`. Each step is as large as the file, or smaller if the
-    /// disk is almost full.
-    async fn grow(&self, file: &File, path: &Path, needed: u64) -> Result<(), SegmentError> {
+    /// Returns the bytes by which the file is extended at a time: as many as it has, within limits.
+    fn usual_step(&self) -> u64 {
+        let (least, most) = self.files.shard().limits.grow_bytes;
+        self.growing(|growing| growing.allocated()).clamp(least, most)
+    }
+
+    /// Makes a [large reservation](super::reserve) if the file is shorter than `needed`.
+    async fn reserve_ahead(&self, needed: u64) -> Result<(), SegmentError> {
+        let (allocated, created_ms) = self.growing(|growing| (growing.allocated(), growing.summary().created_ms));
+        // A soiled file gets none, because the next write cuts everything after its end.
+        if needed.next_multiple_of(BLOCK) <= allocated || self.is_soiled() {
+            return Ok(());
+        }
+        let age_ms = u64::try_from(ailurus_rt::unix_ms().saturating_sub(created_ms)).unwrap_or(0);
+        self.growing(|growing| growing.set_reservation(None));
+        let useful = self.usual_step() + 1..=self.files.list().config().segment_bytes.saturating_sub(allocated);
+        let Some(reservation) = self.files.shard().reservations.take(needed, age_ms, useful) else {
+            return Ok(());
+        };
+        let ((file, path), step) = (self.open().await?, reservation.bytes());
+        self.growing(|growing| growing.set_reservation(Some(reservation)));
+        self.grow(&file, &path, needed, step).await
+    }
+
+    /// Frees the unused space of a [large reservation](super::reserve).
+    ///
+    /// # Errors
+    /// [`SegmentError::Io`] takes the log offline.
+    pub(crate) async fn free_reservation(&self) -> Result<(), SegmentError> {
+        let has_one = || self.files.list().growing().is_some_and(Growing::has_reservation);
+        let Some(_lock) = has_one().then(|| self.files.try_lock()).flatten() else { return Ok(()) };
+        let (file, path) = self.files.fail_on_error(self.open().await)?;
+        self.growing(Growing::give_up_reserved_space);
+        self.files.fail_on_error(self.cut(&file, &path).await)
+    }
+
+    /// Reserves disk space up to `needed`. Adds `step` bytes if the disk and `segment.bytes` allow
+    /// it.
+    async fn grow(&self, file: &File, path: &Path, needed: u64, step: u64) -> Result<(), SegmentError> {
         let (allocated, segment_bytes) =
             (self.growing(|growing| growing.allocated()), self.files.list().config().segment_bytes);
         let needed = needed.next_multiple_of(BLOCK);
         if needed <= allocated {
             return Ok(());
         }
-        let (least, most) = self.files.shard().limits.grow_bytes;
-        let step = allocated.clamp(least, most);
-        let wanted = (allocated + step).min(segment_bytes.next_multiple_of(BLOCK)).max(needed);
+        let wanted = (allocated + step).min(segment_bytes).next_multiple_of(BLOCK).max(needed);
         let mut target = wanted;
         loop {
             match file.allocate(allocated, target - allocated).await.map_err(SegmentError::io("grow", path)) {

@@ -46,6 +46,11 @@ impl<'a> EarlyFrames<'a> {
         self.files.list().growing().filter(|growing| growing.is_listed()).map(|growing| growing.summary().base)
     }
 
+    /// Returns whether there is no growing segment.
+    pub(crate) fn lacks_segment(&self) -> bool {
+        self.files.list().growing().is_none()
+    }
+
     /// Returns the writer lock and the index of the next frame, or `None` if no frame can be
     /// written at once. Never waits, because the holder of the lock may wait for the journal.
     pub(crate) fn try_begin(&self) -> Option<(Units, Index)> {
@@ -69,12 +74,17 @@ impl<'a> EarlyFrames<'a> {
     }
 
     /// Writes and flushes `frames`, which begin at the index that [`EarlyFrames::try_begin`] has
-    /// returned with `lock`.
+    /// returned with `lock`. Calls `on_progress` after the write and after the flush.
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline. After other errors, no frame was added.
-    pub(crate) async fn write(&self, lock: &Units, frames: &[SegmentFrame]) -> Result<(), SegmentError> {
-        let written = self.writer.write_early(lock, frames).await;
+    pub(crate) async fn write(
+        &self,
+        lock: &Units,
+        frames: &[SegmentFrame],
+        on_progress: impl Fn(),
+    ) -> Result<(), SegmentError> {
+        let written = self.writer.write_early(lock, frames, on_progress).await;
         self.files.fail_on_error(written)
     }
 

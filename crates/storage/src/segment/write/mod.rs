@@ -5,10 +5,12 @@
 //! - `roll`: decides when the growing segment is closed.
 //! - `append`: appends to the growing segment, and closes it.
 //! - `early`: frames that are written before their entries are committed.
+//! - `reserve`: decides how much disk space a busy log reserves.
 //! - `flush`: flushes the files, and returns their checkpoint.
 
 pub(super) mod append;
 pub(super) mod blocks;
 pub(super) mod early;
 pub(super) mod flush;
+pub(super) mod reserve;
 pub(super) mod roll;

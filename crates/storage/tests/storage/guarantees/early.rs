@@ -84,6 +84,68 @@ fn busy_logs_bypass_the_journal() {
     }
 }
 
+/// Runs `test` with the configuration for production, and a disk of this latency.
+fn in_production<F: Future<Output = ()>>(latency: Duration, test: impl FnOnce(Rc<Storage>) -> F + 'static) {
+    let main = move || async move {
+        let config = StorageConfig::new("/data");
+        let _dir = DataDir::open(&config, 1).await.expect("it opens");
+        let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
+        storage.set_format_level(FormatLevel::NEWEST);
+        test(storage).await;
+    };
+    sim(1, DiskFaults { latency, ..DiskFaults::default() }).run(main).finished();
+}
+
+#[test]
+fn new_busy_logs_soon_bypass_the_journal() {
+    in_production(Duration::from_micros(100), async |storage| {
+        let mut logs = Vec::new();
+        for replica in 1..=16 {
+            logs.push(storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created"));
+        }
+        for _ in 0..8 {
+            let lasts: Vec<_> = logs.iter().map(|log| append(log, 64 << 10)).collect();
+            for (log, last) in logs.iter().zip(lasts) {
+                commit(log, last).await;
+            }
+            rt::sleep(Duration::from_millis(20)).await;
+        }
+        let referenced = storage.stats().journal.referenced_bytes;
+        assert!(referenced > 16 * 6 * (64 << 10), "{referenced}");
+    });
+}
+
+#[test]
+fn a_log_reserves_much_space_only_while_it_is_busy() {
+    in_production(Duration::from_micros(100), async |storage| {
+        let log = busy_log(&storage, 1, 1000).await;
+        commit(&log, append(&log, 100_000)).await;
+        let file_bytes = async || rt::fs::read(&segment_path().await).await.expect("it is there").len();
+        assert!(file_bytes().await > 1_000_000, "{}", file_bytes().await);
+        rt::sleep(Duration::from_secs(30)).await;
+        assert!(file_bytes().await < 110_000, "{}", file_bytes().await);
+        commit(&log, append(&log, 100_000)).await;
+        until(|| log.segments_end().offset == Offset(3)).await;
+        assert_eq!(offsets(&log).await, [0, 1, 2]);
+    });
+}
+
+/// A leader resigns if its disk hangs.
+#[test]
+fn a_slow_commit_that_makes_progress_does_not_count_as_hanging() {
+    const LATENCY: Duration = Duration::from_millis(100);
+    in_production(LATENCY, async |storage| {
+        let log = busy_log(&storage, 1, 1000).await;
+        let (last, begun, mut longest) = (append(&log, 100_000), rt::now(), Duration::ZERO);
+        while log.frontiers().durable < last {
+            longest = longest.max(log.disk_wait());
+            rt::sleep(LATENCY / 10).await;
+        }
+        assert!(storage.stats().journal.referenced_bytes > 0);
+        assert!(longest < begun.elapsed() * 3 / 4, "{longest:?} of {:?}", begun.elapsed());
+    });
+}
+
 #[test]
 fn slow_logs_share_the_journal() {
     assert!(journaled_share(FormatLevel::NEWEST, 16 << 10, 1) >= 1.0);

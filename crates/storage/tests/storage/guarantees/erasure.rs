@@ -217,7 +217,7 @@ fn repeated_erasure_neither_grows_nor_creates_journal_files() {
             listings.push(rt::fs::read_dir("/data/journal/0".as_ref()).await.expect("it is there"));
         }
         assert!(listings.iter().all(|files| *files == listings[0]), "{listings:?}");
-        assert_eq!(storage.stats().journal.file_bytes, 2 * (256 << 10));
+        assert_eq!(storage.stats().journal.file_bytes, 2 * (128 << 10));
     });
 }
 

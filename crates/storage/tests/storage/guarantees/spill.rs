@@ -74,7 +74,7 @@ fn bytes_per_drain(level: FormatLevel) -> (u64, u64) {
         let config = StorageConfig {
             tail_bytes_max: 2 << 20,
             drain_bytes: 128 << 10,
-            spill_bytes_max: 16 << 20,
+            spill_bytes_max: 32 << 20,
             ..StorageConfig::new("/data")
         };
         let _dir = DataDir::open(&config, 1).await.expect("it opens");
@@ -99,6 +99,41 @@ fn slow_logs_reach_their_segments_in_large_pieces() {
     assert!(large > 4 * small, "{large} bytes per drain with spill files, and {small} without");
     assert_eq!(none, 0, "the first level has no spill files");
     assert!((8 << 20..=16 << 20).contains(&file_bytes), "{file_bytes}");
+}
+
+/// The journal could accept records faster than the drain can move them to 400 files. Once the
+/// spill files had no space left, each tail would be drained by itself.
+#[test]
+fn producers_follow_the_emptying_of_spill_files() {
+    const ROUNDS: usize = 30;
+    let run = |is_planted| {
+        let measure = || async {
+            let (tail_bytes_max, drain_bytes, spill_bytes_max) = (1 << 20, 64 << 10, 16 << 20);
+            let config = StorageConfig { tail_bytes_max, drain_bytes, spill_bytes_max, ..StorageConfig::new("/data") };
+            let _dir = DataDir::open(&config, 1).await.expect("it opens");
+            let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
+            storage.set_format_level(FormatLevel::NEWEST);
+            let logs = create(&storage, 400, &LogConfig::keeping()).await;
+            let mut file_bytes = 0;
+            for part in (0..ROUNDS).flat_map(|_| logs.chunks(100)) {
+                storage.until_space().await;
+                let lasts: Vec<Index> = part.iter().map(|log| append(log, 3000)).collect();
+                for (log, last) in part.iter().zip(lasts) {
+                    commit(log, last).await;
+                }
+                file_bytes = file_bytes.max(storage.stats().spill_file_bytes);
+            }
+            assert_eq!(offsets(&logs[7]).await.len(), ROUNDS);
+            100 * file_bytes / spill_bytes_max
+        };
+        let mut sim = sim(1, DiskFaults { latency: Duration::from_millis(3), ..DiskFaults::default() });
+        if is_planted {
+            sim.plant("spill however far the drain is behind");
+        }
+        sim.run(measure).finished()
+    };
+    let (paced, unpaced) = (run(false), run(true));
+    assert!(paced < 99 && unpaced >= 99, "the files use {paced} % of their space, and {unpaced} % without the limit");
 }
 
 #[test]

@@ -1,0 +1,83 @@
+//! The progress of emptying spill files, and the rate of new records that it allows. Pure.
+//!
+//! A file is free only when the last of its logs is drained, so the spills until then must fit into
+//! the remaining space. If they did not, each tail would be drained by itself, at a tiny rate.
+//!
+//! Two rules prevent this. Commits are delayed so that the space lasts for the estimated time,
+//! which slows producers evenly. If that is not enough, the next spill waits for the drain.
+//!
+//! The *fill* is the used fraction of the limit on spill files.
+
+use ailurus_rt::Instant;
+
+/// The fill may grow by this much while the drain visits each log with extents once. Faster growth
+/// would leave no space for the next emptying.
+const FILL_PER_CYCLE: f64 = 0.5;
+/// The share of this growth that is allowed before a log is drained.
+const LEAD: f64 = 0.0625;
+
+/// The draining of all logs that have extents in the oldest spill files.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Emptying {
+    /// The number of the newest file that is emptied.
+    pub(super) last_file: u64,
+    begun: Instant,
+    fill_before: f64,
+    logs: usize,
+    logs_left: usize,
+    /// The number of logs with extents in any file.
+    spilled_logs: usize,
+}
+
+impl Emptying {
+    pub(super) fn begin(last_file: u64, fill: f64, now: Instant) -> Self {
+        Emptying { last_file, begun: now, fill_before: fill, logs: 0, logs_left: 0, spilled_logs: 0 }
+    }
+
+    /// Records how many logs are still to be drained, and how many have extents in any file.
+    pub(super) fn set_logs(&mut self, logs_left: usize, spilled_logs: usize) {
+        (self.logs, self.logs_left) = (self.logs.max(logs_left), logs_left);
+        self.spilled_logs = self.spilled_logs.max(spilled_logs);
+    }
+
+    /// Returns whether spills have used more of the space than the progress allows.
+    pub(super) fn is_behind(&self, fill: f64) -> bool {
+        let done = (self.logs - self.logs_left) as f64 / self.spilled_logs.max(1) as f64;
+        fill - self.fill_before > (1.0 - self.fill_before).min(FILL_PER_CYCLE) * (LEAD + (1.0 - LEAD) * done)
+    }
+
+    /// Returns the seconds in which the fill may grow by 1, if the fraction `space` of the limit is
+    /// free. Returns `None` until a log is drained.
+    pub(super) fn seconds_per_fill(&self, space: f64, now: Instant) -> Option<f64> {
+        let done = Some(self.logs - self.logs_left).filter(|done| *done > 0)?;
+        let logs_per_fill = (self.logs_left as f64 / space).max(self.spilled_logs as f64 / FILL_PER_CYCLE);
+        Some(logs_per_fill * (now - self.begun).as_secs_f64() / done as f64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    fn emptying_with(logs_left: usize) -> Emptying {
+        let mut emptying = Emptying::begin(7, 0.5, Instant::ZERO);
+        emptying.set_logs(1000, 1000);
+        emptying.set_logs(logs_left, 1000);
+        emptying
+    }
+
+    #[test]
+    fn the_space_for_spills_follows_the_drained_logs() {
+        let percent = |left| (0..=100).rfind(|percent| !emptying_with(left).is_behind(f64::from(*percent) / 100.0));
+        assert_eq!([1000, 750, 500, 1, 0].map(percent), [53, 64, 76, 99, 100].map(Some));
+    }
+
+    #[test]
+    fn the_allowed_rate_follows_the_drain_and_the_space() {
+        let now = Instant::ZERO + Duration::from_secs(4);
+        let seconds = |left, space| emptying_with(left).seconds_per_fill(space, now);
+        assert_eq!([seconds(1000, 0.5), seconds(500, 0.5), seconds(500, 0.125)], [None, Some(16.0), Some(32.0)]);
+    }
+}

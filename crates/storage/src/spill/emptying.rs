@@ -10,10 +10,12 @@
 
 use ailurus_rt::Instant;
 
-/// The fill may grow by this much while the drain visits each log with extents once. Faster growth
-/// would leave no space for the next emptying.
+/// Producers are not slowed if they add at most this fill while the drain visits each log with
+/// extents once, however few bytes it moves.
 const FILL_PER_CYCLE: f64 = 0.5;
-/// The share of this growth that is allowed before a log is drained.
+/// The fill that an emptying may reach. The remainder is for the last spill, whose size is unknown.
+pub(super) const FILL_MAX: f64 = 0.875;
+/// The share of the space that spills may use before a log is drained.
 const LEAD: f64 = 0.0625;
 
 /// The draining of all logs that have extents in the oldest spill files.
@@ -27,11 +29,13 @@ pub(super) struct Emptying {
     logs_left: usize,
     /// The number of logs with extents in any file.
     spilled_logs: usize,
+    /// The bytes of the extents that were drained.
+    bytes: u64,
 }
 
 impl Emptying {
     pub(super) fn begin(last_file: u64, fill: f64, now: Instant) -> Self {
-        Emptying { last_file, begun: now, fill_before: fill, logs: 0, logs_left: 0, spilled_logs: 0 }
+        Emptying { last_file, begun: now, fill_before: fill, logs: 0, logs_left: 0, spilled_logs: 0, bytes: 0 }
     }
 
     /// Records how many logs are still to be drained, and how many have extents in any file.
@@ -40,18 +44,26 @@ impl Emptying {
         self.spilled_logs = self.spilled_logs.max(spilled_logs);
     }
 
+    /// Records that a round drains extents of `bytes` bytes.
+    pub(super) fn add_bytes(&mut self, bytes: u64) {
+        self.bytes += bytes;
+    }
+
     /// Returns whether spills have used more of the space than the progress allows.
     pub(super) fn is_behind(&self, fill: f64) -> bool {
         let done = (self.logs - self.logs_left) as f64 / self.spilled_logs.max(1) as f64;
-        fill - self.fill_before > (1.0 - self.fill_before).min(FILL_PER_CYCLE) * (LEAD + (1.0 - LEAD) * done)
+        fill - self.fill_before > (FILL_MAX - self.fill_before).max(0.0) * (LEAD + (1.0 - LEAD) * done)
     }
 
-    /// Returns the seconds in which the fill may grow by 1, if the fraction `space` of the limit is
-    /// free. Returns `None` until a log is drained.
-    pub(super) fn seconds_per_fill(&self, space: f64, now: Instant) -> Option<f64> {
-        let done = Some(self.logs - self.logs_left).filter(|done| *done > 0)?;
-        let logs_per_fill = (self.logs_left as f64 / space).max(self.spilled_logs as f64 / FILL_PER_CYCLE);
-        Some(logs_per_fill * (now - self.begun).as_secs_f64() / done as f64)
+    /// Returns the seconds for each byte of producers, if the limit on the files is `bytes_max` and
+    /// `space` bytes are free. Returns `None` until a log is drained. Producers may be as fast as
+    /// the drain, as long as the space lasts.
+    pub(super) fn seconds_per_byte(&self, bytes_max: f64, space: f64, now: Instant) -> Option<f64> {
+        let (done, seconds) =
+            (Some(self.logs - self.logs_left).filter(|done| *done > 0)?, (now - self.begun).as_secs_f64());
+        let seconds_for = |logs: usize| seconds * logs as f64 / done as f64;
+        let of_cycle = seconds_for(self.spilled_logs) / (FILL_PER_CYCLE * bytes_max);
+        Some(of_cycle.min(seconds / self.bytes.max(1) as f64).max(seconds_for(self.logs_left) / space))
     }
 }
 
@@ -71,13 +83,19 @@ mod tests {
     #[test]
     fn the_space_for_spills_follows_the_drained_logs() {
         let percent = |left| (0..=100).rfind(|percent| !emptying_with(left).is_behind(f64::from(*percent) / 100.0));
-        assert_eq!([1000, 750, 500, 1, 0].map(percent), [53, 64, 76, 99, 100].map(Some));
+        assert_eq!([1000, 750, 500, 1, 0].map(percent), [52, 61, 69, 87, 87].map(Some));
     }
 
     #[test]
     fn the_allowed_rate_follows_the_drain_and_the_space() {
         let now = Instant::ZERO + Duration::from_secs(4);
-        let seconds = |left, space| emptying_with(left).seconds_per_fill(space, now);
-        assert_eq!([seconds(1000, 0.5), seconds(500, 0.5), seconds(500, 0.125)], [None, Some(16.0), Some(32.0)]);
+        let seconds = |left, bytes, space| {
+            let mut emptying = emptying_with(left);
+            emptying.add_bytes(bytes);
+            emptying.seconds_per_byte(1024.0, space, now).map(|seconds| seconds * 1024.0)
+        };
+        let found =
+            [seconds(1000, 0, 512.0), seconds(500, 1, 512.0), seconds(500, 400, 512.0), seconds(500, 400, 128.0)];
+        assert_eq!(found, [None, Some(16.0), Some(10.24), Some(32.0)]);
     }
 }

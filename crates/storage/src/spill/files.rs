@@ -10,7 +10,7 @@ use std::time::Duration;
 use ailurus_model::{Format, FormatLevel};
 use ailurus_rt::{self as rt, File};
 
-use super::emptying::Emptying;
+use super::emptying::{Emptying, FILL_MAX};
 use super::extent::Extent;
 use crate::config::StorageConfig;
 use crate::segment::{SegmentError, SegmentShard};
@@ -166,12 +166,18 @@ impl SpillFiles {
         let tails = (self.config.tail_bytes_max / 2) as f64;
         // The present files may be tiny. Under load, each takes a quarter of that memory or more.
         let files_bytes = tails / 2.0 * self.config.spill_files_max as f64;
-        let bytes_per_fill =
-            (self.bytes() as f64 / self.fill()).max(files_bytes).min(self.config.spill_bytes_max as f64);
-        let space = 1.0 - self.fill() + tails / bytes_per_fill;
-        if let Some(seconds) = emptying.seconds_per_fill(space, rt::now()) {
-            self.seconds_per_byte.set(seconds / bytes_per_fill);
+        let bytes_max = (self.bytes() as f64 / self.fill()).max(files_bytes).min(self.config.spill_bytes_max as f64);
+        let space = (FILL_MAX - self.fill()).max(0.0) * bytes_max + tails;
+        if let Some(seconds) = emptying.seconds_per_byte(bytes_max, space, rt::now()) {
+            self.seconds_per_byte.set(seconds);
         }
+    }
+
+    /// Records that the next round drains extents of `bytes` bytes to empty these files.
+    pub(crate) fn on_round(&self, bytes: u64) {
+        let mut emptying = self.emptying.get().expect("files are being emptied");
+        emptying.add_bytes(bytes);
+        self.emptying.set(Some(emptying));
     }
 
     /// Returns the delay of commits for `bytes` that will be spilled, so that the space lasts until

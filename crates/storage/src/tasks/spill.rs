@@ -135,6 +135,7 @@ fn next_to_empty(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold
         let mut round: Vec<_> =
             spilled.iter().take(ROUND_LOGS_MAX).map(|(_, log)| (Rc::clone(log), Hold::Respect)).collect();
         take_round(shared, &mut round);
+        shared.spill.on_round(round.iter().map(|(log, _)| log.spiller().spilled_bytes()).sum());
         if !round.is_empty() || !shared.spill.on_emptied() {
             return round;
         }

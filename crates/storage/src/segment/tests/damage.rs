@@ -80,10 +80,14 @@ async fn fill() -> (SegmentCheckpoint, Vec<SegmentFrame>) {
 
 /// Returns the readable offsets and the damaged ranges.
 async fn read_all(set: &SegmentSet) -> (Vec<i64>, Vec<Range<i64>>) {
+    read_in_pieces(set, 300).await
+}
+
+async fn read_in_pieces(set: &SegmentSet, bytes: usize) -> (Vec<i64>, Vec<Range<i64>>) {
     let (mut found, mut lost) = (Vec::new(), Vec::new());
     let mut from = set.start_offset();
     while from < set.end().offset {
-        from = match set.reader().read(from, Offset(i64::MAX), 300, true).await {
+        from = match set.reader().read(from, Offset(i64::MAX), bytes, true).await {
             Ok(read) => {
                 for record in read.batches.iter().flat_map(|batch| records(batch, &Limits::STORED).expect("readable")) {
                     let record = record.expect("readable");
@@ -114,6 +118,10 @@ fn all_but(end: i64, lost: Range<i64>) -> (Vec<i64>, Vec<Range<i64>>) {
 async fn check(checkpoint: &SegmentCheckpoint, lost: Range<i64>, what: &str) {
     let set = open(Some(checkpoint)).await;
     let end = set.end().offset.0;
+    // A large read checks the batches after its first one in a loop of its own.
+    assert_eq!(read_in_pieces(&set, 1 << 20).await, all_but(end, lost.clone()), "{what}: at once");
+    set.files().close().await;
+    let set = open(Some(checkpoint)).await;
     assert_eq!(read_all(&set).await, all_but(end, lost.clone()), "{what}");
     // A search for a time before, inside or after the damage finds the next readable record.
     for time in [0, lost.start, lost.end, end - 1] {

@@ -428,6 +428,12 @@ impl Storage {
         let _ = rt::timeout(LAST_FLUSH_MAX, self.shared.journal.flush_all()).await;
         // The write of a cancelled drain may still take effect, and would damage early frames.
         let _pauses: Vec<_> = self.logs().iter().map(|log| log.early_writer().pause()).collect();
+        // A backup would copy the reserved space. After an error, the next start frees it.
+        for log in self.logs() {
+            if let Err(error) = log.drainer().free_reservation(Duration::ZERO).await {
+                tracing::warn!(replica = %log.id().replica, %error, "reserved disk space could not be freed");
+            }
+        }
         let tasks = std::mem::take(&mut *self.tasks.borrow_mut());
         for task in tasks {
             task.cancel().await;

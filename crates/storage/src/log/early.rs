@@ -10,6 +10,7 @@
 //! [`EarlyWriter::withdraw`] before it closes, cuts or removes the growing segment.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_model::{Index, Offset};
 use ailurus_rt as rt;
@@ -22,6 +23,8 @@ use crate::segment::{SegmentError, SegmentFrame};
 /// An early write begins with the entries that wait for their drain. They may be at most this many
 /// times [`crate::StorageConfig::drain_bytes`], because all logs of the commit wait for the write.
 const BACKLOG_FACTOR: u64 = 4;
+/// A log reserves much disk space while its early writes follow each other within this time.
+const BUSY_INTERVAL_MAX: Duration = Duration::from_millis(100);
 
 /// Prevents early writes of a log until it is dropped.
 #[must_use]
@@ -58,6 +61,9 @@ impl EarlyWriter<'_> {
         {
             return false;
         }
+        let is_busy = state.attempted_at.replace(rt::now()).elapsed() <= BUSY_INTERVAL_MAX;
+        state.busy_at.update(|at| if is_busy { rt::now() } else { at });
+        file.set_busy(is_busy);
         self.log.account().wants_segment.set(file.lacks_segment());
         let Some((lock, from)) = file.try_begin() else { return false };
         let Some((frames, end)) = self.frames_until(from, sequences) else { return false };
@@ -65,7 +71,6 @@ impl EarlyWriter<'_> {
             return false;
         }
         state.began_at.set(Some(self.log.frontiers().truncations));
-        state.written_at.set(rt::now());
         if let Err(error) = file.write(&lock, &frames, || self.log.shared().journal.on_disk_progress()).await {
             rt::rare!("storage: an early write fails");
             self.log.failed_if(error);

@@ -13,8 +13,10 @@ pub(super) struct EarlyState {
     pub(super) began_at: Cell<Option<u32>>,
     /// The index after the last batch whose reference recovery may need.
     pub(super) referenced_end: Cell<Option<Index>>,
-    /// The time at which the last write began.
-    pub(super) written_at: Cell<Instant>,
+    /// The time at which the last write was attempted.
+    pub(super) attempted_at: Cell<Instant>,
+    /// The last time at which an attempt closely followed another one.
+    pub(super) busy_at: Cell<Instant>,
     /// The number of tasks that prevent early writes.
     pub(super) pauses: Cell<u32>,
     /// There is no early write until this journal entry is durable: the first checkpoint after a
@@ -28,7 +30,8 @@ impl EarlyState {
         EarlyState {
             began_at: Cell::new(end.map(|_| 0)),
             referenced_end: Cell::new(end),
-            written_at: Cell::new(Instant::ZERO),
+            attempted_at: Cell::new(Instant::ZERO),
+            busy_at: Cell::new(Instant::ZERO),
             pauses: Cell::new(0),
             blocked_until: Cell::new(if has_extents { JournalTicket::NEVER } else { JournalTicket(0) }),
         }

@@ -8,7 +8,7 @@
 //!   reader writes is a lost index file.
 //! - After a failed write or flush nothing is written until the log is opened again.
 
-use std::cell::{Ref, RefCell, RefMut};
+use std::cell::{Cell, Ref, RefCell, RefMut};
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
@@ -37,12 +37,22 @@ pub(crate) struct SegmentFiles {
     writer: Rc<Semaphore>,
     /// Counts the background tasks that work on these files.
     gate: Gate,
+    /// Whether the growing segment may get a [large reservation](super::write::reserve).
+    pub(super) is_busy: Cell<bool>,
 }
 
 impl SegmentFiles {
     pub(super) fn new(shard: Rc<SegmentShard>, dir: PathBuf, replica: ReplicaId, list: SegmentList) -> Self {
         let (dir, list) = (SegmentDir::new(dir), RefCell::new(list));
-        SegmentFiles { shard, dir, replica, list, writer: Semaphore::new(1), gate: Gate::new() }
+        SegmentFiles {
+            shard,
+            dir,
+            replica,
+            list,
+            writer: Semaphore::new(1),
+            gate: Gate::new(),
+            is_busy: Cell::new(false),
+        }
     }
 
     pub(super) fn shard(&self) -> &SegmentShard {

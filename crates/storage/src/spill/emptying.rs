@@ -10,8 +10,8 @@
 
 use ailurus_rt::Instant;
 
-/// Producers are not slowed if they add at most this fill while the drain visits each log with
-/// extents once, however few bytes it moves.
+/// The fill that producers may add while the drain visits each log with extents once. This applies
+/// if the extents are so small that the drain moves fewer bytes.
 const FILL_PER_CYCLE: f64 = 0.5;
 /// The fill that an emptying may reach. The remainder is for the last spill, whose size is unknown.
 pub(super) const FILL_MAX: f64 = 0.875;
@@ -29,7 +29,7 @@ pub(super) struct Emptying {
     logs_left: usize,
     /// The number of logs with extents in any file.
     spilled_logs: usize,
-    /// The bytes of the extents that were drained.
+    /// The bytes of the extents in the rounds so far.
     bytes: u64,
 }
 
@@ -63,7 +63,8 @@ impl Emptying {
             (Some(self.logs - self.logs_left).filter(|done| *done > 0)?, (now - self.begun).as_secs_f64());
         let seconds_for = |logs: usize| seconds * logs as f64 / done as f64;
         let of_cycle = seconds_for(self.spilled_logs) / (FILL_PER_CYCLE * bytes_max);
-        Some(of_cycle.min(seconds / self.bytes.max(1) as f64).max(seconds_for(self.logs_left) / space))
+        let (of_drain, of_space) = (seconds / self.bytes.max(1) as f64, seconds_for(self.logs_left) / space);
+        Some(of_drain.min(of_cycle).max(of_space))
     }
 }
 

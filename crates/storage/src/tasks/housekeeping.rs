@@ -100,7 +100,7 @@ async fn close_overdue(logs: &ShardLogs) {
 }
 
 /// Applies retention: moves the log starts, then removes the records before them. Also removes the
-/// files of copies that were dropped, and frees the space of early writes that have ended.
+/// files of copies that were dropped, and frees the space of early writes that have become rare.
 async fn retain(logs: &ShardLogs) {
     let mut moved = false;
     for log in logs.all() {
@@ -116,7 +116,7 @@ async fn retain(logs: &ShardLogs) {
     for log in logs.all() {
         or_warn(&log, log.retention().drop_before_start().await);
         or_warn(&log, log.segments().files().dir().remove_abandoned().await);
-        or_warn(&log, log.drainer().free_reservation_if_idle().await);
+        or_warn(&log, log.drainer().free_reservation(logs.shared().config.drain_idle).await);
         rt::yield_if_needed().await;
     }
 }

@@ -141,13 +141,13 @@ impl Drainer<'_> {
         self.log.check_open()
     }
 
-    /// Frees the disk space that the log has reserved for early writes, if these have ended.
+    /// Frees the disk space that the log has reserved for early writes, unless it was busy within
+    /// the time `quiet`.
     ///
     /// # Errors
     /// As [`Drainer::drain`].
-    pub(crate) async fn free_reservation_if_idle(self) -> Result<(), SegmentError> {
-        if !self.is_active() || self.log.early_state().written_at.get().elapsed() < self.log.shared().config.drain_idle
-        {
+    pub(crate) async fn free_reservation(self, quiet: Duration) -> Result<(), SegmentError> {
+        if !self.is_active() || self.log.early_state().busy_at.get().elapsed() < quiet {
             return Ok(());
         }
         self.log.segments().writer().free_reservation().await.map_err(|error| self.log.failed_if(error))

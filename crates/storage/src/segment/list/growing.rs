@@ -180,8 +180,14 @@ impl Growing {
         self.reservation.is_some()
     }
 
-    pub(crate) fn set_reservation(&mut self, reservation: Option<Reservation>) {
-        self.reservation = reservation;
+    /// Records that a large reservation has extended the file to `bytes`.
+    pub(crate) fn on_reserved(&mut self, bytes: u64, reservation: Reservation) {
+        (self.allocated, self.reservation) = (bytes, Some(reservation));
+    }
+
+    /// Records that frames are about to fill the reserved space.
+    pub(crate) fn on_reservation_used(&mut self) {
+        self.reservation = None;
     }
 
     /// Treats the reserved space as bytes that must be cut.

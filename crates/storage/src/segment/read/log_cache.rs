@@ -14,8 +14,7 @@ use crate::segment::format::frame::{FrameBody, FrameHeader, SegmentFrame};
 use crate::segment::shard::SegmentShard;
 
 /// Drained batches up to this total size are copied for the cache. Without the copy, the cache
-/// would keep the whole chunk of the tail allocated in which they lie. In a partition with little
-/// traffic, that is one chunk per record.
+/// would keep the whole chunk of the tail allocated in which they lie.
 const COPIED_MAX: usize = 64 << 10;
 
 /// The cached batches of one log, and the positions of its readers.

@@ -8,6 +8,7 @@ use ailurus_model::Offset;
 use ailurus_rt::{File, IoClass};
 
 use super::blocks::BlockWriter;
+use super::reserve::Reservation;
 use super::roll::{HURRIED_BYTES, TailFacts, close_at, how_many_fit, is_overdue, must_roll};
 use crate::segment::SegmentError;
 use crate::segment::compaction::plan::roll_bytes;
@@ -124,7 +125,6 @@ impl<'a> SegmentWriter<'a> {
         let index = frames.last().expect("an early write has frames").header().end().index;
         let bytes =
             self.growing(|growing| growing.written_bytes()) + frames.iter().map(SegmentFrame::encoded_len).sum::<u64>();
-        self.reserve_ahead(bytes).await?;
         let (file, path) = self.write(frames, true, IoClass::Produce).await?;
         on_progress();
         if !ailurus_rt::planted!("forget to flush an early write")
@@ -286,7 +286,7 @@ impl<'a> SegmentWriter<'a> {
         let (file, path) = self.open().await?;
         let tail = self.clean_tail(&file, &path).await?;
         let bytes: u64 = frames.iter().map(SegmentFrame::encoded_len).sum();
-        self.grow(&file, &path, position + bytes, self.usual_step()).await?;
+        self.grow(&file, &path, position + bytes).await?;
         // The part of the last block before the end does not change.
         self.growing(Growing::begin_write);
         let limits = &self.files.shard().limits;
@@ -357,35 +357,13 @@ impl<'a> SegmentWriter<'a> {
         Ok(())
     }
 
-    /// Returns the bytes by which the file is extended at a time: as many as it has, within limits.
-    fn usual_step(&self) -> u64 {
-        let (least, most) = self.files.shard().limits.grow_bytes;
-        self.growing(|growing| growing.allocated()).clamp(least, most)
-    }
-
-    /// Makes a [large reservation](super::reserve) if the file is shorter than `needed`.
-    async fn reserve_ahead(&self, needed: u64) -> Result<(), SegmentError> {
-        let (allocated, created_ms) = self.growing(|growing| (growing.allocated(), growing.summary().created_ms));
-        // A soiled file gets none, because the next write cuts everything after its end.
-        if needed.next_multiple_of(BLOCK) <= allocated || self.is_soiled() {
-            return Ok(());
-        }
-        let age_ms = u64::try_from(ailurus_rt::unix_ms().saturating_sub(created_ms)).unwrap_or(0);
-        self.growing(|growing| growing.set_reservation(None));
-        let useful = self.usual_step() + 1..=self.files.list().config().segment_bytes.saturating_sub(allocated);
-        let Some(reservation) = self.files.shard().reservations.take(needed, age_ms, useful) else {
-            return Ok(());
-        };
-        let ((file, path), step) = (self.open().await?, reservation.bytes());
-        self.growing(|growing| growing.set_reservation(Some(reservation)));
-        self.grow(&file, &path, needed, step).await
-    }
-
-    /// Frees the unused space of a [large reservation](super::reserve).
+    /// Frees the unused space of a [large reservation](super::reserve). The log must be busy again
+    /// before it gets another one.
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline.
     pub(crate) async fn free_reservation(&self) -> Result<(), SegmentError> {
+        self.files.is_busy.set(false);
         let has_one = || self.files.list().growing().is_some_and(Growing::has_reservation);
         let Some(_lock) = has_one().then(|| self.files.try_lock()).flatten() else { return Ok(()) };
         let (file, path) = self.files.fail_on_error(self.open().await)?;
@@ -393,16 +371,37 @@ impl<'a> SegmentWriter<'a> {
         self.files.fail_on_error(self.cut(&file, &path).await)
     }
 
-    /// Reserves disk space up to `needed`. Adds `step` bytes if the disk and `segment.bytes` allow
-    /// it.
-    async fn grow(&self, file: &File, path: &Path, needed: u64, step: u64) -> Result<(), SegmentError> {
+    /// Returns a [large reservation](super::reserve) for a file of `allocated` bytes, if the log is
+    /// busy and it exceeds the `usual` step.
+    fn take_reservation(&self, usual: u64, allocated: u64) -> Option<Reservation> {
+        self.growing(Growing::on_reservation_used);
+        let useful = usual + 1..=close_at(&self.files.list(), true).saturating_sub(allocated);
+        self.files.is_busy.get().then(|| self.files.shard().reservations.take(useful))?
+    }
+
+    /// Reserves disk space up to `needed`. Each step is as large as the file, or larger for a busy
+    /// log, or smaller if the disk is almost full.
+    async fn grow(&self, file: &File, path: &Path, needed: u64) -> Result<(), SegmentError> {
         let (allocated, segment_bytes) =
             (self.growing(|growing| growing.allocated()), self.files.list().config().segment_bytes);
         let needed = needed.next_multiple_of(BLOCK);
         if needed <= allocated {
             return Ok(());
         }
-        let wanted = (allocated + step).min(segment_bytes).next_multiple_of(BLOCK).max(needed);
+        let end_of = |step: u64| (allocated + step).min(segment_bytes).next_multiple_of(BLOCK).max(needed);
+        let (least, most) = self.files.shard().limits.grow_bytes;
+        let wanted = end_of(allocated.clamp(least, most));
+        if let Some(reservation) = self.take_reservation(wanted - allocated, allocated) {
+            let end = end_of(reservation.bytes());
+            match file.allocate(allocated, end - allocated).await.map_err(SegmentError::io("grow", path)) {
+                Ok(()) => {
+                    self.growing(|growing| growing.on_reserved(end, reservation));
+                    return Ok(());
+                }
+                Err(error) if error.is_full() => {}
+                Err(error) => return Err(error),
+            }
+        }
         let mut target = wanted;
         loop {
             match file.allocate(allocated, target - allocated).await.map_err(SegmentError::io("grow", path)) {

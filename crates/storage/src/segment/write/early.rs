@@ -46,6 +46,12 @@ impl<'a> EarlyFrames<'a> {
         self.files.list().growing().filter(|growing| growing.is_listed()).map(|growing| growing.summary().base)
     }
 
+    /// Records whether early writes follow each other closely enough for a
+    /// [large reservation](super::reserve).
+    pub(crate) fn set_busy(&self, is_busy: bool) {
+        self.files.is_busy.set(is_busy);
+    }
+
     /// Returns whether there is no growing segment.
     pub(crate) fn lacks_segment(&self) -> bool {
         self.files.list().growing().is_none()

@@ -1,20 +1,16 @@
-//! Decides how much disk space a busy log reserves ahead of its early writes.
+//! The disk space that busy logs reserve for their segments.
 //!
-//! Each reservation is usually another range of the disk. For a file with more than four ranges,
-//! ext4 needs a block for their list, and each flush writes this block, too. So a busy log reserves
-//! few, large ranges.
+//! A file that grows in steps consists of many ranges of the disk. ext4 then needs a block for
+//! their list, and each flush writes this block, too. So a busy log reserves large ranges, and the
+//! first one needs no such block.
 //!
 //! Invariant: the reservations of a shard together stay within its budget, as it was when the last
-//! one was made. Other files grow in steps that are about as large as they are.
+//! one was made.
 
 use std::cell::Cell;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-/// A log reserves the bytes that it would write in this time, at its average rate so far.
-const AHEAD_MS: u64 = 60_000;
-/// A younger segment counts as this old, so that a single burst does not look like a high rate.
-const AGE_MS_MIN: u64 = 250;
 /// The budget is the shard's share of the free space divided by this number.
 const BUDGET_SHARE: u64 = 8;
 /// One reservation takes at most the rest of the budget divided by this number.
@@ -44,13 +40,10 @@ impl Reservations {
         self.budget.set(bytes / BUDGET_SHARE);
     }
 
-    /// Returns the next reservation of a segment that has got `bytes` bytes in `age_ms`, if one
-    /// of a `useful` size is allowed.
-    pub(super) fn take(&self, bytes: u64, age_ms: u64, useful: RangeInclusive<u64>) -> Option<Reservation> {
-        let expected = bytes.saturating_mul(AHEAD_MS) / age_ms.max(AGE_MS_MIN);
+    /// Returns the largest reservation of a `useful` size that the budget allows.
+    pub(super) fn take(&self, useful: RangeInclusive<u64>) -> Option<Reservation> {
         let allowed = self.budget.get().saturating_sub(self.taken.get()) / RESERVATION_SHARE;
-        let bytes = Some(expected.min(allowed).min(self.bytes_max).min(*useful.end()))
-            .filter(|bytes| useful.contains(bytes))?;
+        let bytes = Some(allowed.min(self.bytes_max).min(*useful.end())).filter(|bytes| useful.contains(bytes))?;
         self.taken.update(|taken| taken + bytes);
         Some(Reservation { bytes, taken: self.taken.clone() })
     }
@@ -75,18 +68,21 @@ mod tests {
     const MIB: u64 = 1 << 20;
 
     #[test]
-    fn a_reservation_follows_the_rate_of_its_log() {
-        let all = Reservations::new(127 * MIB);
-        all.set_free_space(1 << 40);
-        let mib = |bytes, age_ms| all.take(bytes, age_ms, bytes + 1..=1 << 30).map(|taken| taken.bytes() / MIB);
-        assert_eq!([mib(MIB, 0), mib(MIB, 2000), mib(MIB, 60_000)], [Some(127), Some(30), None]);
+    fn a_reservation_follows_the_free_space_and_the_segment() {
+        let mib = |free_mib, useful_mib| {
+            let all = Reservations::new(127 * MIB);
+            all.set_free_space(free_mib * MIB);
+            all.take(MIB..=useful_mib * MIB).map(|taken| taken.bytes() / MIB)
+        };
+        let found = [mib(100_000, 1024), mib(100_000, 10), mib(8192, 1024), mib(100, 1024), mib(100_000, 0)];
+        assert_eq!(found, [Some(127), Some(10), Some(64), None, None]);
     }
 
     #[test]
     fn any_number_of_bursts_stays_within_the_budget() {
         let all = Reservations::new(127 * MIB);
         all.set_free_space(8000 * MIB);
-        let held: Vec<_> = (0..10_000).filter_map(|_| all.take(MIB, 0, MIB..=1 << 30)).collect();
+        let held: Vec<_> = (0..10_000).filter_map(|_| all.take(MIB..=1 << 30)).collect();
         assert!((900 * MIB..=1000 * MIB).contains(&held.iter().map(Reservation::bytes).sum()));
         drop(held);
         assert_eq!(all.taken.get(), 0);

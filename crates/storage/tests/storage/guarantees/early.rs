@@ -119,15 +119,49 @@ fn new_busy_logs_soon_bypass_the_journal() {
 fn a_log_reserves_much_space_only_while_it_is_busy() {
     in_production(Duration::from_micros(100), async |storage| {
         let log = busy_log(&storage, 1, 1000).await;
+        let file_bytes = async || {
+            let files = rt::fs::read_dir(segment_path().await.parent().expect("it has a folder")).await;
+            files.expect("it is there")[0].len
+        };
         commit(&log, append(&log, 100_000)).await;
-        let file_bytes = async || rt::fs::read(&segment_path().await).await.expect("it is there").len();
-        assert!(file_bytes().await > 1_000_000, "{}", file_bytes().await);
+        assert!(file_bytes().await < 200_000, "one large batch does not make a log busy");
+        commit(&log, append(&log, 100_000)).await;
+        assert!(file_bytes().await > 100 << 20, "{}", file_bytes().await);
         rt::sleep(Duration::from_secs(30)).await;
-        assert!(file_bytes().await < 110_000, "{}", file_bytes().await);
+        assert!(file_bytes().await < 210_000, "{}", file_bytes().await);
         commit(&log, append(&log, 100_000)).await;
-        until(|| log.segments_end().offset == Offset(3)).await;
-        assert_eq!(offsets(&log).await, [0, 1, 2]);
+        until(|| log.segments_end().offset == Offset(4)).await;
+        assert_eq!(offsets(&log).await, [0, 1, 2, 3]);
     });
+}
+
+#[test]
+fn no_reserved_space_outlasts_a_stop_or_a_crash() {
+    let file_bytes = async || rt::fs::read(&segment_path().await).await.expect("it is there").len();
+    for stops in [true, false] {
+        let mut sim = sim(1, DiskFaults::default());
+        let write = move || async move {
+            let (_dir, storage, _) = open_with(config()).await.expect("it opens");
+            let log = busy_log(&storage, 1, 70_000).await;
+            while file_bytes().await < 160_000 {
+                commit(&log, append(&log, 500)).await;
+            }
+            if stops {
+                storage.shutdown().await;
+                assert!(file_bytes().await < 80_000, "{}", file_bytes().await);
+            }
+            log.end_offset().0
+        };
+        let count = sim.run(write).finished();
+        sim.crash();
+        let read = move || async move {
+            let (_dir, _storage, logs) = open_with(config()).await.expect("it opens");
+            rt::sleep(Duration::from_secs(1)).await;
+            assert!(file_bytes().await < 80_000, "{}", file_bytes().await);
+            assert_eq!(logs[0].end_offset().0, count);
+        };
+        sim.run(read).finished();
+    }
 }
 
 /// A leader resigns if its disk hangs.

@@ -50,7 +50,7 @@ pub(super) struct TailAccount {
     held_back: Cell<bool>,
     /// The last result of [`TailBudget::ready_bytes`].
     ready_bytes: Cell<u64>,
-    /// Whether an early write has found no growing segment since the last drain.
+    /// Whether the log is busy, and has found no growing segment since the last drain.
     pub(super) wants_segment: Cell<bool>,
 }
 

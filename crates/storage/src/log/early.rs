@@ -64,7 +64,7 @@ impl EarlyWriter<'_> {
         let is_busy = state.attempted_at.replace(rt::now()).elapsed() <= BUSY_INTERVAL_MAX;
         state.busy_at.update(|at| if is_busy { rt::now() } else { at });
         file.set_busy(is_busy);
-        self.log.account().wants_segment.set(file.lacks_segment());
+        self.log.account().wants_segment.set(is_busy && file.lacks_segment());
         let Some((lock, from)) = file.try_begin() else { return false };
         let Some((frames, end)) = self.frames_until(from, sequences) else { return false };
         if !file.fits(frames.iter().map(SegmentFrame::encoded_len).sum()) {

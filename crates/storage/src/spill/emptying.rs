@@ -12,7 +12,7 @@ use ailurus_rt::Instant;
 
 /// The fill that producers may add while the drain visits each log with extents once. This applies
 /// if the extents are so small that the drain moves fewer bytes.
-const FILL_PER_CYCLE: f64 = 0.5;
+const FILL_PER_CYCLE: f64 = 0.25;
 /// The fill that an emptying may reach. The remainder is for the last spill, whose size is unknown.
 pub(super) const FILL_MAX: f64 = 0.875;
 /// The share of the space that spills may use before a log is drained.
@@ -97,6 +97,6 @@ mod tests {
         };
         let found =
             [seconds(1000, 0, 512.0), seconds(500, 1, 512.0), seconds(500, 400, 512.0), seconds(500, 400, 128.0)];
-        assert_eq!(found, [None, Some(16.0), Some(10.24), Some(32.0)]);
+        assert_eq!(found, [None, Some(32.0), Some(10.24), Some(32.0)]);
     }
 }

@@ -13,7 +13,7 @@
 //! In a quarter of the runs, the cluster begins with the previous release, and is
 //! [upgraded](upgrade).
 //!
-//! Separate runs [overload] the CPUs of the brokers.
+//! Separate runs [overload] the CPUs of the brokers, and count the traffic of a [large] cluster.
 //!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
@@ -28,6 +28,7 @@ pub mod draw;
 pub mod example;
 pub mod faults;
 pub mod history;
+pub mod large;
 pub mod monitor;
 pub mod overload;
 pub mod planted;

@@ -41,6 +41,10 @@ struct Options {
     /// Switch on the planted bug with this name, to see which seeds find it.
     #[arg(long)]
     plant: Option<String>,
+    /// Run one cluster of 12 brokers with 64 shards each and so many partitions, and count its
+    /// traffic.
+    #[arg(long, value_name = "PARTITIONS", value_parser = 768..=10_000, conflicts_with_all = ["seed", "count", "minutes", "plant", "twice"])]
+    large: Option<i64>,
     /// Number of threads. The default is the number of CPU cores.
     #[arg(long)]
     threads: Option<usize>,
@@ -51,6 +55,10 @@ fn main() -> ExitCode {
     let bug = options.plant.clone().map(|name| &*name.leak());
     let since_1970 = || std::time::UNIX_EPOCH.elapsed().map_or(0, |elapsed| elapsed.as_secs());
     let first = options.first.unwrap_or_else(since_1970);
+    if let Some(partitions) = options.large {
+        println!("seed {first}");
+        return print_result(&ailurus_sim::large::run(first, partitions as i32));
+    }
     match options.seed {
         Some(seed) => replay(seed, bug),
         None if options.minutes.is_some() || options.count > SEEDS_PER_PROCESS => explore_in_processes(&options, first),
@@ -63,8 +71,14 @@ fn replay(seed: u64, bug: Option<&'static str>) -> ExitCode {
     ailurus_sim::timeline::print();
     println!("{}", ailurus_sim::scenario::Scenario::draw(seed));
     let report = ailurus_sim::run_with(seed, bug);
-    println!("\n{}", summary(&report));
-    verdict(&report).map_or(ExitCode::SUCCESS, |verdict| {
+    println!();
+    print_result(&report)
+}
+
+/// Prints the result of a single run.
+fn print_result(report: &Report) -> ExitCode {
+    println!("{}", summary(report));
+    verdict(report).map_or(ExitCode::SUCCESS, |verdict| {
         println!("{verdict}");
         ExitCode::FAILURE
     })

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use ailurus_model::{FormatLevel, ShardId};
+use ailurus_model::{FormatLevel, NodeId, ShardId};
 use ailurus_rt::sim::DiskFaults;
 
 use crate::actor::auditor;
@@ -42,12 +42,17 @@ pub enum Failure {
 
 /// Performs the run of a seed, with a planted bug if one is named.
 pub fn run(seed: u64, bug: Option<&'static str>) -> Report {
+    run_script(idle_cluster(seed, (3, 2), PARTITIONS), bug, script)
+}
+
+/// Returns a scenario without clients, whose one topic has three replicas of each partition.
+pub(crate) fn idle_cluster(seed: u64, (brokers, shards): (usize, u16), partitions: i32) -> Scenario {
     let disk = DiskFaults { latency: Duration::from_micros(500), ..DiskFaults::default() };
-    let broker = BrokerPlan { shards: 2, direct: false, disk, joins_after: None, level_max: FormatLevel::NEWEST };
+    let broker = BrokerPlan { shards, direct: false, disk, joins_after: None, level_max: FormatLevel::NEWEST };
     let cluster = ClusterPlan {
-        brokers: vec![broker; 3],
+        brokers: vec![broker; brokers],
         founders: 3,
-        topics: vec![TopicPlan { name: TOPIC.to_owned(), kind: TopicKind::Plain, partitions: PARTITIONS, replicas: 3 }],
+        topics: vec![TopicPlan { name: TOPIC.to_owned(), kind: TopicKind::Plain, partitions, replicas: 3 }],
         producers: 0,
         plain_producers: 0,
         readers: 0,
@@ -59,7 +64,7 @@ pub fn run(seed: u64, bug: Option<&'static str>) -> Report {
         loses_disks: false,
         is_upgraded: false,
     };
-    run_script(Scenario { clusters: vec![cluster], ..Scenario::with_brokers(seed, 1) }, bug, script)
+    Scenario { clusters: vec![cluster], ..Scenario::with_brokers(seed, 1) }
 }
 
 fn script(stage: &mut Stage, scenario: &Scenario) -> Result<(), String> {
@@ -77,7 +82,7 @@ fn script(stage: &mut Stage, scenario: &Scenario) -> Result<(), String> {
         Failure::Pause => world.pause(brokers[1].machine, OUTAGE),
     }
     stage.run_until(stage.world.now() + OUTAGE)?;
-    until(stage, "each partition has a leader", |stage| Ok(all_are_led(stage)))?;
+    until(stage, "each partition has a leader", |stage| Ok(all_are_led(stage, None)))?;
     if matches!(failure, Failure::Kill | Failure::Power) {
         stage.clusters[0].brokers[1].restart(Duration::ZERO, stage.world.now());
     }
@@ -108,13 +113,15 @@ fn is_calm(stage: &mut Stage) -> Result<bool, String> {
     Ok(rows(stage).iter().zip(before).all(|(now, before)| now - before < PARTITIONS as u64))
 }
 
-/// Returns whether the first broker knows a leader of each partition.
-fn all_are_led(stage: &mut Stage) -> bool {
+/// Returns whether the first broker knows a leader of each partition that is not `dead`.
+pub(crate) fn all_are_led(stage: &mut Stage, dead: Option<NodeId>) -> bool {
     let broker = &stage.clusters[0].brokers[0];
     let Some(service) = broker.service() else { return false };
     let are_led = || {
         let view = service.local();
-        view.state().topic(TOPIC).is_some_and(|topic| topic.iter().all(|(id, _)| view.leader(id).is_some()))
+        view.state().topic(TOPIC).is_some_and(|topic| {
+            topic.iter().all(|(id, _)| view.leader(id).is_some_and(|(leader, _)| Some(leader) != dead))
+        })
     };
     stage.world.enter(broker.machine, ShardId(0), are_led) == Some(true)
 }

@@ -46,6 +46,13 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "large",
+        about: "12 simulated brokers with 64 shards each lose one broker; their traffic follows the number of partitions",
+        command: "cargo xtask sim --first 0 --large 1536",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
         name: "raft",
         about: "the consensus core under attack for 10^10 steps, without a violation; all planted bugs are found",
         command: "AILURUS_RAFT_STEPS=10000000000 AILURUS_RAFT_BUGS=all AILURUS_RAFT_THREADS=2 cargo test --release -p ailurus-raft --test attack --test planted -- --nocapture --skip search::",

@@ -126,8 +126,18 @@ pub struct SimNetwork {
     /// The next number of an event, a connection or a listener.
     next_number: u64,
     trace: u64,
+    traffic: Traffic,
     /// Tasks that can continue. The caller wakes them after its borrow of the network has ended.
     woken: Vec<Waker>,
+}
+
+/// The data that all machines have sent since the world began.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct Traffic {
+    /// Number of packets with data.
+    pub packets: u64,
+    /// The size of their data in bytes.
+    pub bytes: u64,
 }
 
 /// The network's view of a machine.
@@ -166,6 +176,7 @@ impl SimNetwork {
             events: BTreeMap::new(),
             next_number: 0,
             trace: seed,
+            traffic: Traffic::default(),
             woken: Vec::new(),
         }
     }
@@ -174,6 +185,11 @@ impl SimNetwork {
     pub(crate) fn draw_stuck_call(&mut self) -> Option<Duration> {
         let most_ns = self.faults.latency_slow.as_nanos() as u64;
         self.dice.chance(self.faults.stuck_call_ppm).then(|| Duration::from_nanos(self.dice.below(most_ns + 1)))
+    }
+
+    /// Returns the data that was sent so far.
+    pub fn traffic(&self) -> Traffic {
+        self.traffic
     }
 
     /// Replaces the faults. Open connections keep their buffers.

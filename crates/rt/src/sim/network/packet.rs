@@ -14,6 +14,10 @@ impl SimNetwork {
     /// Sends a packet from one end of a connection to the other. Packets arrive in the order in
     /// which they were sent, except that a window update neither waits nor delays others.
     pub(super) fn send(&mut self, from: SocketId, content: PacketContent) {
+        if let PacketContent::Data(bytes) = &content {
+            self.traffic.packets += 1;
+            self.traffic.bytes += bytes.len() as u64;
+        }
         let delay = self.draw_delay();
         let now_ns = self.now_ns;
         let latency_slow = self.faults.latency_slow;

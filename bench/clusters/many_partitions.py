@@ -37,12 +37,12 @@ def wide_failover(cluster: Cluster, options: argparse.Namespace) -> Iterator[Lin
         time.sleep(IDLE_SECONDS)  # until the work for the new partitions has ended
         killed = turn % len(cluster.members) + 1
         cluster.members[killed].kill()
-        led = _seconds_until(functools.partial(_all_led, cluster, topics, killed))
+        led = seconds_until(functools.partial(_all_led, cluster, topics, killed))
         cluster.start([killed])
-        whole = _seconds_until(lambda: observe.is_whole(cluster, "t0"), interval=1)
+        whole = seconds_until(lambda: observe.is_whole(cluster, "t0"), interval=1)
         limit = count / PARTITIONS_PER_SECOND
         what = f"SIGKILL of a broker with {count:,} partitions x 3, until each has a leader"
-        measured = f"{_text(led)}; all replicas in sync {_text(whole)} after its restart"
+        measured = f"{seconds_text(led)}; all replicas in sync {seconds_text(whole)} after its restart"
         yield Line(what, measured, f"<= {limit:.3g} s", led is not None and whole is not None and led <= limit)
         if whole is None:
             raise tools.Failed(f"the cluster with {count:,} partitions has not recovered")
@@ -61,7 +61,7 @@ def _all_led(cluster: Cluster, topics: dict[str, int], killed: int) -> bool:
     return True
 
 
-def _seconds_until(condition: Callable[[], bool], interval: float = LOOK_SECONDS) -> float | None:
+def seconds_until(condition: Callable[[], bool], interval: float = LOOK_SECONDS) -> float | None:
     """Returns the seconds until `condition` holds, or None after `RECOVERY_SECONDS_MAX`."""
     begun = time.monotonic()
     try:
@@ -73,5 +73,5 @@ def _seconds_until(condition: Callable[[], bool], interval: float = LOOK_SECONDS
     return time.monotonic() - begun
 
 
-def _text(seconds: float | None) -> str:
+def seconds_text(seconds: float | None) -> str:
     return f"more than {RECOVERY_SECONDS_MAX} s" if seconds is None else f"{seconds:.1f} s"

@@ -31,6 +31,8 @@ from bench import (
 #: The share of all batches that a broker may refuse, for example while a leader changes. Beyond it,
 #: the figures would be those of refusals, and the subject has no row.
 REFUSED_MAX = 0.01
+#: A little more than the default of `journal.max.bytes`.
+JOURNAL_MB = 300
 #: The CPU times of a window for each request, in microseconds.
 REQUEST_COLUMNS = {"cpu_us": "broker CPU us/request", "without_load_us": "machine without load", "machine_us": "machine"}
 RATE_COLUMNS = {"mb_per_s_in": "MB/s in", "publish_p50_ms": "publish p50 ms", "publish_p99_ms": "p99", "errors": "batches refused"}
@@ -59,11 +61,15 @@ class Flood:
 
 
 def warm_with_bytes(bench: Bench, subject: Subject, klass: str) -> None:
-    """Sends `--warm-gb` in large batches. A journal has all its files afterwards."""
+    """Sends `--warm-gb` in large batches. Ailurus also gets small ones, which pass its journal, so
+    that the journal has all its files afterwards.
+    """
     megabytes = max(1, round(bench.options.warm_gb * 1000))
     for _ in range(WARM_REPEATS_KAFKA if subject.name == "kafka" else 1):
         with bench.topic(subject, klass, WARM_PARTITIONS) as topic:
             send(bench, subject, topic, Flood(WARM_PARTITIONS, batch_kib=64), "--megabytes", megabytes)
+            if subject.name == "ailurus":
+                send(bench, subject, topic, Flood(WARM_PARTITIONS, batch_kib=4), "--megabytes", min(megabytes, JOURNAL_MB * subject.setup.shards))
 
 
 def warm_with_requests(bench: Bench, subject: Subject, klass: str) -> None:

@@ -217,6 +217,9 @@ def make(name: str, klass: str, setup: Setup, programs: Programs, settings: dict
         return [Kafka(wish, out) if name == "kafka" else Ailurus(programs.ailurus, wish, 1 if name == "ailurus-one" else setup.shards, out)]
     if name == "kafka":
         return list(clusters.of_kafka(wish, setup.brokers, out, Kafka).members.values())
+    if setup.has_throttles:
+        # A flood does not follow a leader that moves. Under a cap, the load is uneven enough for that.
+        wish = Wish(wish.name, {**wish.settings, "balance.enable": "false"})
     return list(clusters.of_ailurus(programs.ailurus, wish, ["127.0.0.1"] * setup.brokers, setup.shards, out, Ailurus).members.values())
 
 

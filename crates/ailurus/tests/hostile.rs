@@ -765,26 +765,6 @@ fn a_thousand_requests_may_be_sent_before_a_response_is_read() {
     neighbours.end();
 }
 
-/// The responses to the requests of one commit are sent together.
-#[test]
-fn earlier_responses_arrive_before_a_failure_with_acks_0_closes_the_connection() {
-    let broker = Broker::start(&fresh("hostile-mixed-acks"), &[]);
-    let mut client = Client::connect(broker.address());
-    client.create("t", 1);
-    for acks in [-1, 0].repeat(30) {
-        client.send(PRODUCE, &produce("t", 0, acks, batch(&[b"x"])));
-    }
-    client.send(PRODUCE, &produce("t", 9, 0, batch(&[b"x"])));
-    for offset in (0..60).step_by(2) {
-        let (correlation, response): (_, ProduceResponse) = decode(client.answer().unwrap(), PRODUCE);
-        assert_eq!(
-            (correlation, response.responses[0].partition_responses[0].base_offset),
-            (2 + offset, offset.into())
-        );
-    }
-    client.must_be_closed("a request with acks=0 for a missing partition");
-}
-
 fn decode<R: Response>(mut frame: Bytes, version: i16) -> (i32, R) {
     decode_response(&mut frame, version).unwrap()
 }

@@ -1,6 +1,7 @@
 //! Tests of brokers that run as processes, alone and in clusters. `cli.rs` tests the commands, and
 //! `hostile.rs` tests harmful input.
 
+mod acks;
 mod cluster;
 mod connections;
 mod damage;

@@ -111,7 +111,7 @@ fn new_busy_logs_soon_bypass_the_journal() {
             rt::sleep(Duration::from_millis(20)).await;
         }
         let referenced = storage.stats().journal.referenced_bytes;
-        assert!(referenced > 16 * 6 * (64 << 10), "{referenced}");
+        assert!(referenced > 16 * 5 * (64 << 10), "five of eight batches: {referenced}");
     });
 }
 

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use ailurus_model::ShardId;
-use ailurus_rt::sim::Traffic;
+use ailurus_rt::sim::{NetworkFaults, SentData};
 
 use crate::actor::auditor;
 use crate::overload::{all_are_led, idle_cluster};
@@ -21,11 +21,11 @@ const START_MAX: Duration = Duration::from_secs(120);
 const SETTLING: Duration = Duration::from_secs(5);
 /// The time for which the traffic of a phase is counted.
 const WINDOW: Duration = Duration::from_secs(4);
-/// The most packets per second and partition. A pulse to and from two followers every 150 ms gives
-/// 27.
-const PACKETS_MAX: f64 = 40.0;
-/// The most bytes per second and partition.
-const BYTES_MAX: f64 = 4000.0;
+/// The most packets per second and partition: twice those of an idle cluster. A packet per round
+/// between all pairs of shards would be more than 40 times this limit with 768 partitions.
+const PACKETS_MAX: f64 = 100.0;
+/// The most bytes per second and partition: about twice those of an idle cluster.
+const BYTES_MAX: f64 = 6000.0;
 
 /// Performs the run of a seed with this number of partitions.
 pub fn run(seed: u64, partitions: i32) -> Report {
@@ -34,6 +34,8 @@ pub fn run(seed: u64, partitions: i32) -> Report {
 
 fn script(stage: &mut Stage, scenario: &Scenario) -> Result<(), String> {
     let partitions = scenario.clusters[0].topics[0].partitions;
+    // Each write is then one packet.
+    stage.world.network().set_faults(NetworkFaults { partial_ppm: 0, ..NetworkFaults::default() });
     stage.until(START_MAX, "the brokers serve clients", |clusters| clusters[0].is_serving())?;
     stage.run_until(stage.world.now() + SETTLING)?;
     stage.audit("create the topic", auditor::create_topics)?;
@@ -55,7 +57,7 @@ fn script(stage: &mut Stage, scenario: &Scenario) -> Result<(), String> {
 fn check_traffic(stage: &mut Stage, phase: &str, partitions: i32) -> Result<(), String> {
     let before = stage.world.network().traffic();
     stage.run_until(stage.world.now() + WINDOW)?;
-    let Traffic { packets, bytes } = stage.world.network().traffic();
+    let SentData { packets, bytes } = stage.world.network().traffic();
     let [packets, bytes] = [packets - before.packets, bytes - before.bytes]
         .map(|count| count as f64 / WINDOW.as_secs_f64() / f64::from(partitions));
     let found = format!("{phase}: {packets:.0} packets and {bytes:.0} bytes per second and partition");

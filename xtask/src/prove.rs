@@ -48,7 +48,7 @@ const STEPS: &[Step] = &[
     Step {
         name: "large",
         about: "12 simulated brokers with 64 shards each lose one broker; their traffic follows the number of partitions",
-        command: "cargo xtask sim --first 0 --large 1536",
+        command: "cargo xtask sim --first 0 --large 768",
         minutes_max: 60,
         summary: last_line,
     },

@@ -64,9 +64,11 @@ impl Monitor {
     }
 
     /// Checks that a log has replicas on `count` machines, and that each of them has committed that
-    /// exactly these replicas vote.
+    /// exactly these replicas vote, or five of them in the controller's log.
     pub fn all_vote(&self, log: TopicIdPartition, count: usize) -> Result<(), String> {
-        self.0.borrow().logs.get(&log).ok_or("no replica is open")?.voters.all_vote(count)
+        // Further brokers have the controller's log, but do not vote in it.
+        let voters_max = if log == ailurus_cluster::metadata::change::CONTROLLER { 5 } else { usize::MAX };
+        self.0.borrow().logs.get(&log).ok_or("no replica is open")?.voters.all_vote(count, voters_max)
     }
 
     /// Returns whether all replicas of a log have committed the same entries.

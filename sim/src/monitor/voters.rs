@@ -49,10 +49,15 @@ impl Voters {
         committed().min() == committed().max()
     }
 
-    pub(super) fn all_vote(&self, count: usize) -> Result<(), String> {
+    pub(super) fn all_vote(&self, count: usize, voters_max: usize) -> Result<(), String> {
         let mut all: Vec<ReplicaId> = self.present().map(|known| known.own).collect();
         all.sort_unstable();
-        match all.len() == count && self.present().all(|known| known.voters == all && known.committed >= known.since) {
+        // Beyond the maximum, the replicas may choose which of them vote.
+        if let Some(first) = self.present().next().filter(|_| all.len() == count && count > voters_max) {
+            all.retain(|id| first.voters.contains(id));
+        }
+        let is_complete = self.present().count() == count && all.len() == count.min(voters_max);
+        match is_complete && self.present().all(|known| known.voters == all && known.committed >= known.since) {
             true => Ok(()),
             false => Err(format!("{count} replicas should vote, but they know {:?}", self.known)),
         }

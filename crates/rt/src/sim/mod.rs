@@ -43,7 +43,7 @@ pub(crate) use file::{SimFile, SimLock};
 pub use machine::MachineConfig;
 pub(crate) use machine::SimMachine;
 pub use machine_id::MachineId;
-pub use network::{NetworkFaults, SimNetwork, Traffic};
+pub use network::{NetworkFaults, SentData, SimNetwork};
 pub(crate) use network::{SimListener, SimSocket, own_address, resolve};
 pub use process::{Outcome, ProcessHandle};
 pub use seeds::seeds;

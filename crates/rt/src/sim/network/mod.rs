@@ -126,14 +126,14 @@ pub struct SimNetwork {
     /// The next number of an event, a connection or a listener.
     next_number: u64,
     trace: u64,
-    traffic: Traffic,
+    traffic: SentData,
     /// Tasks that can continue. The caller wakes them after its borrow of the network has ended.
     woken: Vec<Waker>,
 }
 
 /// The data that all machines have sent since the world began.
 #[derive(Clone, Copy, Default, Debug)]
-pub struct Traffic {
+pub struct SentData {
     /// Number of packets with data.
     pub packets: u64,
     /// The size of their data in bytes.
@@ -176,7 +176,7 @@ impl SimNetwork {
             events: BTreeMap::new(),
             next_number: 0,
             trace: seed,
-            traffic: Traffic::default(),
+            traffic: SentData::default(),
             woken: Vec::new(),
         }
     }
@@ -188,7 +188,7 @@ impl SimNetwork {
     }
 
     /// Returns the data that was sent so far.
-    pub fn traffic(&self) -> Traffic {
+    pub fn traffic(&self) -> SentData {
         self.traffic
     }
 

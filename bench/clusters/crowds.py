@@ -96,7 +96,7 @@ class CrowdClient(wire.Client):
 
 
 def crowded_failover(cluster: Cluster, _options: argparse.Namespace) -> Iterator[Line]:
-    """Fills the cluster, kills a broker, and deletes topics while it is down."""
+    """Fills the cluster, kills and restarts a broker, and deletes topics."""
     observe.create(cluster, "t0", 1)
     with contextlib.ExitStack() as opened:
 
@@ -125,6 +125,9 @@ def crowded_failover(cluster: Cluster, _options: argparse.Namespace) -> Iterator
         seconds = time.monotonic() - begun
         what = "SIGKILL of a broker then, until its clients are connected again, all topics are led and all offsets are read"
         yield Line(what, seconds_text(seconds), f"<= {FAILOVER_SECONDS_GOAL} s", seconds <= FAILOVER_SECONDS_GOAL)
+        cluster.start([killed])
+        whole = seconds_until(lambda: observe.is_whole(cluster, "t0"), interval=1)
+        yield Line("restart of that broker, until all replicas are in sync", seconds_text(whole))
         yield _timed(f"delete {DELETED:,} of the topics, one after the other", lambda: _delete_topics(clients[1]))
 
 

@@ -472,6 +472,6 @@ mod tests {
     #[test]
     fn an_unknown_step_is_named_with_the_known_ones() {
         let refused = prove(Path::new("nowhere"), &["seed".to_owned()]).expect_err("there is no such step");
-        assert!(refused.starts_with("no step seed; there are: seeds, sim, clusters, raft, "), "{refused}");
+        assert!(refused.starts_with("no step seed; there are: seeds, sim, clusters, large, "), "{refused}");
     }
 }

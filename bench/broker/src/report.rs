@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/benchmarks.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/benchmarks.md");
 const BEGIN: &str = "<!-- broker: generated -->";
 const END: &str = "<!-- broker: end -->";
 const TITLES: &str = "| name | figure | goal | measured | result | commit and machine |\n|---|---|---|---|---|---|";

@@ -14,7 +14,7 @@ use crate::report::Row;
 const PARTITIONS: i32 = 1000;
 const FLUSHES_MAX: u64 = 20;
 const FLUSHES: &str = "ailurus_journal_flushes_total";
-const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/franz");
+const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../franz");
 
 pub(crate) fn measure(context: &Context) -> Result<Vec<Row>, String> {
     let program = build(context)?;

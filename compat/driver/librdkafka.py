@@ -29,6 +29,8 @@ PACKAGE = "@confluentinc/kafka-javascript@1.10.1"
 FOLDER = tools.CACHE / "librdkafka"
 #: librdkafka fetches OAuth tokens with curl.
 CONFIGURE = ["--disable-gssapi", "--enable-curl"]
+#: The tests compute little, and full optimization takes longer than it saves.
+COMPILER_FLAGS = {"CFLAGS": "-Og -g0", "CXXFLAGS": "-O0 -g0"}
 #: Number of tests that run at once. Most tests wait much and compute little.
 AT_ONCE = 7
 TEST_SECONDS = 200
@@ -80,7 +82,7 @@ def build(out: typing.TextIO) -> None:
     for header, package in (("zlib.h", "zlib1g-dev"), ("zstd.h", "libzstd-dev"), ("rapidjson/rapidjson.h", "rapidjson-dev"), ("openssl/ssl.h", "libssl-dev")):
         tools.need_library(out, header, package)
     tools.need_program(out, "curl-config", "libcurl4-openssl-dev")
-    tools.once(out, FOLDER, f"{PACKAGE} {CONFIGURE} {REPLICATION_PATCH}", lambda: _build(out))
+    tools.once(out, FOLDER, f"{PACKAGE} {CONFIGURE} {COMPILER_FLAGS} {REPLICATION_PATCH}", lambda: _build(out))
 
 
 def _build(out: typing.TextIO) -> None:
@@ -92,7 +94,7 @@ def _build(out: typing.TextIO) -> None:
     shutil.move(unpacked / "package" / "deps" / "librdkafka", FOLDER)
     shutil.rmtree(unpacked)
     (FOLDER / "configure").chmod(0o755)
-    tools.run(out, "./configure", *CONFIGURE, cwd=FOLDER)
+    tools.run(out, "./configure", *CONFIGURE, cwd=FOLDER, **COMPILER_FLAGS)
     tools.run(out, "make", "-j2", "libs", cwd=FOLDER)
     _build_runner(out)
 

@@ -130,7 +130,7 @@ class RustSuite(Suite):
         tools.need_library(out, "zlib.h", "zlib1g-dev")
         manifest = tools.COMPAT / "rdkafka" / "Cargo.toml"
         build = ["cargo", "build", "--locked", "--manifest-path", manifest]
-        tools.run(out, *build, timeout=1200, CARGO_TARGET_DIR=str(self.target))
+        tools.run(out, *build, timeout=1200, CARGO_TARGET_DIR=str(self.target), CFLAGS="-O0 -g0", CXXFLAGS="-O0 -g0")
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         tools.run(out, self.target / "debug" / "ailurus-compat-rdkafka", broker.address, timeout=SUITE_SECONDS)

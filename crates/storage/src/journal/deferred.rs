@@ -13,6 +13,7 @@ use ailurus_record::BatchHeader;
 use ailurus_rt as rt;
 use bytes::Bytes;
 
+use super::barrier::FlushBarrier;
 use super::format::{EntryHead, EntryKind};
 use super::gather::{DeferredBatch, Gathering, Payload};
 use super::journaled_log::JournaledLog;
@@ -26,8 +27,9 @@ pub(super) async fn settle(commit: &mut Gathering, config: &StorageConfig) -> u6
     // The sort is stable, so the batches of each log stay in order.
     deferred.sort_by_key(|batch| batch.member);
     let of_logs = || deferred.chunk_by(|one, next| one.member == next.member);
+    let barrier = Rc::default();
     let writes: Vec<_> =
-        of_logs().map(|batches| begin_write(commit.member(batches[0].member), batches, config)).collect();
+        of_logs().map(|batches| begin_write(commit.member(batches[0].member), batches, &barrier, config)).collect();
     let mut referenced_bytes = 0;
     for (batches, write) in of_logs().zip(writes) {
         let is_written = match write {
@@ -50,10 +52,16 @@ pub(super) async fn settle(commit: &mut Gathering, config: &StorageConfig) -> u6
 }
 
 /// Lets `log` write its `batches` early, if they are worth a write and a flush of their own.
-fn begin_write(log: Rc<dyn JournaledLog>, batches: &[DeferredBatch], config: &StorageConfig) -> Option<rt::Task<bool>> {
+fn begin_write(
+    log: Rc<dyn JournaledLog>,
+    batches: &[DeferredBatch],
+    barrier: &Rc<FlushBarrier>,
+    config: &StorageConfig,
+) -> Option<rt::Task<bool>> {
     let bytes: u64 = batches.iter().map(|deferred| deferred.batch.len() as u64).sum();
     let sequences = || batches.iter().map(|deferred| deferred.head.sequence).collect();
-    (bytes >= config.early_write_bytes_min).then(|| rt::spawn(rt::TaskClass::Raft, log.write_early(sequences())))
+    (bytes >= config.early_write_bytes_min)
+        .then(|| rt::spawn(rt::TaskClass::Raft, log.write_early(sequences(), barrier.add_write())))
 }
 
 fn push_reference(commit: &mut Gathering, head: &EntryHead, batch: &Bytes) {

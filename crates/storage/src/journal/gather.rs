@@ -178,6 +178,7 @@ impl Gathering {
 mod tests {
     use ailurus_model::Index;
 
+    use super::super::barrier::PendingWrite;
     use super::super::journaled_log::CommitSlot;
     use super::*;
 
@@ -195,7 +196,7 @@ mod tests {
 
         fn on_durable(&self, _: &CommitMark, _: u64) {}
 
-        fn write_early(self: Rc<Self>, _: Vec<u64>) -> ailurus_rt::LocalBoxFuture<bool> {
+        fn write_early(self: Rc<Self>, _: Vec<u64>, _: PendingWrite) -> ailurus_rt::LocalBoxFuture<bool> {
             Box::pin(async { false })
         }
     }

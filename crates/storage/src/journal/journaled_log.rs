@@ -6,6 +6,8 @@ use std::rc::Rc;
 use ailurus_model::Index;
 use ailurus_rt::LocalBoxFuture;
 
+use super::barrier::PendingWrite;
+
 /// A log whose entries the journal commits. The journal knows nothing else about logs.
 pub(crate) trait JournaledLog {
     /// Returns the journal's note about this log.
@@ -18,9 +20,10 @@ pub(crate) trait JournaledLog {
     /// sequence number `file_seq`.
     fn on_durable(&self, mark: &CommitMark, file_seq: u64);
 
-    /// Writes the batches with these sequence numbers to the log's segment, and flushes them.
-    /// Returns false if the journal must store them. Must not wait for the journal.
-    fn write_early(self: Rc<Self>, sequences: Vec<u64>) -> LocalBoxFuture<bool>;
+    /// Writes the batches with these sequence numbers to the log's segment, completes
+    /// `pending`, and flushes them. Returns false if the journal must store them. Must not wait for
+    /// the journal, or for another early write before `pending` is complete.
+    fn write_early(self: Rc<Self>, sequences: Vec<u64>, pending: PendingWrite) -> LocalBoxFuture<bool>;
 }
 
 /// The journal's note about a log: the last commit that has a [`CommitMark`] of the log, and the

@@ -17,9 +17,11 @@
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
 //! log; [`gather`] is a commit that collects entries; `deferred` replaces the batches of busy logs
-//! by a [`mod@reference`]; [`files`] has the files, and [`remnants`] their old content; `delay`
-//! slows producers. After a restart, [`crate::recovery`] reads the journal.
+//! by a [`mod@reference`], and [`barrier`] orders their flushes; [`files`] has the files, and
+//! [`remnants`] their old content; `delay` slows producers. After a restart, [`crate::recovery`]
+//! reads the journal.
 
+pub(crate) mod barrier;
 mod deferred;
 mod delay;
 pub(crate) mod files;

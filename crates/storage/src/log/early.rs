@@ -18,6 +18,7 @@ use ailurus_rt as rt;
 use super::replica_log::Log;
 use super::tail::TailEntry;
 use crate::entry::JournalTicket;
+use crate::journal::barrier::PendingWrite;
 use crate::segment::{SegmentError, SegmentFrame};
 
 /// An early write begins with the entries that wait for their drain. They may be at most this many
@@ -52,7 +53,7 @@ impl Log {
 impl EarlyWriter<'_> {
     /// Writes and flushes the tail up to the last of the entries with these sequence numbers.
     /// Returns false if that is not possible at once; the journal then stores the entries itself.
-    pub(super) async fn write(self, sequences: &[u64]) -> bool {
+    pub(super) async fn write(self, sequences: &[u64], pending: PendingWrite) -> bool {
         let (state, file) = (self.log.early_state(), self.log.segments().early_frames());
         if self.log.failed()
             || state.pauses.get() > 0
@@ -71,11 +72,17 @@ impl EarlyWriter<'_> {
             return false;
         }
         state.began_at.set(Some(self.log.frontiers().truncations));
-        if let Err(error) = file.write(&lock, &frames, || self.log.shared().journal.on_disk_progress()).await {
+        let journal = &self.log.shared().journal;
+        let before_flush = async {
+            journal.on_disk_progress();
+            pending.complete().await;
+        };
+        if let Err(error) = file.write(&lock, &frames, before_flush).await {
             rt::rare!("storage: an early write fails");
             self.log.failed_if(error);
             return false;
         }
+        journal.on_disk_progress();
         // The next start must not depend on the files of a log that has gone offline meanwhile.
         if self.log.failed() {
             return false;

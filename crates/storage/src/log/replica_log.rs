@@ -20,6 +20,7 @@ use crate::disk_error::{disk_failed, is_full};
 use crate::entry::{JournalTicket, LogId, StoredHardState};
 use crate::erasures::LogErasure;
 use crate::error::{LogReadError, StorageError};
+use crate::journal::barrier::PendingWrite;
 use crate::journal::journaled_log::{CommitMark, CommitSlot, JournaledLog};
 use crate::position::{LogPosition, LogStart};
 use crate::recovery::collect::RecoveredLog;
@@ -562,7 +563,7 @@ impl JournaledLog for Log {
         self.progress.notify_all();
     }
 
-    fn write_early(self: Rc<Self>, sequences: Vec<u64>) -> ailurus_rt::LocalBoxFuture<bool> {
-        Box::pin(async move { self.early_writer().write(&sequences).await })
+    fn write_early(self: Rc<Self>, sequences: Vec<u64>, pending: PendingWrite) -> ailurus_rt::LocalBoxFuture<bool> {
+        Box::pin(async move { self.early_writer().write(&sequences, pending).await })
     }
 }

@@ -120,20 +120,19 @@ impl<'a> SegmentWriter<'a> {
         &self,
         _lock: &Units,
         frames: &[SegmentFrame],
-        on_progress: impl Fn(),
+        before_flush: impl Future<Output = ()>,
     ) -> Result<(), SegmentError> {
         let index = frames.last().expect("an early write has frames").header().end().index;
         let bytes =
             self.growing(|growing| growing.written_bytes()) + frames.iter().map(SegmentFrame::encoded_len).sum::<u64>();
         let (file, path) = self.write(frames, true, IoClass::Produce).await?;
-        on_progress();
+        before_flush.await;
         if !ailurus_rt::planted!("forget to flush an early write")
             && let Err(error) = file.sync_data(IoClass::Produce).await
         {
             self.growing(Growing::discard_write);
             return Err(SegmentError::io("flush", &path)(error));
         }
-        on_progress();
         self.growing(|growing| growing.on_written_early(EarlyEnd { index, bytes }));
         Ok(())
     }

@@ -80,7 +80,7 @@ impl<'a> EarlyFrames<'a> {
     }
 
     /// Writes and flushes `frames`, which begin at the index that [`EarlyFrames::try_begin`] has
-    /// returned with `lock`. Calls `on_progress` after the write and after the flush.
+    /// returned with `lock`. Awaits `before_flush` between the two.
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline. After other errors, no frame was added.
@@ -88,9 +88,9 @@ impl<'a> EarlyFrames<'a> {
         &self,
         lock: &Units,
         frames: &[SegmentFrame],
-        on_progress: impl Fn(),
+        before_flush: impl Future<Output = ()>,
     ) -> Result<(), SegmentError> {
-        let written = self.writer.write_early(lock, frames, on_progress).await;
+        let written = self.writer.write_early(lock, frames, before_flush).await;
         self.files.fail_on_error(written)
     }
 

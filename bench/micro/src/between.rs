@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{DirectoryId, NodeId, Revision, ShardId};
-use ailurus_rpc::{PeerAddress, RemoteBroker, Channel, RpcConfig, Content, PeerIdentity, Registration, Rpc, Server};
+use ailurus_rpc::{Channel, Content, PeerAddress, PeerIdentity, Registration, RemoteBroker, Rpc, RpcConfig, Server};
 use ailurus_rt::{self as rt, Listener, Sharded};
 use bytes::Bytes;
 

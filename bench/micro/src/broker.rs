@@ -120,7 +120,8 @@ impl Broker {
         let local = self.cluster.local();
         let target = local.state().topic(topic).expect("it was made").partition(PartitionId(partition));
         let owner = local.shard_of(target).expect("it is led");
-        let ask = move |owner: &std::rc::Rc<ClusterShard>| owner.partition(target).expect("it owns it").high_watermark();
+        let ask =
+            move |owner: &std::rc::Rc<ClusterShard>| owner.partition(target).expect("it owns it").high_watermark();
         self.cluster.on(owner, Lane::Kafka, ask).await.expect("it leads").0
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_model::{Index, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, Term, TopicId, TopicIdPartition};
 use ailurus_record::{BatchBuilder, BatchHeader};
 use ailurus_rt as rt;
-use ailurus_storage::{DataDir, LogEntry, Log, LogConfig, LogId, Storage, StorageConfig};
+use ailurus_storage::{DataDir, Log, LogConfig, LogEntry, LogId, Storage, StorageConfig};
 use bytes::Bytes;
 
 use crate::broker::{batch, on_machine, storage, until_idle};

@@ -125,6 +125,7 @@ fn storage(options: &BrokerOptions, dir: &Path) -> StorageConfig {
         journal_bytes_max: config.journal_max_bytes as u64,
         write_caching_bytes_max: config.storage_write_caching_max_bytes as u64,
         tail_bytes_max: config.storage_tail_max_bytes as u64,
+        tail_extra_bytes_max: config.storage_tail_extra_bytes as u64,
         spill_bytes_max: config.storage_spill_max_bytes as u64,
         cache_bytes: config.storage_cache_bytes as u64,
         handles_max: segment_files_max(config) / usize::from(rt::shard_count()),

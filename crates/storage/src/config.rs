@@ -50,6 +50,9 @@ pub struct StorageConfig {
     /// Undrained bytes of all logs of the shard above which [`crate::Storage::until_space`] makes
     /// producers wait.
     pub tail_bytes_max: u64,
+    /// Maximum bytes by which that limit is raised while many small tails grow quickly. The journal
+    /// may then be larger by twice as much.
+    pub tail_extra_bytes_max: u64,
     /// Time without appends after which a log is drained, together with the other idle logs.
     pub drain_idle: Duration,
     /// When a journal file is recycled, tails up to this size in bytes are written again at the
@@ -110,6 +113,7 @@ impl StorageConfig {
             reserved_bytes_max: 127 << 20,
             drain_bytes: 4 << 20,
             tail_bytes_max: 96 << 20,
+            tail_extra_bytes_max: 512 << 20,
             drain_idle: Duration::from_secs(5),
             carry_bytes_max: 16 << 10,
             spill_tail_bytes_max: 64 << 10,
@@ -146,6 +150,7 @@ impl StorageConfig {
             reserved_bytes_max: 96 << 10,
             drain_bytes: 4 << 10,
             tail_bytes_max: 48 << 10,
+            tail_extra_bytes_max: 0,
             drain_idle: Duration::from_millis(50),
             carry_bytes_max: 512,
             spill_tail_bytes_max: 4 << 10,

@@ -16,6 +16,7 @@ use ailurus_rt as rt;
 
 use crate::config::StorageConfig;
 use crate::erasures::Erasures;
+use crate::extra_memory::{ExtraMemory, TailGrowth};
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
 use crate::segment::SegmentShard;
@@ -44,6 +45,7 @@ pub(crate) struct SharedStorage {
     pub(crate) spill: SpillFiles,
     /// Memory of all tails in bytes.
     tail_bytes: Cell<u64>,
+    extra: Cell<ExtraMemory>,
     /// Uncommitted bytes of all stalled logs.
     stalled_bytes: Cell<u64>,
     /// Bytes that can be drained from large tails; see [`SharedStorage::has_full_round`].
@@ -111,6 +113,7 @@ impl SharedStorage {
             found_clean,
             clean_interval: Cell::new(config.clean_interval),
             clean_interval_changed: Notify::new(),
+            extra: Cell::new(ExtraMemory::new(&config)),
             config,
             journal,
             segments,
@@ -170,7 +173,7 @@ impl SharedStorage {
         if (held == 0 && now > 0) || (!self.is_pressing(held) && self.is_pressing(now)) {
             self.wake_drain();
         }
-        if held >= self.config.tail_bytes_max && now < self.config.tail_bytes_max {
+        if held >= self.tail_bytes_max() && now < self.tail_bytes_max() {
             self.journal.space_freed().notify_all();
         }
     }
@@ -178,6 +181,32 @@ impl SharedStorage {
     /// Returns the memory of all tails in bytes.
     pub(crate) fn tail_bytes(&self) -> u64 {
         self.tail_bytes.get()
+    }
+
+    /// Returns the memory of all tails at which producers wait, in bytes.
+    fn tail_bytes_max(&self) -> u64 {
+        self.config.tail_bytes_max.saturating_add(self.extra.get().allowed_bytes())
+    }
+
+    /// Returns the state of the extra memory for tails.
+    pub(crate) fn extra_memory(&self) -> ExtraMemory {
+        self.extra.get()
+    }
+
+    /// Adapts the extra memory and the size of the journal to the `tails` of all logs.
+    pub(crate) fn plan_extra_memory(&self, tails: impl Iterator<Item = TailGrowth>) {
+        let had_space = self.has_space();
+        self.extra.update(|extra| extra.with_tails(&self.config, self.tail_bytes.get(), tails));
+        self.journal.set_extra_tail_bytes(self.extra.get().allowed_bytes());
+        if !had_space && self.has_space() {
+            self.journal.space_freed().notify_all();
+        }
+    }
+
+    /// Sets the shard's share of the free disk space, in bytes.
+    pub(crate) fn set_free_space(&self, bytes: u64) {
+        self.segments.reservations.set_free_space(bytes);
+        self.extra.update(|extra| extra.with_free_space(bytes));
     }
 
     /// Updates the budget of stalled logs after the uncommitted bytes of one of them changed from
@@ -227,22 +256,25 @@ impl SharedStorage {
         self.is_pressing(self.tail_bytes.get())
     }
 
-    /// Returns by how many bytes the tails exceed half of their memory. Stalled logs cannot be
-    /// drained, so neither their bytes nor the memory that they take counts.
+    /// Returns by how many bytes the tails exceed half of their usual memory, and the planned extra
+    /// memory. Stalled logs cannot be drained, so neither their bytes nor the memory that they take
+    /// counts.
     pub(crate) fn excess_bytes(&self) -> u64 {
-        let (drainable, half) = self.drainable(self.tail_bytes.get());
-        drainable.saturating_sub(half)
+        let (drainable, aim) = self.drainable(self.tail_bytes.get());
+        drainable.saturating_sub(aim)
     }
 
     fn is_pressing(&self, tail_bytes: u64) -> bool {
-        let (drainable, half) = self.drainable(tail_bytes);
-        drainable >= half
+        let (drainable, aim) = self.drainable(tail_bytes);
+        drainable >= aim
     }
 
-    /// Returns the part of `tail_bytes` that is not of stalled logs, and half of the memory for it.
+    /// Returns the part of `tail_bytes` that is not of stalled logs, and the size to which the
+    /// drain limits it.
     fn drainable(&self, tail_bytes: u64) -> (u64, u64) {
         let stalled = self.stalled_bytes.get();
-        (tail_bytes.saturating_sub(stalled), self.config.tail_bytes_max.saturating_sub(stalled) / 2)
+        let half = self.config.tail_bytes_max.saturating_sub(stalled) / 2;
+        (tail_bytes.saturating_sub(stalled), half + self.extra.get().planned_bytes())
     }
 
     /// Returns whether appends of clients are refused because the disk is full.
@@ -273,12 +305,12 @@ impl SharedStorage {
 
     /// Returns whether there is memory for more appends, both in the tails and in the journal.
     pub(crate) fn has_space(&self) -> bool {
-        self.tail_bytes.get() < self.config.tail_bytes_max && self.journal.has_space()
+        self.tail_bytes.get() < self.tail_bytes_max() && self.journal.has_space()
     }
 
     /// Returns whether the tails are below their limit without the bytes of stalled logs.
     pub(crate) fn has_space_without_stalled(&self) -> bool {
-        self.tail_bytes.get().saturating_sub(self.stalled_bytes.get()) < self.config.tail_bytes_max
+        self.tail_bytes.get().saturating_sub(self.stalled_bytes.get()) < self.tail_bytes_max()
     }
 
     /// Waits until there is memory for more appends. Also returns when the disk is full: appends

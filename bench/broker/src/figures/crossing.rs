@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ailurus_model::ShardId;
-use ailurus_rt::{RuntimeConfig, Lane, Sharded, Spin};
+use ailurus_rt::{Lane, RuntimeConfig, Sharded, Spin};
 
 use super::quantile;
 use crate::Context;

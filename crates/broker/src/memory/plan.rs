@@ -5,7 +5,8 @@
 //! enough for ordinary clients, an ample size that no ordinary load exceeds, and the largest useful
 //! size. All parts grow together from one size to the next, each by the same fraction of the
 //! difference. A configured part has its configured size from the start, and the others share the
-//! remaining memory. Memory beyond the largest sizes is for partitions and [`SHARES_OF_REST`].
+//! remaining memory. Memory beyond the largest sizes is for partitions, [`SHARES_OF_REST`] and the
+//! extra memory of tails.
 //!
 //! Invariant: the parts together never exceed the limit.
 
@@ -56,6 +57,11 @@ const KEPT_BUFFERS_PART: u64 = 4;
 const SHARES_OF_REST: [(Part, u64); 4] =
     [(Part::Compression, 8), (Part::Groups, 16), (Part::Producers, 16), (Part::Transactions, 32)];
 
+/// [`Part::ExtraTails`] gets the same memory divided by this number.
+const EXTRA_TAILS_PART: u64 = 8;
+/// The largest size of that part on each shard. With it, 17,000 tails of a shard need no spill file.
+const EXTRA_TAILS_MAX: u64 = 512 * MIB;
+
 /// One use of memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Part {
@@ -95,11 +101,14 @@ pub enum Part {
     Audit,
     /// All copies of the ACLs and roles. Only a broker with an authorizer has it.
     Acls,
+    /// More such entries as in [`Part::Tails`], while thousands of partitions get records quickly:
+    /// `storage.tail.extra.bytes`. Only a broker with much memory has it.
+    ExtraTails,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub const ALL: [Part; 17] = [
+    pub const ALL: [Part; 18] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -117,6 +126,7 @@ impl Part {
         Part::Telemetry,
         Part::Audit,
         Part::Acls,
+        Part::ExtraTails,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -127,6 +137,7 @@ impl Part {
             Part::Requests => "requests",
             Part::Compression => "compression",
             Part::Tails => "tails",
+            Part::ExtraTails => "extra_tails",
             Part::Journal => "journal",
             Part::Cache => "cache",
             Part::Compaction => "compaction",
@@ -164,7 +175,7 @@ impl Part {
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
             Part::Transactions => whole(1, 1, 32, 128),
-            Part::Replication | Part::Telemetry | Part::Audit | Part::Acls => [0; 4],
+            Part::Replication | Part::Telemetry | Part::Audit | Part::Acls | Part::ExtraTails => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }
@@ -221,7 +232,7 @@ impl MemoryPlan {
         });
         let mut plan = MemoryPlan { limit, shards, sizes: sizes.map(|[least, ..]| least) };
         if plan.total() > limit {
-            let chosen = chosen.0.iter().map(|(part, _)| part.name()).collect();
+            let chosen = chosen.0.iter().filter(|(_, bytes)| *bytes > 0).map(|(part, _)| part.name()).collect();
             return Err(Box::new(TooLittle { least: plan, chosen }));
         }
         for next in 1..4 {
@@ -232,6 +243,9 @@ impl MemoryPlan {
             if chosen.size(part).is_none() {
                 *plan.size_mut(part) += rest / divisor;
             }
+        }
+        if chosen.size(Part::ExtraTails).is_none() {
+            *plan.size_mut(Part::ExtraTails) = (rest / EXTRA_TAILS_PART).min(EXTRA_TAILS_MAX * shards);
         }
         if chosen.size(Part::Partitions).is_none() {
             let rest = limit - plan.total();

@@ -68,6 +68,9 @@ const _: () = assert!(COMMITS_IN_MEMORY >= 2, "no entry could be added during a 
 /// its files are recycled. With a smaller factor it would spend most of its writes on copying live
 /// bytes.
 pub(crate) const BYTES_PER_LIVE: u64 = 4;
+/// The journal grows by this many times the extra memory of the tails. Tails that are drained in
+/// turns are half full on average, and the journal keeps all entries since their oldest one.
+const BYTES_PER_EXTRA: u64 = 2;
 
 /// Statistics of one journal. Counters begin at the start of the process.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -107,6 +110,8 @@ pub(crate) struct Journal {
     unflushed_bytes: Cell<u64>,
     /// Live bytes: those that must be written again when all files are recycled once.
     live_bytes: Cell<u64>,
+    /// The [extra memory](crate::extra_memory) of the tails in bytes.
+    extra_tail_bytes: Cell<u64>,
     /// Notified when a commit is due, or due earlier than before, and when the journal is closed.
     hastened: Notify,
     /// Notified when the journal or the tails have space again, so that waiting producers can
@@ -146,6 +151,7 @@ impl Journal {
             files: RefCell::new(files),
             unflushed_bytes: Cell::new(0),
             live_bytes: Cell::new(0),
+            extra_tail_bytes: Cell::new(0),
             hastened: Notify::new(),
             space_freed: Notify::new(),
             turned: Notify::new(),
@@ -352,7 +358,7 @@ impl Journal {
         self.live_bytes.set(bytes);
         if self.bytes_max() > before {
             // This is logged once, and not each time the sum has grown a little.
-            if before == self.config.journal_bytes_max {
+            if before == self.bytes_for_tails() {
                 tracing::warn!(
                     live_bytes = bytes,
                     limit = before,
@@ -364,9 +370,21 @@ impl Journal {
         }
     }
 
+    /// Sets the extra memory of the tails in bytes, for which the journal grows.
+    pub(crate) fn set_extra_tail_bytes(&self, bytes: u64) {
+        if self.extra_tail_bytes.replace(bytes) < bytes && self.may_prepare() {
+            self.turned.notify_all();
+        }
+    }
+
     /// Returns the maximum size of all files in bytes.
     fn bytes_max(&self) -> u64 {
-        self.config.journal_bytes_max.max(BYTES_PER_LIVE * self.live_bytes.get())
+        self.bytes_for_tails().max(BYTES_PER_LIVE * self.live_bytes.get())
+    }
+
+    /// Returns that size unless the live bytes need more.
+    fn bytes_for_tails(&self) -> u64 {
+        self.config.journal_bytes_max.saturating_add(BYTES_PER_EXTRA * self.extra_tail_bytes.get())
     }
 
     /// Returns the sequence number of the oldest file if it must be freed: the files have reached

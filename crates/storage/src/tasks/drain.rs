@@ -15,7 +15,7 @@ use crate::shared::SharedStorage;
 
 /// Tails that are too large together are drained by [`crate::StorageConfig::drain_bytes`] divided
 /// by this number beyond their excess. Each round sorts all logs, and with thousands of small
-/// tails it would otherwise drain only one or two of them.
+/// tails it would otherwise drain only one or two of them. With extra memory, it is not divided.
 const HEADROOM_SHARE: u64 = 4;
 /// Interval at which the drain task checks tails that should be drained as soon as this is allowed.
 const SOON: Duration = Duration::from_millis(50);
@@ -43,6 +43,7 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
             shared.count(|counts| counts.scans += 1);
             let paused = if candidates.len() > CROWD { candidates.len() as u32 } else { 0 };
             scan_at = rt::now() + paused * SCAN_PAUSE_PER_LOG;
+            plan_extra_memory(&shared, &candidates);
         }
         let mut worked = move_entries(&shared, &candidates).await;
         drop(candidates);
@@ -61,6 +62,12 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
             turned.await;
         }
     }
+}
+
+/// Adapts the extra memory to the tails of all `logs`.
+fn plan_extra_memory(shared: &SharedStorage, logs: &[Rc<Log>]) {
+    let now_ms = rt::unix_ms();
+    shared.plan_extra_memory(logs.iter().filter(|log| !log.failed()).map(|log| log.drainer().tail_growth(now_ms)));
 }
 
 /// Returns whether memory or spill files must be freed, and the large tails are not enough for it.
@@ -93,6 +100,9 @@ fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut excess = shared.excess_bytes();
     if excess == 0 {
         logs.retain(|(cost, log)| due_drain(*cost, log).is_some());
+    } else if shared.extra_memory().planned_bytes() > 0 {
+        rt::rare!("storage: tails are drained from extra memory");
+        excess += shared.config.drain_bytes;
     } else {
         excess += shared.config.drain_bytes / HEADROOM_SHARE;
     }
@@ -181,8 +191,14 @@ async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
     });
 }
 
+/// Returns whether the entries of `log` in the files up to `oldest` are written to the journal again,
+/// instead of drained. With extra memory, thousands of tails have a few entries in each file, so
+/// the size of the whole tail decides.
 fn is_small(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) -> bool {
-    let reach = log.recycler().reach(oldest);
+    let cost = |reach| match shared.extra_memory().allowed_bytes() {
+        0 => log.recycler().tail_cost_until(reach),
+        _ => log.drainer().tail_cost(),
+    };
     !log.drainer().is_tail_drainable()
-        || reach.is_none_or(|reach| log.recycler().tail_cost_until(reach) <= shared.config.carry_bytes_max)
+        || log.recycler().reach(oldest).is_none_or(|reach| cost(reach) <= shared.config.carry_bytes_max)
 }

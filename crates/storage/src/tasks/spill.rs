@@ -24,7 +24,7 @@ const ROUND_LOGS_MAX: usize = 256;
 /// Spills small tails if enough of them are among the logs that are `due` for a drain. `logs` are
 /// the candidates, ordered by replica id. Returns whether a spill file was written.
 pub(super) async fn spill_if_it_pays(shared: &SharedStorage, logs: &[Rc<Log>], due: &[(Rc<Log>, Hold)]) -> bool {
-    if due.is_empty() || shared.spill.space() == 0 {
+    if due.is_empty() || shared.spill.space() == 0 || shared.extra_memory().replaces_spills() {
         return false;
     }
     let _turn = shared.drains.acquire(1).await;

@@ -7,6 +7,7 @@ use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
 use crate::error::StorageError;
+use crate::extra_memory::TailGrowth;
 use crate::log::budget::Hold;
 use crate::log::replica_log::Log;
 use crate::log::state::LogStatus;
@@ -38,6 +39,13 @@ impl Drainer<'_> {
     /// Returns the cost of the tail in bytes.
     pub(crate) fn tail_cost(self) -> u64 {
         self.log.state().tail.cost()
+    }
+
+    /// Returns the cost of the tail, and its age at the time `now_ms`.
+    pub(crate) fn tail_growth(self, now_ms: i64) -> TailGrowth {
+        let state = self.log.state();
+        let age_ms = u64::try_from(now_ms.saturating_sub(state.tail_since_ms)).unwrap_or(0);
+        TailGrowth { bytes: state.tail.cost(), age: Duration::from_millis(age_ms) }
     }
 
     /// Returns whether the log has entries that may be drained.

@@ -24,6 +24,7 @@ mod caching;
 mod cleaning;
 mod early;
 mod erasure;
+mod extra_memory;
 mod file_systems;
 mod files;
 mod holding;

@@ -16,7 +16,7 @@ fn config() -> StorageConfig {
     StorageConfig { drain_idle: Duration::from_secs(3600), tail_bytes_max: 128 << 10, ..roomy }
 }
 
-async fn create(storage: &Rc<Storage>, count: u64, config: &LogConfig) -> Vec<Rc<Log>> {
+pub(super) async fn create(storage: &Rc<Storage>, count: u64, config: &LogConfig) -> Vec<Rc<Log>> {
     let mut logs = Vec::new();
     for replica in 1..=count {
         logs.push(storage.create_log(id(replica), config.clone()).await.expect("it is created"));
@@ -25,7 +25,7 @@ async fn create(storage: &Rc<Storage>, count: u64, config: &LogConfig) -> Vec<Rc
 }
 
 /// Appends one batch to each log, in each of `rounds` rounds.
-async fn write(storage: &Storage, logs: &[Rc<Log>], rounds: usize, len: usize) {
+pub(super) async fn write(storage: &Storage, logs: &[Rc<Log>], rounds: usize, len: usize) {
     for _ in 0..rounds {
         for part in logs.chunks(8) {
             storage.until_space().await;
@@ -74,6 +74,7 @@ fn bytes_per_drain(level: FormatLevel) -> (u64, u64) {
         let config = StorageConfig {
             tail_bytes_max: 2 << 20,
             drain_bytes: 128 << 10,
+            tail_extra_bytes_max: 0,
             spill_bytes_max: 32 << 20,
             ..StorageConfig::new("/data")
         };
@@ -109,7 +110,8 @@ fn producers_follow_the_emptying_of_spill_files() {
     let run = |is_planted| {
         let measure = || async {
             let (tail_bytes_max, drain_bytes, spill_bytes_max) = (1 << 20, 64 << 10, 16 << 20);
-            let config = StorageConfig { tail_bytes_max, drain_bytes, spill_bytes_max, ..StorageConfig::new("/data") };
+            let usual = StorageConfig { tail_extra_bytes_max: 0, ..StorageConfig::new("/data") };
+            let config = StorageConfig { tail_bytes_max, drain_bytes, spill_bytes_max, ..usual };
             let _dir = DataDir::open(&config, 1).await.expect("it opens");
             let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
             storage.set_format_level(FormatLevel::NEWEST);

@@ -51,7 +51,7 @@ pub struct StorageConfig {
     /// producers wait.
     pub tail_bytes_max: u64,
     /// Maximum bytes by which that limit is raised while many small tails grow quickly. The journal
-    /// may then be larger by twice as much.
+    /// may then be larger by three times as much.
     pub tail_extra_bytes_max: u64,
     /// Time without appends after which a log is drained, together with the other idle logs.
     pub drain_idle: Duration,

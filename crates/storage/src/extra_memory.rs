@@ -12,15 +12,21 @@ use crate::config::StorageConfig;
 
 /// A tail is *fast* if it becomes worth a write within this many times
 /// [`StorageConfig::drain_idle`].
-const FILL_FACTOR: u32 = 3;
+const FILL_FACTOR: u32 = 12;
 /// The plan uses at most the shard's share of the free disk space divided by this number. A byte of
-/// memory takes two bytes of the journal, and then one of a segment.
-const DISK_SHARE: u64 = 8;
+/// memory takes three bytes of the journal, and then one of a segment.
+const DISK_SHARE: u64 = 12;
 /// The plan falls only by more than its size divided by this number, because the journal follows
 /// it, and each new file of the journal is written twice.
 const STEADY_SHARE: u64 = 4;
+/// Commits are delayed once less memory is free than [`StorageConfig::tail_bytes_max`] divided by
+/// this number. At first, half of it is free.
+const DELAYED_SHARE: u64 = 3;
+/// Commits are then delayed so that the free memory would last for this time. The rate of producers
+/// thereby settles at that of the drain. At the limit, they would stop for a whole round.
+const FREE_MEMORY_LASTS: Duration = Duration::from_millis(200);
 
-/// The size of one tail in bytes, and the time since its first entry was appended.
+/// The size of one tail in bytes, and the time since its first record was appended.
 #[derive(Clone, Copy)]
 pub(crate) struct TailGrowth {
     pub(crate) bytes: u64,
@@ -58,6 +64,14 @@ impl ExtraMemory {
     /// Returns whether small tails are drained for memory, instead of spilled.
     pub(crate) fn replaces_spills(self) -> bool {
         self.planned.is_some()
+    }
+
+    /// Returns the delay of commits for an append of `bytes` bytes, if the memory of the tails is
+    /// `tail_bytes`. Returns `None` if no delay is needed.
+    pub(crate) fn delay_for(self, config: &StorageConfig, tail_bytes: u64, bytes: u64) -> Option<Duration> {
+        let free = config.tail_bytes_max.saturating_add(self.allowed).saturating_sub(tail_bytes);
+        (self.planned_bytes() > 0 && free < config.tail_bytes_max / DELAYED_SHARE)
+            .then(|| FREE_MEMORY_LASTS.mul_f64(bytes as f64 / free.max(bytes).max(1) as f64))
     }
 
     /// Returns the state after the shard's share of the free disk space has become `bytes`.
@@ -120,9 +134,9 @@ mod tests {
         let mib = |free_mib, groups: &[_]| with(started(free_mib), groups).planned.map(|bytes| bytes / MIB);
         assert_eq!(mib(1 << 20, &[(5120, 10, 1000)]), Some(112));
         assert_eq!(mib(1 << 20, &[(1280, 40, 1000)]), Some(0));
-        assert_eq!(mib(1 << 20, &[(5120, 10, 1000), (8192, 1, 60_000), (50_000, 0, 0)]), Some(120));
+        assert_eq!(mib(1 << 20, &[(5120, 10, 1000), (8192, 1, 600_000), (50_000, 0, 0)]), Some(120));
         assert_eq!(mib(1 << 20, &[(5120, 9, 1000)]), None, "the usual memory is not used up");
-        assert_eq!(mib(1 << 20, &[(5120, 10, 3000)]), None, "the tails are slow");
+        assert_eq!(mib(1 << 20, &[(5120, 10, 10_000)]), None, "the tails are slow");
         assert_eq!(mib(1 << 20, &[(25_600, 2, 100)]), None, "the tails are too many");
         assert_eq!(mib(800, &[(5120, 10, 1000)]), None, "the disk is too small");
     }
@@ -135,10 +149,19 @@ mod tests {
     }
 
     #[test]
+    fn the_delay_grows_as_the_free_memory_shrinks() {
+        let (config, memory) = (StorageConfig::new(""), with(started(1 << 20), &[(5120, 10, 1000)]));
+        let micros =
+            |free_mib: u64| memory.delay_for(&config, (208 - free_mib) * MIB, MIB).map(|time| time.as_micros());
+        assert_eq!([48, 32, 25, 8, 0].map(micros), [None, None, Some(8000), Some(25_000), Some(200_000)]);
+        assert_eq!(started(1 << 20).delay_for(&config, 96 * MIB, MIB), None, "there is no extra memory");
+    }
+
+    #[test]
     fn the_limit_falls_only_with_the_tails() {
         let mut memory = with(started(1 << 20), &[(5120, 10, 1000)]);
         let allowed = [32, 40, 20, 32, 1].map(|kib| {
-            memory = with(memory, &[(5120, kib, 60_000)]);
+            memory = with(memory, &[(5120, kib, 600_000)]);
             memory.allowed_bytes() / MIB
         });
         assert_eq!((allowed, memory.planned), ([112, 112, 52, 52, 0], None));

@@ -203,6 +203,14 @@ impl SharedStorage {
         }
     }
 
+    /// Returns the delay of commits for an append of `bytes` bytes, so that producers are not faster
+    /// than the drain. `is_small` says whether the tail may be spilled. Returns `None` if no delay
+    /// is needed.
+    pub(crate) fn delay_for(&self, bytes: usize, is_small: bool) -> Option<Duration> {
+        let for_spills = self.spill.delay_for(bytes).filter(|_| is_small);
+        for_spills.max(self.extra.get().delay_for(&self.config, self.tail_bytes.get(), bytes as u64))
+    }
+
     /// Sets the shard's share of the free disk space, in bytes.
     pub(crate) fn set_free_space(&self, bytes: u64) {
         self.segments.reservations.set_free_space(bytes);

@@ -211,7 +211,7 @@ settings! {
     storage_cache_bytes: i64 = "storage.cache.bytes" { unit: Bytes, default: Some("33554432"), valid: AtLeast(0), example: "268435456" }
     "Maximum size of the appends that were not moved from the journal to segments yet, per shard. When it is reached, producers wait. By default a part of `memory.bytes`, at most the value shown here."
     storage_tail_max_bytes: i64 = "storage.tail.max.bytes" { unit: Bytes, default: Some("100663296"), valid: AtLeast(1 << 20), example: "268435456" }
-    "Memory by which `storage.tail.max.bytes` is raised while thousands of partitions get records quickly, per shard. Their records then need no spill file. `journal.max.bytes` is raised by twice the amount in use. By default a part of `memory.bytes`, at most the value shown here, and 0 if one of these two settings or `storage.max.bytes` is configured."
+    "Memory by which `storage.tail.max.bytes` is raised while thousands of partitions get records quickly, per shard. Their records then need no spill file. `journal.max.bytes` is raised by three times the amount in use. By default a part of `memory.bytes`, at most the value shown here, and 0 if one of these two settings or `storage.max.bytes` is configured."
     storage_tail_extra_bytes: i64 = "storage.tail.extra.bytes" { unit: Bytes, default: Some("536870912"), valid: AtLeast(0), example: "1073741824" }
     "Maximum size of the spill files, per shard. They hold recent records of many slow partitions, until these are worth a write to each partition's segment. They are emptied from a quarter of this size on. 0 turns them off."
     storage_spill_max_bytes: i64 = "storage.spill.max.bytes" { unit: Bytes, default: Some("2147483648"), valid: AtLeast(0), example: "8589934592" }

@@ -69,8 +69,9 @@ const _: () = assert!(COMMITS_IN_MEMORY >= 2, "no entry could be added during a 
 /// bytes.
 pub(crate) const BYTES_PER_LIVE: u64 = 4;
 /// The journal grows by this many times the extra memory of the tails. Tails that are drained in
-/// turns are half full on average, and the journal keeps all entries since their oldest one.
-const BYTES_PER_EXTRA: u64 = 2;
+/// turns are half full on average, so the journal needs twice their size. It needs more while the
+/// drain is behind, and when all tails have begun at the same time.
+const BYTES_PER_EXTRA: u64 = 3;
 
 /// Statistics of one journal. Counters begin at the start of the process.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -449,7 +450,7 @@ impl Journal {
                 self.writing_since.set(None);
                 let delay = self.delay.left();
                 if !delay.is_zero() {
-                    rt::rare!("storage: a commit waits for the emptying of spill files");
+                    rt::rare!("storage: a commit waits for the drain");
                     rt::sleep(delay).await;
                 }
             }

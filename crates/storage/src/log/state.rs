@@ -55,6 +55,8 @@ pub(super) struct LogState {
     /// Approximate time at which the oldest entry after the segments was appended, in ms since
     /// 1970.
     pub(super) tail_since_ms: i64,
+    /// The time at which the tail got its first record, or last lost some of its entries.
+    pub(super) growing_since: rt::Instant,
     /// The last index that was durable before the latest flush of the log. If it is not committed,
     /// the commits lag behind the disk, and the log is stalled.
     pub(super) durable_before: Index,
@@ -112,6 +114,7 @@ impl LogState {
             tail,
             spilled,
             tail_since_ms,
+            growing_since: rt::now(),
             durable_before: committed,
             epochs,
             controls: checkpoint.controls,
@@ -206,6 +209,9 @@ impl LogState {
     /// Removes the entries before `end` from the tail. Returns whether there were any.
     fn drop_from_tail(&mut self, end: LogPosition) -> bool {
         assert!(end.index >= self.drained.index, "the drained entries end at {}, not before at {end}", self.drained);
+        if end.index > self.drained.index {
+            self.growing_since = rt::now();
+        }
         self.drained = end;
         // Entries before the log start are committed as a whole, also if the start divides one.
         self.on_committed(Index(end.index.0 - 1));

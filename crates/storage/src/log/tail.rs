@@ -37,6 +37,9 @@ const SMALL_SHARE: usize = 8;
 // A chunk is up to twice as large as the entries in it, and the new one must be smaller.
 const _: () = assert!(SMALL_SHARE > 2, "the entries would move to a chunk of the same size");
 
+/// A tail that postpones its chunks uses them from this many times their minimum size on.
+const POSTPONED_FACTOR: u64 = 4;
+
 /// An entry of the tail, with its sequence number in the journal.
 #[derive(Clone, Debug)]
 pub(crate) struct TailEntry {
@@ -92,6 +95,8 @@ pub(crate) struct Tail {
     entries: VecDeque<TailEntry>,
     chunk: Option<Chunk>,
     chunk_sizes: (usize, usize),
+    /// Whether the first chunk is postponed; see [`Tail::postpone_chunks`].
+    is_postponing: bool,
     cost: u64,
     /// The unused bytes of all entries.
     unused: u64,
@@ -101,7 +106,13 @@ impl Tail {
     /// Creates an empty tail. `chunk_sizes` are the minimum and the maximum size of its chunks in
     /// bytes.
     pub(crate) fn new(chunk_sizes: (usize, usize)) -> Self {
-        Tail { entries: VecDeque::new(), chunk: None, chunk_sizes, cost: 0, unused: 0 }
+        Tail { entries: VecDeque::new(), chunk: None, chunk_sizes, is_postponing: false, cost: 0, unused: 0 }
+    }
+
+    /// Lets the tail become larger before it uses chunks, until it is empty. Thousands of tails that
+    /// are drained at about the size of a chunk would leave their first one mostly unused.
+    pub(crate) fn postpone_chunks(&mut self) {
+        self.is_postponing = true;
     }
 
     /// Appends a copy of a batch, with `header` written over its first bytes. Returns the copy. It
@@ -137,7 +148,8 @@ impl Tail {
 
     /// Returns whether the tail needs no chunk with `len` more bytes.
     fn stays_small(&self, len: usize) -> bool {
-        self.chunk.is_none() && self.cost + (len as u64) < self.chunk_sizes.0 as u64
+        let factor = if self.is_postponing { POSTPONED_FACTOR } else { 1 };
+        self.chunk.is_none() && self.cost + (len as u64) < factor * self.chunk_sizes.0 as u64
     }
 
     /// Returns a copy of `bytes`, and the number of unused bytes that it adds.

@@ -137,14 +137,20 @@ impl<'a> LogWriter<'a> {
                 assert_eq!(header.size_in_bytes(), bytes.len(), "a batch is as long as its header says");
                 state.epochs.on_appended(index, offset, term, false);
                 let position = self.log.journal().is_large_batch(&bytes).then(|| self.next_batch_position(state));
-                if let Some(delay) = shared.spill.delay_for(bytes.len())
-                    && before + (bytes.len() as u64) < shared.config.spill_tail_bytes_max
+                let is_small = before + (bytes.len() as u64) < shared.config.spill_tail_bytes_max;
+                if let Some(delay) = shared.delay_for(bytes.len(), is_small)
                     && !self.log.borrow_config().internal
                 {
                     shared.journal.delay.add(delay);
                 }
+                if shared.extra_memory().planned_bytes() > 0 {
+                    state.tail.postpone_chunks();
+                }
                 let payload = state.tail.push_batch(sequence, term, index, &header, &bytes, position);
                 state.frontiers.on_appended(index.plus(header.offsets_count() - 1));
+                if state.drained().offset == offset {
+                    state.growing_since = rt::now();
+                }
                 state.end_offset = header.next_offset();
                 (EntryKind::Batch, index, payload, None)
             }

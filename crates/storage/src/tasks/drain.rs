@@ -15,8 +15,12 @@ use crate::shared::SharedStorage;
 
 /// Tails that are too large together are drained by [`crate::StorageConfig::drain_bytes`] divided
 /// by this number beyond their excess. Each round sorts all logs, and with thousands of small
-/// tails it would otherwise drain only one or two of them. With extra memory, it is not divided.
+/// tails it would otherwise drain only one or two of them.
 const HEADROOM_SHARE: u64 = 4;
+/// With extra memory, a round has between one and this many times
+/// [`crate::StorageConfig::drain_bytes`]. Its memory is free only at its end, and the delay of
+/// commits follows the free memory.
+const EXTRA_ROUND_FACTOR: u64 = 2;
 /// Interval at which the drain task checks tails that should be drained as soon as this is allowed.
 const SOON: Duration = Duration::from_millis(50);
 /// While more logs than this have entries to drain, small tails may be idle for longer. Thousands
@@ -66,8 +70,8 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
 
 /// Adapts the extra memory to the tails of all `logs`.
 fn plan_extra_memory(shared: &SharedStorage, logs: &[Rc<Log>]) {
-    let now_ms = rt::unix_ms();
-    shared.plan_extra_memory(logs.iter().filter(|log| !log.failed()).map(|log| log.drainer().tail_growth(now_ms)));
+    let now = rt::now();
+    shared.plan_extra_memory(logs.iter().filter(|log| !log.failed()).map(|log| log.drainer().tail_growth(now)));
 }
 
 /// Returns whether memory or spill files must be freed, and the large tails are not enough for it.
@@ -102,7 +106,7 @@ fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
         logs.retain(|(cost, log)| due_drain(*cost, log).is_some());
     } else if shared.extra_memory().planned_bytes() > 0 {
         rt::rare!("storage: tails are drained from extra memory");
-        excess += shared.config.drain_bytes;
+        excess = (excess + shared.config.drain_bytes).min(EXTRA_ROUND_FACTOR * shared.config.drain_bytes);
     } else {
         excess += shared.config.drain_bytes / HEADROOM_SHARE;
     }
@@ -154,7 +158,9 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     needing.extend(logs.departed());
     needing.retain(|log| log.recycler().needs(last));
     let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, last));
-    drain_together(shared, &large).await;
+    for round in large.chunks(round_logs_max(shared)) {
+        drain_together(shared, round).await;
+    }
     shared.journal.flush_all().await;
     for log in small.iter().chain(&large).filter(|log| log.recycler().needs(last)) {
         renew(shared, log, last).await;
@@ -169,6 +175,14 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     shared.journal.nudge();
     shared.journal.flush_all().await;
     true
+}
+
+/// Returns the number of logs that share a flush while journal files are freed.
+fn round_logs_max(shared: &SharedStorage) -> usize {
+    match shared.extra_memory().planned_bytes() {
+        0 => usize::MAX,
+        _ => (EXTRA_ROUND_FACTOR * shared.config.drain_bytes).div_ceil(shared.config.spill_tail_bytes_max) as usize,
+    }
 }
 
 /// Writes the data again that `log` still needs from journal files up to `oldest`: its checkpoint,

@@ -41,11 +41,10 @@ impl Drainer<'_> {
         self.log.state().tail.cost()
     }
 
-    /// Returns the cost of the tail, and its age at the time `now_ms`.
-    pub(crate) fn tail_growth(self, now_ms: i64) -> TailGrowth {
+    /// Returns the cost of the tail, and for how long it has grown at the time `now`.
+    pub(crate) fn tail_growth(self, now: rt::Instant) -> TailGrowth {
         let state = self.log.state();
-        let age_ms = u64::try_from(now_ms.saturating_sub(state.tail_since_ms)).unwrap_or(0);
-        TailGrowth { bytes: state.tail.cost(), age: Duration::from_millis(age_ms) }
+        TailGrowth { bytes: state.tail.cost(), age: now - state.growing_since }
     }
 
     /// Returns whether the log has entries that may be drained.

@@ -6,6 +6,8 @@ use super::spill::{create, write};
 use super::*;
 
 const LOGS: u64 = 200;
+/// With so many logs, tails without records are not drained.
+const CROWDED_LOGS: u64 = 1100;
 const LEN: usize = 4000;
 const USUAL_BYTES: u64 = 2 << 20;
 const JOURNAL_BYTES: u64 = 4 << 20;
@@ -27,23 +29,18 @@ fn machine() -> Sim {
     sim(1, DiskFaults { latency: Duration::from_micros(100), ..DiskFaults::default() })
 }
 
-/// Appends one batch to each log in each round. Returns the statistics after each round.
-async fn load(storage: &Storage, logs: &[Rc<Log>], rounds: usize, pause: Duration) -> Vec<StorageStats> {
-    let mut stats = Vec::new();
-    for _ in 0..rounds {
-        write(storage, logs, 1, LEN).await;
-        stats.push(storage.stats());
-        rt::sleep(pause).await;
-    }
-    stats
-}
-
-/// Returns the statistics after the last round, with the largest sizes of the tails and the journal.
-fn measure(extra_bytes: u64, rounds: usize, pause: Duration) -> (StorageStats, u64, u64) {
+/// Appends a batch of `len` bytes to each log in each round. Returns the final statistics, and the
+/// largest sizes of the tails and of the journal.
+fn measure(extra_bytes: u64, rounds: usize, len: usize, pause: Duration) -> (StorageStats, u64, u64) {
     let measure = move || async move {
         let (_dir, storage, _) = open_with(config(extra_bytes)).await.expect("it opens");
         let logs = create(&storage, LOGS, &LogConfig::keeping()).await;
-        let stats = load(&storage, &logs, rounds, pause).await;
+        let mut stats = Vec::new();
+        for _ in 0..rounds {
+            write(&storage, &logs, 1, len).await;
+            stats.push(storage.stats());
+            rt::sleep(pause).await;
+        }
         assert_eq!(offsets(&logs[7]).await.len(), rounds);
         let largest = |size: fn(&StorageStats) -> u64| stats.iter().map(size).max().expect("there are rounds");
         (storage.stats(), largest(|stats| stats.tail_bytes), largest(|stats| stats.journal.file_bytes))
@@ -53,20 +50,65 @@ fn measure(extra_bytes: u64, rounds: usize, pause: Duration) -> (StorageStats, u
 
 #[test]
 fn fast_logs_are_written_twice_and_in_large_pieces() {
-    let (stats, tail_bytes, journal_bytes) = measure(EXTRA_BYTES, 40, Duration::ZERO);
+    let (stats, tail_bytes, journal_bytes) = measure(EXTRA_BYTES, 40, LEN, Duration::ZERO);
     assert_eq!(stats.drain.spilled_bytes, 0);
     assert!(stats.drain.bytes / stats.drain.logs > 32 << 10, "{stats:?}");
     assert!(stats.drain.carried_bytes < stats.drain.bytes / 10, "{stats:?}");
-    assert!(tail_bytes <= USUAL_BYTES + EXTRA_BYTES && journal_bytes <= JOURNAL_BYTES + 2 * EXTRA_BYTES, "{stats:?}");
+    assert!(tail_bytes <= USUAL_BYTES + EXTRA_BYTES && journal_bytes <= JOURNAL_BYTES + 3 * EXTRA_BYTES, "{stats:?}");
 }
 
 #[test]
 fn logs_that_are_slow_or_too_many_are_spilled() {
-    for (extra_bytes, pause) in [(EXTRA_BYTES, Duration::from_secs(4)), (EXTRA_BYTES / 2, Duration::ZERO)] {
-        let (stats, tail_bytes, journal_bytes) = measure(extra_bytes, 8, pause);
-        assert!(stats.drain.spilled_bytes > 4 << 20, "{stats:?}");
+    for (extra_bytes, len, pause) in
+        [(EXTRA_BYTES, 1000, Duration::from_secs(2)), (EXTRA_BYTES / 2, LEN, Duration::ZERO)]
+    {
+        let (stats, tail_bytes, journal_bytes) = measure(extra_bytes, 8, len, pause);
+        assert!(stats.drain.spilled_bytes > 4 * LOGS * len as u64, "{stats:?}");
         assert!(tail_bytes <= USUAL_BYTES && journal_bytes <= JOURNAL_BYTES, "{tail_bytes} {journal_bytes}");
     }
+}
+
+/// The entry that begins a term must not make a tail look slow.
+#[test]
+fn logs_get_extra_memory_after_a_long_idle_time() {
+    let test = || async {
+        let (_dir, storage, _) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
+        let logs = create(&storage, CROWDED_LOGS, &LogConfig::keeping()).await;
+        for log in &logs {
+            let entry = LogEntry::Control { payload: Bytes::from_static(&[1]) };
+            log.writer().append(TERM, entry).expect("it is taken");
+        }
+        storage.flush_all().await;
+        logs.iter().for_each(|log| log.committed(log.frontiers().durable));
+        rt::sleep(Duration::from_secs(100)).await;
+        write(&storage, &logs[..LOGS as usize], 4, LEN).await;
+        assert!(storage.stats().tail_bytes > USUAL_BYTES && storage.stats().drain.spilled_bytes == 0);
+    };
+    machine().run(test).finished();
+}
+
+/// The journal could accept records faster than the drain can move them to 200 files.
+#[test]
+fn producers_slow_down_before_the_memory_is_full() {
+    let test = || async {
+        let config = StorageConfig { tail_bytes_max: 8 << 20, journal_bytes_max: 32 << 20, ..config(EXTRA_BYTES) };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        let logs = create(&storage, LOGS, &LogConfig::keeping()).await;
+        let (mut longest, mut tail_bytes) = (Duration::ZERO, 0);
+        for part in (0..32).flat_map(|_| logs.chunks(25)) {
+            let begun = rt::now();
+            storage.until_space().await;
+            longest = longest.max(begun.elapsed());
+            let lasts: Vec<Index> = part.iter().map(|log| append(log, LEN)).collect();
+            for (log, last) in part.iter().zip(lasts) {
+                commit(log, last).await;
+            }
+            tail_bytes = tail_bytes.max(storage.stats().tail_bytes);
+        }
+        assert!(tail_bytes > LOGS * (32 << 10) + (2 << 20), "the drain was never behind: {tail_bytes}");
+        assert_eq!(longest, Duration::ZERO, "a producer has waited for memory");
+    };
+    sim(1, DiskFaults { latency: Duration::from_millis(2), ..DiskFaults::default() }).run(test).finished();
 }
 
 #[test]
@@ -74,10 +116,10 @@ fn the_memory_and_the_journal_shrink_after_the_load() {
     let test = || async {
         let (_dir, storage, _) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
         let logs = create(&storage, LOGS, &LogConfig::keeping()).await;
-        load(&storage, &logs, 12, Duration::ZERO).await;
+        write(&storage, &logs, 12, LEN).await;
         assert!(storage.stats().journal.file_bytes > 2 * JOURNAL_BYTES, "{:?}", storage.stats());
         until(|| storage.stats().tail_bytes < USUAL_BYTES / 2).await;
-        load(&storage, &logs[..8], 80, Duration::from_millis(100)).await;
+        write(&storage, &logs[..8], 80, LEN).await;
         until(|| storage.stats().journal.file_bytes <= JOURNAL_BYTES).await;
     };
     machine().run(test).finished();
@@ -89,7 +131,7 @@ fn entries_in_extra_memory_survive_a_crash_and_a_smaller_limit() {
         let mut sim = machine();
         let fill = || async {
             let (_dir, storage, _) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
-            load(&storage, &create(&storage, LOGS, &LogConfig::keeping()).await, 10, Duration::ZERO).await;
+            write(&storage, &create(&storage, LOGS, &LogConfig::keeping()).await, 10, LEN).await;
             assert!(storage.stats().tail_bytes > 2 * USUAL_BYTES, "{:?}", storage.stats());
         };
         sim.run(fill).finished();
@@ -97,7 +139,7 @@ fn entries_in_extra_memory_survive_a_crash_and_a_smaller_limit() {
         let test = move || async move {
             let (_dir, storage, logs) = open_with(config(extra_bytes)).await.expect("it opens");
             logs.iter().for_each(|log| log.committed(log.frontiers().durable));
-            load(&storage, &logs, 1, Duration::ZERO).await;
+            write(&storage, &logs, 1, LEN).await;
             for log in &logs {
                 assert_eq!(offsets(log).await, Vec::from_iter(0..11));
             }

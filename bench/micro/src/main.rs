@@ -1,5 +1,5 @@
 //! Microbenchmarks that count instructions. `bench/micro/run` runs each case under callgrind,
-//! compares the counts with `docs/benchmarks/instructions.md`, and fails if one has become worse.
+//! compares the counts with `docs/benchmarks.md`, and fails if one has become worse.
 //!
 //! `ailurus-micro CASE` prepares the case, warms up, calls [`count_begins`], performs its
 //! operations, calls [`count_ends`], and prints the number of operations. Callgrind resets its

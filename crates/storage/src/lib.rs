@@ -25,7 +25,7 @@
 //! - [`journal`]: the journal, which has each new entry or a reference to it.
 //! - [`segment`]: the segment files, where entries are stored permanently.
 //! - `spill`: files that many slow logs share, until their entries are worth a write to a segment.
-//! - [`shared`], `extra_memory`, `offline`, `erasures`: the state that all logs of a shard share.
+//! - [`shared`], `offline`, `erasures`: the state that all logs of a shard share.
 //! - [`mod@log`]: one log, with its tail in memory, and the operations on it.
 //! - [`recovery`]: how the logs are rebuilt from the journal after a restart.
 //! - [`logs`], [`tasks`], [`storage`]: the logs of one shard, their background tasks, and the type
@@ -41,7 +41,6 @@ mod disk_error;
 mod entry;
 mod erasures;
 mod error;
-mod extra_memory;
 mod journal;
 mod log;
 mod logs;

@@ -29,8 +29,11 @@ use crate::tasks::scrubber::{ScrubCounts, Scrubber};
 use crate::tasks::{drain, eraser, housekeeping, round};
 use crate::{Log, LogStart, StorageError};
 
-/// Maximum time that a shutdown waits for the last flush while the drain task still runs.
+/// Maximum time that a shutdown waits for the last flush while the drain task still runs. It waits
+/// as long for extra memory to be freed.
 const LAST_FLUSH_MAX: Duration = Duration::from_secs(5);
+/// Interval at which a shutdown checks whether extra memory is freed.
+const EXTRA_MEMORY_POLL: Duration = Duration::from_millis(10);
 
 /// The storage of one shard.
 pub struct Storage {
@@ -423,6 +426,7 @@ impl Storage {
     /// from then on. Ends the process if the disk has no space for the last commit for several
     /// seconds.
     pub async fn shutdown(&self) {
+        let _ = rt::timeout(LAST_FLUSH_MAX, self.free_extra_memory()).await;
         // The background tasks still run during this wait, so retention or an administrator can
         // free disk space. Entries that were acknowledged from memory depend on this flush.
         let _ = rt::timeout(LAST_FLUSH_MAX, self.shared.journal.flush_all()).await;
@@ -449,6 +453,17 @@ impl Storage {
         }
         // Wakes the tasks that wait for entries that were refused, so that they get the error.
         self.logs().iter().for_each(|log| log.progress().notify_all());
+    }
+
+    /// Waits until the tails and the journal have their usual sizes, because the next start may
+    /// have less memory.
+    async fn free_extra_memory(&self) {
+        let shared = &self.shared;
+        let was_in_use = shared.extra_memory().is_in_use();
+        shared.end_extra_memory();
+        while was_in_use && (shared.extra_memory().is_in_use() || shared.journal.wants_space().is_some()) {
+            rt::sleep(EXTRA_MEMORY_POLL).await;
+        }
     }
 
     /// Adds the referenced batches of `log` to the journal, so that the next start needs no segment

@@ -59,7 +59,7 @@ const SHARES_OF_REST: [(Part, u64); 4] =
 
 /// [`Part::ExtraTails`] gets the same memory divided by this number.
 const EXTRA_TAILS_PART: u64 = 8;
-/// The largest size of that part on each shard. With it, 17,000 tails of a shard need no spill file.
+/// The largest size of that part on each shard. With it, 17,000 tails need no spill file.
 const EXTRA_TAILS_MAX: u64 = 512 * MIB;
 
 /// One use of memory.

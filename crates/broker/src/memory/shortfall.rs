@@ -11,12 +11,13 @@ const RAISE_MAX: u64 = 2;
 
 /// The settings that give a part its size. With one of them, the operator has divided the memory,
 /// and must decide what to reduce.
-const PARTS: [&str; 8] = [
+const PARTS: [&str; 9] = [
     "audit.memory.bytes",
     "log.cleaner.dedupe.buffer.size",
     "max.partitions",
     "queued.max.request.bytes",
     "storage.cache.bytes",
+    "storage.tail.extra.bytes",
     "storage.tail.max.bytes",
     "storage.write.caching.max.bytes",
     "telemetry.memory.bytes",
@@ -71,6 +72,7 @@ mod tests {
             ("memory.bytes=64MiB shards=2", 80, false),
             ("memory.bytes=64MiB shards=8", 1024, false),
             ("memory.bytes=64MiB shards=2 storage.cache.bytes=1MiB", 1024, false),
+            ("memory.bytes=64MiB shards=2 storage.tail.extra.bytes=1MiB", 1024, false),
             ("shards=2", 80, false),
         ] {
             let mut settings = BrokerSettings::default();

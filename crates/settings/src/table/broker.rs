@@ -209,9 +209,9 @@ settings! {
     storage_max_bytes: Option<i64> = "storage.max.bytes" { unit: Bytes, valid: AtLeast(1 << 24), example: "107374182400" }
     "Memory for recently used batches that consumers may read again, per shard. By default a part of `memory.bytes`, at most the value shown here."
     storage_cache_bytes: i64 = "storage.cache.bytes" { unit: Bytes, default: Some("33554432"), valid: AtLeast(0), example: "268435456" }
-    "Maximum size of the appends that were not moved from the journal to segments yet, per shard. When it is reached, producers wait. By default a part of `memory.bytes`, at most the value shown here."
+    "Maximum size of the appends that were not moved from the journal to segments yet, per shard. When it is reached, producers wait, unless `storage.tail.extra.bytes` applies. By default a part of `memory.bytes`, at most the value shown here."
     storage_tail_max_bytes: i64 = "storage.tail.max.bytes" { unit: Bytes, default: Some("100663296"), valid: AtLeast(1 << 20), example: "268435456" }
-    "Memory by which `storage.tail.max.bytes` is raised while thousands of partitions get records quickly, per shard. Their records then need no spill file. `journal.max.bytes` is raised by three times the amount in use. By default a part of `memory.bytes`, at most the value shown here, and 0 if one of these two settings or `storage.max.bytes` is configured."
+    "Memory by which `storage.tail.max.bytes` is raised while thousands of partitions get records quickly, per shard. Their records then need no spill file. `journal.max.bytes` is raised by three times as much as the memory. By default a part of `memory.bytes`, at most the value shown here, and 0 if `storage.tail.max.bytes`, `journal.max.bytes` or `storage.max.bytes` is configured."
     storage_tail_extra_bytes: i64 = "storage.tail.extra.bytes" { unit: Bytes, default: Some("536870912"), valid: AtLeast(0), example: "1073741824" }
     "Maximum size of the spill files, per shard. They hold recent records of many slow partitions, until these are worth a write to each partition's segment. They are emptied from a quarter of this size on. 0 turns them off."
     storage_spill_max_bytes: i64 = "storage.spill.max.bytes" { unit: Bytes, default: Some("2147483648"), valid: AtLeast(0), example: "8589934592" }
@@ -225,7 +225,7 @@ settings! {
     storage_scrub_bytes_per_second: i64 = "storage.scrub.bytes.per.second" { unit: Bytes, default: Some("8388608"), valid: AtLeast(1 << 16), example: "33554432" }
     "Size of a journal file. Journal files are reused in turn."
     journal_file_bytes: i64 = "journal.file.bytes" { unit: Bytes, default: Some("67108864"), valid: AtLeast(1 << 20), example: "134217728" }
-    "Size of a shard's journal from which on the entries in its oldest file are moved to segments. This limits the duration of recovery. The journal becomes larger if the checkpoints of all partitions take more than a quarter of it."
+    "Size of a shard's journal from which on the entries in its oldest file are moved to segments. This limits the duration of recovery. The journal becomes larger if the checkpoints of all partitions take more than a quarter of it, and while `storage.tail.extra.bytes` applies."
     journal_max_bytes: i64 = "journal.max.bytes" { unit: Bytes, default: Some("268435456"), valid: AtLeast(1 << 22), example: "1073741824" }
     "Maximum interval at which logs are checked for records to delete and for segments to close by age. If compaction is enabled and `log.cleaner.backoff.ms` is shorter, that interval applies."
     log_retention_check_interval_ms: i64 = "log.retention.check.interval.ms" { unit: Milliseconds, default: Some("300000"), valid: AtLeast(1), example: "30000" }

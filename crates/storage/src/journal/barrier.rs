@@ -1,7 +1,7 @@
 //! Lets the early writes of a commit complete before the first of their flushes begins.
 //!
-//! A write changes blocks of the file system, and files share these blocks. A flush that began
-//! between two writes would write them once more.
+//! A write changes the file system's metadata, whose blocks several files share. A flush that began
+//! between two writes would write these blocks once more.
 
 use std::cell::Cell;
 use std::rc::Rc;

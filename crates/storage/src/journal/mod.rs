@@ -111,7 +111,7 @@ pub(crate) struct Journal {
     unflushed_bytes: Cell<u64>,
     /// Live bytes: those that must be written again when all files are recycled once.
     live_bytes: Cell<u64>,
-    /// The [extra memory](crate::extra_memory) of the tails in bytes.
+    /// The [extra memory](crate::shared::extra_memory) of the tails in bytes.
     extra_tail_bytes: Cell<u64>,
     /// Notified when a commit is due, or due earlier than before, and when the journal is closed.
     hastened: Notify,
@@ -383,17 +383,17 @@ impl Journal {
         self.bytes_for_tails().max(BYTES_PER_LIVE * self.live_bytes.get())
     }
 
-    /// Returns that size unless the live bytes need more.
+    /// Returns the maximum size of all files in bytes, if the live bytes are few.
     fn bytes_for_tails(&self) -> u64 {
         self.config.journal_bytes_max.saturating_add(BYTES_PER_EXTRA * self.extra_tail_bytes.get())
     }
 
     /// Returns the sequence number of the oldest file if it must be freed: the files have reached
-    /// their maximum size and there is no spare file.
+    /// their maximum size and there is no spare file, or that size has fallen below theirs.
     pub(crate) fn wants_space(&self) -> Option<u64> {
         let files = self.files.borrow();
-        let crowded = !files.has_spare() && files.bytes() + self.next_file_bytes(&files) > self.bytes_max();
-        (crowded && files.live_count() > 1).then(|| files.oldest())
+        let needed = files.bytes() + if files.has_spare() { 0 } else { self.next_file_bytes(&files) };
+        (needed > self.bytes_max() && files.live_count() > 1).then(|| files.oldest())
     }
 
     /// Returns the sequence number of the newest file; 0 if there is none yet.

@@ -55,7 +55,7 @@ pub(super) struct LogState {
     /// Approximate time at which the oldest entry after the segments was appended, in ms since
     /// 1970.
     pub(super) tail_since_ms: i64,
-    /// The time at which the tail got its first record, or last lost some of its entries.
+    /// The time at which entries last left the tail, or at which the log was opened.
     pub(super) growing_since: rt::Instant,
     /// The last index that was durable before the latest flush of the log. If it is not committed,
     /// the commits lag behind the disk, and the log is stalled.

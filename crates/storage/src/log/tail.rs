@@ -109,8 +109,8 @@ impl Tail {
         Tail { entries: VecDeque::new(), chunk: None, chunk_sizes, is_postponing: false, cost: 0, unused: 0 }
     }
 
-    /// Lets the tail become larger before it uses chunks, until it is empty. Thousands of tails that
-    /// are drained at about the size of a chunk would leave their first one mostly unused.
+    /// Lets the tail become larger before it uses chunks, until it is empty. Thousands of tails
+    /// that are drained at about the size of a chunk would leave their first one mostly unused.
     pub(crate) fn postpone_chunks(&mut self) {
         self.is_postponing = true;
     }

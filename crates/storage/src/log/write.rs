@@ -143,14 +143,11 @@ impl<'a> LogWriter<'a> {
                 {
                     shared.journal.delay.add(delay);
                 }
-                if shared.extra_memory().planned_bytes() > 0 {
+                if shared.extra_memory().is_in_use() {
                     state.tail.postpone_chunks();
                 }
                 let payload = state.tail.push_batch(sequence, term, index, &header, &bytes, position);
                 state.frontiers.on_appended(index.plus(header.offsets_count() - 1));
-                if state.drained().offset == offset {
-                    state.growing_since = rt::now();
-                }
                 state.end_offset = header.next_offset();
                 (EntryKind::Batch, index, payload, None)
             }

@@ -104,7 +104,7 @@ fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut excess = shared.excess_bytes();
     if excess == 0 {
         logs.retain(|(cost, log)| due_drain(*cost, log).is_some());
-    } else if shared.extra_memory().planned_bytes() > 0 {
+    } else if shared.extra_memory().is_in_use() {
         rt::rare!("storage: tails are drained from extra memory");
         excess = (excess + shared.config.drain_bytes).min(EXTRA_ROUND_FACTOR * shared.config.drain_bytes);
     } else {
@@ -159,7 +159,10 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     needing.retain(|log| log.recycler().needs(last));
     let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, last));
     for round in large.chunks(round_logs_max(shared)) {
-        drain_together(shared, round).await;
+        // Each round that meets a full disk pauses.
+        if !drain_together(shared, round).await && shared.is_full() {
+            break;
+        }
     }
     shared.journal.flush_all().await;
     for log in small.iter().chain(&large).filter(|log| log.recycler().needs(last)) {
@@ -179,9 +182,9 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
 
 /// Returns the number of logs that share a flush while journal files are freed.
 fn round_logs_max(shared: &SharedStorage) -> usize {
-    match shared.extra_memory().planned_bytes() {
-        0 => usize::MAX,
-        _ => (EXTRA_ROUND_FACTOR * shared.config.drain_bytes).div_ceil(shared.config.spill_tail_bytes_max) as usize,
+    match shared.extra_memory().is_in_use() {
+        false => usize::MAX,
+        true => (EXTRA_ROUND_FACTOR * shared.config.drain_bytes).div_ceil(shared.config.spill_tail_bytes_max) as usize,
     }
 }
 
@@ -205,13 +208,13 @@ async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
     });
 }
 
-/// Returns whether the entries of `log` in the files up to `oldest` are written to the journal again,
-/// instead of drained. With extra memory, thousands of tails have a few entries in each file, so
-/// the size of the whole tail decides.
+/// Returns whether the entries of `log` in the files up to `oldest` are written to the journal
+/// again, instead of drained. With extra memory, thousands of tails have a few entries in each
+/// file, so the size of the whole tail decides.
 fn is_small(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) -> bool {
-    let cost = |reach| match shared.extra_memory().allowed_bytes() {
-        0 => log.recycler().tail_cost_until(reach),
-        _ => log.drainer().tail_cost(),
+    let cost = |reach| match shared.extra_memory().is_in_use() {
+        false => log.recycler().tail_cost_until(reach),
+        true => log.drainer().tail_cost(),
     };
     !log.drainer().is_tail_drainable()
         || log.recycler().reach(oldest).is_none_or(|reach| cost(reach) <= shared.config.carry_bytes_max)

@@ -32,7 +32,9 @@ pub(super) async fn spill_if_it_pays(shared: &SharedStorage, logs: &[Rc<Log>], d
     if chosen.len() < shared.config.spill_logs_min {
         return false;
     }
-    let (mut spills, mut bytes, space) = (Vec::new(), 0, shared.spill.space());
+    // Extra memory that is no longer planned is freed in several steps.
+    let most = if shared.extra_memory().is_in_use() { shared.config.tail_bytes_max / 2 } else { u64::MAX };
+    let (mut spills, mut bytes, space) = (Vec::new(), 0, shared.spill.space().min(most));
     for (log, hold) in chosen {
         let more = log.spiller().spillable_bytes(hold);
         if more > 0

@@ -7,11 +7,11 @@ use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
 use crate::error::StorageError;
-use crate::extra_memory::TailGrowth;
 use crate::log::budget::Hold;
 use crate::log::replica_log::Log;
 use crate::log::state::LogStatus;
 use crate::segment::{DrainRound, SegmentCheckpoint, SegmentError, SegmentFrame, TailFacts};
+use crate::shared::extra_memory::TailGrowth;
 use crate::spill::read_frames;
 
 /// A part of the tail that was written to segments but is not flushed there yet. Holds the lock

@@ -6,8 +6,6 @@ use super::spill::{create, write};
 use super::*;
 
 const LOGS: u64 = 200;
-/// With so many logs, tails without records are not drained.
-const CROWDED_LOGS: u64 = 1100;
 const LEN: usize = 4000;
 const USUAL_BYTES: u64 = 2 << 20;
 const JOURNAL_BYTES: u64 = 4 << 20;
@@ -68,21 +66,15 @@ fn logs_that_are_slow_or_too_many_are_spilled() {
     }
 }
 
-/// The entry that begins a term must not make a tail look slow.
 #[test]
-fn logs_get_extra_memory_after_a_long_idle_time() {
+fn logs_get_extra_memory_soon_after_a_long_idle_time() {
     let test = || async {
         let (_dir, storage, _) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
-        let logs = create(&storage, CROWDED_LOGS, &LogConfig::keeping()).await;
-        for log in &logs {
-            let entry = LogEntry::Control { payload: Bytes::from_static(&[1]) };
-            log.writer().append(TERM, entry).expect("it is taken");
-        }
-        storage.flush_all().await;
-        logs.iter().for_each(|log| log.committed(log.frontiers().durable));
+        let logs = create(&storage, LOGS, &LogConfig::keeping()).await;
         rt::sleep(Duration::from_secs(100)).await;
-        write(&storage, &logs[..LOGS as usize], 4, LEN).await;
-        assert!(storage.stats().tail_bytes > USUAL_BYTES && storage.stats().drain.spilled_bytes == 0);
+        write(&storage, &logs, 10, LEN).await;
+        let stats = storage.stats();
+        assert!(stats.tail_bytes > 2 * USUAL_BYTES && stats.drain.spilled_bytes < USUAL_BYTES, "{stats:?}");
     };
     machine().run(test).finished();
 }
@@ -112,17 +104,22 @@ fn producers_slow_down_before_the_memory_is_full() {
 }
 
 #[test]
-fn the_memory_and_the_journal_shrink_after_the_load() {
-    let test = || async {
-        let (_dir, storage, _) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
-        let logs = create(&storage, LOGS, &LogConfig::keeping()).await;
-        write(&storage, &logs, 12, LEN).await;
-        assert!(storage.stats().journal.file_bytes > 2 * JOURNAL_BYTES, "{:?}", storage.stats());
-        until(|| storage.stats().tail_bytes < USUAL_BYTES / 2).await;
-        write(&storage, &logs[..8], 80, LEN).await;
-        until(|| storage.stats().journal.file_bytes <= JOURNAL_BYTES).await;
-    };
-    machine().run(test).finished();
+fn the_memory_and_the_journal_shrink_after_the_load_and_in_a_stop() {
+    for stops in [false, true] {
+        let test = move || async move {
+            let (_dir, storage, _) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
+            write(&storage, &create(&storage, LOGS, &LogConfig::keeping()).await, 12, LEN).await;
+            assert!(storage.stats().journal.file_bytes > 2 * JOURNAL_BYTES, "{:?}", storage.stats());
+            let is_usual =
+                || storage.stats().tail_bytes <= USUAL_BYTES && storage.stats().journal.file_bytes <= JOURNAL_BYTES;
+            match stops {
+                true => storage.shutdown().await,
+                false => until(is_usual).await,
+            }
+            assert!(is_usual(), "{:?}", storage.stats());
+        };
+        machine().run(test).finished();
+    }
 }
 
 #[test]

@@ -3,7 +3,9 @@
 //! the signals between the logs and the background tasks of the shard.
 //!
 //! Every log holds a reference to it. It does not know the logs: a log reports by how much its own
-//! numbers changed, and this module adds them up.
+//! numbers changed, and this module adds them up. [`extra_memory`] raises the tails' budget.
+
+pub(crate) mod extra_memory;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -16,11 +18,11 @@ use ailurus_rt as rt;
 
 use crate::config::StorageConfig;
 use crate::erasures::Erasures;
-use crate::extra_memory::{ExtraMemory, TailGrowth};
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
 use crate::segment::SegmentShard;
 use crate::spill::SpillFiles;
+use extra_memory::{ExtraMemory, TailGrowth};
 
 /// Stalled logs together may fill one part in this many of the tails' memory. A log is stalled if
 /// its entries are flushed here and not committed, for example because too few replicas are
@@ -203,18 +205,28 @@ impl SharedStorage {
         }
     }
 
-    /// Returns the delay of commits for an append of `bytes` bytes, so that producers are not faster
-    /// than the drain. `is_small` says whether the tail may be spilled. Returns `None` if no delay
-    /// is needed.
+    /// Plans no more extra memory, so that the drain reduces the tails and the journal to their
+    /// usual sizes.
+    pub(crate) fn end_extra_memory(&self) {
+        self.extra.update(ExtraMemory::ending);
+        self.wake_drain();
+    }
+
+    /// Returns the delay of commits for an append of `bytes` bytes, so that producers are not
+    /// faster than the drain. `is_small` says whether the tail may be spilled. Returns `None` if no
+    /// delay is needed.
     pub(crate) fn delay_for(&self, bytes: usize, is_small: bool) -> Option<Duration> {
-        let for_spills = self.spill.delay_for(bytes).filter(|_| is_small);
-        for_spills.max(self.extra.get().delay_for(&self.config, self.tail_bytes.get(), bytes as u64))
+        let free = self.tail_bytes_max().saturating_sub(self.tail_bytes.get());
+        let for_memory = self.extra.get().delay_for(self.half_without_stalled(), free, bytes as u64);
+        self.spill.delay_for(bytes).filter(|_| is_small).max(for_memory)
     }
 
     /// Sets the shard's share of the free disk space, in bytes.
     pub(crate) fn set_free_space(&self, bytes: u64) {
         self.segments.reservations.set_free_space(bytes);
-        self.extra.update(|extra| extra.with_free_space(bytes));
+        // The journal's growth for the extra memory must not end that memory.
+        let grown = self.journal.stats().file_bytes.saturating_sub(self.config.journal_bytes_max);
+        self.extra.update(|extra| extra.with_disk_space(bytes.saturating_add(grown)));
     }
 
     /// Updates the budget of stalled logs after the uncommitted bytes of one of them changed from
@@ -280,9 +292,13 @@ impl SharedStorage {
     /// Returns the part of `tail_bytes` that is not of stalled logs, and the size to which the
     /// drain limits it.
     fn drainable(&self, tail_bytes: u64) -> (u64, u64) {
-        let stalled = self.stalled_bytes.get();
-        let half = self.config.tail_bytes_max.saturating_sub(stalled) / 2;
-        (tail_bytes.saturating_sub(stalled), half + self.extra.get().planned_bytes())
+        let aim = self.half_without_stalled() + self.extra.get().planned_bytes();
+        (tail_bytes.saturating_sub(self.stalled_bytes.get()), aim)
+    }
+
+    /// Returns half of the usual memory that stalled logs leave, in bytes.
+    fn half_without_stalled(&self) -> u64 {
+        self.config.tail_bytes_max.saturating_sub(self.stalled_bytes.get()) / 2
     }
 
     /// Returns whether appends of clients are refused because the disk is full.

@@ -455,13 +455,17 @@ impl Storage {
         self.logs().iter().for_each(|log| log.progress().notify_all());
     }
 
-    /// Waits until the tails and the journal have their usual sizes, because the next start may
-    /// have less memory.
+    /// Waits until the tails have their usual size, and the journal has lost the files from the
+    /// time of larger ones. The next start would need as much memory to read them.
     async fn free_extra_memory(&self) {
-        let shared = &self.shared;
+        let (shared, journal) = (&self.shared, &self.shared.journal);
         let was_in_use = shared.extra_memory().is_in_use();
         shared.end_extra_memory();
-        while was_in_use && (shared.extra_memory().is_in_use() || shared.journal.wants_space().is_some()) {
+        if !was_in_use {
+            return;
+        }
+        journal.want_old_files_freed();
+        while (shared.extra_memory().is_in_use() || journal.wants_space().is_some()) && !journal.out_of_space() {
             rt::sleep(EXTRA_MEMORY_POLL).await;
         }
     }

@@ -113,6 +113,8 @@ pub(crate) struct Journal {
     live_bytes: Cell<u64>,
     /// The [extra memory](crate::shared::extra_memory) of the tails in bytes.
     extra_tail_bytes: Cell<u64>,
+    /// The files before this sequence number are to be freed, whatever the size of the journal.
+    freed_before: Cell<u64>,
     /// Notified when a commit is due, or due earlier than before, and when the journal is closed.
     hastened: Notify,
     /// Notified when the journal or the tails have space again, so that waiting producers can
@@ -153,6 +155,7 @@ impl Journal {
             unflushed_bytes: Cell::new(0),
             live_bytes: Cell::new(0),
             extra_tail_bytes: Cell::new(0),
+            freed_before: Cell::new(0),
             hastened: Notify::new(),
             space_freed: Notify::new(),
             turned: Notify::new(),
@@ -371,6 +374,16 @@ impl Journal {
         }
     }
 
+    /// Returns whether the live bytes decide the limit for the size of the journal.
+    pub(crate) fn is_enlarged_by_live_bytes(&self) -> bool {
+        self.bytes_max() > self.bytes_for_tails()
+    }
+
+    /// Requests that all files before the present head are freed.
+    pub(crate) fn want_old_files_freed(&self) {
+        self.freed_before.set(self.newest_file());
+    }
+
     /// Sets the extra memory of the tails in bytes, for which the journal grows.
     pub(crate) fn set_extra_tail_bytes(&self, bytes: u64) {
         if self.extra_tail_bytes.replace(bytes) < bytes && self.may_prepare() {
@@ -389,11 +402,13 @@ impl Journal {
     }
 
     /// Returns the sequence number of the oldest file if it must be freed: the files have reached
-    /// their maximum size and there is no spare file, or that size has fallen below theirs.
+    /// their maximum size and there is no spare file, that size has fallen below theirs, or it was
+    /// [requested](Journal::want_old_files_freed).
     pub(crate) fn wants_space(&self) -> Option<u64> {
         let files = self.files.borrow();
         let needed = files.bytes() + if files.has_spare() { 0 } else { self.next_file_bytes(&files) };
-        (needed > self.bytes_max() && files.live_count() > 1).then(|| files.oldest())
+        let is_wanted = needed > self.bytes_max() || files.oldest() < self.freed_before.get();
+        (is_wanted && files.live_count() > 1).then(|| files.oldest())
     }
 
     /// Returns the sequence number of the newest file; 0 if there is none yet.

@@ -48,6 +48,9 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
             let paused = if candidates.len() > CROWD { candidates.len() as u32 } else { 0 };
             scan_at = rt::now() + paused * SCAN_PAUSE_PER_LOG;
             plan_extra_memory(&shared, &candidates);
+            if shared.journal.is_enlarged_by_live_bytes() {
+                count_live_bytes(&logs);
+            }
         }
         let mut worked = move_entries(&shared, &candidates).await;
         drop(candidates);
@@ -138,12 +141,16 @@ async fn make_space(logs: &ShardLogs) -> bool {
         return false;
     }
     let turn = shared.retiring.acquire(1).await;
-    shared.journal.set_live_bytes(logs.all().iter().map(|log| log.recycler().live_bytes()).sum());
+    count_live_bytes(logs);
     let Some(oldest) = shared.journal.wants_space() else { return true };
     if !retire_files(logs, oldest, turn).await {
         rt::sleep(FULL_RETRY).await;
     }
     true
+}
+
+fn count_live_bytes(logs: &ShardLogs) {
+    logs.shared().journal.set_live_bytes(logs.all().iter().map(|log| log.recycler().live_bytes()).sum());
 }
 
 /// Frees the journal files up to the sequence number `last`, which is not the head: the entries in
@@ -167,6 +174,10 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     shared.journal.flush_all().await;
     for log in small.iter().chain(&large).filter(|log| log.recycler().needs(last)) {
         renew(shared, log, last).await;
+        // The copies share the journal's memory with producers.
+        if !shared.journal.has_space() {
+            shared.journal.flush_all().await;
+        }
         rt::yield_if_needed().await;
     }
     shared.journal.flush_all().await;

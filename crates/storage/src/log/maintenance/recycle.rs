@@ -46,11 +46,12 @@ impl Recycler<'_> {
     }
 
     /// Returns the bytes of this log that the journal writes again when all of its files are
-    /// recycled once: the checkpoint, and a tail that is too small to be drained or not committed.
+    /// recycled once: the checkpoint, and a tail that is too small to be drained, not committed, or
+    /// offline.
     pub(crate) fn live_bytes(self) -> u64 {
-        let state = self.log.state();
-        let small = Some(state.tail.cost()).filter(|cost| *cost <= self.log.shared().config.carry_bytes_max);
-        state.journal.checkpoint_bytes() + small.unwrap_or(STALLED_WEIGHT * self.log.account().stalled_bytes())
+        let (state, carry_bytes_max) = (self.log.state(), self.log.shared().config.carry_bytes_max);
+        let whole = Some(state.tail.cost()).filter(|cost| *cost <= carry_bytes_max || self.log.failed());
+        state.journal.checkpoint_bytes() + whole.unwrap_or(STALLED_WEIGHT * self.log.account().stalled_bytes())
     }
 
     /// Writes the entries in journal files up to the sequence number `file_seq` again at the

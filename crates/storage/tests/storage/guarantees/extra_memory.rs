@@ -117,6 +117,8 @@ fn the_memory_and_the_journal_shrink_after_the_load_and_in_a_stop() {
                 false => until(is_usual).await,
             }
             assert!(is_usual(), "{:?}", storage.stats());
+            // A start would keep the entries of these files in memory until it meets a checkpoint.
+            assert!(!stops || storage.stats().journal.live_files <= 2, "{:?}", storage.stats());
         };
         machine().run(test).finished();
     }
@@ -143,4 +145,55 @@ fn entries_in_extra_memory_survive_a_crash_and_a_smaller_limit() {
         };
         sim.run(test).finished();
     }
+}
+
+/// Returns a machine that has lost its power. Each log has a segment, and the tails are larger than
+/// the usual journal.
+fn crashed_with_large_tails() -> Sim {
+    let mut sim = machine();
+    let fill = || async {
+        let (_dir, storage, _) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
+        let logs = create(&storage, LOGS, &LogConfig::keeping()).await;
+        write(&storage, &logs, 1, LEN).await;
+        until(|| storage.stats().tail_bytes == 0).await;
+        write(&storage, &logs, 7, LEN).await;
+        assert!(storage.stats().tail_bytes > JOURNAL_BYTES, "{:?}", storage.stats());
+    };
+    sim.run(fill).finished();
+    sim.crash();
+    sim
+}
+
+#[test]
+fn the_tails_of_offline_logs_are_not_copied_for_ever() {
+    let test = || async {
+        for replica in 1..=LOGS {
+            let dir = format!("/data/topics/{}/{replica}-{replica}", TopicId(7));
+            rt::fs::remove_dir_all(dir.as_ref()).await.expect("it is there");
+        }
+        let (_dir, storage, logs) = open_with(config(EXTRA_BYTES)).await.expect("it opens");
+        assert!(logs.iter().all(|log| log.failed()));
+        rt::sleep(Duration::from_millis(200)).await;
+        assert!(storage.stats().drain.carried_bytes < 2 * EXTRA_BYTES, "{:?}", storage.stats());
+    };
+    crashed_with_large_tails().run(test).finished();
+}
+
+/// Recovered entries cannot be drained until an election has committed them.
+#[test]
+fn recovered_tails_are_copied_in_steps_and_enlarge_the_journal_only_until_their_commit() {
+    const COMMIT_BYTES: u64 = 256 << 10;
+    let test = || async {
+        let config = StorageConfig { commit_bytes_max: COMMIT_BYTES, ..config(0) };
+        let (_dir, storage, logs) = open_with(config).await.expect("it opens");
+        let (end, mut unflushed_bytes) = (rt::now() + Duration::from_millis(200), 0);
+        while rt::now() < end {
+            unflushed_bytes = unflushed_bytes.max(storage.stats().journal.unflushed_bytes);
+            rt::sleep(Duration::from_micros(200)).await;
+        }
+        assert!((1..3 * COMMIT_BYTES).contains(&unflushed_bytes), "{unflushed_bytes} {:?}", storage.stats());
+        logs.iter().for_each(|log| log.committed(log.frontiers().durable));
+        until(|| storage.stats().journal.file_bytes <= JOURNAL_BYTES).await;
+    };
+    crashed_with_large_tails().run(test).finished();
 }

@@ -524,8 +524,9 @@ fn a_member_that_the_group_has_lost_joins_again() {
     let request = LeaveGroupRequest { group_id: "g".into(), members: vec![gone], ..Default::default() };
     assert_eq!(Client::connect(broker.address()).call(3, &request).error_code, ErrorCode::None);
     until("it is a member again", || members()[0]["member"].as_str().is_some_and(|new| new != id));
+    // If the commit was refused, the member has to read the record again first.
+    until("the record is committed", || broker.json(&["group", "describe", "g"])[0]["lag"] == 0);
     assert!(member.interrupt().success());
-    assert_eq!(broker.json(&["group", "describe", "g"])[0]["lag"], 0);
 }
 
 #[test]

@@ -226,7 +226,8 @@ fn each_broker_applies_a_change_before_it_responds() {
             };
             let creations = (0..300).map(long).chain([reading("t")]).collect();
             let results = call(broker, 3, &CreateAclsRequest { creations }).await.results;
-            assert!(results.iter().all(|result| result.error_code == ErrorCode::None));
+            let failure = results.iter().find(|result| result.error_code != ErrorCode::None);
+            assert!(failure.is_none(), "broker {broker}: {failure:?}");
             assert_eq!(error().await, ErrorCode::TopicAuthorizationFailed);
             call(broker, 3, &DeleteAclsRequest { filters: vec![filter(1, None)] }).await;
             assert_eq!(error().await, ErrorCode::UnknownTopicOrPartition);

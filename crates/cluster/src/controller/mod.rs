@@ -309,12 +309,14 @@ impl Controller {
         Ok((has_changed || still_leads).then_some(reply))
     }
 
-    /// Waits until there is a valid head.
+    /// Waits until there is a valid head, and the log takes further deltas. It takes none while a
+    /// large delta or snapshot waits for a majority.
     async fn until_head(&self) -> Result<(), Unavailable> {
         let replica = self.log.replica();
         while self.log.is_leader() {
             let valid_in = (self.log.leader_epoch(), replica.log().frontiers().truncations);
-            if self.head.borrow().as_ref().is_some_and(|head| head.valid_in == valid_in) {
+            let has_head = self.head.borrow().as_ref().is_some_and(|head| head.valid_in == valid_in);
+            if has_head && !replica.log().is_stalled() {
                 return Ok(());
             }
             let (history, end) = (self.applied.borrow().clone(), replica.next_offset());

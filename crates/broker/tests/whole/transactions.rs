@@ -6,8 +6,10 @@ use ailurus_client::{Client, ClientConfig, Target};
 use ailurus_coordinator::transaction::ProducerIdAndEpoch;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
+use ailurus_rt::sim::{NetworkFaults, SimConfig};
 use ailurus_wire::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use ailurus_wire::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
+use ailurus_wire::api_versions::ApiVersionsRequest;
 use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::delete_topics::DeleteTopicsRequest;
 use ailurus_wire::describe_transactions::DescribeTransactionsRequest;
@@ -26,7 +28,7 @@ use ailurus_wire::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic,
 use ailurus_wire::{ErrorCode, Request};
 
 use super::trio::{on_three, try_call};
-use super::{Broker, on_shards_with};
+use super::{Broker, for_seeds, on_shards_with};
 
 const SETTINGS: &[(&str, &str)] =
     &[("transaction.state.log.num.partitions", "2"), ("offsets.topic.num.partitions", "2")];
@@ -235,6 +237,25 @@ fn a_delayed_end_does_not_tear_the_next_transaction() {
         assert!(old.call_in(Target::Any, 1..=1, &end(producer, true)).await.is_err(), "the connection is closed");
         to.until_state("Ongoing").await;
         assert_eq!(old.call_in(Target::Any, 1..=1, &end(producer, false)).await.unwrap().error_code, OK);
+    });
+}
+
+#[test]
+fn connections_of_the_same_millisecond_have_an_order() {
+    const NANOS_PER_MS: u64 = 1_000_000;
+    let network = NetworkFaults { latency: Duration::from_micros(10), ..NetworkFaults::default() };
+    for_seeds(SimConfig { network, ..SimConfig::default() }, SETTINGS, async |broker| {
+        let (to, producer) = (To::One(broker), To::One(broker).start().await);
+        let [old, new] = [(); 2].map(|()| Client::new(ClientConfig::default()));
+        rt::sleep(Duration::from_nanos(NANOS_PER_MS - rt::now().as_nanos() % NANOS_PER_MS)).await;
+        let millisecond = rt::now().as_nanos() / NANOS_PER_MS;
+        for client in [&old, &new] {
+            client.call(Target::Any, &ApiVersionsRequest::default()).await.unwrap();
+        }
+        assert_eq!(rt::now().as_nanos() / NANOS_PER_MS, millisecond, "both connections were opened in one millisecond");
+        new.call_in(Target::Any, 0..=0, &add(producer, &["t"])).await.unwrap();
+        assert!(old.call_in(Target::Any, 1..=1, &end(producer, true)).await.is_err(), "the connection is closed");
+        to.until_state("Ongoing").await;
     });
 }
 

@@ -49,14 +49,14 @@ pub struct GroupEffectSink {
     deleted_meanwhile: RefCell<BTreeSet<Rc<str>>>,
     deletions: RefCell<Deletions>,
     /// For producer ids, the time at which their newest connection was accepted.
-    connections: RefCell<BTreeMap<i64, Tick>>,
+    connections: RefCell<BTreeMap<i64, rt::Instant>>,
 }
 
 impl GroupEffectSink {
     /// Returns whether a producer has committed no offsets over a newer connection than this one.
     /// In version 1 of the transaction protocol, only this reveals a commit that the client has
     /// given up and sent again, and that would now join its next transaction.
-    pub(crate) fn is_newest_connection(&self, producer_id: i64, connected_at: Tick) -> bool {
+    pub(crate) fn is_newest_connection(&self, producer_id: i64, connected_at: rt::Instant) -> bool {
         let mut connections = self.connections.borrow_mut();
         // Producer ids increase over time, so the lowest one is probably no longer used.
         if connections.len() == CONNECTIONS_MAX && !connections.contains_key(&producer_id) {

@@ -9,7 +9,6 @@ use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::TransactionOutcome;
 use ailurus_rt::{self as rt, Instant, Lane, Sharded};
 use ailurus_stm::routing;
-use ailurus_stm::tick_of;
 
 use super::driver::{self, TransactionRuntime};
 use super::messages::{MarkerError, MarkerRequest, TransactionRequest, TransactionResponse};
@@ -89,9 +88,8 @@ impl Transactions {
     /// [`TransactionError`].
     pub async fn add(&self, request: AddPartitionsToTxn, connected_at: Instant) -> Result<(), TransactionError> {
         let partition = self.partition_of(&request.id);
-        let add = async move |part: Rc<TransactionService>| {
-            part.shard.add_partitions(&request, Some(tick_of(connected_at))).await
-        };
+        let add =
+            async move |part: Rc<TransactionService>| part.shard.add_partitions(&request, Some(connected_at)).await;
         self.on_owner(partition, add).await.map(drop)
     }
 
@@ -117,7 +115,7 @@ impl Transactions {
         version: TransactionVersion,
         connected_at: Instant,
     ) -> Result<ProducerIdAndEpoch, TransactionError> {
-        let request = (EndTxn { producer, outcome, version }, tick_of(connected_at));
+        let request = (EndTxn { producer, outcome, version }, connected_at);
         self.on_owner(self.partition_of(&id), async move |part| {
             part.shard.decide(&id, |stm, now, ids, effects| stm.end(now, &id, request, ids, effects)).await
         })
@@ -135,7 +133,6 @@ impl Transactions {
     ) -> Result<PartitionErrors, TransactionError> {
         let checked_at = self.groups.note_topics(&mut request.offsets);
         let partition = self.groups.partition_of(&request.offsets.group_id);
-        let connected_at = tick_of(connected_at);
         self.on_owner(partition, async move |part| offsets::commit(&part, request, checked_at, connected_at).await)
             .await
     }

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_model::Revision;
 use ailurus_partition::TransactionConfirmed;
-use ailurus_stm::{Refuse, StmWriter, Tick};
+use ailurus_rt::Instant;
+use ailurus_stm::{Refuse, StmWriter};
 
 use super::request::{AddMode, AddPartitionsToTxn, TransactionError, VERIFICATIONS_MAX};
 use super::service::TransactionService;
@@ -32,7 +33,7 @@ pub(super) async fn commit(
     service: &TransactionService,
     request: TransactionalCommit,
     checked_at: Revision,
-    connected_at: Tick,
+    connected_at: Instant,
 ) -> Result<PartitionErrors, TransactionError> {
     let TransactionalCommit { id, producer, how, mut offsets } = request;
     let groups = &service.groups;

@@ -9,9 +9,9 @@ use ailurus_cluster::ClusterShard;
 use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::{Partition, TransactionOutcome};
 use ailurus_rpc::Channel;
-use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
+use ailurus_rt::{self as rt, Instant, Lane, LocalBoxFuture, Sharded};
+use ailurus_stm::Runtime;
 use ailurus_stm::routing::{self, LeaderService};
-use ailurus_stm::{Runtime, Tick, tick_of};
 
 use super::driver::{self, TransactionEffectSink, TransactionRuntime};
 use super::markers;
@@ -131,11 +131,11 @@ impl TransactionService {
     /// Returns the time before which connections may carry a delayed EndTxn for a partition that
     /// loads now. Clients have sent such requests here only if this broker has led the partition
     /// before.
-    async fn old_before(&self, partition: PartitionId) -> Tick {
+    async fn old_before(&self, partition: PartitionId) -> Instant {
         let has_led = move |part: &Rc<TransactionService>| part.shard.ever_led.borrow().contains(&partition);
         let has_led = self.parts().map(Lane::Kafka, has_led).await.contains(&true);
         self.shard.ever_led.borrow_mut().insert(partition);
-        if has_led { tick_of(rt::now()) } else { Tick::default() }
+        if has_led { rt::now() } else { Instant::ZERO }
     }
 
     fn parts(&self) -> Sharded<TransactionService> {

@@ -11,7 +11,8 @@ use std::rc::Rc;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::{ClusterShard, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
-use ailurus_stm::{Now, Runtimes, Tick, until_space};
+use ailurus_rt::Instant;
+use ailurus_stm::{Now, Runtimes, until_space};
 
 use super::driver::{self, TransactionRuntime};
 use super::request::{AddPartitionsToTxn, TransactionError};
@@ -45,7 +46,7 @@ impl TransactionShard {
 
     /// Returns a state machine without ids, with the current settings. For `old_before`, see
     /// [`TransactionConfig`].
-    pub(super) fn empty_stm(&self, old_before: Tick) -> TransactionStm {
+    pub(super) fn empty_stm(&self, old_before: Instant) -> TransactionStm {
         let settings = self.cluster.settings();
         let config = TransactionConfig {
             timeout_ms_max: settings.transaction_max_timeout_ms,
@@ -87,7 +88,7 @@ impl TransactionShard {
     pub(super) async fn add_partitions(
         &self,
         request: &AddPartitionsToTxn,
-        connected_at: Option<Tick>,
+        connected_at: Option<Instant>,
     ) -> Result<Offset, TransactionError> {
         let runtime = self.runtime_of(&request.id)?;
         let add_partitions = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut TransactionEffects| {

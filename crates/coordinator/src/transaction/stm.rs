@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
 use std::rc::Rc;
 
-use ailurus_rt::Limit;
+use ailurus_rt::{Instant, Limit};
 use ailurus_stm::{Now, Tick};
 
 use super::format::TransactionRecord;
@@ -48,7 +48,7 @@ pub(super) struct TransactionConfig {
     pub(super) bytes_max: u64,
     /// The connections of a loaded transaction are unknown. Those that were accepted before this
     /// time count as old.
-    pub(super) old_before: Tick,
+    pub(super) old_before: Instant,
 }
 
 /// The memory that all state machines of a shard use, in bytes.
@@ -114,7 +114,7 @@ struct TransactionSlot {
     /// The time of the entry in `deadlines`.
     deadline: Option<Tick>,
     /// The time at which the newest connection that has added partitions was accepted.
-    connected_at: Tick,
+    connected_at: Instant,
 }
 
 impl TransactionStm {
@@ -169,7 +169,7 @@ impl TransactionStm {
         &mut self,
         now: Now,
         request: &AddPartitionsToTxn,
-        connected_at: Option<Tick>,
+        connected_at: Option<Instant>,
         effects: &mut TransactionEffects,
     ) -> Result<(), TransactionError> {
         let slot = self.slots.get_mut(request.id.as_str()).ok_or(TransactionError::UnknownProducer)?;
@@ -191,7 +191,7 @@ impl TransactionStm {
             }
         }
         if slot.transaction.state.is_idle() {
-            slot.connected_at = Tick::default();
+            slot.connected_at = Instant::ZERO;
         }
         slot.connected_at = slot.connected_at.max(connected_at.unwrap_or_default());
         effects.store(&request.id, next);
@@ -203,7 +203,7 @@ impl TransactionStm {
         &self,
         now: Now,
         id: &str,
-        (request, connected_at): (EndTxn, Tick),
+        (request, connected_at): (EndTxn, Instant),
         ids: &mut Range<i64>,
         effects: &mut TransactionEffects,
     ) -> Result<ProducerIdAndEpoch, TransactionError> {

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_partition::TransactionOutcome;
+use ailurus_rt::Instant;
 use ailurus_stm::{Now, Tick};
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -20,7 +21,7 @@ use super::{
 use super::{TransactionState, TransactionVersion};
 
 const CONFIG: TransactionConfig =
-    TransactionConfig { timeout_ms_max: 9000, expiration_ms: 100_000, bytes_max: 1800, old_before: Tick(0) };
+    TransactionConfig { timeout_ms_max: 9000, expiration_ms: 100_000, bytes_max: 1800, old_before: Instant::ZERO };
 
 struct Coordinator {
     stm: TransactionStm,
@@ -28,6 +29,10 @@ struct Coordinator {
     log: Vec<(Bytes, Option<Bytes>)>,
     ids: Range<i64>,
     now: Now,
+}
+
+fn at(ms: u64) -> Instant {
+    Instant::from_nanos(ms * 1_000_000)
 }
 
 impl Coordinator {
@@ -38,7 +43,7 @@ impl Coordinator {
     }
 
     fn loaded(&self, held: Rc<TransactionMemory>) -> TransactionStm {
-        let mut stm = TransactionStm::new(TransactionConfig { old_before: self.now.tick, ..CONFIG }, held);
+        let mut stm = TransactionStm::new(TransactionConfig { old_before: at(self.now.tick.0), ..CONFIG }, held);
         for (key, value) in &self.log {
             let record = TransactionRecord::decode(key, value.as_deref()).unwrap().unwrap();
             stm.replay(self.now, record, &mut TransactionEffects::default());
@@ -65,7 +70,7 @@ impl Coordinator {
 
     fn decide(&mut self, words: &[&str], effects: &mut TransactionEffects) -> Result<String, TransactionError> {
         let option = |name| words.iter().find_map(|word| word.strip_prefix(name)?.parse::<u64>().ok());
-        let (now, connected_at) = (self.now, Tick(option("connection=").unwrap_or(self.now.tick.0)));
+        let (now, connected_at) = (self.now, at(option("connection=").unwrap_or(self.now.tick.0)));
         let version = if words.contains(&"v2") { TransactionVersion::Two } else { TransactionVersion::One };
         let show = |producer: ProducerIdAndEpoch| format!("{}/{}", producer.id, producer.epoch);
         match *words {

@@ -52,7 +52,7 @@ async fn once_audited(request: &mut RequestContext, answer: Answer) -> Answer {
     drop(answer);
     request.log_refusal("audit.lossless is set, and the audit log takes no further record at the moment");
     request.audit_handle().expect("only the audit log holds connections back").refuse().await;
-    Answer::Close
+    request.closing_answer()
 }
 
 /// Returns whether requests of `api` should see a change that their client has just made through

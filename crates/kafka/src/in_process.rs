@@ -44,6 +44,6 @@ pub(crate) async fn answer_for(origin: Rc<ClientContext>, shard: Rc<KafkaShard>,
     drop(order);
     match rt::spawn(rt::TaskClass::Kafka, dispatch::answer(request)).await {
         Answer::Send(parts, _held) => Some(parts),
-        Answer::Silence | Answer::Close => None,
+        Answer::Silence | Answer::Close | Answer::Reset => None,
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ailurus_client::{Client, ClientConfig, Target};
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
@@ -25,6 +26,7 @@ use ailurus_wire::offset_fetch::OffsetFetchRequest;
 use ailurus_wire::produce::{PartitionProduceResponse, ProduceRequest};
 use ailurus_wire::{ErrorCode, TopicId};
 
+use super::PORT;
 use super::fetch::fetch;
 use super::groups::join_as;
 use super::produce::record;
@@ -277,6 +279,22 @@ fn a_broker_that_is_cut_off_only_describes_itself() {
         trio.heal();
         rt::sleep(2 * FAILOVER).await;
         assert_eq!(described(1, "t").await.leader_id, 1);
+    });
+}
+
+#[test]
+fn a_broker_that_is_cut_off_resets_a_connection_on_which_it_has_answered_nothing() {
+    on_three(&[], async |trio| {
+        trio.cut(1, &[2, 3]);
+        rt::sleep(2 * FAILOVER).await;
+        for is_first in [true, false] {
+            let client = Client::new(ClientConfig { bootstrap: vec![format!("b1:{PORT}")], ..ClientConfig::default() });
+            if !is_first {
+                client.call(Target::Any, &metadata(&[])).await.unwrap();
+            }
+            let error = client.call(Target::Any, &metadata(&["unknown"])).await.unwrap_err().to_string();
+            assert_eq!(error.contains("reset"), is_first, "{error}");
+        }
     });
 }
 

@@ -29,6 +29,8 @@ pub(crate) struct ClientContext {
     session: Option<Box<RefCell<SaslSession>>>,
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
+    /// Whether a request other than ApiVersions has arrived.
+    has_asked: Cell<bool>,
     share_tag: Cell<Option<u64>>,
     /// The id of the session of the latest fetch, or 0.
     fetch_session: Cell<i32>,
@@ -46,12 +48,18 @@ impl ClientContext {
             listener,
             principal: RefCell::new(Principal::ANONYMOUS),
             software: RefCell::new(None),
+            has_asked: Cell::new(false),
             share_tag: Cell::new(None),
             fetch_session: Cell::new(0),
             affinity: RefCell::default(),
             throttle: Throttle::default(),
             pending_audits: PendingAudits::default(),
         }
+    }
+
+    /// Notes a request other than ApiVersions, and returns whether it is the first one.
+    pub(crate) fn note_request(&self) -> bool {
+        !self.has_asked.replace(true)
     }
 
     /// Returns the listener through which the client has connected.

@@ -28,7 +28,7 @@ use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_security as security;
-use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
+use ailurus_wire::{ApiKey, Message, Reader, RequestHeader, Response, WireError, encode_response};
 use bytes::Bytes;
 
 use crate::api::fetch::lasting::LastingWaits;
@@ -51,6 +51,9 @@ pub(crate) enum Answer {
     /// The connection is closed, because the request cannot be understood or the protocol requires
     /// it.
     Close,
+    /// The connection is reset, so that the client asks again; see
+    /// [`RequestContext::closing_answer`].
+    Reset,
 }
 
 impl Answer {
@@ -58,7 +61,7 @@ impl Answer {
     pub(crate) fn len(&self) -> usize {
         match self {
             Answer::Send(parts, _) => parts.iter().map(Bytes::len).sum(),
-            Answer::Silence | Answer::Close => 0,
+            Answer::Silence | Answer::Close | Answer::Reset => 0,
         }
     }
 }
@@ -85,6 +88,8 @@ pub(crate) struct RequestContext {
     next: oneshot::Receiver<()>,
     /// See [`RequestContext::close`].
     closes: Cell<bool>,
+    /// Whether only ApiVersions came before this request on its connection.
+    is_first: bool,
     frame_bytes: usize,
     throttled: Cell<Throttled>,
 }
@@ -115,6 +120,7 @@ impl RequestContext {
         let header = RequestHeader::decode(&mut body)?;
         let (turn, turn_end) = oneshot::channel();
         let (earlier, next) = oneshot::channel();
+        let is_first = header.api() != Some(ApiKey::ApiVersions) && origin.note_request();
         let request = RequestContext {
             shard,
             header,
@@ -128,6 +134,7 @@ impl RequestContext {
             turn: Some(turn),
             next,
             closes: Cell::new(false),
+            is_first,
             frame_bytes,
             throttled: Cell::default(),
         };
@@ -243,6 +250,15 @@ impl RequestContext {
             self.close("this broker reaches no majority of the brokers, so the client must ask another one");
         }
         self.closes.get()
+    }
+
+    /// Returns the answer that ends the connection, so that the client asks again.
+    ///
+    /// The first request of a connection gets a reset: franz-go takes an orderly end before the
+    /// first response for a missing login, and gives up the records that it has not sent. Later
+    /// requests get an orderly end, because a reset could discard the responses before theirs.
+    pub(crate) fn closing_answer(&self) -> Answer {
+        if self.is_first { Answer::Reset } else { Answer::Close }
     }
 
     /// Closes the connection in place of the response, and logs why.
@@ -381,7 +397,7 @@ impl RequestContext {
     /// The response contains a value that this version cannot represent.
     pub(crate) fn reply<R: Response>(&mut self, response: &R) -> Result<Answer, WireError> {
         if self.closes.get() {
-            return Ok(Answer::Close);
+            return Ok(self.closing_answer());
         }
         let parts = encode_response(self.header.correlation_id, self.header.api_version, response)?;
         Ok(Answer::Send(parts, std::mem::take(&mut self.held)))

@@ -364,6 +364,12 @@ impl ConnTx {
         self.wire.shut_down(Shutdown::Write);
     }
 
+    /// Ends the connection with a reset, as soon as the receiving half is dropped too. A pending
+    /// read ends as if the remote end had closed the connection. Bytes that were sent may be lost.
+    pub fn reset(self) {
+        self.wire.reset();
+    }
+
     /// Returns a handle that can end a pending read or write.
     pub fn closer(&self) -> Closer {
         Closer(Rc::downgrade(&self.wire))

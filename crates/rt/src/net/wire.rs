@@ -19,6 +19,7 @@ use std::io;
 use std::net::{Shutdown, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::rc::Rc;
+use std::time::Duration;
 
 /// A connected socket that no shard uses yet. It can be moved to another shard.
 pub(super) enum Connected {
@@ -47,6 +48,8 @@ pub(super) struct Wire {
     /// Whether the last receive took all bytes that had arrived. The next one then begins with
     /// waiting, instead of an attempt that would most likely fail.
     was_emptied: Cell<bool>,
+    /// Whether the connection ends with a reset. The remote end must not see an orderly end first.
+    is_reset: Cell<bool>,
     pub(super) counted: CountedConnection,
     /// Set when a TLS handshake begins.
     pub(super) tls: OnceCell<Box<RefCell<TlsSession>>>,
@@ -80,8 +83,8 @@ impl Wire {
                 (ConnectedSocket::Sim(socket), local, peer)
             }
         };
-        let (received, sent, waits, was_emptied) = Default::default();
-        Ok(Rc::new(Wire { socket, peer, local, received, sent, waits, was_emptied, counted, tls: OnceCell::new() }))
+        let (received, sent, waits, was_emptied, is_reset, tls) = Default::default();
+        Ok(Rc::new(Wire { socket, peer, local, received, sent, waits, was_emptied, is_reset, counted, tls }))
     }
 
     /// Returns the parts that another shard needs to continue the connection.
@@ -217,7 +220,7 @@ impl Wire {
     /// Ends the sending direction of the TLS session, if there is one. close_notify is sent only if
     /// the socket takes it at once, because closing must not wait for the other end.
     pub(super) fn close_tls(&self) {
-        let last = self.tls.get().map(|session| session.borrow_mut().close());
+        let last = self.tls.get().filter(|_| !self.is_reset.get()).map(|session| session.borrow_mut().close());
         let Some(last) = last.filter(|last| !last.is_empty()) else { return };
         match &self.socket {
             ConnectedSocket::Real(socket, _) => {
@@ -231,12 +234,25 @@ impl Wire {
     /// Shuts the sending direction down, or both.
     pub(super) fn shut_down(&self, how: Shutdown) {
         self.close_tls();
+        let how = if self.is_reset.get() { Shutdown::Read } else { how };
         match &self.socket {
             // This fails if the remote end has already closed the connection.
             ConnectedSocket::Real(socket, _) => _ = socket.shutdown(how),
             #[cfg(feature = "sim")]
             ConnectedSocket::Sim(socket) => socket.shut_down(how),
         }
+    }
+
+    /// Ends the receiving direction, and lets the closing of the socket reset the connection.
+    pub(super) fn reset(&self) {
+        self.is_reset.set(true);
+        match &self.socket {
+            // Linux accepts this option for each socket, also after the connection has ended.
+            ConnectedSocket::Real(socket, _) => _ = socket.set_linger(Some(Duration::ZERO)),
+            #[cfg(feature = "sim")]
+            ConnectedSocket::Sim(socket) => socket.reset_on_close(),
+        }
+        self.shut_down(Shutdown::Read);
     }
 
     fn handle(self: &Rc<Self>, driver: &Driver) -> HeldDescriptor<ConnectionHandle> {

@@ -341,6 +341,23 @@ fn a_connection_closed_with_unread_bytes_is_reset() {
 }
 
 #[test]
+fn a_reset_is_no_orderly_end() {
+    everywhere(|| async { assert_is_reset(pair().await).await });
+}
+
+/// Resets the server's end while it reads, and checks what both ends see.
+pub(super) async fn assert_is_reset((client, server): (Conn, Conn)) {
+    let ((mut client_rx, _client_tx), (mut server_rx, server_tx)) = (client.split(), server.split());
+    let closer = server_rx.closer();
+    let reading = rt::spawn(TaskClass::Kafka, async move { server_rx.read(1).await });
+    rt::yield_now().await;
+    server_tx.reset();
+    closer.shutdown();
+    assert!(!matches!(reading.await, Ok(Some(_))));
+    assert_eq!(client_rx.read(1).await.expect_err("it is reset").kind(), ErrorKind::ConnectionReset);
+}
+
+#[test]
 fn a_closer_ends_a_pending_write() {
     everywhere(|| async {
         let (client, server) = pair().await;

@@ -185,6 +185,11 @@ fn keys_are_updated_and_close_notify_ends_one_direction() {
 }
 
 #[test]
+fn a_reset_sends_no_close_notify() {
+    everywhere(|| async { super::network::assert_is_reset(encrypted_pair(&TLS13).await).await });
+}
+
+#[test]
 fn a_changed_or_truncated_record_is_never_delivered() {
     for seed in seeds(60) {
         let case = move || async move {

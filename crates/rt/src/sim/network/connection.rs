@@ -157,11 +157,19 @@ impl SimNetwork {
         }
     }
 
+    /// Lets the closing of an end reset its connection.
+    pub(super) fn reset_on_close(&mut self, id: SocketId) {
+        if let Some(end) = self.end(id) {
+            end.resets_on_close = true;
+        }
+    }
+
     /// Closes an end, as close(2) does: bytes that were sent still arrive. If bytes are unread, the
     /// other end sees a reset.
     pub(super) fn close(&mut self, id: SocketId) {
         let Some(end) = self.end(id).filter(|end| end.is_in_use()) else { return };
         let farewell = match (end.unread, end.sending_closed) {
+            _ if end.resets_on_close => Some(PacketContent::Reset),
             (1.., _) => Some(PacketContent::Reset),
             (0, false) => Some(PacketContent::End),
             (0, true) => None,

@@ -87,6 +87,10 @@ impl SimSocket {
     pub(crate) fn shut_down(&self, how: Shutdown) {
         machine().shared.with_network(|network| network.shut_down(self.0, how));
     }
+
+    pub(crate) fn reset_on_close(&self) {
+        machine().shared.with_network(|network| network.reset_on_close(self.0));
+    }
 }
 
 impl Drop for SimSocket {

@@ -75,6 +75,8 @@ pub(super) struct ConnectionEnd {
     pub(super) receiving_closed: bool,
     /// The process has shut down the sending direction.
     pub(super) sending_closed: bool,
+    /// Closing resets the connection, as with an `SO_LINGER` of zero.
+    pub(super) resets_on_close: bool,
     /// Number of bytes that may be sent before the other end reads.
     pub(super) window: usize,
     pub(super) buffer_bytes: usize,
@@ -101,6 +103,7 @@ impl ConnectionEnd {
             is_complete: false,
             receiving_closed: false,
             sending_closed: false,
+            resets_on_close: false,
             window: buffer_bytes,
             buffer_bytes,
             last_arrival_ns: 0,

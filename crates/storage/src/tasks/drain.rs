@@ -172,11 +172,13 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
         }
     }
     shared.journal.flush_all().await;
+    let mut copied_bytes = 0;
     for log in small.iter().chain(&large).filter(|log| log.recycler().needs(last)) {
-        renew(shared, log, last).await;
-        // The copies share the journal's memory with producers.
-        if !shared.journal.has_space() {
+        copied_bytes += renew(shared, log, last).await;
+        // The copies share the journal's memory with producers, who can keep it full by themselves.
+        if copied_bytes >= shared.config.commit_bytes_max && !shared.journal.has_space() {
             shared.journal.flush_all().await;
+            copied_bytes = 0;
         }
         rt::yield_if_needed().await;
     }
@@ -202,9 +204,10 @@ fn round_logs_max(shared: &SharedStorage) -> usize {
 /// Writes the data again that `log` still needs from journal files up to `oldest`: its checkpoint,
 /// and entries that are few or cannot be drained. For a removed log, writes the entry again that
 /// records the removal. The journal keeps that entry as long as the log's directory may exist.
-async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
+/// Returns the bytes of the entries that were copied.
+async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) -> u64 {
     if log.handover().repeat_end() {
-        return;
+        return 0;
     }
     let _maintenance = log.maintenance().lock().await;
     let carried = log.recycler().carry_forward(oldest);
@@ -217,6 +220,7 @@ async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) {
         counts.carried_bytes += carried;
         counts.checkpoints += 1;
     });
+    carried
 }
 
 /// Returns whether the entries of `log` in the files up to `oldest` are written to the journal

@@ -197,3 +197,21 @@ fn recovered_tails_are_copied_in_steps_and_enlarge_the_journal_only_until_their_
     };
     crashed_with_large_tails().run(test).finished();
 }
+
+#[test]
+fn quiet_logs_share_their_flushes_while_producers_fill_the_journal() {
+    let test = || async {
+        let config = StorageConfig { commit_bytes_max: 16 << 10, ..config(0) };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        let logs = create(&storage, LOGS, &LogConfig::keeping()).await;
+        let (mut largest, busy) = (0, &logs[0]);
+        while storage.stats().journal.recycled < 4 {
+            storage.until_space().await;
+            append(busy, LEN);
+            busy.committed(busy.frontiers().durable);
+            largest = largest.max(storage.stats().tail_bytes);
+        }
+        assert!(largest < USUAL_BYTES * 3 / 4, "the drain has paused: {largest} {:?}", storage.stats());
+    };
+    machine().run(test).finished();
+}

@@ -62,5 +62,5 @@ mod tests;
 pub use clock::{Now, Tick};
 pub use error::{Refuse, StmError};
 pub use log::{AppendedRecords, Loaded, LogRecord, StmLog, StmWriter};
-pub use runtime::{Runtime, Stm, now, tick_of, until_space};
+pub use runtime::{Runtime, Stm, now, until_space};
 pub use runtimes::{Runtimes, partition_for};

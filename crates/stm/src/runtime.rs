@@ -319,6 +319,6 @@ pub fn now() -> Now {
 }
 
 /// Converts a point in time for the decisions.
-pub fn tick_of(instant: rt::Instant) -> Tick {
+fn tick_of(instant: rt::Instant) -> Tick {
     Tick(instant.as_nanos() / NANOS_PER_MS)
 }

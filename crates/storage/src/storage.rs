@@ -455,8 +455,9 @@ impl Storage {
         self.logs().iter().for_each(|log| log.progress().notify_all());
     }
 
-    /// Waits until the tails have their usual size, and the journal has lost the files from the
-    /// time of larger ones. The next start would need as much memory to read them.
+    /// Waits until the tails have their usual size, and the journal files that were written while
+    /// extra memory was in use are freed. Otherwise the next start would need that memory to read
+    /// these files.
     async fn free_extra_memory(&self) {
         let (shared, journal) = (&self.shared, &self.shared.journal);
         let was_in_use = shared.extra_memory().is_in_use();

@@ -309,8 +309,8 @@ impl Controller {
         Ok((has_changed || still_leads).then_some(reply))
     }
 
-    /// Waits until there is a valid head, and the log takes further deltas. It takes none while a
-    /// large delta or snapshot waits for a majority.
+    /// Waits until there is a valid head and the log is not stalled. A stalled log refuses deltas,
+    /// for example while a large snapshot waits for a majority.
     async fn until_head(&self) -> Result<(), Unavailable> {
         let replica = self.log.replica();
         while self.log.is_leader() {

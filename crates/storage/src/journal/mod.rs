@@ -114,7 +114,7 @@ pub(crate) struct Journal {
     /// The [extra memory](crate::shared::extra_memory) of the tails in bytes.
     extra_tail_bytes: Cell<u64>,
     /// The files before this sequence number are to be freed, whatever the size of the journal.
-    freed_before: Cell<u64>,
+    free_before: Cell<u64>,
     /// Notified when a commit is due, or due earlier than before, and when the journal is closed.
     hastened: Notify,
     /// Notified when the journal or the tails have space again, so that waiting producers can
@@ -155,7 +155,7 @@ impl Journal {
             unflushed_bytes: Cell::new(0),
             live_bytes: Cell::new(0),
             extra_tail_bytes: Cell::new(0),
-            freed_before: Cell::new(0),
+            free_before: Cell::new(0),
             hastened: Notify::new(),
             space_freed: Notify::new(),
             turned: Notify::new(),
@@ -381,7 +381,7 @@ impl Journal {
 
     /// Requests that all files before the present head are freed.
     pub(crate) fn want_old_files_freed(&self) {
-        self.freed_before.set(self.newest_file());
+        self.free_before.set(self.newest_file());
     }
 
     /// Sets the extra memory of the tails in bytes, for which the journal grows.
@@ -402,12 +402,12 @@ impl Journal {
     }
 
     /// Returns the sequence number of the oldest file if it must be freed: the files have reached
-    /// their maximum size and there is no spare file, that size has fallen below theirs, or it was
-    /// [requested](Journal::want_old_files_freed).
+    /// their maximum size and there is no spare file, that size has fallen below theirs, or
+    /// [`Journal::want_old_files_freed`] has requested it.
     pub(crate) fn wants_space(&self) -> Option<u64> {
         let files = self.files.borrow();
         let needed = files.bytes() + if files.has_spare() { 0 } else { self.next_file_bytes(&files) };
-        let is_wanted = needed > self.bytes_max() || files.oldest() < self.freed_before.get();
+        let is_wanted = needed > self.bytes_max() || files.oldest() < self.free_before.get();
         (is_wanted && files.live_count() > 1).then(|| files.oldest())
     }
 

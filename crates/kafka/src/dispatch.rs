@@ -35,6 +35,9 @@ pub(crate) async fn answer(mut request: RequestContext) -> Answer {
     if !request.origin().pending_audits().is_settled() {
         answer = Box::pin(once_audited(&mut request, answer)).await;
     }
+    if request.is_first() {
+        request.origin().on_first_handled(api);
+    }
     request.shard().stats().count(api, rt::now() - request.received());
     if request.shard().accounts().is_active() {
         Box::pin(request.settle(api, &answer)).await;

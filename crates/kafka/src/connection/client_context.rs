@@ -8,6 +8,7 @@ use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
 use ailurus_security::sasl::SaslSession;
+use ailurus_wire::ApiKey;
 
 use crate::audit::pending::PendingAudits;
 use crate::connection::affinity::Affinity;
@@ -17,6 +18,14 @@ use crate::throttling::throttle::Throttle;
 /// The part of a client's name for itself or its software that is kept, in bytes. Telemetry matches
 /// these names with regular expressions, and repeats the client id in each series.
 const NAME_BYTES_MAX: usize = 255;
+
+/// The progress of a connection's first request, not counting ApiVersions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FirstRequest {
+    Expected,
+    Running,
+    Handled,
+}
 
 /// The client of one connection.
 #[derive(Clone)]
@@ -29,8 +38,7 @@ pub(crate) struct ClientContext {
     session: Option<Box<RefCell<SaslSession>>>,
     /// The name and the version from the latest ApiVersions request (KIP-511).
     software: RefCell<Option<(String, String)>>,
-    /// Whether a request other than ApiVersions has arrived.
-    has_asked: Cell<bool>,
+    first_request: Cell<FirstRequest>,
     share_tag: Cell<Option<u64>>,
     /// The id of the session of the latest fetch, or 0.
     fetch_session: Cell<i32>,
@@ -48,7 +56,7 @@ impl ClientContext {
             listener,
             principal: RefCell::new(Principal::ANONYMOUS),
             software: RefCell::new(None),
-            has_asked: Cell::new(false),
+            first_request: Cell::new(FirstRequest::Expected),
             share_tag: Cell::new(None),
             fetch_session: Cell::new(0),
             affinity: RefCell::default(),
@@ -57,9 +65,25 @@ impl ClientContext {
         }
     }
 
-    /// Notes a request other than ApiVersions, and returns whether it is the first one.
-    pub(crate) fn note_request(&self) -> bool {
-        !self.has_asked.replace(true)
+    /// Notes the arrival of a request, and returns whether only ApiVersions came before it.
+    pub(crate) fn on_request(&self, api: Option<ApiKey>) -> bool {
+        let is_first = self.first_request.get() == FirstRequest::Expected;
+        if is_first && api != Some(ApiKey::ApiVersions) {
+            self.first_request.set(FirstRequest::Running);
+        }
+        is_first
+    }
+
+    /// Notes that a request was handled, for which [`ClientContext::on_request`] returned true.
+    pub(crate) fn on_first_handled(&self, api: ApiKey) {
+        if api != ApiKey::ApiVersions {
+            self.first_request.set(FirstRequest::Handled);
+        }
+    }
+
+    /// Returns whether the client waits for its first response other than that of ApiVersions.
+    pub(crate) fn awaits_first_response(&self) -> bool {
+        self.first_request.get() == FirstRequest::Running
     }
 
     /// Returns the listener through which the client has connected.

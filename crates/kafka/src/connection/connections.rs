@@ -117,7 +117,7 @@ impl Connections {
         self.sweeper.set(None);
         self.closing.set(true);
         for liveness in self.open() {
-            liveness.shut_down();
+            liveness.send_away();
         }
     }
 }

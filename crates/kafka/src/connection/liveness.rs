@@ -149,6 +149,15 @@ impl Liveness {
         self.closer.shutdown();
     }
 
+    /// Like [`Liveness::shut_down`], but so that the client asks again elsewhere; see
+    /// [`RequestContext::closing_answer`](crate::request::RequestContext::closing_answer).
+    pub(crate) fn send_away(&self) {
+        if self.origin.as_ref().is_some_and(|origin| origin.awaits_first_response()) {
+            self.closer.reset();
+        }
+        self.shut_down();
+    }
+
     /// Returns the signal that ends the work in [`Liveness::unless_gone`].
     pub(crate) fn end(&self) -> StopRequest {
         self.gone.clone()

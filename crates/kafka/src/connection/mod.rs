@@ -402,9 +402,8 @@ async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) -> 
                 Answer::Silence => {}
                 Answer::Close => closes = true,
                 Answer::Reset => {
-                    tx.reset();
-                    liveness.shut_down();
-                    return None;
+                    liveness.closer().reset();
+                    closes = true;
                 }
             }
             next = if closes || parts.len() >= JOINED_PARTS_MAX { None } else { replies.take_produced() };

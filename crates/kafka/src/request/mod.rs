@@ -28,7 +28,7 @@ use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_security as security;
-use ailurus_wire::{ApiKey, Message, Reader, RequestHeader, Response, WireError, encode_response};
+use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
 use bytes::Bytes;
 
 use crate::api::fetch::lasting::LastingWaits;
@@ -88,7 +88,6 @@ pub(crate) struct RequestContext {
     next: oneshot::Receiver<()>,
     /// See [`RequestContext::close`].
     closes: Cell<bool>,
-    /// Whether only ApiVersions came before this request on its connection.
     is_first: bool,
     frame_bytes: usize,
     throttled: Cell<Throttled>,
@@ -120,7 +119,7 @@ impl RequestContext {
         let header = RequestHeader::decode(&mut body)?;
         let (turn, turn_end) = oneshot::channel();
         let (earlier, next) = oneshot::channel();
-        let is_first = header.api() != Some(ApiKey::ApiVersions) && origin.note_request();
+        let is_first = origin.on_request(header.api());
         let request = RequestContext {
             shard,
             header,
@@ -252,11 +251,16 @@ impl RequestContext {
         self.closes.get()
     }
 
+    /// Returns whether only ApiVersions came before this request on its connection.
+    pub(crate) fn is_first(&self) -> bool {
+        self.is_first
+    }
+
     /// Returns the answer that ends the connection, so that the client asks again.
     ///
-    /// The first request of a connection gets a reset: franz-go takes an orderly end before the
-    /// first response for a missing login, and gives up the records that it has not sent. Later
-    /// requests get an orderly end, because a reset could discard the responses before theirs.
+    /// The first request of a connection gets a reset: franz-go treats a normal close before the
+    /// first response as a sign of missing SASL authentication, and fails its unsent records. Later
+    /// requests get a normal close, because a reset could discard earlier responses.
     pub(crate) fn closing_answer(&self) -> Answer {
         if self.is_first { Answer::Reset } else { Answer::Close }
     }

@@ -364,12 +364,6 @@ impl ConnTx {
         self.wire.shut_down(Shutdown::Write);
     }
 
-    /// Ends the connection with a reset, as soon as the receiving half is dropped too. A pending
-    /// read ends as if the remote end had closed the connection. Bytes that were sent may be lost.
-    pub fn reset(self) {
-        self.wire.reset();
-    }
-
     /// Returns a handle that can end a pending read or write.
     pub fn closer(&self) -> Closer {
         Closer(Rc::downgrade(&self.wire))
@@ -401,6 +395,15 @@ impl Closer {
     /// writes.
     pub fn sent(&self) -> u64 {
         self.0.upgrade().map_or(0, |wire| wire.sent())
+    }
+
+    /// Resets the connection as soon as both halves are dropped. A pending read ends as if the
+    /// remote end had closed the connection. A pending write is not ended, and bytes that were sent
+    /// may be lost.
+    pub fn reset(&self) {
+        if let Some(wire) = self.0.upgrade() {
+            wire.reset();
+        }
     }
 
     /// Shuts both directions down. A pending read ends as if the remote end had closed the

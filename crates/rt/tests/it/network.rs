@@ -341,20 +341,26 @@ fn a_connection_closed_with_unread_bytes_is_reset() {
 }
 
 #[test]
-fn a_reset_is_no_orderly_end() {
-    everywhere(|| async { assert_is_reset(pair().await).await });
+fn a_reset_is_not_an_orderly_end() {
+    everywhere(|| assert_is_reset(pair));
 }
 
 /// Resets the server's end while it reads, and checks what both ends see.
-pub(super) async fn assert_is_reset((client, server): (Conn, Conn)) {
-    let ((mut client_rx, _client_tx), (mut server_rx, server_tx)) = (client.split(), server.split());
-    let closer = server_rx.closer();
-    let reading = rt::spawn(TaskClass::Kafka, async move { server_rx.read(1).await });
-    rt::yield_now().await;
-    server_tx.reset();
-    closer.shutdown();
-    assert!(!matches!(reading.await, Ok(Some(_))));
-    assert_eq!(client_rx.read(1).await.expect_err("it is reset").kind(), ErrorKind::ConnectionReset);
+pub(super) async fn assert_is_reset(pair: impl AsyncFn() -> (Conn, Conn)) {
+    for drops_read in [false, true] {
+        let (client, server) = pair().await;
+        let ((mut client_rx, _client_tx), (mut server_rx, server_tx)) = (client.split(), server.split());
+        let reading = rt::spawn(TaskClass::Kafka, async move { server_rx.read(1).await });
+        rt::yield_now().await;
+        server_tx.closer().reset();
+        server_tx.closer().shutdown();
+        match drops_read {
+            true => _ = reading.cancel().await,
+            false => assert!(!matches!(reading.await, Ok(Some(_)))),
+        }
+        drop(server_tx);
+        assert_eq!(client_rx.read(1).await.expect_err("it is reset").kind(), ErrorKind::ConnectionReset);
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! TLS on the sockets of the operating system and on the simulated network.
 
 use super::both;
-use super::network::{everywhere, pair};
+use super::network::{assert_is_reset, everywhere, pair};
 use ailurus_model::ShardId;
 use ailurus_rt as rt;
 use bytes::Bytes;
@@ -186,7 +186,7 @@ fn keys_are_updated_and_close_notify_ends_one_direction() {
 
 #[test]
 fn a_reset_sends_no_close_notify() {
-    everywhere(|| async { super::network::assert_is_reset(encrypted_pair(&TLS13).await).await });
+    everywhere(|| assert_is_reset(async || encrypted_pair(&TLS13).await));
 }
 
 #[test]

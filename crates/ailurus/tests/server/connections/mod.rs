@@ -6,7 +6,7 @@
 mod admin_access;
 mod listener_rules;
 
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
@@ -33,6 +33,19 @@ fn rounds(client: &mut Client, topic: &str) {
     for _ in 0..5 {
         assert_eq!(fetched(&client.call(FETCH, &fetch(topic, from(0)))).error_code, ErrorCode::None);
     }
+}
+
+#[test]
+fn a_stop_resets_the_connections_that_wait_for_their_first_response() {
+    let broker = Broker::start(&fresh("connections-reset"), &[]);
+    let [mut served, mut new] = [(); 2].map(|()| Client::connect(broker.address()));
+    served.create("t", 2);
+    new.call(0, &ApiVersionsRequest::default());
+    new.send(FETCH, &long_poll("t"));
+    rounds(&mut served, "t");
+    assert!(broker.end("-TERM").success());
+    assert_eq!(new.answer().unwrap_err().kind(), ErrorKind::ConnectionReset);
+    assert_eq!(served.answer().unwrap_err().kind(), ErrorKind::UnexpectedEof);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! - [`bench`]: all benchmarks.
 //! - [`codegen`]: the message table and the Rust code generated from it.
 //! - [`docs`]: the reference pages.
+//! - [`image`]: the container images.
 //! - [`package`]: the Debian package.
 //! - [`prove`]: the long test run.
 //! - [`release`]: a release, from its version to its packages.
@@ -18,6 +19,7 @@
 pub mod bench;
 pub mod codegen;
 pub mod docs;
+pub mod image;
 pub mod package;
 mod process;
 pub mod prove;

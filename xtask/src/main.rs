@@ -3,13 +3,14 @@
 
 use std::process::ExitCode;
 
-use xtask::{bench, codegen, docs, package, prove, rare, release, sim};
+use xtask::{bench, codegen, docs, image, package, prove, rare, release, sim};
 
 const HELP: &str = "usage: cargo xtask <task>
 
   bench      run a benchmark: `bench NAME`; `bench --list` lists them all with their duration
   codegen    write crates/wire/src/generated from the message table in crates/wire/messages
   docs       write docs/reference from the settings that crates/settings declares
+  image      build the container images in target/image, or `image --bin PATH` from an existing program
   package    build a Debian package in target/package, or `package --bin PATH` from an existing program
   prove      run the long tests, or only `prove STEP...`, and write docs/proof.md (takes hours)
   rare       run the tests and the simulator, or `rare COMMAND...`, and fail if no run reaches a path marked as rare
@@ -22,6 +23,7 @@ fn main() -> ExitCode {
         ["bench", ..] => bench::bench(&chores[1..]),
         ["codegen"] => codegen::write(&codegen::wire_crate()),
         ["docs"] => docs::write(&docs::folder()),
+        ["image", ..] => image::image(&docs::folder().join(".."), &chores[1..]),
         ["package", ..] => package::package(&docs::folder().join(".."), &chores[1..]),
         ["sim", ..] => sim::sim(&chores[1..]),
         ["prove", ..] => prove::prove(&docs::folder(), &chores[1..]),

@@ -1,0 +1,116 @@
+{{/* The fields that the pods of brokers and jobs have in common. */}}
+{{- define "ailurus.podSpec" -}}
+automountServiceAccountToken: false
+# The variables for services named `ailurus` or `kafka` would look like settings.
+enableServiceLinks: false
+securityContext:
+  {{- $context := dict }}
+  {{- range $key, $value := .Values.podSecurityContext }}
+    {{- if not (kindIs "invalid" $value) }}{{ $_ := set $context $key $value }}{{ end }}
+  {{- end }}
+  {{- toYaml $context | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end -}}
+
+{{/* The fields that all containers have in common. */}}
+{{- define "ailurus.container" -}}
+{{- $image := .Values.image -}}
+{{- if $image.digest -}}
+image: {{ printf "%s@%s" $image.repository $image.digest | quote }}
+{{- else -}}
+image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
+{{- end }}
+imagePullPolicy: {{ $image.pullPolicy }}
+command: [/usr/bin/ailurus]
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end -}}
+
+{{/* The resources of a container that runs one command. */}}
+{{- define "ailurus.commandResources" -}}
+resources:
+  requests: {cpu: 50m, memory: 64Mi}
+  limits: {cpu: 1, memory: 256Mi}
+{{- end -}}
+
+{{/* Quotes a text for `args` or `env`, where Kubernetes would expand $(NAME). */}}
+{{- define "ailurus.literal" -}}
+{{ replace "$" "$$" . | toJson }}
+{{- end -}}
+
+{{/* The key of a user's password in the chart's Secret. A user's name need not be a valid key. */}}
+{{- define "ailurus.passwordKey" -}}
+password-{{ sha256sum .name | trunc 16 }}
+{{- end -}}
+
+{{/* The Secret and the key with the password of a user. Takes the root and the user. */}}
+{{- define "ailurus.passwordRef" -}}
+{{- $user := index . 1 -}}
+{{- if $user.existingSecret -}}
+{{ dict "name" $user.existingSecret "key" ($user.key | default "password") | toJson }}
+{{- else -}}
+{{- $secret := printf "%s-users" (include "ailurus.fullname" (index . 0)) -}}
+{{ dict "name" $secret "key" (include "ailurus.passwordKey" $user) | toJson }}
+{{- end -}}
+{{- end -}}
+
+{{/* The pod of a job, without its containers. */}}
+{{- define "ailurus.jobPodSpec" -}}
+restartPolicy: Never
+{{ include "ailurus.podSpec" . }}
+{{- if .Values.tls.enabled }}
+volumes:
+  - name: tls
+    secret:
+      secretName: {{ include "ailurus.tlsSecret" . | quote }}
+      {{- if not .Values.tls.requireClientCertificates }}
+      items:
+        - {key: ca.crt, path: ca.crt}
+      {{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* A container that runs a command as the first user. It ends with `env`, so that more can follow. */}}
+{{- define "ailurus.client" -}}
+{{ include "ailurus.container" . }}
+{{ include "ailurus.commandResources" . }}
+{{- if .Values.tls.enabled }}
+volumeMounts:
+  - {name: tls, mountPath: /etc/ailurus/tls, readOnly: true}
+{{- end }}
+env:
+  - name: AILURUS_BOOTSTRAP
+    value: "{{ include "ailurus.bootstrapHost" . }}:9092"
+  {{- if .Values.tls.enabled }}
+  - {name: AILURUS_TLS_CA, value: /etc/ailurus/tls/ca.crt}
+  {{- end }}
+  {{- if .Values.tls.requireClientCertificates }}
+  - {name: AILURUS_TLS_CERT, value: /etc/ailurus/tls/tls.crt}
+  - {name: AILURUS_TLS_KEY, value: /etc/ailurus/tls/tls.key}
+  {{- end }}
+  {{- if .Values.auth.enabled }}
+  - name: AILURUS_SASL_USER
+    value: {{ include "ailurus.literal" .Values.auth.admin.name }}
+  - name: AILURUS_SASL_PASSWORD
+    valueFrom:
+      secretKeyRef: {{ include "ailurus.passwordRef" (list . .Values.auth.admin) }}
+  {{- end }}
+{{- end -}}

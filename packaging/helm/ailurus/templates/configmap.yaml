@@ -1,0 +1,10 @@
+{{- $files := dict "ailurus.toml" (include "ailurus.configFile" .) }}
+{{- range $id, $address := include "ailurus.externalAddresses" . | fromJsonArray }}
+{{- $host := printf "%s-%d.%s" (include "ailurus.fullname" $) $id (include "ailurus.brokersDomain" $) }}
+{{- $_ := set $files (printf "advertised-listeners-%d" $id) (printf "INTERNAL://%s:9092,EXTERNAL://%s" $host $address) }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "ailurus.metadata" (list . "") | nindent 2 }}
+data: {{- toYaml $files | nindent 2 }}

@@ -1,0 +1,35 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "ailurus.metadata" (list . "") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "ailurus.brokerLabels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    # Without TLS, a program that reaches this port can read and destroy all data.
+    - ports: [{port: 7092}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "ailurus.brokerLabels" . | nindent 14 }}
+    # The chart's jobs, and commands that `kubectl exec` runs in the pod of a broker.
+    - ports: [{port: 9092}, {port: 9644}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "ailurus.releaseLabels" . | nindent 14 }}
+    - ports: [{port: 9092}]
+      {{- with .Values.networkPolicy.clientsFrom }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    - ports: [{port: 9644}]
+      {{- with .Values.networkPolicy.metricsFrom }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- if .Values.external.enabled }}
+    - ports: [{port: 9094}]
+    {{- end }}
+{{- end }}

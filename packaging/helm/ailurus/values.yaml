@@ -1,0 +1,162 @@
+# The manual is docs/operations/kubernetes.md.
+
+# Number of brokers. Broker N is the pod NAME-N. Change it with `helm upgrade`.
+replicas: 3
+
+image:
+  # The minimal image, in a registry that your nodes can reach.
+  repository: localhost/ailurus
+  # If empty, the chart's appVersion.
+  tag: ""
+  # sha256:..., which takes precedence over the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# The first part of all names. If empty, it comes from the name of the release.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+# Settings of the brokers, such as `num.partitions: 6`. They are stored in a ConfigMap, so give
+# secrets through extraEnv.
+config: {}
+
+# The broker sizes itself by the limits. Without a CPU limit, it may use all cores of its node.
+resources:
+  requests:
+    cpu: 1
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# The volume of each broker. Kubernetes does not let an upgrade change these values.
+storage:
+  size: 20Gi
+  # If empty, the cluster's default class.
+  className: ""
+
+# Each broker takes a label of its node as its rack. This creates a ClusterRole that reads nodes.
+racks:
+  enabled: false
+  nodeLabel: topology.kubernetes.io/zone
+
+# A service and an address for each broker, for clients outside Kubernetes.
+external:
+  enabled: false
+  # LoadBalancer, NodePort, or ClusterIP behind a gateway of your own.
+  type: LoadBalancer
+  # The host that a broker advertises. {id} stands for its id: kafka-{id}.example.com.
+  # If empty with NodePort, the address of the broker's node.
+  host: ""
+  # In place of host: HOST:PORT for each broker, in the order of the ids.
+  addresses: []
+  # The port of each service.
+  port: 9094
+  # With NodePort, broker N gets this port plus N.
+  firstNodePort: 30090
+  # Annotations of each service. {id} stands for the broker's id.
+  annotations: {}
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
+
+# TLS for clients and between brokers.
+tls:
+  enabled: false
+  # A Secret with tls.crt, tls.key and ca.crt.
+  existingSecret: ""
+  # In place of existingSecret: cert-manager issues the certificate.
+  certManager:
+    issuerName: ""
+    issuerKind: Issuer
+    issuerGroup: cert-manager.io
+    # Hosts and addresses in addition to those of the services and of `external`.
+    extraNames: []
+  requireClientCertificates: false
+  # cluster.ssl.mode. A running cluster takes one step for each upgrade: accept, connect, require.
+  betweenBrokers: require
+
+# Clients authenticate with SCRAM.
+auth:
+  enabled: false
+  # The first user, who is a super user. The chart's jobs act as this user.
+  admin:
+    name: admin
+    # Either a Secret that has the password under `key`, or the password.
+    existingSecret: ""
+    key: password
+    password: ""
+  # Users that each install and upgrade creates or updates:
+  #   - name: shop
+  #     existingSecret: shop-password
+  #     acls:
+  #       - {operations: [write, create], topics: [orders]}
+  #       - {operations: [read], topics: [orders-], groups: [shop-], prefixed: true}
+  users: []
+  # Whether users may do only what their ACLs allow.
+  authorization: true
+  # Further principals with all rights, such as User:ops.
+  superUsers: []
+
+metrics:
+  # Whether /metrics is served without credentials.
+  anonymous: false
+  serviceMonitor:
+    enabled: false
+    # The entry of auth.users as which Prometheus scrapes, unless metrics are anonymous.
+    user: ""
+    interval: 30s
+    labels: {}
+  # The alert rules, as a PrometheusRule.
+  rules:
+    enabled: false
+    labels: {}
+
+# Only brokers may reach the port for brokers.
+networkPolicy:
+  enabled: true
+  # Peers of a NetworkPolicy that may reach the ports 9092 and 9644. If empty, all may.
+  clientsFrom: []
+  metricsFrom: []
+
+rollout:
+  # RollingUpdate, or OnDelete to restart each pod yourself.
+  strategy: RollingUpdate
+  # How long a broker that must stop waits until that is safe. It then stops in any case.
+  waitSeconds: 3600
+  # The time for the stop itself.
+  stopSeconds: 60
+
+# The job that empties brokers before an upgrade or a rollback removes their pods.
+decommission:
+  enabled: true
+
+disruptionBudget:
+  enabled: true
+
+# Whether brokers must be on different nodes and spread over zones: required, preferred or none.
+spread:
+  nodes: preferred
+  zones: preferred
+
+# The defaults satisfy the profile `restricted`. Set the three ids to null on OpenShift.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+# These apply to the pods of brokers and jobs.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+# These apply to the pods of brokers.
+podLabels: {}
+podAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []

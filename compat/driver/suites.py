@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import admin, brokers, embedded, kafka_python, kgo, librdkafka, releases, sarama, small, tools
+from . import admin, brokers, embedded, helm, images, kafka_python, kgo, librdkafka, releases, sarama, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -167,6 +167,56 @@ class PackageSuite(Suite):
         package = max((tools.TARGET / "package").glob("*.deb"), key=lambda path: path.stat().st_mtime)
         tools.run(out, sys.executable, "-u", tools.COMPAT / "package" / "suite.py", package, timeout=SUITE_SECONDS)
         tools.run(out, sys.executable, "-u", tools.COMPAT / "package" / "releasing.py", tools.TARGET / "debug" / "xtask")
+
+
+class ImagesSuite(Suite):
+    """The container images and the Compose files: compat/images."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        images.prepare(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        images.run(broker.program, options.only, out)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
+class Aarch64Suite(Suite):
+    """The program for aarch64, built from this tree, under qemu-user."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        images.prepare_aarch64(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        images.run_aarch64(broker, out)
+
+
+class HelmSuite(Suite):
+    """The Helm chart with a real API server: compat/helm/chart.py."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        helm.prepare(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        helm.run(out, "chart.py", timeout=SUITE_SECONDS)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
+class HelmPodsSuite(HelmSuite):
+    """The chart's pods on a stand-in for the kubelet: compat/helm/pods.py."""
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        words = (["--full"] if options.full else []) + (["--only", options.only] if options.only else [])
+        helm.run(out, "pods.py", broker.program, *words, timeout=SUITE_SECONDS * (5 if options.full else 2))
 
 
 class MetricsSuite(Suite):
@@ -517,6 +567,10 @@ def _all() -> list[Suite]:
         RustSuite("rdkafka", "the Rust crate rdkafka (librdkafka)"),
         JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer", FOUR_PARTITIONS | SHORT_HEARTBEATS),
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
+        ImagesSuite("images", "both images with podman in 256 MiB, Testcontainers and the Compose files (Linux, as root)"),
+        Aarch64Suite("aarch64", "the program and the images are built for aarch64; a broker restarts under qemu-user"),
+        HelmSuite("helm", "the Helm chart: rendered, installed, upgraded and scaled with a real API server (Linux, as root)"),
+        HelmPodsSuite("helm-pods", "the chart's pods are rolled and scaled under a client; --full: mistakes too (Linux, as root)"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),
         AdminSuite("admin", "seeded administrative requests and regular expressions get the same answers as from Apache Kafka"),

@@ -1,0 +1,204 @@
+"""Checks what the chart renders, and what a real API server and its controllers make of it.
+
+    unshare --net --mount --pid --fork --mount-proc chart.py PROGRAMS
+
+PROGRAMS is the folder with Helm, etcd and the servers of Kubernetes. There are no nodes, so pods
+are created and admitted, but do not run.
+"""
+
+import base64
+import concurrent.futures
+import functools
+import os
+import pathlib
+import sys
+import tempfile
+import tomllib
+
+import kubernetes_validate
+import yaml
+from control_plane import CHART, ApiError, ControlPlane, Json, finish, run, until
+from examples import ACCEPTED, ADMIN, AWKWARD, ISSUER, REFUSED
+from pod_inputs import expand
+
+REPOSITORY = CHART.parents[2]
+#: The oldest version of Kubernetes that kubernetes-validate and the chart both know.
+VALIDATED_VERSION = min(it for it in kubernetes_validate.utils.all_versions() if it >= "1.28")
+CUSTOM_KINDS = {
+    "Certificate": "cert-manager.io",
+    "ServiceMonitor": "monitoring.coreos.com",
+    "PrometheusRule": "monitoring.coreos.com",
+}
+
+
+def render(plane: ControlPlane, release: str, values: Json) -> list[Json]:
+    text = finish(plane.helm("brokers", "template", release, CHART, values=values))
+    return [document for document in yaml.safe_load_all(text) if document]
+
+
+def of_kind(objects: list[Json], kind: str) -> list[Json]:
+    return [one for one in objects if one["kind"] == kind]
+
+
+def check_copies() -> None:
+    rules = (REPOSITORY / "docs" / "operations" / "alerts.yml").read_text()
+    assert (CHART / "files" / "alerts.yml").read_text() == rules, "copy docs/operations/alerts.yml to the chart"
+    version = tomllib.loads((REPOSITORY / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == version, f"Chart.yaml must have the version {version}"
+
+
+def check_rendered(plane: ControlPlane, release: str) -> None:
+    finish(plane.helm("brokers", "lint", "--strict", CHART, values=ACCEPTED[release]))
+    objects = render(plane, release, ACCEPTED[release])
+    for one in objects:
+        assert len(one["metadata"]["name"]) <= 63, one["metadata"]
+        if one["kind"] not in CUSTOM_KINDS:
+            kubernetes_validate.validate(one, VALIDATED_VERSION, strict=True)
+    # Without a cluster to look at, every upgrade must decommission first.
+    (job,) = (one for one in objects if one["metadata"]["name"].endswith("-decommission"))
+    assert job["metadata"]["annotations"]["helm.sh/hook"] == "pre-upgrade,pre-rollback"
+
+
+def check_texts(plane: ControlPlane) -> None:
+    """Values arrive unchanged, whatever characters they have."""
+    values = ACCEPTED["everything"]
+    objects = render(plane, "everything", values | {"config": values["config"] | {"broker.rack": AWKWARD}})
+    settings = tomllib.loads(of_kind(objects, "ConfigMap")[0]["data"]["ailurus.toml"])
+    assert settings["broker.rack"] == AWKWARD and repr(settings["log.retention.bytes"]) == "107374182400"
+    assert settings["super.users"] == ["User:admin", "User:CN=ops,O=Example"]
+    assert AWKWARD in [base64.b64decode(text).decode() for text in of_kind(objects, "Secret")[0]["data"].values()]
+    assert of_kind(objects, "Service")[-1]["metadata"]["annotations"] == {"note": "2" + AWKWARD}
+    commands = of_kind(objects, "Job")[-1]["spec"]["template"]["spec"]["initContainers"]
+    assert expand(commands[-1]["args"][-1], {"POD_NAME": "expanded"}) == f"--group={AWKWARD}"
+    assert commands[2]["args"] == ["acl", "add", "--allow=User:prometheus", "--operation=describe", "--cluster"]
+    rules = yaml.safe_load((CHART / "files" / "alerts.yml").read_text())["groups"][0]["rules"]
+    rendered = of_kind(objects, "PrometheusRule")[0]["spec"]["groups"][0]["rules"]
+    assert [rule["annotations"] for rule in rendered] == [rule["annotations"] for rule in rules]
+
+
+def check_addresses(plane: ControlPlane) -> None:
+    objects = render(plane, "123", ACCEPTED["123"])
+    assert [one["spec"]["ports"][0]["nodePort"] for one in of_kind(objects, "Service")[2:]] == [31008, 31009, 31010]
+    assert of_kind(objects, "ConfigMap")[0]["data"]["advertised-listeners-2"].endswith("//nodes.example:31010")
+    (brokers,) = of_kind(render(plane, "ailurus", ACCEPTED["ailurus"]), "StatefulSet")
+    variables = {it["name"]: it.get("value") for it in brokers["spec"]["template"]["spec"]["containers"][0]["env"]}
+    advertised = expand(variables["AILURUS_ADVERTISED_LISTENERS"], {"NODE_IP": "10.0.0.7", "AILURUS_NODE_ID": "2"})
+    assert advertised.endswith("EXTERNAL://10.0.0.7:30092"), advertised
+    longest = max(ACCEPTED, key=len)
+    certificate = of_kind(render(plane, longest, ACCEPTED[longest]), "Certificate")[0]["spec"]
+    assert certificate["ipAddresses"] == ["fd00::1", "10.0.0.1"] and "a.example" in certificate["dnsNames"]
+
+
+def check_refused(plane: ControlPlane, values: Json, reason: str) -> None:
+    finish(plane.helm("brokers", "template", "kafka", CHART, values=values), refusal=reason)
+
+
+def define_custom_kinds(plane: ControlPlane) -> None:
+    """Lets the API server store the objects of cert-manager and Prometheus, with any fields."""
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    for kind, group in CUSTOM_KINDS.items():
+        names = {"kind": kind, "plural": f"{kind.lower()}s"}
+        version = {"name": "v1", "served": True, "storage": True, "schema": schema}
+        spec = {"group": group, "scope": "Namespaced", "names": names, "versions": [version]}
+        definition = {"metadata": {"name": f"{names['plural']}.{group}"}, "spec": spec}
+        plane.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
+
+
+def check_installed(plane: ControlPlane, release: str) -> None:
+    """Installs, scales and upgrades a release. The pods of its hooks are only submitted for admission."""
+    namespace, values = f"example-{list(ACCEPTED).index(release)}", ACCEPTED[release]
+    plane.create_namespace(namespace)
+    pods = f"/api/v1/namespaces/{namespace}/pods"
+
+    def apply(changes: Json, count: int) -> Json:
+        finish(plane.helm(namespace, "upgrade", "--install", "--no-hooks", release, CHART, values=values | changes))
+        until(f"{release} has {count} pods", lambda: len(plane.items(pods)) == count)
+        return plane.items(f"/apis/apps/v1/namespaces/{namespace}/statefulsets")[0]["spec"]["template"]
+
+    count = values.get("replicas", 3)
+    first = apply({}, count)
+    assert (apply({"replicas": count + 1}, count + 1) == first) == (count >= 3), "only new seeds may restart brokers"
+    assert apply({"config": {"num.partitions": 2}}, count) != first, "a new setting must restart the brokers"
+    assert len(plane.items(f"/api/v1/namespaces/{namespace}/persistentvolumeclaims")) == count + 1
+    for hook in filter(None, yaml.safe_load_all(finish(plane.helm(namespace, "get", "hooks", release)))):
+        pod = hook
+        if hook["kind"] == "Job":
+            plane.call("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs?dryRun=All&fieldValidation=Strict", hook)
+            pod = {"metadata": {"name": "hook"}, "spec": hook["spec"]["template"]["spec"]}
+        plane.call("POST", f"{pods}?dryRun=All&fieldValidation=Strict", pod)
+    token = plane.account_token(namespace, first["spec"]["serviceAccountName"])
+    assert is_allowed(plane, "GET", "/api/v1/nodes/node", token) == ("racks" in values)
+    for method, path in [("GET", "/api/v1/nodes"), ("DELETE", "/api/v1/nodes/node"), ("GET", pods)]:
+        assert not is_allowed(plane, method, path, token), f"the brokers may {method} {path}"
+    assert not is_allowed(plane, "POST", pods, None, {"metadata": {"name": "root"}, "spec": as_root(first["spec"])})
+    finish(plane.helm(namespace, "uninstall", release))
+    until(f"the pods of {release} are gone", lambda: not plane.items(pods))
+
+
+def as_root(spec: Json) -> Json:
+    return {"containers": [{"name": "root", "image": spec["containers"][0]["image"]}]}
+
+
+def is_allowed(plane: ControlPlane, method: str, path: str, token: str | None, body: Json = None) -> bool:
+    try:
+        plane.call(method, path, body, token)
+    except ApiError as error:
+        assert error.status == 403, error
+        return False
+    return True
+
+
+def check_upgrades(plane: ControlPlane) -> None:
+    """The hook runs only if brokers leave, doomed upgrades are refused, and volumes can grow."""
+    plane.create_namespace("upgrades")
+    brokers = "/apis/apps/v1/namespaces/upgrades/statefulsets/ailurus"
+
+    def upgrade(values: Json, refusal: str | None = None) -> None:
+        words = ["upgrade", "--install", "--force-conflicts", "--timeout=2s", "ailurus", CHART]
+        finish(plane.helm("upgrades", *words, values=values), refusal)
+
+    # No job can run here, so an upgrade succeeds only if it has none.
+    upgrade({"replicas": 3})
+    upgrade({"replicas": 5})
+    upgrade({"replicas": 3}, "pre-upgrade")
+    assert plane.call("GET", brokers)["spec"]["replicas"] == 5, "pods were removed without a decommission"
+    job = plane.call("GET", "/apis/batch/v1/namespaces/upgrades/jobs/ailurus-decommission")
+    assert "--above=2" in job["spec"]["template"]["spec"]["containers"][0]["args"]
+    plane.call("PATCH", f"{brokers}/scale", {"spec": {"replicas": 3}})
+    upgrade({"replicas": 3}, "pre-upgrade")
+    finish(plane.helm("upgrades", "rollback", "ailurus", 1, "--timeout=2s"), "pre-rollback")
+    upgrade({"replicas": 3, "auth": ADMIN}, "make two")
+    upgrade({"replicas": 5, "tls": ISSUER}, "from off to require")
+    larger = {"replicas": 5, "storage": {"size": "40Gi"}}
+    upgrade(larger, "Enlarge the volumes")
+    upgrade({"replicas": 5})
+    until("there are five brokers", lambda: plane.call("GET", brokers)["status"]["replicas"] == 5)
+    pod = "/api/v1/namespaces/upgrades/pods/ailurus-0"
+    uid = plane.call("GET", pod)["metadata"]["uid"]
+    plane.call("DELETE", brokers, {"propagationPolicy": "Orphan"})
+    until("the StatefulSet is gone", lambda: not plane.find(brokers))
+    upgrade(larger | {"decommission": {"enabled": False}})
+    until("the pods are adopted", lambda: plane.call("GET", brokers)["status"].get("updatedReplicas") == 5)
+    assert plane.call("GET", pod)["metadata"]["uid"] == uid, "larger volumes must not restart the brokers"
+
+
+def main(programs: pathlib.Path) -> None:
+    assert os.getpid() == 1, "this program needs namespaces of its own"
+    check_copies()
+    run("ip", "link", "set", "lo", "up")
+    with tempfile.TemporaryDirectory(prefix="compat-helm-", ignore_cleanup_errors=True) as folder:
+        plane = ControlPlane(programs, pathlib.Path(folder), "127.0.0.1")
+        define_custom_kinds(plane)
+        plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "node"}, "spec": {"unschedulable": True}})
+        checks = [functools.partial(check, plane) for check in (check_upgrades, check_texts, check_addresses)]
+        checks += [functools.partial(check, plane, it) for check in (check_rendered, check_installed) for it in ACCEPTED]
+        checks += [functools.partial(check_refused, plane, *case) for case in REFUSED]
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            for check in [pool.submit(check) for check in checks]:
+                check.result()
+    print(f"result: {len(ACCEPTED)} sets of values were installed, scaled and upgraded; {len(REFUSED)} were refused")
+
+
+if __name__ == "__main__":
+    main(pathlib.Path(sys.argv[1]))

@@ -1,0 +1,92 @@
+"""Values for the chart: sets that it must accept, and sets that it must refuse."""
+
+from control_plane import Json
+
+#: A text that would end a string of YAML or TOML, or be expanded by Helm or by the kubelet.
+AWKWARD = 'a: "b" \\ #c\n---\n{{ .Release.Name }} $(POD_NAME) <é😀\x7f>'
+ADMIN = {"enabled": True, "admin": {"existingSecret": "admin"}}
+ISSUER = {"enabled": True, "certManager": {"issuerName": "authority"}}
+
+#: The name of a release, and its values.
+ACCEPTED: dict[str, Json] = {
+    "kafka": {},
+    "ailurus": {
+        "replicas": 1,
+        "external": {"enabled": True, "type": "NodePort"},
+        "metrics": {"anonymous": True, "serviceMonitor": {"enabled": True}},
+        "spread": {"nodes": "none", "zones": "none"},
+        "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
+        "networkPolicy": {"enabled": False},
+        "rollout": {"strategy": "OnDelete"},
+    },
+    "everything": {
+        "image": {"repository": "registry.example/ailurus", "digest": "sha256:" + "0" * 64, "pullSecrets": ["123"]},
+        "config": {"log": {"retention": {"bytes": 107374182400}}, "auto.create.topics.enable": False},
+        "storage": {"size": "1Ti", "className": "fast"},
+        "racks": {"enabled": True},
+        "external": {"enabled": True, "host": "kafka-{id}.example.com", "annotations": {"note": "{id}" + AWKWARD}},
+        "tls": ISSUER | {"requireClientCertificates": True},
+        "auth": ADMIN
+        | {
+            "superUsers": ["User:CN=ops,O=Example"],
+            "users": [
+                {"name": "prometheus", "existingSecret": "scraper", "key": "secret"},
+                {"name": "true", "password": AWKWARD, "acls": [{"operations": ["read"], "groups": [AWKWARD]}]},
+            ],
+        },
+        "metrics": {
+            "serviceMonitor": {"enabled": True, "user": "prometheus", "labels": {"release": "1"}},
+            "rules": {"enabled": True},
+        },
+        "networkPolicy": {"clientsFrom": [{"namespaceSelector": {}}], "metricsFrom": [{"podSelector": {}}]},
+        "spread": {"nodes": "required", "zones": "required"},
+        "nodeSelector": {"disk": "true"},
+        "tolerations": [{"key": "brokers", "operator": "Exists"}],
+        "podLabels": {"team": "1"},
+        "podAnnotations": {"note": AWKWARD},
+        "extraEnv": [{"name": "AILURUS_LOG", "value": "debug"}],
+        "extraVolumes": [{"name": "keys", "secret": {"secretName": "keys"}}],
+        "extraVolumeMounts": [{"name": "keys", "mountPath": "/etc/keys"}],
+    },
+    "1.the-longest-name-that-helm-accepts-for-its-releases": {
+        "replicas": 2,
+        "external": {"enabled": True, "type": "ClusterIP", "addresses": ["a.example:1", "[fd00::1]:2", "10.0.0.1:3"]},
+        "tls": ISSUER,
+    },
+    "123": {
+        "fullnameOverride": "no",
+        "external": {"enabled": True, "type": "NodePort", "host": "nodes.example", "firstNodePort": 31008},
+    },
+}
+
+#: Values, and a part of the message with which they are refused.
+REFUSED: list[tuple[Json, str]] = [
+    ({"replicaCount": 3}, "replicaCount"),
+    ({"tls": {"enable": True}}, "enable"),
+    ({"replicas": 0}, "replicas"),
+    ({"storage": {"size": "20GB"}}, "size"),
+    ({"config": {"a\nb": 1}}, "does not match"),
+    ({"config": {"cluster": {"seeds": "a:1"}}}, "the seeds are the first three pods"),
+    ({"config": {"admin.tls.enable": True}}, "plain HTTP"),
+    ({"config": {"shard.direct": True}}, "one port for each broker"),
+    ({"config": {"num.partitions": 1, "num": {"partitions": 2}}}, "twice"),
+    ({"external": {"host": "a.example"}}, "need external.enabled=true"),
+    ({"external": {"enabled": True}}, "needs external.host or external.addresses"),
+    ({"external": {"enabled": True, "host": "a.example"}}, "each broker needs its own address"),
+    ({"external": {"enabled": True, "host": "a{id}", "addresses": ["a:1"]}}, "not both"),
+    ({"external": {"enabled": True, "addresses": ["a:1", "b:1"]}}, "has 2 entries, but there are 3 brokers"),
+    ({"external": {"enabled": True, "type": "NodePort", "firstNodePort": 30001}}, "must end in 0"),
+    ({"external": {"enabled": True, "type": "NodePort"}, "replicas": 11}, "at most 10 brokers"),
+    ({"external": {"enabled": True, "type": "NodePort"}, "tls": ISSUER}, "the addresses of the nodes"),
+    ({"tls": {"enabled": True}}, "needs either tls.existingSecret or tls.certManager.issuerName"),
+    ({"tls": ISSUER | {"existingSecret": "a"}}, "needs either tls.existingSecret or tls.certManager.issuerName"),
+    ({"tls": {"existingSecret": "a"}}, "need tls.enabled=true"),
+    ({"auth": {"enabled": True}}, "the user admin needs either existingSecret or password"),
+    ({"auth": {"admin": {"password": "a"}}}, "need auth.enabled=true"),
+    ({"auth": ADMIN | {"users": [{"name": "admin", "password": "a"}]}}, "the user admin twice"),
+    ({"auth": ADMIN | {"users": [{"name": "a", "password": "a", "acls": [{"operations": ["all"]}]}]}}, "needs topics"),
+    ({"auth": ADMIN | {"superUsers": ["User:a;User:b"]}}, "superUsers"),
+    ({"metrics": {"serviceMonitor": {"enabled": True}}}, "Prometheus would be refused"),
+    ({"metrics": {"serviceMonitor": {"user": "a"}}}, "which auth.users does not have"),
+    ({"podLabels": {"app.kubernetes.io/component": "a"}}, "select the brokers"),
+]

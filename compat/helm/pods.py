@@ -1,0 +1,256 @@
+"""Runs the chart's pods under the load of a real client, while Helm upgrades and scales them.
+
+    unshare --net --mount --pid --fork --mount-proc pods.py PROGRAMS AILURUS [--full] [--only NAME,...]
+
+PROGRAMS is the folder with Helm, etcd and the servers of Kubernetes. Two scenarios run at a time.
+"""
+
+import argparse
+import base64
+import os
+import pathlib
+import queue
+import sys
+import tempfile
+import threading
+import traceback
+import typing
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent))
+
+from control_plane import CHART, ApiError, ControlPlane, finish, issue, run, until
+from installation import ADMIN_PORT, Installation
+from nodes import ZONES, Nodes
+from pod_network import GATEWAY, HOST_ANNOTATION, PodNetwork
+from pod_runtime import Runtime
+from traffic import Traffic
+
+
+def roll(it: Installation, traffic: Traffic) -> None:
+    """Changes a setting. Each broker is replaced once, and stops in order after its hook."""
+    old = it.brokers()
+    finish(it.apply(config=it.values["config"] | {"num.partitions": 7}))
+    it.settle(len(old))
+    assert [(pod.hook and pod.hook.returncode, pod.exit_codes[-1]) for pod in old] == [(0, 0)] * len(old)
+    assert it.query("topic", "create", "shop-later") and len(it.query("partition", "list", "shop-later")) == 7
+    traffic.flows()
+    it.say("rolled")
+
+
+def scale(it: Installation, traffic: Traffic, *counts: int) -> None:
+    """Scales the cluster. The first three brokers keep running."""
+    first = it.brokers()[:3]
+    before = [list(pod.exit_codes) for pod in first]
+    for count in counts:
+        leaving = it.brokers()[count:]
+        finish(it.apply(replicas=count))
+        it.settle(count)
+        assert all(pod.exit_codes[0] in (0, 72) for pod in leaving), [pod.exit_codes for pod in leaving]
+        traffic.flows()
+        it.say(f"has {count} brokers")
+    assert it.brokers()[:3] == first and [pod.exit_codes for pod in first] == before, "scaling has restarted a broker"
+
+
+def plain(it: Installation) -> int:
+    """A seed is late, a rollout meets a dead broker, and the cluster is scaled and uninstalled."""
+    it.hold(2)
+    install = it.apply()
+    for pod in (it.pod(0), it.pod(1)):
+        until("the log names the missing seed", lambda pod=pod: f"{it.name}-2." in pod.log())  # type: ignore[misc]
+        status, reason = pod.ask("/readyz", ADMIN_PORT)
+        assert status == 503 and f"{it.name}-2." in reason and not pod.is_ready, reason
+    it.let_start(2)
+    finish(install)
+    it.say("installed after a wait for a seed")
+    traffic = it.start_traffic()
+    it.kill(0)
+    last = it.pod(2)
+    until("the others miss the broker", lambda: it.command("cluster", "health").returncode == 1)
+    upgrade = it.apply(podAnnotations={"round": "2"})
+    hook = until("the rollout reaches the last pod", lambda: last.hook)
+    for _ in range(20):
+        traffic.flows()
+        assert hook.poll() is None and last.is_ready and it.pod(1).is_ready, "the rollout must wait for broker 0"
+    it.let_start(0)
+    finish(upgrade)
+    it.settle(3)
+    assert [len(it.history(id)) for id in range(3)] == [2, 2, 2] and hook.returncode == 0
+    it.say("rolled after a wait for a dead broker")
+    scale(it, traffic, 5, 3, 5)
+    records = traffic.verify()
+    # Without broker 0, no other broker can stop safely.
+    it.kill(0)
+    it.uninstall()
+    return records
+
+
+def add_certificate(it: Installation, *names: str) -> pathlib.Path:
+    """Creates the Secret `certificate`, and returns the file of its CA."""
+    folder, domain = it.nodes.folder / f"tls-{it.namespace}", f"{it.namespace}.svc.cluster.local"
+    issue(folder, "/CN=brokers", [f"DNS:{name}" for name in (f"{it.name}.{domain}", f"*.{it.name}-brokers.{domain}", *names)])
+    data = {name: base64.b64encode((folder / name).read_bytes()).decode() for name in ("ca.crt", "tls.crt", "tls.key")}
+    it.plane.call("POST", f"/api/v1/namespaces/{it.namespace}/secrets", {"metadata": {"name": "certificate"}, "data": data})
+    return folder / "ca.crt"
+
+
+def secure(it: Installation) -> int:
+    """TLS, users, ACLs and racks, with a client that comes through the external addresses."""
+    authority, host = str(add_certificate(it, "*.kafka.test")), "broker-{id}.kafka.test"
+    user, password = "-shop$(POD_NAME)", "a \"b\" $(c) \\ #: é"
+    acls = [
+        {"operations": ["read", "write"], "topics": ["orders"]},
+        {"operations": ["read"], "groups": ["shop"], "prefixed": True},
+    ]
+    it.variables |= {"AILURUS_TLS_CA": authority, "AILURUS_SASL_USER": "admin", "AILURUS_SASL_PASSWORD": "123456"}
+    install = it.apply(
+        tls={"enabled": True, "existingSecret": "certificate"},
+        auth={"enabled": True, "admin": {"password": "123456"}, "users": [{"name": user, "password": password, "acls": acls}]},
+        racks={"enabled": True},
+        spread={"nodes": "required", "zones": "required"},
+        external={"enabled": True, "type": "ClusterIP", "host": host, "annotations": {HOST_ANNOTATION: host}},
+    )
+    finish(install)
+    it.say("installed")
+    settings = {"bootstrap.servers": ",".join(f"{host.format(id=id)}:9094" for id in range(3))}
+    settings |= {"security.protocol": "SASL_SSL", "ssl.ca.location": authority, "sasl.mechanism": "SCRAM-SHA-512"}
+    traffic = it.start_traffic(settings | {"sasl.username": user, "sasl.password": password})
+    told = {broker.id: (broker.host, broker.port) for broker in traffic.producer.list_topics(timeout=60).brokers.values()}
+    assert told == {id: (host.format(id=id), 9094) for id in range(3)}, told
+    racks = {broker["id"]: broker["rack"] for broker in it.members()}
+    assert racks == {id: ZONES[it.pod(id).pod["spec"]["nodeName"]] for id in range(3)} and len(set(racks.values())) == 3
+    assert it.pod(0).ask("/metrics", ADMIN_PORT)[0] == 401
+    roll(it, traffic)
+    scale(it, traffic, 5, 3, 5)
+    finish(it.helm("test"))
+    records = traffic.verify()
+    it.uninstall()
+    return records
+
+
+def mistakes(it: Installation) -> int:
+    """`kubectl scale`, a scale-down that cannot work, a rollback, evictions and a reinstall."""
+    finish(it.apply(metrics={"anonymous": True}))
+    traffic = it.start_traffic()
+    assert it.pod(0).ask("/metrics", ADMIN_PORT)[0] == 200
+    finish(it.helm("upgrade", CHART, "--reuse-values", "--set=replicas=2"), refusal="pre-upgrade")
+    it.settle(3)
+    it.say("refused to go below the replication factor")
+    scale(it, traffic, 5)
+    for count in (4, 5):
+        path = f"/apis/apps/v1/namespaces/{it.namespace}/statefulsets/{it.name}/scale"
+        it.plane.call("PATCH", path, {"spec": {"replicas": count}})
+        until(f"{count} pods run", lambda count=count: len(it.brokers()) == count)  # type: ignore[misc]
+        traffic.flows()
+    it.settle(5)
+    finish(it.helm("rollback", 1, "--wait", "--force-conflicts"))
+    it.settle(3)
+    it.say("rolled back to three brokers")
+    it.hold(1)
+    until("the budget allows an eviction", lambda: evict(it, 1))
+    assert not evict(it, 0), "the budget must refuse a second eviction"
+    it.let_start(1)
+    until("the evicted pod is replaced", lambda: len(it.history(1)) == 2)
+    it.settle(3)
+    it.uninstall()
+    finish(it.apply(replicas=3))
+    it.settle(3)
+    it.say("installed again on the same claims")
+    records = traffic.verify()
+    it.kill(0)
+    it.kill(1)
+    until("the last broker has no majority", lambda: it.pod(2).ask("/healthz", ADMIN_PORT)[0] == 503)
+    assert it.pod(2).ask("/readyz", ADMIN_PORT)[0] == 200, "readiness must not depend on other brokers"
+    it.uninstall()
+    return records
+
+
+def evict(it: Installation, id: int) -> bool:
+    """Evicts a pod as `kubectl drain` does. Returns whether the disruption budget allows it."""
+    name = f"{it.name}-{id}"
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+    try:
+        it.plane.call("POST", f"/api/v1/namespaces/{it.namespace}/pods/{name}/eviction", eviction)
+    except ApiError as error:
+        assert error.status == 429, error
+        return False
+    return True
+
+
+def growth(it: Installation) -> int:
+    """One broker becomes three, and a wait for a safe stop expires."""
+    finish(it.apply(replicas=1, rollout={"waitSeconds": 5}))
+    traffic = it.start_traffic(replicas=1)
+    finish(it.apply(replicas=3))
+    it.query("topic", "alter", "orders", "--set", "replication.factor=3")
+    until("all have three replicas", lambda: all(len(one["isr"]) == 3 for one in it.query("partition", "list", "orders")))
+    it.settle(3)
+    it.kill(0)
+    until("the others miss the broker", lambda: it.command("cluster", "health").returncode == 1)
+    last = it.pod(2)
+    it.plane.call("DELETE", f"/api/v1/namespaces/{it.namespace}/pods/{last.name}")
+    until("the broker stops although that is not safe", lambda: last.has_ended)
+    assert last.hook and last.hook.returncode == 1 and last.exit_codes == [0], last.exit_codes
+    it.let_start(0)
+    it.settle(3)
+    traffic.flows()
+    records = traffic.verify()
+    it.uninstall()
+    return records
+
+
+Scenario = typing.Callable[[Installation], int]
+#: The name of each scenario's release. Services with these names must not disturb a broker.
+RELEASES: dict[Scenario, str] = {plain: "kafka", secure: "ailurus", mistakes: "kafka", growth: "ailurus"}
+
+
+def play(nodes: Nodes, program: pathlib.Path, scenarios: list[Scenario]) -> bool:
+    """Runs the scenarios, and returns false at the first failure of any thread."""
+    ends: queue.Queue[BaseException | None] = queue.Queue()
+    threading.excepthook = lambda failure: ends.put(failure.exc_value)
+
+    def lane(share: list[Scenario]) -> None:
+        for scenario in share:
+            records = scenario(Installation(nodes, program, scenario.__name__, RELEASES[scenario]))
+            print(f"result: {scenario.__name__}: {records} records, none lost, repeated or out of order", flush=True)
+        ends.put(None)
+
+    for share in (scenarios[::2], scenarios[1::2]):
+        threading.Thread(target=lane, args=(share,), daemon=True).start()
+    failure = ends.get() or ends.get()
+    if failure:
+        for worker in nodes.workers:
+            print(f"---- {worker.namespace}/{worker.name}, exit codes {worker.exit_codes}")
+            print(*worker.log().splitlines()[-25:], sep="\n")
+        traceback.print_exception(failure, file=sys.stdout)
+    return failure is None
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("programs", type=pathlib.Path)
+    parser.add_argument("program", type=pathlib.Path)
+    parser.add_argument("--full", action="store_true")
+    parser.add_argument("--only")
+    options = parser.parse_args()
+    assert os.getpid() == 1, "this program needs namespaces of its own"
+    by_name = {scenario.__name__: scenario for scenario in RELEASES}
+    names = options.only.split(",") if options.only else list(by_name)[: None if options.full else 2]
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="compat-helm-"))
+    run("mount", "-t", "tmpfs", "-o", "size=16g", "work", folder)
+    os.umask(0o022)
+    network = PodNetwork(folder)
+    runtime = Runtime(options.program, folder, network.resolver)
+    try:
+        nodes = Nodes(ControlPlane(options.programs, folder, GATEWAY), network, runtime, folder)
+        has_passed = play(nodes, options.program, [by_name[name] for name in names])
+    finally:
+        runtime.remove_all()
+        run("umount", "--lazy", folder)
+        folder.rmdir()
+    sys.stdout.flush()
+    # The clients of a failed scenario would delay an orderly exit.
+    os._exit(0 if has_passed else 1)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,86 @@
+"""Builds and tests the container images (compat/images), and the program for aarch64."""
+
+from __future__ import annotations
+
+import os
+import pathlib
+import sys
+import typing
+
+from . import brokers, tools
+
+PACKAGES = ["buildah", "podman", "runc", "netavark", "aardvark-dns", "iptables", "iproute2", "kcat", "prometheus"]
+CROSS_PACKAGES = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user", "buildah", "kcat"]
+#: The Kafka module of Testcontainers imports `packaging` without depending on it.
+PYTHON_PACKAGES = ["testcontainers==4.15.0", "packaging"]
+COMPOSE = "docker-compose=5.5.1"
+VENV, COMPOSE_PREFIX = tools.CACHE / "testcontainers", tools.CACHE / "docker-compose"
+XTASK = ["cargo", "run", "--locked", "--package", "xtask", "--", "image"]
+
+
+def _install(out: typing.TextIO, packages: list[str]) -> None:
+    known = tools.output("dpkg-query", "--show", "--showformat=${Package} ${db:Status-Status}\n").splitlines()
+    if missing := [package for package in packages if f"{package} installed" not in known]:
+        tools.run(out, "apt-get", "update")
+        tools.run(out, "apt-get", "install", "-y", "--no-install-recommends", *missing, DEBIAN_FRONTEND="noninteractive")
+
+
+def _archives(architecture: str) -> list[pathlib.Path]:
+    """Returns the newest archives of the minimal and the compatible image."""
+    found = [(tools.TARGET / "image").glob(f"{name}_*_{architecture}.tar") for name in ("ailurus", "ailurus-compatible")]
+    return [max(paths, key=lambda path: path.stat().st_mtime) for paths in found]
+
+
+def prepare(out: typing.TextIO) -> None:
+    def install_testcontainers() -> None:
+        tools.run(out, sys.executable, "-m", "venv", VENV)
+        tools.run(out, VENV / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_PACKAGES)
+
+    _install(out, PACKAGES)
+    tools.once(out, VENV, " ".join(PYTHON_PACKAGES), install_testcontainers)
+    create = ["micromamba", "create", "--quiet", "--yes", "--prefix", COMPOSE_PREFIX, "--channel", "conda-forge", COMPOSE]
+    tools.once(out, COMPOSE_PREFIX, COMPOSE, lambda: tools.run(out, *create))
+
+
+def run(program: pathlib.Path, only: str | None, out: typing.TextIO) -> None:
+    tools.run(out, *XTASK, "--bin", program, cwd=tools.ROOT)
+    archives = _archives(tools.output("dpkg", "--print-architecture").strip())
+    suite = [VENV / "bin" / "python", "-u", tools.COMPAT / "images" / "suite.py", *archives]
+    path = f"{COMPOSE_PREFIX / 'bin'}:{os.environ['PATH']}"
+    tools.run(out, "unshare", "--net", "--mount", *suite, *(["--only", only] if only else []), PATH=path)
+
+
+def prepare_aarch64(out: typing.TextIO) -> None:
+    _install(out, CROSS_PACKAGES)
+    tools.run(out, "rustup", "target", "add", "aarch64-unknown-linux-gnu", cwd=tools.ROOT)
+    tools.run(out, *XTASK, "--arch", "arm64", cwd=tools.ROOT, timeout=3600)
+
+
+def run_aarch64(broker: brokers.Ailurus, out: typing.TextIO) -> None:
+    """Runs the program and the libraries of the image for arm64 under qemu-user.
+
+    A start is ended by SIGKILL or SIGTERM, and each later start must have all records.
+    """
+    layers = tools.TARGET / "image" / "arm64" / "layers"
+    broker.prefix, broker.program = ["qemu-aarch64"], layers / "broker/usr/bin/ailurus"
+    # qemu resolves absolute links on this machine, so the loader is named by its real path.
+    libraries = layers / "system/usr/lib/aarch64-linux-gnu"
+    broker.prefix += [str(libraries / "ld-linux-aarch64.so.1"), "--library-path", str(libraries)]
+    kcat, file = ["kcat", "-b", broker.address, "-t", "smoke", "-p", "0"], broker.folder / "records"
+    written: list[str] = []
+    for codec, end in (("zstd", broker.kill), ("lz4", broker.stop), ("gzip", broker.stop)):
+        broker.start()
+        try:
+            broker.wait_ready()
+            records = [f"{codec} {number}" for number in range(10_000)]
+            file.write_text("\n".join(records) + "\n")
+            tools.run(out, *kcat, "-P", "-z", codec, "-l", file)
+            written += records
+            own = [*broker.prefix, broker.program, "consume", "smoke", "--exit-at-end", "--bootstrap", broker.address]
+            for reader in ([*kcat, "-C", "-e", "-X", "check.crcs=true"], own):
+                if tools.output(*reader).splitlines() != written:
+                    raise tools.Failed(f"{reader[0]} did not read the {len(written)} records that were written")
+        except BaseException:
+            broker.kill()
+            raise
+        end()

@@ -1,0 +1,44 @@
+"""Tests the images: suite.py ARCHIVE... [--only PART,...]
+
+Needs root, and network and mount namespaces of its own.
+"""
+
+import argparse
+import pathlib
+import time
+
+import compose
+import lifecycle
+import modules
+import podman
+import scripts
+
+PARTS = {
+    "contents": lifecycle.contents,
+    "volumes": lifecycle.volumes,
+    "scripts": scripts.scripts,
+    "sequences": modules.sequences,
+    "library": modules.library,
+    "compose": compose.compose,
+}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("archives", nargs="+", type=pathlib.Path)
+    parser.add_argument("--only", default=",".join(PARTS))
+    options = parser.parse_args()
+    if unknown := set(options.only.split(",")) - set(PARTS):
+        parser.error(f"no part {', '.join(unknown)}; there are {', '.join(PARTS)}")
+    podman.set_up(options.archives)
+    try:
+        for name in options.only.split(","):
+            began = time.monotonic()
+            PARTS[name]()
+            print(f"ok    {name}, {time.monotonic() - began:.0f} s", flush=True)
+    finally:
+        podman.run("podman", "rm", "--all", "--force", "--time=0")
+
+
+if __name__ == "__main__":
+    main()

@@ -22,12 +22,14 @@ def _install(out: typing.TextIO, packages: list[str]) -> None:
     known = tools.output("dpkg-query", "--show", "--showformat=${Package} ${db:Status-Status}\n").splitlines()
     if missing := [package for package in packages if f"{package} installed" not in known]:
         tools.run(out, "apt-get", "update")
-        tools.run(out, "apt-get", "install", "-y", "--no-install-recommends", *missing, DEBIAN_FRONTEND="noninteractive")
+        install = ["apt-get", "install", "-y", "--no-install-recommends"]
+        tools.run(out, *install, *missing, DEBIAN_FRONTEND="noninteractive")
 
 
 def _archives(architecture: str) -> list[pathlib.Path]:
     """Returns the newest archives of the minimal and the compatible image."""
-    found = [(tools.TARGET / "image").glob(f"{name}_*_{architecture}.tar") for name in ("ailurus", "ailurus-compatible")]
+    names = ("ailurus", "ailurus-compatible")
+    found = [(tools.TARGET / "image").glob(f"{name}_*_{architecture}.tar") for name in names]
     return [max(paths, key=lambda path: path.stat().st_mtime) for paths in found]
 
 
@@ -38,8 +40,8 @@ def prepare(out: typing.TextIO) -> None:
 
     _install(out, PACKAGES)
     tools.once(out, VENV, " ".join(PYTHON_PACKAGES), install_testcontainers)
-    create = ["micromamba", "create", "--quiet", "--yes", "--prefix", COMPOSE_PREFIX, "--channel", "conda-forge", COMPOSE]
-    tools.once(out, COMPOSE_PREFIX, COMPOSE, lambda: tools.run(out, *create))
+    create = ["micromamba", "create", "--quiet", "--yes", "--prefix", COMPOSE_PREFIX, "--channel", "conda-forge"]
+    tools.once(out, COMPOSE_PREFIX, COMPOSE, lambda: tools.run(out, *create, COMPOSE))
 
 
 def run(program: pathlib.Path, only: str | None, out: typing.TextIO) -> None:

@@ -45,7 +45,8 @@ def brokers(all: dict[str, typing.Any]) -> typing.Iterator[list[Container]]:
 
 
 def query(path: str) -> typing.Any:
-    with contextlib.suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:9090/api/v1/{path}", timeout=5) as said:
+    url = f"http://127.0.0.1:9090/api/v1/{path}"
+    with contextlib.suppress(OSError), urllib.request.urlopen(url, timeout=5) as said:
         return json.load(said)["data"]
     return None
 
@@ -58,7 +59,7 @@ def count(expression: str) -> int:
 def compose() -> None:
     with brokers(services("single.yml")) as [broker]:
         records = produce("127.0.0.1:9092")
-        read = "kafka-console-consumer --bootstrap-server broker:19092 --topic records --from-beginning --max-messages 1"
+        read = "kafka-console-consumer --bootstrap-server broker:19092 --topic records --offset 0 --max-messages 1"
         assert run("podman", "run", "--rm", "--network=test", COMPATIBLE, *read.split()) == records[0] + "\n"
         broker.stop()
 
@@ -67,7 +68,8 @@ def compose() -> None:
     # Debian's program needs the libraries of this machine.
     program = [f"--volume={shutil.which('prometheus')}:/program:ro", "--volume=/usr/lib:/usr/lib:ro", "--user=0"]
     command = ["/program", "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]
-    with brokers(cluster) as started, Container(*flags("prometheus", cluster["prometheus"]), *program, COMPATIBLE, *command):
+    prometheus = [*flags("prometheus", cluster["prometheus"]), *program, COMPATIBLE, *command]
+    with brokers(cluster) as started, Container(*prometheus):
         ready = ["cub", "kafka-ready", "-b", "broker-1:19092", "3", "60"]
         run("podman", "run", "--rm", "--network=test", COMPATIBLE, *ready)
         records = produce("127.0.0.1:9092")

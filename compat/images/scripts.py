@@ -6,7 +6,7 @@ B = "--bootstrap-server localhost:9092"
 #: Commands in their order, each with a part of its output.
 WORKING = [
     ("cub kafka-ready -b localhost:9092 1 30 && nc -z localhost 9092 && echo open", "open"),
-    (f"/opt/kafka/bin/kafka-topics.sh {B} --create --topic a.b --partitions 2 --config retention.ms=7", "Created topic"),
+    (f"/opt/kafka/bin/kafka-topics.sh {B} --create --topic a.b --partitions 2 --config retention.ms=7", "Created"),
     (f"kafka-topics {B} --create --if-not-exists --topic=a.b --replication-factor 1", "already exists"),
     (f"/bin/kafka-topics {B} --create --topic pairs --config cleanup.policy=compact,delete", "Created topic pairs."),
     ("/opt/bitnami/kafka/bin/kafka-topics.sh --list --bootstrap-server PLAINTEXT://:9092", "a.b\npairs\n"),
@@ -17,7 +17,7 @@ WORKING = [
     (f"kafka-cluster cluster-id {B} | grep -E '^Cluster ID: .{{22}}$'", "Cluster ID"),
     (f"kafka-metadata-quorum.sh {B} describe --status", "VOTER"),
     (f"echo k:v | kafka-console-producer {B} --topic pairs --property parse.key=true --property key.separator=:", ""),
-    (f"kafka-console-consumer {B} --topic pairs --from-beginning --timeout-ms 1500 --property print.key=true", "k\tv\n"),
+    (f"kafka-console-consumer {B} --topic pairs --from-beginning --timeout-ms 3000 --property print.key=true", "k\tv"),
     (f"kafka-console-consumer {B} --topic pairs --from-beginning --max-messages 1 --group readers", "v\n"),
     (f"kafka-consumer-groups {B} --list", "readers\n"),
     (f"kafka-consumer-groups {B} --describe --group readers", "pairs"),

@@ -1,5 +1,6 @@
-# Three brokers, Prometheus and Grafana: docker compose --file packaging/compose/cluster.yml up --wait
-# Clients on this machine connect to localhost:9092, 9093 or 9094, and other services to broker-1:19092.
+# Three brokers, Prometheus and Grafana:
+#   docker compose --file packaging/compose/cluster.yml up --wait
+# Clients on this machine connect to localhost:9092 to 9094, and other services to broker-1:19092.
 # Nothing is authenticated, so all ports are published only on loopback.
 name: ailurus-cluster
 

@@ -1,8 +1,8 @@
-//! `cargo xtask image`: builds the container images with `buildah`, without a daemon or a base image.
+//! `cargo xtask image`: builds the container images with `buildah`, without a daemon or a base.
 //!
-//! `packaging/image/assemble` collects the files, and `packaging/Containerfile` makes the images from
-//! them. `docker build` uses the same two files. The images have Docker's variant of the manifest,
-//! because that of OCI has no field for a health check.
+//! `packaging/image/assemble` collects the files, and `packaging/Containerfile` makes the images
+//! from them. `docker build` uses the same two files. The images have Docker's variant of the
+//! manifest, because that of OCI has no field for a health check.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -162,7 +162,7 @@ impl Buildah {
         let mut command = Command::new("buildah");
         // `vfs` needs no mounts, so it also works within a container.
         command.args(["--storage-driver", "vfs", "--root"]).arg(self.work.join("store"));
-        // In names of archives, a colon ends the path. Relative paths avoid those of parent folders.
+        // In names of archives, a colon ends the path. So all paths are relative.
         command.args(words).current_dir(&self.work);
         command
     }

@@ -84,8 +84,8 @@ only() {
   done
 }
 
-# `connect SERVERS FILE [SECONDS]` fills `connection`. Like Kafka's tools, it waits for a broker that
-# is still starting, by default for a minute.
+# `connect SERVERS FILE [SECONDS]` fills `connection`. Like Kafka's tools, it waits for a broker
+# that is still starting, by default for a minute.
 connect() {
   local servers server seconds=${3:-60}
   [[ -n $1 ]] || fail "--bootstrap-server is required"

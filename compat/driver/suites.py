@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import admin, brokers, embedded, helm, images, kafka_python, kgo, librdkafka, releases, sarama, small, tools
+from . import admin, brokers, embedded, helm, images, installations, kafka_python, kgo, librdkafka, releases, sarama, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -217,6 +217,44 @@ class HelmPodsSuite(HelmSuite):
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         words = (["--full"] if options.full else []) + (["--only", options.only] if options.only else [])
         helm.run(out, "pods.py", broker.program, *words, timeout=SUITE_SECONDS * (5 if options.full else 2))
+
+
+class WheelSuite(Suite):
+    """The wheel and its fixtures: compat/wheel. It has the release build of this tree, whatever --bin says."""
+
+    owns_broker = True
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        installations.wheel(out)
+
+
+class InstallSuite(Suite):
+    """`cargo install --git`: compat/install. It builds the last commit, with --full as a release build."""
+
+    owns_broker = True
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        installations.cargo(not options.full, out)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
+class EnvironmentsSuite(Suite):
+    """The variables of Kafka's images: compat/environments."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.need_program(out, "ip", "iproute2")
+        tools.need_program(out, "openssl", "openssl")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        words = ["--bin", broker.program, *(["--only", options.only] if options.only else [])]
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "environments" / "all_environments.py", *words)
+
+    def remark(self) -> str:
+        return _results(self.name)
 
 
 class MetricsSuite(Suite):
@@ -571,6 +609,9 @@ def _all() -> list[Suite]:
         Aarch64Suite("aarch64", "the program and the images are built for aarch64; a broker restarts under qemu-user"),
         HelmSuite("helm", "the Helm chart: rendered, installed, upgraded and scaled with a real API server (Linux, as root)"),
         HelmPodsSuite("helm-pods", "the chart's pods are rolled and scaled under a client; --full: mistakes too (Linux, as root)"),
+        WheelSuite("wheel", "the wheel: built, installed outside the checkout, and used by pytest, which is also killed"),
+        InstallSuite("install", "cargo install --git of the last commit, and a broker from there (--full: a release build)"),
+        EnvironmentsSuite("environments", "the variables of Compose files for Kafka's images, with a client (Linux, as root)"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),
         AdminSuite("admin", "seeded administrative requests and regular expressions get the same answers as from Apache Kafka"),

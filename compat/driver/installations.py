@@ -1,0 +1,37 @@
+"""Installs the program in the ways that docs/operations/install.md describes, outside the checkout."""
+
+import pathlib
+import shutil
+import sys
+import tempfile
+import typing
+
+from . import tools
+
+#: The packages beside the wheel. The client has the version of the other suites.
+TEST_PACKAGES = ["pytest>=8", "pytest-xdist>=3", *(it for it in tools.PYTHON_PACKAGES if it.startswith("confluent-"))]
+#: The time for a release build on a slow machine.
+BUILD_SECONDS = 3600
+PIP = ["-m", "pip", "--disable-pip-version-check"]
+
+
+def wheel(out: typing.TextIO) -> None:
+    """Builds the wheel of this tree, installs it in a new virtual environment, and tests it there."""
+    with tempfile.TemporaryDirectory(prefix="compat-wheel-") as name:
+        place = pathlib.Path(name)
+        python = place / "venv" / "bin" / "python"
+        tools.run(out, sys.executable, "-m", "venv", place / "venv")
+        build = ["wheel", "--verbose", "--wheel-dir", place, tools.ROOT]
+        tools.run(out, python, *PIP, *build, timeout=BUILD_SECONDS, CARGO_TARGET_DIR=str(tools.TARGET))
+        [built] = place.glob("*.whl")
+        # Without an index, the installation fails if the wheel has a dependency.
+        tools.run(out, python, *PIP, "install", "--no-index", built)
+        tools.run(out, python, *PIP, "install", "--quiet", *TEST_PACKAGES)
+        shutil.copytree(tools.COMPAT / "wheel" / "tests", place / "tests")
+        tools.run(out, python, "-m", "pytest", "-W", "error", "--basetemp", place / "tmp", "tests", cwd=place)
+
+
+def cargo(is_debug: bool, out: typing.TextIO) -> None:
+    """Installs the last commit with `cargo install --git`, and runs a broker from there."""
+    words = [tools.COMPAT / "install" / "cargo_install.py", *(["--debug"] if is_debug else [])]
+    tools.run(out, tools.python(out), "-u", *words, timeout=BUILD_SECONDS)

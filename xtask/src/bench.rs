@@ -37,7 +37,7 @@ enum Program {
 const COMPARISON: Program = Program::Script("bench/compare/run");
 
 /// All benchmarks except the workloads of the comparison.
-const BENCHMARKS: [Benchmark; 14] = [
+const BENCHMARKS: [Benchmark; 15] = [
     Benchmark {
         name: "broker",
         minutes: 10,
@@ -61,6 +61,12 @@ const BENCHMARKS: [Benchmark; 14] = [
         minutes: 4,
         about: "TLS and storms of SCRAM connections, beside Apache Kafka",
         program: Program::Script("bench/security"),
+    },
+    Benchmark {
+        name: "startup",
+        minutes: 1,
+        about: "the time until the brokers of a Python test are ready",
+        program: Program::Script("bench/startup"),
     },
     Benchmark {
         name: "instructions",

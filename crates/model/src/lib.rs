@@ -237,6 +237,11 @@ pub enum TimestampType {
     LogAppendTime,
 }
 
+/// Returns whether `text` has the form of a cluster id: 22 characters of URL-safe base64.
+pub fn is_cluster_id(text: &str) -> bool {
+    text.len() == 22 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

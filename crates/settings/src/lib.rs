@@ -61,8 +61,9 @@ pub use schema::value::{
     AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
 };
 pub use source::{ConfigSource, ConfigSynonym};
+pub use startup::ReadFile;
 pub use startup::error::StartupError;
-pub use startup::kafka_variables_warning;
+pub use startup::origins::{Origin, StartupValue};
 pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
 
 /// Settings as text, by name. The owner of a map defines which names it holds and whether the

@@ -46,6 +46,8 @@ pub enum Layer {
     Profile,
     /// The configuration file.
     File,
+    /// The environment variables of Kafka's container images.
+    KafkaEnvironment,
     /// Environment variables that begin with `AILURUS_`.
     Environment,
     /// `--set`, and the flags that correspond to settings.
@@ -54,7 +56,16 @@ pub enum Layer {
 
 impl Layer {
     /// The layers that users write, in the order of [`Layer`].
-    pub(crate) const WRITTEN: [Layer; 3] = [Layer::File, Layer::Environment, Layer::Flags];
+    pub(crate) const WRITTEN: [Layer; 4] = [Layer::File, Layer::KafkaEnvironment, Layer::Environment, Layer::Flags];
+}
+
+/// The controller quorum that Kafka's environment describes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum QuorumSize {
+    /// This node is the only controller.
+    OnlyThisNode,
+    /// There is another controller.
+    WithOthers,
 }
 
 impl BrokerConfig {
@@ -72,18 +83,22 @@ impl BrokerConfig {
     }
 }
 
-const LAYERS: usize = 4;
+const LAYERS: usize = 5;
 
 /// All settings of a broker, in layers. Every value in them has been checked.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct BrokerSettings {
     fixed: [Texts; LAYERS],
+    /// For each layer, the places from which its settings came, such as a line or a variable.
+    origins: [Texts; LAYERS],
     cluster: Texts,
     own: Texts,
     /// Kafka's settings that were given for this start, and that this broker does not have.
     pub(crate) foreign: Texts,
     /// Warnings about the way in which settings were written.
     pub(crate) remarks: Vec<String>,
+    /// The controller quorum in Kafka's environment, if the broker has taken it over.
+    pub(crate) kafka_quorum: Option<QuorumSize>,
 }
 
 /// Shows only the names of the settings that are set, because values may be secret.
@@ -107,6 +122,7 @@ impl BrokerSettings {
         let mut settings = BrokerSettings::default();
         for (name, value) in profile.settings() {
             settings.fixed[Layer::Profile as usize].insert((*name).to_owned(), (*value).to_owned());
+            settings.origins[Layer::Profile as usize].insert((*name).to_owned(), "--mode dev".to_owned());
         }
         settings
     }
@@ -117,7 +133,31 @@ impl BrokerSettings {
         let row = row_of(name).ok_or_else(|| StartupError::unknown(name))?;
         let value = row.check_human(value).map_err(|invalid| Invalid { name: name.to_owned(), ..invalid })?;
         self.fixed[layer as usize].insert(name.to_owned(), value);
+        self.origins[layer as usize].remove(name);
         Ok(())
+    }
+
+    /// Like [`Self::set`], and records the line, variable or flag from which the value came.
+    pub fn set_from(&mut self, layer: Layer, name: &str, value: &str, origin: &str) -> Result<(), StartupError> {
+        self.set(layer, name, value)?;
+        self.origins[layer as usize].insert(name.to_owned(), origin.to_owned());
+        Ok(())
+    }
+
+    /// Returns the place from which a layer has a setting, if that was recorded.
+    pub fn origin(&self, layer: Layer, name: &str) -> Option<&str> {
+        self.origins[layer as usize].get(name).map(String::as_str)
+    }
+
+    /// Returns the value that one layer has for a setting or one of its synonyms.
+    pub fn in_layer(&self, layer: Layer, name: &str) -> Option<&str> {
+        let names = chain(registry::broker(name)?);
+        names.into_iter().find_map(|(row, _)| self.layer(layer).get(row.name)).map(String::as_str)
+    }
+
+    /// Returns whether the file, a variable or a flag sets this name.
+    pub(crate) fn is_written(&self, name: &str) -> bool {
+        self.chosen(name).is_some()
     }
 
     /// Replaces the settings that AlterConfigs has stored: `cluster` for all brokers and `own` for
@@ -214,9 +254,10 @@ impl BrokerSettings {
     /// Gives a setting of a layer another name of the same row.
     pub(crate) fn rename(&mut self, layer: Layer, name: &str, new_name: String) {
         assert_eq!(row_of(name).map(|row| row.name), row_of(&new_name).map(|row| row.name));
-        let texts = &mut self.fixed[layer as usize];
-        if let Some(value) = texts.remove(name) {
-            texts.insert(new_name, value);
+        for texts in [&mut self.fixed[layer as usize], &mut self.origins[layer as usize]] {
+            if let Some(value) = texts.remove(name) {
+                texts.insert(new_name.clone(), value);
+            }
         }
     }
 

@@ -366,6 +366,8 @@ pub enum Valid {
     OneOfAnyCase(&'static [&'static str]),
     /// `earliest`, `latest`, or `by_duration:` and a duration. See [`crate::OffsetReset`].
     OffsetReset,
+    /// The id of a cluster.
+    ClusterId,
 }
 
 impl Valid {
@@ -403,6 +405,9 @@ impl Valid {
             Valid::Principals if !text.split(';').all(|part| part.trim().is_empty() || part.contains(':')) => {
                 Err("must be principals with their type, like User:alice;User:bob".into())
             }
+            Valid::ClusterId if !text.is_empty() && !ailurus_model::is_cluster_id(text) => {
+                Err(format!("must be {self}"))
+            }
             Valid::NotEmpty if text.is_empty() => Err("must have a value".into()),
             Valid::AddressLimits if AddressLimit::parse_all(text).is_none() => {
                 Err("must be addresses with a count each, like 10.0.0.7:100,10.0.0.8:10".into())
@@ -425,6 +430,7 @@ impl fmt::Display for Valid {
             Valid::Listeners => f.write_str("NAME://host:port, ..."),
             Valid::AddressLimits => f.write_str("ADDRESS:COUNT, ..."),
             Valid::Principals => f.write_str("User:NAME; ..."),
+            Valid::ClusterId => f.write_str("22 letters, digits, - or _"),
             Valid::NotEmpty => f.write_str("not empty"),
         }
     }

@@ -1,9 +1,10 @@
-//! Reads settings from environment variables, and recognizes those that are meant for Kafka.
+//! Reads settings from environment variables that begin with `AILURUS_`.
 //!
 //! The environment is shared with other programs. So an unknown name only causes a warning, unless
 //! it concerns security.
 
 use super::pair::SettingSyntax;
+use crate::files::text;
 use crate::resources::overrides::{Override, row_of};
 use crate::startup::unknown_names;
 use crate::{BrokerSettings, Layer, StartupError};
@@ -11,21 +12,11 @@ use crate::{BrokerSettings, Layer, StartupError};
 /// The prefix of environment variables that hold settings.
 const PREFIX: &str = "AILURUS_";
 
-/// The prefixes of settings in the images of Bitnami, and in those of Apache and Confluent.
-const KAFKA_PREFIXES: [&str; 2] = ["KAFKA_CFG_", "KAFKA_"];
+/// The end of a variable that names the file with a setting's value.
+const FILE_SUFFIX: &str = "_FILE";
 
-/// Settings of clients, which applications often take from variables that begin with `KAFKA_`.
-const OF_CLIENTS: &[&str] = &[
-    "sasl.mechanism",
-    "sasl.mechanisms",
-    "sasl.password",
-    "sasl.user",
-    "sasl.username",
-    "security.protocol",
-    "ssl.ca.location",
-    "ssl.certificate.location",
-    "ssl.key.location",
-];
+/// A function that returns the content of the file at a path, or a sentence about the failure.
+pub type ReadFile<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
 
 impl BrokerSettings {
     /// Applies environment variables that begin with `AILURUS_`: `AILURUS_NUM_PARTITIONS` sets
@@ -47,7 +38,7 @@ impl BrokerSettings {
             let Some(name) = upper.strip_prefix(PREFIX).and_then(|rest| setting_name(rest, &value)) else { continue };
             let is_ours = variable.starts_with(PREFIX);
             let applied = match row_of(&name) {
-                _ if is_ours => self.apply(SettingSyntax::Environment, &name, &value),
+                _ if is_ours => self.apply(SettingSyntax::Environment, &name, &value, &variable),
                 Some(_) => Err(StartupError::unsupported(&name, &format!("write {PREFIX} in upper case"))),
                 None => continue,
             };
@@ -60,41 +51,48 @@ impl BrokerSettings {
         StartupError::all(errors).map(|()| ignored)
     }
 
+    /// Applies and removes the variables that name a file with a value, such as
+    /// `AILURUS_SASL_BOOTSTRAP_PASSWORD_FILE`. White space at the ends of the file is left out.
+    ///
+    /// # Errors
+    /// A file cannot be read or has a wrong value, or the variable without `_FILE` is set too.
+    pub fn load_value_files(
+        &mut self,
+        variables: &mut Vec<(String, String)>,
+        read: ReadFile<'_>,
+    ) -> Result<(), StartupError> {
+        let setting_of = |variable: &str| {
+            let name = setting_name(variable.strip_prefix(PREFIX)?.strip_suffix(FILE_SUFFIX)?, "")?;
+            (row_of(&name).is_some() && row_of(&format!("{name}.file")).is_none()).then_some(name)
+        };
+        let files: Vec<_> = variables.extract_if(.., |(variable, _)| setting_of(variable).is_some()).collect();
+        for (variable, path) in files.iter().filter(|(_, path)| !path.is_empty()) {
+            let name = setting_of(variable).expect("the variable was chosen by its setting");
+            let plain = variable.strip_suffix(FILE_SUFFIX);
+            if let Some((other, _)) = variables.iter().find(|(other, _)| Some(&other[..]) == plain) {
+                return Err(StartupError::unsupported(variable, &format!("{other} is set too; remove one of them")));
+            }
+            let bytes = read(path).map_err(|reason| StartupError::unsupported(variable, &reason))?;
+            let value = text::decode(&bytes).map_err(|error| StartupError::not_text(path, error).at(variable))?;
+            self.apply(SettingSyntax::Environment, &name, &value, variable).map_err(|error| error.at(variable))?;
+        }
+        Ok(())
+    }
+
     /// Gives the overrides from the environment the names that they have in a file. A variable
     /// cannot tell `.` from `_` and `-`, so this needs the listeners of all layers.
     pub fn respell_overrides(&mut self) {
         let config = self.config();
         let listeners = || config.listeners.iter().map(|it| &it.listener).chain(&config.controller_listener_names);
-        for name in self.layer(Layer::Environment).clone().keys() {
-            if let Some(spelled) = Override::parse(name).and_then(|it| listeners().find_map(|one| it.spelled_for(one)))
-            {
-                self.rename(Layer::Environment, name, spelled);
+        let spelled = |name: &str| Override::parse(name).and_then(|it| listeners().find_map(|one| it.spelled_for(one)));
+        for layer in [Layer::KafkaEnvironment, Layer::Environment] {
+            for name in self.layer(layer).clone().keys() {
+                if let Some(spelled) = spelled(name) {
+                    self.rename(layer, name, spelled);
+                }
             }
         }
     }
-}
-
-/// Returns the warning about the variables that would configure a broker in an image of Kafka, if
-/// there are any. It contains no values.
-pub fn kafka_variables_warning(variables: &[(String, String)]) -> Option<String> {
-    let describe = |(variable, value): &(String, String)| {
-        let rest = KAFKA_PREFIXES.iter().find_map(|prefix| variable.strip_prefix(prefix))?;
-        let (name, ours) = (setting_name(rest, value)?, format!("{PREFIX}{rest}"));
-        let is_of_kafka = unknown_names::is_without_effect(&name)
-            || unknown_names::needs_java(&name)
-            || unknown_names::is_of_security(&name) && !OF_CLIENTS.contains(&&name[..]);
-        let advice = match row_of(&name) {
-            _ if variables.iter().any(|(other, _)| *other == ours) => return None,
-            Some(_) => format!("write {ours}"),
-            None if is_of_kafka => "Ailurus has no such setting".to_owned(),
-            None => return None,
-        };
-        Some(format!("{variable} ({advice})").escape_default().to_string())
-    };
-    let mut found: Vec<String> = variables.iter().filter_map(describe).collect();
-    found.sort();
-    let warning = "variables that begin with KAFKA_ are not read, so these have no effect";
-    (!found.is_empty()).then(|| format!("{warning}: {}", found.join(", ")))
 }
 
 /// Returns the setting that a variable without its prefix names. Returns `None` for a variable that
@@ -106,7 +104,7 @@ fn setting_name(variable: &str, value: &str) -> Option<String> {
 
 /// Returns whether Kubernetes, or a link of Docker, sets this variable for a service. The names of
 /// the service and of its ports are part of it, and may be words like `sasl`.
-fn describes_service(name: &str, value: &str) -> bool {
+pub(super) fn describes_service(name: &str, value: &str) -> bool {
     let words: Vec<&str> = name.split('.').collect();
     let is_transport = |word: &str| ["tcp", "udp", "sctp"].contains(&word);
     let is_url = value.split_once("://").is_some_and(|(scheme, _)| is_transport(scheme));

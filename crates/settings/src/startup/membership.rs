@@ -49,7 +49,7 @@ impl BrokerSettings {
     }
 
     /// Returns whether a controller, written as `ID@HOST:PORT` or `HOST:PORT`, is this node.
-    fn is_this_node(&self, config: &BrokerConfig, controller: &str) -> bool {
+    pub(super) fn is_this_node(&self, config: &BrokerConfig, controller: &str) -> bool {
         // Flags may have replaced the id and the listeners to which the file refers.
         let all = |names: [&'static str; 2]| {
             Layer::WRITTEN.into_iter().flat_map(move |layer| names.map(|name| self.layer(layer).get(name))).flatten()
@@ -73,6 +73,6 @@ impl BrokerSettings {
     }
 }
 
-fn is_loopback(host: &str) -> bool {
+pub(super) fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }

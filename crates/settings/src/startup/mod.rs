@@ -6,18 +6,22 @@
 //! be open.
 //!
 //! - `environment` and `toml_file`: the forms that need more than a few lines.
+//! - `kafka`: the variables of Kafka's container images.
 //! - `membership`: recognizing the settings of a member of a Kafka cluster.
+//! - `origins`: where each value came from.
 //! - `warnings`: the settings that do not do what they seem to say.
 
 mod environment;
 pub(crate) mod error;
+mod kafka;
 mod membership;
+pub(crate) mod origins;
 mod pair;
 mod toml_file;
 pub(crate) mod unknown_names;
 mod warnings;
 
-pub use environment::kafka_variables_warning;
+pub use environment::ReadFile;
 
 use self::pair::SettingSyntax;
 use crate::resources::{group, listeners};
@@ -27,7 +31,7 @@ impl BrokerSettings {
     /// Applies a `NAME=VALUE` argument of `--set`.
     pub fn set_pair(&mut self, pair: &str) -> Result<(), StartupError> {
         let (name, value) = pair.split_once('=').ok_or_else(|| StartupError::NotAPair(pair.to_owned()))?;
-        self.apply(SettingSyntax::Flag, name.trim(), value)
+        self.apply(SettingSyntax::Flag, name.trim(), value, "--set")
     }
 
     /// Applies a configuration file of Apache Kafka. `file` is the name of the file for error
@@ -38,8 +42,9 @@ impl BrokerSettings {
     pub fn load_properties(&mut self, file: &str, bytes: &[u8]) -> Result<(), StartupError> {
         let mut errors = Vec::new();
         for property in parse_properties(file, bytes)? {
-            let applied = self.apply(SettingSyntax::Properties, &property.name, &property.value);
-            errors.extend(applied.err().map(|error| error.at(format!("{file}:{}", property.line))));
+            let place = format!("{file}:{}", property.line);
+            let applied = self.apply(SettingSyntax::Properties, &property.name, &property.value, &place);
+            errors.extend(applied.err().map(|error| error.at(place)));
         }
         StartupError::all(errors)
     }

@@ -14,6 +14,7 @@ pub(super) const CONTROLLERS: &str = "controller.quorum.bootstrap.servers";
 pub(super) enum SettingSyntax {
     Toml,
     Properties,
+    KafkaEnvironment,
     Environment,
     Flag,
 }
@@ -22,6 +23,7 @@ impl SettingSyntax {
     fn layer(self) -> Layer {
         match self {
             SettingSyntax::Toml | SettingSyntax::Properties => Layer::File,
+            SettingSyntax::KafkaEnvironment => Layer::KafkaEnvironment,
             SettingSyntax::Environment => Layer::Environment,
             SettingSyntax::Flag => Layer::Flags,
         }
@@ -29,8 +31,15 @@ impl SettingSyntax {
 }
 
 impl BrokerSettings {
-    /// Sets a setting, or notes one of Kafka's settings that this broker does not have.
-    pub(super) fn apply(&mut self, form: SettingSyntax, name: &str, value: &str) -> Result<(), StartupError> {
+    /// Sets a setting, or notes one of Kafka's settings that this broker does not have. `origin` is
+    /// the line, variable or flag that has the pair.
+    pub(super) fn apply(
+        &mut self,
+        form: SettingSyntax,
+        name: &str,
+        value: &str,
+        origin: &str,
+    ) -> Result<(), StartupError> {
         let value = value.trim();
         if let Some(reason) = refusal(form, name, value) {
             return Err(StartupError::unsupported(name, reason));
@@ -39,7 +48,7 @@ impl BrokerSettings {
             return self.apply_foreign(form, name, value);
         }
         let earlier = self.layer(Layer::File).get(name).cloned();
-        self.set(form.layer(), name, value)?;
+        self.set_from(form.layer(), name, value, origin)?;
         if earlier.is_some() && earlier.as_ref() != self.layer(Layer::File).get(name) {
             let name = name.escape_default();
             self.remarks.push(format!("{name} is in the file more than once; only the last value has an effect"));

@@ -23,10 +23,10 @@ impl BrokerSettings {
         flatten("", table.get_ref(), &mut found);
         found.sort_by_key(|(_, value)| value.span().start);
         for (name, value) in found {
-            let line = line_of(&text, value.span().start);
+            let place = format!("{file}:{}", line_of(&text, value.span().start));
             text_of(&name, value, &text)
-                .and_then(|text| self.apply(SettingSyntax::Toml, &name, &text))
-                .map_err(|error| error.at(format!("{file}:{line}")))?;
+                .and_then(|text| self.apply(SettingSyntax::Toml, &name, &text, &place))
+                .map_err(|error| error.at(place))?;
         }
         Ok(())
     }

@@ -28,7 +28,7 @@ settings! {
     replica_selector_class: Option<String> = "replica.selector.class" { valid: OneOf(&["org.apache.kafka.common.replica.RackAwareReplicaSelector"]), example: "org.apache.kafka.common.replica.RackAwareReplicaSelector" }
     "Names and addresses of the listeners for Kafka clients. An empty host means all addresses, IPv4 and IPv6. Port 0 selects a free port."
     listeners: Vec<Endpoint> = "listeners" { default: Some("PLAINTEXT://:9092"), valid: Listeners, example: "PLAINTEXT://0.0.0.0:9092" }
-    "Addresses to which clients connect, by listener. A client is told the addresses of the listener through which it came. A listener without an entry is advertised with its address in `listeners`."
+    "Addresses to which clients connect, by listener. A client is told the addresses of the listener through which it came. A listener without an entry is advertised with its address in `listeners`, and an entry without a host with that host."
     advertised_listeners: Vec<Endpoint> = "advertised.listeners" { valid: Listeners, example: "PLAINTEXT://broker-1.example.net:9092" }
     "The security protocol of each listener: `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. A listener that is named after its protocol needs no entry."
     listener_security_protocol_map: Vec<String> = "listener.security.protocol.map" { default: Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), example: "INTERNAL:PLAINTEXT,EXTERNAL:SASL_SSL" }
@@ -40,13 +40,15 @@ settings! {
     security_inter_broker_protocol: String = "security.inter.broker.protocol" { default: Some("PLAINTEXT"), valid: OneOfAnyCase(&["plaintext", "ssl", "sasl_plaintext", "sasl_ssl"]), example: "SSL" }
     "Address on which the broker serves metrics and health checks over HTTP. If empty, they are not served."
     admin_listener: Option<String> = "admin.listener" { default: Some("127.0.0.1:9644"), example: "0.0.0.0:9644" }
-    "The addresses from which the admin listener serves requests without credentials. The probes `/livez` and `/healthz` never need any."
+    "The addresses from which the admin listener serves requests without credentials. The probes `/livez`, `/readyz` and `/healthz` never need any."
     admin_anonymous_access: String = "admin.anonymous.access" { default: Some("loopback"), valid: OneOf(&["none", "loopback", "all"]), example: "all" }
     "Whether the admin listener uses TLS, with the settings `ssl.*`. The prefix `listener.name.admin.` overrides them."
     admin_tls_enable: bool = "admin.tls.enable" { default: Some("false"), example: "true" }
     "The data directory. There is only one; to use several disks, join them in one file system."
     log_dirs: Vec<String> = "log.dirs" { default: Some("ailurus-data"), valid: NotEmpty, synonyms: &[("log.dir", 1)], example: "/var/lib/ailurus" }
 
+    "The id that a new cluster gets. If unset, a random one. A cluster keeps its id, so another value only causes a warning."
+    cluster_id: Option<String> = "cluster.id" { valid: ClusterId, example: "MkU3OEVBNTcwNTJENDM2Qk" }
     "Address on which the broker listens for other brokers. Unless `cluster.ssl.mode` is `require`, they are not authenticated, so only brokers must be able to reach it. If unset, the loopback address with the port of `listeners` minus 2000, which is 7092 by default, or with any free port if that one is not available. A single broker that has an authorizer, or TLS or SASL on all listeners, does not open that default port unless `cluster.ssl.mode` is `require`."
     cluster_listener: Option<String> = "cluster.listener" { example: "10.0.0.1:7092" }
     "Address to which other brokers connect. If unset, the address in `cluster.listener`."
@@ -78,6 +80,8 @@ settings! {
     sasl_bootstrap_user: Option<String> = "sasl.bootstrap.user" { example: "admin" }
     "Password of `sasl.bootstrap.user`."
     sasl_bootstrap_password: Option<Secret> = "sasl.bootstrap.password" { example: "change-me" }
+    "Users that are created like `sasl.bootstrap.user`, and together with it. Each line has the form `NAME=PASSWORD`."
+    sasl_bootstrap_users: Option<Secret> = "sasl.bootstrap.users" { example: "billing=change-me" }
     "Maximum size of a request with a bearer token before authentication. All other requests before authentication have at most 16 KiB."
     sasl_server_max_receive_size: i32 = "sasl.server.max.receive.size" { unit: Bytes, default: Some("524288"), valid: Between(1, 1 << 20), example: "65536" }
     "Time within which a client must authenticate again on its connection (KIP-368). 0 means never. The expiry of a bearer token ends a session in any case."

@@ -1,0 +1,172 @@
+//! Reads the environment of Kafka's container images: those of Apache, Confluent and Bitnami.
+//!
+//! This runs after the file, `AILURUS_*` and the flags were applied, because the meaning of some
+//! variables depends on the listeners. The values still rank by their layer.
+//!
+//! The prefix `KAFKA_` is shared with clients and tools. So a variable that names no setting of a
+//! broker is skipped, but one that asks for protection is applied or stops the start.
+//!
+//! - `variables`: what a variable's name means.
+//! - `tls`, `users`: the images' own variables for certificates and for users.
+//! - `quorum`: turns the controller quorum into seeds.
+
+mod quorum;
+mod tls;
+mod users;
+mod variables;
+
+use std::collections::BTreeMap;
+
+use self::variables::Meaning;
+use super::environment::ReadFile;
+use super::pair::SettingSyntax;
+use crate::files::text;
+use crate::resources::broker::chain;
+use crate::resources::overrides::row_of;
+use crate::schema::setting::Setting;
+use crate::{BrokerSettings, Endpoint, Layer, StartupError, registry};
+
+/// The variables of a process, and access to the files that they name.
+struct KafkaEnvironment<'a> {
+    variables: BTreeMap<&'a str, &'a str>,
+    read: ReadFile<'a>,
+}
+
+impl KafkaEnvironment<'_> {
+    /// Returns the value of a variable. As in the images, an empty one counts as unset.
+    fn get(&self, variable: &str) -> Option<&str> {
+        self.variables.get(variable).map(|value| value.trim()).filter(|value| !value.is_empty())
+    }
+
+    /// Like [`Self::get`], but the file that `VARIABLE_FILE` names takes precedence.
+    fn get_or_read(&self, variable: &str) -> Result<Option<String>, StartupError> {
+        let of_file = format!("{variable}_FILE");
+        match self.get(&of_file) {
+            Some(path) => self.text_of(&of_file, path).map(Some),
+            None => Ok(self.get(variable).map(str::to_owned)),
+        }
+    }
+
+    /// Returns the text of a file that `variable` names, without white space at its ends.
+    fn text_of(&self, variable: &str, path: &str) -> Result<String, StartupError> {
+        let bytes = (self.read)(path).map_err(|reason| StartupError::unsupported(variable, &reason))?;
+        let text = text::decode(&bytes).map_err(|error| StartupError::not_text(path, error).at(variable))?;
+        Ok(text.trim().to_owned())
+    }
+
+    /// Returns whether the variables are written for Bitnami's image.
+    fn is_for_bitnami(&self) -> bool {
+        self.variables.keys().any(|variable| variable.starts_with("KAFKA_CFG_"))
+    }
+}
+
+impl BrokerSettings {
+    /// Applies the variables of Kafka's images. Call it after all other sources.
+    ///
+    /// # Errors
+    /// All variables whose setting does not accept the value, and all that are unsafe to ignore.
+    pub fn load_kafka_environment(
+        &mut self,
+        variables: &[(String, String)],
+        read: ReadFile<'_>,
+    ) -> Result<(), StartupError> {
+        let variables = variables.iter().map(|(variable, value)| (&variable[..], &value[..])).collect();
+        let environment = KafkaEnvironment { variables, read };
+        let named = self.apply_named(&environment)?;
+        self.adopt_cluster_id(&environment)?;
+        self.derive_listeners()?;
+        self.adopt_certificates(&environment)?;
+        self.adopt_users(&environment)?;
+        self.adopt_quorum(&named)
+    }
+
+    /// Applies the variables that name a setting. Returns those that [`quorum`] reads.
+    fn apply_named<'a>(&mut self, environment: &KafkaEnvironment<'a>) -> Result<quorum::Named<'a>, StartupError> {
+        let (mut of_java, mut unknown, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+        let mut named = quorum::Named::new();
+        // Bitnami's own prefix comes last, and so takes precedence.
+        let (of_bitnami, others): (Vec<_>, Vec<_>) =
+            environment.variables.iter().partition(|(variable, _)| variable.starts_with("KAFKA_CFG_"));
+        for (&variable, &value) in others.into_iter().chain(of_bitnami) {
+            match variables::meaning(variable, value) {
+                Meaning::Other => {}
+                Meaning::Java => of_java.push(variable),
+                Meaning::Unknown => unknown.push(variable),
+                Meaning::Command => errors.push(StartupError::unsupported(
+                    variable,
+                    "Ailurus runs no shell commands; set the variable without _COMMAND",
+                )),
+                Meaning::Setting(name) if quorum::READS.contains(&&name[..]) => {
+                    named.extend((!value.trim().is_empty()).then_some((name, (variable, value.trim()))));
+                }
+                Meaning::Setting(name) => errors.extend(self.apply_variable(variable, &name, value).err()),
+            }
+        }
+        let remarks = [
+            (of_java, "Ailurus does not run on a JVM, so these variables are ignored"),
+            (unknown, "these variables name no setting of Ailurus, and are ignored"),
+        ];
+        for (variables, remark) in remarks.into_iter().filter(|(variables, _)| !variables.is_empty()) {
+            self.remarks.push(format!("{remark}: {}", variables.join(", ").escape_default()));
+        }
+        StartupError::all(errors).map(|()| named)
+    }
+
+    fn apply_variable(&mut self, variable: &str, name: &str, value: &str) -> Result<(), StartupError> {
+        let (row, value) = (row_of(name), variables::unescaped(name, value));
+        let is_unset = value.trim().is_empty() && row.is_none_or(|row| row.check_human("").is_err());
+        let is_overruled = row.is_some_and(|row| self.has_other_name_above(row));
+        if is_unset || is_overruled {
+            return Ok(());
+        }
+        match self.apply(SettingSyntax::KafkaEnvironment, name, &value, variable) {
+            // The value would have no effect, and the user may have replaced it for that reason.
+            Err(_) if self.is_set_above(name) => Ok(()),
+            applied => applied.map_err(|error| error.at(variable.escape_default().to_string())),
+        }
+    }
+
+    /// Returns whether `AILURUS_*` or a flag sets a synonym of `row`, such as `log.retention.hours`
+    /// for `log.retention.ms`. Among synonyms the name decides and not the layer.
+    fn has_other_name_above(&self, row: &'static Setting) -> bool {
+        let groups = registry::broker_settings().map(chain);
+        let mut names = groups.filter(|group| group.iter().any(|(it, _)| it.name == row.name)).flatten();
+        names.any(|(other, _)| other.name != row.name && self.is_set_above(other.name))
+    }
+
+    fn is_set_above(&self, name: &str) -> bool {
+        [Layer::Environment, Layer::Flags].into_iter().any(|layer| self.layer(layer).contains_key(name))
+    }
+
+    /// Sets a setting that follows from the variable `origin`, unless it is set already.
+    fn derive(&mut self, name: &str, value: &str, origin: &str) -> Result<(), StartupError> {
+        if self.is_written(name) {
+            return Ok(());
+        }
+        self.set_from(Layer::KafkaEnvironment, name, value, origin).map_err(|error| error.at(origin))
+    }
+
+    fn adopt_cluster_id(&mut self, environment: &KafkaEnvironment<'_>) -> Result<(), StartupError> {
+        for variable in ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"] {
+            match environment.get_or_read(variable)? {
+                Some(id) if ailurus_model::is_cluster_id(&id) => self.derive("cluster.id", &id, variable)?,
+                // Other programs use the name CLUSTER_ID, too.
+                Some(_) => {
+                    self.remarks.push(format!("{variable} is ignored, because it is not 22 letters, digits, - or _"));
+                }
+                None => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Without `KAFKA_LISTENERS`, the images listen on the advertised ports of all addresses.
+    fn derive_listeners(&mut self) -> Result<(), StartupError> {
+        let Some(origin) = self.origin(Layer::KafkaEnvironment, "advertised.listeners").map(str::to_owned) else {
+            return Ok(());
+        };
+        let everywhere = |endpoint: Endpoint| Endpoint { host: String::new(), ..endpoint }.to_string();
+        let listeners: Vec<String> = self.config().advertised_listeners.into_iter().map(everywhere).collect();
+        if listeners.is_empty() { Ok(()) } else { self.derive("listeners", &listeners.join(","), &origin) }
+    }
+}

@@ -1,0 +1,62 @@
+//! Tells for each setting of a start which value applies, and where that value came from.
+
+use std::collections::BTreeSet;
+
+use crate::resources::broker::chain;
+use crate::resources::overrides::row_of;
+use crate::{BrokerSettings, Layer, registry};
+
+/// A place that has a value for a setting.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Origin {
+    /// The layer. `None` for the built-in default.
+    pub layer: Option<Layer>,
+    /// The line, variable or flag, if that was recorded.
+    pub place: Option<String>,
+    /// The name by which the value was set. It may be a synonym of the setting.
+    pub name: String,
+    /// The value in the units of `name`. `None` if it is secret.
+    pub value: Option<String>,
+}
+
+/// A setting with all values that were given for it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StartupValue {
+    /// The name of the setting.
+    pub name: String,
+    /// The places in the order of precedence, so the first one applies. It is not empty.
+    pub origins: Vec<Origin>,
+}
+
+impl BrokerSettings {
+    /// Returns the settings that some layer sets, by name. `with_defaults` adds those that only
+    /// have a default.
+    pub fn startup_values(&self, with_defaults: bool) -> Vec<StartupValue> {
+        let defaults = registry::broker_settings().filter(|row| with_defaults && row.default.is_some());
+        let names: BTreeSet<&str> = self.fixed_names().chain(defaults.map(|row| row.name)).collect();
+        names.into_iter().map(|name| StartupValue { name: name.to_owned(), origins: self.origins_of(name) }).collect()
+    }
+
+    fn origins_of(&self, name: &str) -> Vec<Origin> {
+        let row = row_of(name).expect("the names are those of rows");
+        let shown = |value: &str| (!row.is_sensitive()).then(|| value.to_owned());
+        // An alias lists the setting for which it stands, but is shown with its own value.
+        let synonyms = chain(row).into_iter().skip(1).map(|(row, _)| row.name).filter(|_| row.name == name);
+        let mut origins = Vec::new();
+        for name in std::iter::once(name).chain(synonyms) {
+            for layer in Layer::WRITTEN.into_iter().rev().chain([Layer::Profile]) {
+                let Some(value) = self.layer(layer).get(name) else { continue };
+                let place = self.origin(layer, name).map(str::to_owned);
+                origins.push(Origin { layer: Some(layer), place, name: name.to_owned(), value: shown(value) });
+            }
+        }
+        let default = row.default.filter(|_| origins.is_empty());
+        origins.extend(default.map(|value| Origin {
+            layer: None,
+            place: None,
+            name: name.to_owned(),
+            value: shown(value),
+        }));
+        origins
+    }
+}

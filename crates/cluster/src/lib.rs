@@ -39,7 +39,7 @@ pub use ailurus_replica::ReplicationConfig;
 pub use ailurus_rpc::Protection;
 pub use metadata::release::Release;
 pub use node::identity::Identity;
-pub use node::options::{ClusterOptions, Peering, RETRY_PAUSE, Rescue};
+pub use node::options::{ClusterOptions, Peering, RETRY_PAUSE, Rescue, WaitObserver};
 pub use peers::invitations::INVITATION_TIME_MAX;
 pub use peers::messages::ReplicaPosition;
 pub use peers::transport::replication_bytes;

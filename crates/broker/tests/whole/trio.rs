@@ -73,6 +73,7 @@ pub(super) fn peering(id: i32, seeds: &[i32]) -> Peering {
         protection: Default::default(),
         invitation_wait: INVITATION_TIME_MAX,
         retry_pause: ailurus_cluster::RETRY_PAUSE,
+        on_wait: Default::default(),
         rescue: Rescue::No,
     }
 }

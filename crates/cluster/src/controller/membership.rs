@@ -96,9 +96,13 @@ pub(crate) fn register(
     Ok(vec![registered(broker, replica)])
 }
 
+/// The end of [`decommissioned`]. Brokers send refusals as text, and recognize this one by it.
+pub(crate) const DECOMMISSIONED: &str =
+    "was decommissioned: to add this machine again, start it with an empty data directory";
+
 /// Returns the message for a broker that has left the cluster.
 pub(crate) fn decommissioned(broker: NodeId) -> String {
-    format!("broker {broker} was decommissioned: to add this machine again, start it with an empty data directory")
+    format!("broker {broker} {DECOMMISSIONED}")
 }
 
 /// Returns the message for a broker that starts with a data directory that was replaced.

@@ -58,7 +58,11 @@ impl Bootstrap<'_> {
         };
         let (is_new, is_complete) =
             (stored.is_none(), stored.as_ref().is_some_and(|stored| stored.directory.is_some()));
-        let stored = stored.unwrap_or_else(|| PartialIdentity::invent(self.wanted()));
+        let wanted_cluster = self.wanted_cluster();
+        let stored = stored.unwrap_or_else(|| PartialIdentity::invent(self.wanted(), wanted_cluster.as_deref()));
+        if let Some(wanted) = wanted_cluster.filter(|wanted| *wanted != stored.cluster_id) {
+            tracing::warn!(wanted, kept = stored.cluster_id, "cluster.id has no effect, because the cluster has an id");
+        }
         let log = controller_log(&stores, stored.controller_replica, is_new).await?;
         // Logs why the controller's log cannot be read. Other offline logs are reported later, when
         // the names of their topics are known.
@@ -99,6 +103,11 @@ impl Bootstrap<'_> {
     /// Returns the broker id in the settings, if there is one.
     fn wanted(&self) -> Option<NodeId> {
         Some(NodeId(self.options.settings.config().node_id)).filter(|id| id.0 >= 0)
+    }
+
+    /// Returns the cluster id in the settings, if there is one.
+    fn wanted_cluster(&self) -> Option<String> {
+        self.options.settings.config().cluster_id
     }
 
     fn seeds(&self) -> &[Address] {
@@ -171,7 +180,8 @@ impl Bootstrap<'_> {
         };
         let address = self.transport.address.clone().expect("a broker with seeds listens for other brokers");
         let candidate = Candidate { wanted: self.wanted(), directory, address };
-        let identity = joining::found_or_join(&self.transport.gateway, candidate, &seeds).await?;
+        let identity =
+            joining::found_or_join(&self.transport.gateway, candidate, &seeds, self.wanted_cluster()).await?;
         controller_log(stores, identity.controller_replica, true).await?;
         stores.storage().flush_all().await;
         identity.keep(dir).await?;

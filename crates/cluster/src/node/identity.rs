@@ -7,7 +7,7 @@
 
 use std::path::Path;
 
-use ailurus_model::{DirectoryId, Format, NodeId, ReplicaId, Voter};
+use ailurus_model::{DirectoryId, Format, NodeId, ReplicaId, Voter, is_cluster_id};
 use ailurus_rt as rt;
 
 use crate::metadata::brokers::{Founder, KnownBroker};
@@ -103,9 +103,9 @@ impl PartialIdentity {
         }
     }
 
-    /// Creates a new identity, with a random cluster id.
-    pub(crate) fn invent(wanted: Option<NodeId>) -> Self {
-        let (cluster_id, node) = (new_cluster_id(), wanted.unwrap_or(FIRST_NODE));
+    /// Creates the identity of the first broker of a new cluster.
+    pub(crate) fn invent(wanted: Option<NodeId>, cluster_id: Option<&str>) -> Self {
+        let (cluster_id, node) = (new_cluster_id(cluster_id), wanted.unwrap_or(FIRST_NODE));
         PartialIdentity {
             cluster_id,
             node,
@@ -153,9 +153,9 @@ impl Identity {
     }
 }
 
-/// Returns a random cluster id.
-pub(crate) fn new_cluster_id() -> String {
-    ailurus_model::TopicId(rt::random_u128()).to_string()
+/// Returns the id of a new cluster: the `wanted` one, or a random one.
+pub(crate) fn new_cluster_id(wanted: Option<&str>) -> String {
+    wanted.map_or_else(|| ailurus_model::TopicId(rt::random_u128()).to_string(), str::to_owned)
 }
 
 /// Returns the directory id of an earlier start that ended before it had an identity.
@@ -243,10 +243,6 @@ fn parse(text: &str) -> Result<PartialIdentity, IdentityError> {
     let node = number("node.id")?;
     let node = i32::try_from(node).map_err(|_| damaged(format!("node.id {node} is above {}", i32::MAX)))?;
     Ok(PartialIdentity { cluster_id, node: NodeId(node), directory, controller_replica, founders })
-}
-
-fn is_cluster_id(text: &str) -> bool {
-    text.len() == 22 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The options with which the cluster service of a broker starts.
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,10 +53,37 @@ pub struct Peering {
     pub invitation_wait: Duration,
     /// The pause between two attempts of a start to reach other brokers.
     pub retry_pause: Duration,
+    /// Is told what a start waits for.
+    pub on_wait: WaitObserver,
     /// The timeouts and limits of replication.
     pub replication: ailurus_replica::ReplicationConfig,
     /// Whether the cluster is to continue with the data of this broker alone.
     pub rescue: Rescue,
+}
+
+/// A function that is given the reason each time that a start waits for other brokers.
+#[derive(Clone, Default)]
+pub struct WaitObserver(Option<Arc<ObserveWait>>);
+
+type ObserveWait = dyn Fn(&str) + Send + Sync;
+
+impl WaitObserver {
+    /// Wraps a function, which must not block.
+    pub fn new(observe: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        WaitObserver(Some(Arc::new(observe)))
+    }
+
+    pub(crate) fn tell(&self, reason: &str) {
+        if let Some(observe) = &self.0 {
+            observe(reason);
+        }
+    }
+}
+
+impl fmt::Debug for WaitObserver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("WaitObserver")
+    }
 }
 
 /// The repair of a cluster whose other brokers have lost their data for good.

@@ -27,7 +27,7 @@ pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<ProbeRes
     let mut candidates: Vec<(u64, &Candidate)> = Vec::new();
     for (seed, answer) in seeds.iter().zip(answers) {
         match answer {
-            Err(problem) => return FoundingDecision::Wait(format!("the seed {seed} does not answer: {problem}")),
+            Err(_) => return FoundingDecision::Wait(missing(seeds, answers)),
             Ok(ProbeResponse { standing: Standing::Member(_), .. }) => {
                 let hint = "if the data of its voters is lost for good, see `ailurus start --rescue`";
                 return FoundingDecision::Wait(format!("the cluster of the seed {seed} has no controller; {hint}"));
@@ -53,6 +53,15 @@ pub(super) fn decide(process: u64, seeds: &[Address], answers: &[Result<ProbeRes
         true => FoundingDecision::Found(founders(candidates.into_iter().map(|(_, candidate)| candidate).collect())),
         false => FoundingDecision::Wait(format!("the seed {} has not founded the cluster yet", seeds[0])),
     }
+}
+
+/// Returns the sentence that names each seed that does not answer.
+fn missing(seeds: &[Address], answers: &[Result<ProbeResponse, String>]) -> String {
+    let silent = |(seed, answer): (_, &Result<_, String>)| {
+        answer.as_ref().err().map(|problem| format!("the seed {seed} does not answer: {problem}"))
+    };
+    let silent: Vec<String> = seeds.iter().zip(answers).filter_map(silent).collect();
+    format!("{}; a new cluster is founded when all {} seeds run", silent.join("; "), seeds.len())
 }
 
 /// Returns why two candidates cannot be in one cluster.
@@ -111,6 +120,15 @@ mod tests {
         );
         answers[2] = Err("refused".into());
         assert!(matches!(decide(0, &seeds(), &answers), FoundingDecision::Wait(_)));
+    }
+
+    #[test]
+    fn each_missing_seed_is_named() {
+        let mut answers = answers([None; 3]);
+        (answers[1], answers[2]) = (Err("refused".into()), Err("unknown host".into()));
+        let reason = "the seed h:1 does not answer: refused; the seed h:2 does not answer: unknown host; a new cluster \
+                      is founded when all 3 seeds run";
+        assert_eq!(decide(0, &seeds(), &answers), FoundingDecision::Wait(reason.into()));
     }
 
     #[test]

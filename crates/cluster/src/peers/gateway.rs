@@ -22,6 +22,7 @@ use crate::controller::membership;
 use crate::controller::{Controller, Unavailable};
 use crate::metadata::brokers::{Address, Candidate};
 use crate::node::identity::Identity;
+use crate::node::options::{Peering, RETRY_PAUSE, WaitObserver};
 use crate::shard::view::View;
 
 /// Time limit for a command, which includes the election of a new controller.
@@ -44,6 +45,7 @@ pub(crate) struct Gateway {
     pub(crate) addresses: Rc<Addresses>,
     /// The pause between two attempts of a start.
     pub(crate) retry_pause: Duration,
+    pub(crate) on_wait: WaitObserver,
     /// The highest format level of this broker.
     level_max: FormatLevel,
     /// Opens connections without an identity, which any broker accepts, even this one.
@@ -77,11 +79,12 @@ pub(crate) struct Services {
 impl Gateway {
     /// Creates the gateway, and lets it serve the requests that arrive on this shard. `config` is
     /// for the connections that it opens itself.
-    pub(crate) fn start(rpcs: Sharded<Rpc>, config: rpc::RpcConfig, retry_pause: Duration) -> Rc<Gateway> {
+    pub(crate) fn start(rpcs: Sharded<Rpc>, config: rpc::RpcConfig, peering: Option<&Peering>) -> Rc<Gateway> {
         let gateway = Rc::new(Gateway {
             process: rt::random_u64(),
             addresses: Rc::new(Addresses::new(rpcs)),
-            retry_pause,
+            retry_pause: peering.map_or(RETRY_PAUSE, |peering| peering.retry_pause),
+            on_wait: peering.map(|peering| peering.on_wait.clone()).unwrap_or_default(),
             level_max: config.level_max,
             visitor: Rpc::new(config, anonymous()),
             stage: RefCell::new(Stage::Closed),

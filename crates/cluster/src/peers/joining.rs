@@ -16,8 +16,10 @@ use super::founding::{self, FoundingDecision};
 use super::gateway::{Gateway, PROBE_TIME_MAX, Services, Stage, send_command};
 use super::messages::{MemberBroker, PeerRequest, ProbeResponse, Standing, SubmitOutcome, call};
 use crate::controller::command::{Command, Reply};
+use crate::controller::membership;
 use crate::metadata::brokers::{Address, Candidate, Founder};
 use crate::node::identity::{Identity, new_cluster_id};
+use crate::node::options::WaitObserver;
 
 /// The time after which a start first logs what it waits for, and the interval afterwards.
 const LOG_AFTER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(15));
@@ -27,11 +29,19 @@ const LOG_AFTER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_
 #[error("{0}")]
 pub struct JoinRefused(pub String);
 
+impl JoinRefused {
+    /// Returns whether the broker is refused because it was decommissioned.
+    pub fn is_for_decommission(&self) -> bool {
+        self.0.ends_with(membership::DECOMMISSIONED)
+    }
+}
+
 /// Probes some addresses again and again, until this value is dropped.
 pub(crate) struct Contacts {
     contacts: BTreeMap<Address, (Rc<Contact>, rt::Task<()>)>,
     log_at: rt::Instant,
     retry_pause: Duration,
+    on_wait: WaitObserver,
 }
 
 struct Contact {
@@ -60,6 +70,7 @@ impl Contacts {
             contacts: addresses.into_iter().map(start).collect(),
             log_at: rt::now() + LOG_AFTER.0,
             retry_pause: gateway.retry_pause,
+            on_wait: gateway.on_wait.clone(),
         }
     }
 
@@ -82,6 +93,7 @@ impl Contacts {
 
     /// Waits before the next attempt. Logs `reason` from time to time.
     async fn pause(&mut self, reason: &str) {
+        self.on_wait.tell(reason);
         if rt::now() >= self.log_at {
             self.log_at = rt::now() + LOG_AFTER.1;
             tracing::warn!(reason, "the start waits for other brokers");
@@ -100,11 +112,13 @@ impl Contacts {
 }
 
 /// Founds a cluster with the other seeds, or joins the one that a seed belongs to. The caller must
-/// store the identity before the gateway tells it to other brokers.
+/// store the identity before the gateway tells it to other brokers. `cluster_id` is for a new
+/// cluster.
 pub(crate) async fn found_or_join(
     gateway: &Gateway,
     candidate: Candidate,
     seeds: &[Address],
+    cluster_id: Option<String>,
 ) -> Result<Identity, JoinRefused> {
     let mut contacts = Contacts::new(gateway, seeds.iter().cloned());
     let seeds: Vec<Address> = contacts.contacts.keys().cloned().collect();
@@ -119,7 +133,8 @@ pub(crate) async fn found_or_join(
                     1 => tracing::warn!("the seeds name only this broker, so it founds a cluster of its own"),
                     brokers => tracing::info!(brokers, "no seed belongs to a cluster, so the seeds found a new one"),
                 }
-                break as_founder(&new_cluster_id(), &founders, &candidate).expect("this broker is the first founder");
+                let cluster_id = new_cluster_id(cluster_id.as_deref());
+                break as_founder(&cluster_id, &founders, &candidate).expect("this broker is the first founder");
             }
             Some(FoundingDecision::Refuse(reason)) => return Err(JoinRefused(reason)),
             Some(FoundingDecision::Wait(reason)) => contacts.pause(&reason).await,

@@ -12,7 +12,7 @@ use ailurus_rt::{self as rt, Lane, Sharded};
 
 use crate::metadata::brokers::{Address, KnownBroker};
 use crate::node::identity::Identity;
-use crate::node::options::{Peering, RETRY_PAUSE};
+use crate::node::options::Peering;
 use crate::peers::addresses::{anonymous, registration};
 use crate::peers::gateway::{CONNECT_PAUSE_MAX, Gateway};
 
@@ -62,7 +62,7 @@ impl Transport {
         let (reserved, listener) = if is_reserved { (listener, None) } else { (None, listener) };
         Ok(Transport {
             rpcs,
-            gateway: Gateway::start(rpcs, of_visitor, peering.map_or(RETRY_PAUSE, |peering| peering.retry_pause)),
+            gateway: Gateway::start(rpcs, of_visitor, peering),
             address,
             replication: peering.map(|peering| peering.replication.clone()).unwrap_or_default(),
             reserved: RefCell::new(reserved),

@@ -1,5 +1,6 @@
-//! The start of SASL: checks the settings, and creates the first user.
+//! The start of SASL: checks the settings, and creates the first users.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use ailurus_rt::{self as rt, Lane};
 use ailurus_security as security;
 use ailurus_security::sasl::KeySet;
 use ailurus_security::users::{self, Credential, DecoyKey, ITERATIONS, ScramHash};
-use ailurus_settings::{BrokerConfig, BrokerSettings, Secret};
+use ailurus_settings::{BrokerConfig, BrokerSettings};
 
 use super::config::{KeyLocation, SaslConfig};
 use crate::listener::ClientListener;
@@ -21,6 +22,8 @@ use crate::shard::KafkaShard;
 /// clients and keeps trying.
 const FIRST_USER_WAIT: Duration = Duration::from_secs(5);
 const FIRST_USER_RETRY: Duration = Duration::from_secs(1);
+/// The first users are one command of the controller. Their passwords delay the first start.
+const FIRST_USERS_MAX: usize = 1000;
 
 /// Checks the settings of SASL. Key sets in files must be readable. Those on the web are not
 /// checked, because a broker must be able to start while the issuer is down.
@@ -28,7 +31,7 @@ const FIRST_USER_RETRY: Duration = Duration::from_secs(1);
 /// # Errors
 /// A message for the operator.
 pub async fn check(settings: &BrokerSettings) -> Result<(), String> {
-    first_user(&settings.config())?;
+    first_users(&settings.config())?;
     for listener in ClientListener::all(settings) {
         check_listener(&listener).await.map_err(|reason| format!("listener {}: {reason}", listener.name))?;
     }
@@ -44,16 +47,33 @@ async fn check_listener(listener: &ClientListener) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the name and the password of the first user, if the settings have them.
-fn first_user(config: &BrokerConfig) -> Result<Option<(String, Secret)>, String> {
-    match (config.sasl_bootstrap_user.clone(), config.sasl_bootstrap_password.clone()) {
-        (None, None) => Ok(None),
-        (Some(user), Some(password)) => {
-            users::check_name(&user, ailurus_cluster::name_limit(config))
-                .map_err(|reason| format!("sasl.bootstrap.user: {reason}"))?;
-            Ok(Some((user, password)))
+/// Returns the names and the passwords of the users that a new cluster gets.
+fn first_users(config: &BrokerConfig) -> Result<BTreeMap<String, String>, String> {
+    let check = |setting: &str, user: &str| {
+        users::check_name(user, ailurus_cluster::name_limit(config)).map_err(|reason| format!("{setting}: {reason}"))
+    };
+    let mut all = BTreeMap::new();
+    let lines = config.sasl_bootstrap_users.iter().flat_map(|text| text.expose().lines());
+    for (number, line) in (1..).zip(lines).filter(|(_, line)| !line.trim().is_empty()) {
+        let place = format!("sasl.bootstrap.users, line {number}");
+        let pair = line.split_once('=').filter(|(_, password)| !password.is_empty());
+        let (user, password) = pair.ok_or_else(|| format!("{place}: write NAME=PASSWORD"))?;
+        check(&place, user.trim())?;
+        if all.insert(user.trim().to_owned(), password.to_owned()).is_some() {
+            return Err(format!("{place}: an earlier line has the same name"));
         }
-        _ => Err("sasl.bootstrap.user and sasl.bootstrap.password must be set together".to_owned()),
+    }
+    match (&config.sasl_bootstrap_user, &config.sasl_bootstrap_password) {
+        (None, None) => {}
+        (Some(user), Some(password)) => {
+            check("sasl.bootstrap.user", user)?;
+            all.insert(user.clone(), password.expose().to_owned());
+        }
+        _ => return Err("sasl.bootstrap.user and sasl.bootstrap.password must be set together".to_owned()),
+    }
+    match all.len() > FIRST_USERS_MAX {
+        true => Err(format!("sasl.bootstrap.users has more than {FIRST_USERS_MAX} users; use `ailurus user create`")),
+        false => Ok(all),
     }
 }
 
@@ -65,28 +85,39 @@ pub(crate) async fn start(shard: &KafkaShard) {
     let config = |listener: &Arc<ClientListener>| SaslConfig::of(listener).expect("the settings were checked");
     let configs: Vec<_> = shard.listeners().iter().map(config).map(Arc::new).collect();
     shard.sharded().map(Lane::Kafka, move |shard: &Rc<KafkaShard>| shard.sasl().configure(&configs)).await;
-    let first = first_user(&shard.settings()).expect("the settings were checked");
-    if let Some((user, password)) = first.filter(|_| shard.cluster().state().security().users().count() == 0) {
+    let first = first_users(&shard.settings()).expect("the settings were checked");
+    if !first.is_empty() && !has_users(shard.cluster()) {
         let (cluster, (done, is_done)) = (shard.cluster().clone(), oneshot::channel::<()>());
         shard.sasl().spawn(async move {
-            create_first_user(&cluster, user, password).await;
+            create_first_users(&cluster, first).await;
             drop(done);
         });
         let _the_task_continues = rt::timeout(FIRST_USER_WAIT, is_done).await;
     }
 }
 
-async fn create_first_user(cluster: &ClusterShard, user: String, password: Secret) {
-    let salts = ScramHash::ALL.map(|hash| (hash, rt::secret_bytes::<32>()));
-    let credential =
-        move |(hash, salt): (_, [u8; 32])| Credential::of_password(hash, *ITERATIONS.start(), &salt, password.expose());
-    let set = rt::run_blocking(move || salts.map(credential).to_vec()).await;
-    let decoy_key = DecoyKey(rt::secret_bytes());
-    let command = users::UserAlteration { user: user.clone(), set, remove: Vec::new(), only_as_first: true, decoy_key };
-    loop {
-        match cluster.submit(Command::Security(vec![security::SecurityCommand::User(command.clone())])).await {
+fn has_users(cluster: &ClusterShard) -> bool {
+    cluster.state().security().users().count() > 0
+}
+
+/// Creates all users with one command, so that a crash leaves all of them or none.
+async fn create_first_users(cluster: &ClusterShard, first: BTreeMap<String, String>) {
+    let (names, mut commands) = (first.keys().cloned().collect::<Vec<_>>().join(", "), Vec::new());
+    for (user, password) in first {
+        let salts = ScramHash::ALL.map(|hash| (hash, rt::secret_bytes::<32>()));
+        let credential =
+            move |(hash, salt): (_, [u8; 32])| Credential::of_password(hash, *ITERATIONS.start(), &salt, &password);
+        let set = rt::run_blocking(move || salts.map(credential).to_vec()).await;
+        let decoy_key = DecoyKey(rt::secret_bytes());
+        // The controller decides in order, so the first user exists when it comes to the second.
+        let only_as_first = commands.is_empty();
+        let alteration = users::UserAlteration { user, set, remove: Vec::new(), only_as_first, decoy_key };
+        commands.push(security::SecurityCommand::User(alteration));
+    }
+    while !has_users(cluster) {
+        match cluster.submit(Command::Security(commands.clone())).await {
             Ok(Reply::Security(results)) if results.iter().flatten().any(|changes| !changes.is_empty()) => {
-                return tracing::info!(user, "created the first user");
+                return tracing::info!(user = names, "created the first user");
             }
             // Another broker was faster.
             Ok(Reply::Security(_)) => return,

@@ -36,6 +36,8 @@ pub enum NeededData {
     Metrics,
     /// Whether every shard responds, or the broker still starts.
     Liveness,
+    /// Whether the broker has started and is not stopping, whatever the other brokers do.
+    Readiness,
     /// Whether the broker serves clients.
     Health,
     /// Whether the broker can be restarted now.
@@ -58,8 +60,8 @@ pub enum Gathered {
     Nothing,
     /// The data for [`NeededData::Metrics`].
     Metrics(Result<Vec<Family>, String>),
-    /// The data for [`NeededData::Liveness`] and [`NeededData::Health`]: the number of shards that
-    /// responded.
+    /// The data for [`NeededData::Liveness`], [`NeededData::Readiness`] and [`NeededData::Health`]:
+    /// the number of shards that responded.
     Health(Result<u16, String>),
     /// The data for [`NeededData::Restart`].
     Restart(Result<ProbeResult, String>),
@@ -71,9 +73,10 @@ const JSON: &str = "application/json";
 
 const INDEX: &str = "<!doctype html><title>Ailurus</title><h1>Ailurus</h1>\
 <ul><li><a href=\"/metrics\">/metrics</a> for Prometheus<li><a href=\"/healthz\">/healthz</a>\
-<li><a href=\"/livez\">/livez</a><li><a href=\"/safe-to-restart\">/safe-to-restart</a></ul>\n";
+<li><a href=\"/readyz\">/readyz</a><li><a href=\"/livez\">/livez</a>\
+<li><a href=\"/safe-to-restart\">/safe-to-restart</a></ul>\n";
 
-const PATHS: [&str; 5] = ["/", "/metrics", "/healthz", "/livez", "/safe-to-restart"];
+const PATHS: [&str; 6] = ["/", "/metrics", "/healthz", "/readyz", "/livez", "/safe-to-restart"];
 
 /// Returns the path of a request if the server has it. Other paths are never recorded.
 pub(crate) fn known_path(request: HttpRequest<'_>) -> Option<&'static str> {
@@ -102,6 +105,7 @@ pub fn need(request: HttpRequest<'_>) -> NeededData {
     match (request.method, request.path) {
         ("GET" | "HEAD", "/metrics") => NeededData::Metrics,
         ("GET" | "HEAD", "/healthz") => NeededData::Health,
+        ("GET" | "HEAD", "/readyz") => NeededData::Readiness,
         ("GET" | "HEAD", "/livez") => NeededData::Liveness,
         ("GET" | "HEAD", "/safe-to-restart") => NeededData::Restart,
         _ => NeededData::Nothing,

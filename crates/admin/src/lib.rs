@@ -1,5 +1,5 @@
 //! The admin HTTP server. It listens on its own port beside the Kafka port and serves `/metrics`
-//! for Prometheus and the probes `/livez`, `/healthz` and `/safe-to-restart`.
+//! for Prometheus and the probes `/livez`, `/readyz`, `/healthz` and `/safe-to-restart`.
 //!
 //! The server is one ordinary thread with a tokio current-thread runtime, not a shard. The binary
 //! passes closures that provide the data ([`Sources`]). They reach the shards through
@@ -11,25 +11,25 @@
 //! - [`answer`] is a pure function of the request and the data gathered for it.
 //! - If a shard does not reply in time, the response is a 503; the connection never hangs.
 //! - Data is gathered only for requests that need it, and only after they were admitted.
-//! - A stranger learns only whether `/livez` and `/healthz` succeed.
+//! - A stranger learns only whether `/livez`, `/readyz` and `/healthz` succeed.
 //! - Metrics are plain numbers per shard and are converted to text only for a scrape.
 //!
 //! # Reading order
 //!
 //! `metric` (the data that a source returns), `text` (its text formats), `http` (from request
 //! to response), `access` (credentials), `connections` (their limit), `server` (the thread).
-//! [`download`] is the broker's only HTTP client.
+//! `client` is the program's only HTTP client.
 
 mod access;
+mod client;
 mod connections;
-mod download;
 mod http;
 mod metric;
 mod server;
 mod text;
 
 pub use access::{Admission, Anonymous, Credentials, Visit};
-pub use download::download;
+pub use client::{Document, Get, GetError, download};
 pub use http::{Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, need};
 pub use metric::{Family, HistogramSample, MetricKind, Number, Sample};
 pub use server::{

@@ -23,7 +23,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Mutex, Semaphore, oneshot};
+use tokio::sync::{Mutex, Semaphore, oneshot, watch};
 use tokio_rustls::TlsAcceptor;
 
 use crate::access::{Admission, Anonymous, Credentials, Visit};
@@ -88,11 +88,13 @@ pub struct Sources {
     pub metrics: Vec<(&'static str, Source)>,
     /// The source of `/healthz`.
     pub health: HealthCheck,
+    /// The source of `/readyz`.
+    pub readiness: HealthCheck,
     /// The source of `/livez`.
     pub liveness: HealthCheck,
     /// The source of `/safe-to-restart`.
     pub restart: Probe,
-    /// The guard of all paths except `/healthz` and `/livez`.
+    /// The guard of all paths except `/healthz`, `/readyz` and `/livez`.
     pub guard: VisitCheck,
 }
 
@@ -142,8 +144,13 @@ impl Admin {
         let (tell, told) = std::sync::mpsc::sync_channel(1);
         let Bound { listener, addr } = bound;
         let checks = Arc::new(Semaphore::new(CHECKS_MAX));
-        let shared =
-            Arc::new(HttpServerState { protection, checks, sources: OnceLock::new(), gathering: Mutex::new(()) });
+        let shared = Arc::new(HttpServerState {
+            protection,
+            checks,
+            sources: OnceLock::new(),
+            waits_for: watch::Sender::new(None),
+            gathering: Mutex::new(()),
+        });
         let for_thread = shared.clone();
         let thread = ailurus_rt::start_thread("admin", move || serve_thread(listener, for_thread, stopped, &tell))
             .map_err(AdminError::Thread)?;
@@ -157,6 +164,12 @@ impl Admin {
     /// liveness probe succeeds.
     pub fn attach(&self, sources: Sources) {
         assert!(self.shared.sources.set(sources).is_ok(), "a broker starts once");
+    }
+
+    /// Returns a function that records what the start waits for. The probes report it.
+    pub fn wait_recorder(&self) -> impl Fn(&str) + Send + Sync + 'static {
+        let waits_for = self.shared.waits_for.clone();
+        move |reason| drop(waits_for.send_replace(Some(reason.to_owned())))
     }
 
     /// Returns the listening address, with the actual port if port 0 was requested.
@@ -206,6 +219,8 @@ struct HttpServerState {
     checks: Arc<Semaphore>,
     /// Empty while the broker starts.
     sources: OnceLock<Sources>,
+    /// The latest reason for which the start has waited.
+    waits_for: watch::Sender<Option<String>>,
     /// Held while metrics are gathered and converted to text. With many topics this takes
     /// megabytes, so it is done for one request at a time.
     gathering: Mutex<()>,
@@ -287,7 +302,7 @@ async fn handle(
     let request = HttpRequest { method: request.method().as_str(), path: request.uri().path(), accept };
     let (need, may_be_anonymous) = (need(request), shared.protection.anonymous.admits(peer.address, &host));
     // Orchestrators send probes without credentials, and restart a broker that refuses them.
-    let is_probe = matches!(need, NeededData::Liveness | NeededData::Health);
+    let is_probe = matches!(need, NeededData::Liveness | NeededData::Readiness | NeededData::Health);
     if !is_probe {
         let path = known_path(request).unwrap_or("*");
         let visit = Visit { address: peer.address, credentials, may_be_anonymous, path };
@@ -298,7 +313,7 @@ async fn handle(
     let _gathering = if need == NeededData::Metrics { Some(shared.gathering.lock().await) } else { None };
     let facts = match shared.sources.get() {
         Some(sources) => gather(sources, need).await,
-        None => while_starting(need),
+        None => while_starting(need, shared.waits_for.borrow().as_deref()),
     };
     let response = answer(request, facts);
     if is_probe && !may_be_anonymous { for_stranger(response) } else { response }
@@ -327,14 +342,15 @@ async fn admit(shared: &HttpServerState, peer: &HttpPeer, visit: Visit) -> Resul
     known.map_or(checked, Ok)
 }
 
-fn while_starting(need: NeededData) -> Gathered {
-    let why = "the broker is starting; if it waits for other brokers, its log says so".to_owned();
+fn while_starting(need: NeededData, waits_for: Option<&str>) -> Gathered {
+    let why =
+        format!("the broker is starting; {}", waits_for.unwrap_or("if it waits for other brokers, its log says so"));
     match need {
         NeededData::Nothing => Gathered::Nothing,
         NeededData::Metrics => Gathered::Metrics(Err(why)),
         NeededData::Liveness => Gathered::Health(Ok(0)),
         NeededData::Restart => Gathered::Restart(Err(why)),
-        NeededData::Health => Gathered::Health(Err(why)),
+        NeededData::Readiness | NeededData::Health => Gathered::Health(Err(why)),
     }
 }
 
@@ -343,6 +359,7 @@ async fn gather(sources: &Sources, need: NeededData) -> Gathered {
         NeededData::Nothing => Gathered::Nothing,
         NeededData::Metrics => Gathered::Metrics(in_time("metrics", gather_metrics(sources)).await),
         NeededData::Liveness => Gathered::Health(in_time("liveness", (sources.liveness)()).await),
+        NeededData::Readiness => Gathered::Health(in_time("readiness", (sources.readiness)()).await),
         NeededData::Restart => Gathered::Restart(in_time("the restart probe", (sources.restart)()).await),
         NeededData::Health => Gathered::Health(in_time("health", (sources.health)()).await),
     }
@@ -408,7 +425,8 @@ mod tests {
             };
             Box::pin(std::future::ready(admission))
         });
-        admin.attach(Sources { metrics, health, liveness, restart, guard });
+        let readiness: HealthCheck = Box::new(|| Box::pin(async { Ok(2) }));
+        admin.attach(Sources { metrics, health, readiness, liveness, restart, guard });
         admin
     }
 

@@ -6,8 +6,8 @@ use clap::{Parser, Subcommand};
 use crate::args::flags::Global;
 use crate::commands::cluster::balance;
 use crate::commands::{
-    acl, cluster, config, consume, doctor, group, pages, partition, produce, quota, role, security, start, topic,
-    transaction, user,
+    acl, cluster, config, consume, doctor, group, kubernetes, pages, partition, probe, produce, quota, role, security,
+    start, topic, transaction, user,
 };
 use crate::version::RELEASE;
 
@@ -95,6 +95,11 @@ pub(crate) enum CliCommand {
     Security(security::CertificatesCommand),
     /// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses.
     Doctor(doctor::Doctor),
+    /// Ask a broker whether it lives, is ready, or is safe to restart.
+    Probe(probe::Probe),
+    /// Read what a broker's pod needs from the API server of Kubernetes.
+    #[command(subcommand, arg_required_else_help = true)]
+    Kubernetes(kubernetes::Kubernetes),
     /// Print the completion script for a shell.
     Completions(pages::Completions),
     /// Write the manual pages into a directory.

@@ -78,7 +78,7 @@ fn settings_and_variables_are_listed() {
             entries.extend(default.map(|default| format!("setting {of} {name} has the default `{default}`")));
         }
     }
-    let variables = client_options::VARIABLES.iter().map(|(name, _)| name).chain(start::NOT_SETTINGS);
+    let variables = client_options::VARIABLES.iter().map(|(name, _)| name).chain(start::sources::NOT_SETTINGS);
     entries.extend(variables.map(|name| format!("variable {name}")));
     list::check(&["setting ", "variable "], &entries);
 }

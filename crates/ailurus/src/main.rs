@@ -28,6 +28,7 @@ use clap::CommandFactory;
 use tracing_subscriber::EnvFilter;
 
 use cli::{Cli, CliCommand};
+use commands::config::Config;
 use commands::{doctor, start};
 use output::report::{self, tell};
 
@@ -53,9 +54,14 @@ fn main() -> ExitCode {
         CliCommand::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Config(Config::Check(check)) => check.run(report::Output::new(global.format)),
         CliCommand::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::User(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Security(verb) => session::finish(verb.run(report::Output::new(global.format))),
+        CliCommand::Probe(probe) => session::finish(session::on_one_shard(async move || probe.run(&global).await)),
+        CliCommand::Kubernetes(verb) => {
+            session::finish(session::on_one_shard(async move || verb.run(report::Output::new(global.format)).await))
+        }
         CliCommand::Completions(shell) => session::finish(shell.run(Cli::command())),
         CliCommand::Man(pages) => session::finish(pages.run(Cli::command())),
     }

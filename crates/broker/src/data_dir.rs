@@ -24,6 +24,15 @@ pub enum SegmentFileAccess {
 
 /// Creates the data directory if it is missing, and returns its absolute path.
 pub(crate) async fn create(config: &BrokerConfig) -> Result<PathBuf, StartError> {
+    let dir = check(config).await?;
+    let unusable = |error: io::Error| cannot_use(&dir, &error);
+    rt::fs::create_dir_all(&dir).await.map_err(unusable)?;
+    rt::fs::check_writable(&dir).await.map_err(unusable)?;
+    std::path::absolute(&dir).map_err(unusable)
+}
+
+/// Returns the data directory if the settings name one that Kafka has not used. Changes nothing.
+pub(crate) async fn check(config: &BrokerConfig) -> Result<PathBuf, StartError> {
     let dir = match &config.log_dirs[..] {
         [dir] => PathBuf::from(dir),
         [] => return Err(StartError::settings("log.dirs: the data directory is missing")),
@@ -33,16 +42,13 @@ pub(crate) async fn create(config: &BrokerConfig) -> Result<PathBuf, StartError>
             ));
         }
     };
-    let unusable = |error: io::Error| cannot_use(&dir, &error);
-    rt::fs::create_dir_all(&dir).await.map_err(unusable)?;
-    rt::fs::check_writable(&dir).await.map_err(unusable)?;
-    if rt::fs::exists(&dir.join("meta.properties")).await.map_err(unusable)? {
+    if rt::fs::exists(&dir.join("meta.properties")).await.map_err(|error| cannot_use(&dir, &error))? {
         let sentence = format!("{} holds data of Apache Kafka, which Ailurus cannot read", dir.display());
         return Err(StartError::settings(sentence).hint(
             "choose another directory with --data-dir; clients can copy topics from the old broker to the new one",
         ));
     }
-    std::path::absolute(&dir).map_err(unusable)
+    Ok(dir)
 }
 
 fn cannot_use(dir: &Path, error: &io::Error) -> StartError {

@@ -17,12 +17,13 @@ pub struct StartError {
     fatal: rt::Fatal,
     sentence: String,
     hint: Option<String>,
+    is_decommissioned: bool,
 }
 
 impl StartError {
     /// Creates an error of the class `fatal`, without a hint.
     pub fn new(fatal: rt::Fatal, sentence: impl fmt::Display) -> Self {
-        StartError { fatal, sentence: sentence.to_string(), hint: None }
+        StartError { fatal, sentence: sentence.to_string(), hint: None, is_decommissioned: false }
     }
 
     /// Creates the error for wrong settings.
@@ -39,6 +40,11 @@ impl StartError {
     /// Returns the description of the error, without the hint.
     pub fn message(&self) -> &str {
         &self.sentence
+    }
+
+    /// Returns whether the cluster refuses the data directory, because its broker was decommissioned.
+    pub fn is_decommissioned(&self) -> bool {
+        self.is_decommissioned
     }
 
     /// Returns the class of the error, whose number is the exit code of the binary.
@@ -131,7 +137,10 @@ impl From<NodeStartError> for StartError {
             NodeStartError::Unavailable => StartError::new(rt::Fatal::DiskFailed, error),
             NodeStartError::Listen(addr, error) => cannot_listen(addr, &error, "--cluster-addr"),
             // The text of a refusal says what to do.
-            NodeStartError::Refused(_) | NodeStartError::RescuePlanned(_) => StartError::settings(error),
+            NodeStartError::Refused(refusal) => {
+                StartError { is_decommissioned: refusal.is_for_decommission(), ..StartError::settings(refusal) }
+            }
+            NodeStartError::RescuePlanned(_) => StartError::settings(error),
             NodeStartError::Open(_) | NodeStartError::Lead(_) | NodeStartError::Replay(_) => {
                 StartError::new(rt::Fatal::DataDirCorrupt, error)
             }

@@ -15,12 +15,15 @@
 //! - `broker`: the start and the stop; `prepare`: the first half of a start; `error`: its failures.
 //! - `listen`: ports and certificates; `data_dir`: the checks of the data directory.
 //! - `admin`: the HTTP server for operators; `metrics`: the names of all metrics.
-//! - [`embedded`]: brokers in the process of another program.
+//! - [`embedded`]: brokers in the process of another program; `ephemeral`: the defaults of all
+//!   brokers for tests.
 
 mod admin;
 mod broker;
 mod data_dir;
 pub mod embedded;
+#[doc(hidden)]
+pub mod ephemeral;
 mod error;
 #[doc(hidden)]
 pub mod listen;
@@ -35,7 +38,8 @@ mod prepare;
 pub use self::{
     broker::Broker,
     data_dir::{SegmentFileAccess, disk_reserve, no_write_access},
+    embedded::directory::TemporaryDirectory,
     error::{StartError, cannot_listen},
     options::{BrokerOptions, Mode},
-    prepare::{Prepared, prepare},
+    prepare::{Prepared, check, prepare},
 };

@@ -58,7 +58,11 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
             Some(addr) => Some(AdminServer::start(addr, &settings, &certificates).await?),
             None => None,
         };
-        let peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
+        let mut peering = peering::prepare(config, listeners[0].sockets[0].local_addr(), &certificates, rescue).await?;
+        peering.on_wait = admin.as_ref().map(AdminServer::wait_observer).unwrap_or_default();
+        if settings.is_single_kafka_node() {
+            peering.invitation_wait = Duration::ZERO;
+        }
         let cluster_ip = peering.listen.ip();
         let files = ailurus_kafka::audit::files::check(config).await;
         files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
@@ -73,6 +77,24 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         };
         (options.adjust)(&mut cluster_options);
         Ok(Prepared { cluster_options, listeners, admin, cluster_ip, certificates })
+    })
+}
+
+/// Makes the checks of [`prepare`] that open no port and change no file. Names are not resolved.
+pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<(), StartError>> {
+    Box::pin(async move {
+        let BrokerOptions { config, settings, memory, .. } = options;
+        let (shards, certificates) = (memory.shards() as u16, Certificates::default());
+        if config.shard_direct {
+            have_ids(NodeId(config.node_id), shards)?;
+        }
+        sasl::startup::check(settings).await.map_err(StartError::settings)?;
+        listeners::check(settings, shards, &certificates).await?;
+        if let Some(addr) = &config.admin_listener {
+            AdminServer::check(addr, settings, &certificates).await?;
+        }
+        peering::check(config, &certificates).await?;
+        data_dir::check(config).await.map(drop)
     })
 }
 

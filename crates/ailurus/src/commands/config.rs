@@ -7,6 +7,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
 use crate::args::flags::{hidden_connection, parse_pair};
+use crate::commands::start::check::CheckArgs;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, print, tell};
 use crate::session::Session;
@@ -20,6 +21,8 @@ pub(crate) enum Config {
     /// Change the settings of a topic, broker or group while it is in use.
     #[command(visible_alias = "set")]
     Alter(AlterConfigArgs),
+    /// Check the settings of a broker without starting it, and show where each value comes from.
+    Check(Box<CheckArgs>),
     /// Print an explanation of every setting, as Markdown; needs no broker.
     #[command(args(hidden_connection()), after_help = "Examples:\n  ailurus config reference | less")]
     Reference,
@@ -144,6 +147,7 @@ impl Config {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             Config::Describe(describe) => describe.run(session).await,
+            Config::Check(_) => unreachable!("the check runs without a session"),
             Config::Reference => {
                 // Skip the comment above the title, which is for readers of the repository.
                 let page = ailurus_settings::reference::page();

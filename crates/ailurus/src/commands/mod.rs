@@ -2,6 +2,7 @@
 //!
 //! Reading order:
 //! - The broker: [`start`]; [`doctor`] checks a machine for it.
+//! - Containers: [`probe`] for health checks and hooks, [`kubernetes`] for init containers.
 //! - Records: [`topic`], [`partition`], [`produce`], [`consume`], [`group`], [`transaction`].
 //! - The cluster: [`cluster`], [`config`], [`quota`].
 //! - Security: [`user`], [`acl`], [`role`], and [`security`] for certificates.
@@ -15,8 +16,10 @@ pub(crate) mod consume;
 pub(crate) mod doctor;
 pub(crate) mod dry_run;
 pub(crate) mod group;
+pub(crate) mod kubernetes;
 pub(crate) mod pages;
 pub(crate) mod partition;
+pub(crate) mod probe;
 pub(crate) mod produce;
 pub(crate) mod quota;
 pub(crate) mod role;

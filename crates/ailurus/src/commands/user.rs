@@ -50,6 +50,9 @@ pub(crate) struct CreateUserArgs {
     #[arg(long, value_name = "N", default_value_t = *ITERATIONS.start())]
     #[arg(value_parser = clap::value_parser!(u32).range(i64::from(*ITERATIONS.start())..=i64::from(*ITERATIONS.end())))]
     iterations: u32,
+    /// If the user exists, set its password instead of failing.
+    #[arg(long)]
+    or_update: bool,
     #[command(flatten)]
     source: PasswordSource,
 }
@@ -101,16 +104,20 @@ impl UserCommand {
 impl CreateUserArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let name = &self.name;
-        if !session.client.users(Some(name)).await?.is_empty() {
+        let stored = session.client.users(Some(name)).await?.pop();
+        if stored.is_some() && !self.or_update {
             return Err(CommandError::refused(format!("user {name} exists already"))
                 .hint(format!("`ailurus user password {name}` changes the password")));
         }
-        let credentials: Vec<_> = self.mechanism.iter().map(|hash| (*hash, self.iterations)).collect();
+        let mut credentials: Vec<_> = self.mechanism.iter().map(|hash| (*hash, self.iterations)).collect();
+        // The old password must not stay valid for another mechanism.
+        credentials
+            .extend(stored.iter().flat_map(|it| &it.credentials).filter(|(hash, _)| !self.mechanism.contains(hash)));
         set_password(session, name, &credentials, self.source).await?;
         if let Some(doubt) = doubt(name) {
             tell(&format!("warning: {doubt}"));
         }
-        done(session, name, "created")
+        done(session, name, if stored.is_some() { "changed the password of" } else { "created" })
     }
 }
 

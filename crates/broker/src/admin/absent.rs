@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use ailurus_cluster::ClusterShard;
+use ailurus_cluster::{ClusterShard, WaitObserver};
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::BrokerSettings;
@@ -18,6 +18,18 @@ pub(crate) enum NoAdminServer {}
 impl NoAdminServer {
     pub(crate) async fn start(_: &str, _: &BrokerSettings, _: &Certificates) -> Result<NoAdminServer, StartError> {
         Err(StartError::settings(format!("admin.listener: {NO_HTTP}")))
+    }
+
+    pub(crate) async fn check(
+        addr: &str,
+        settings: &BrokerSettings,
+        certificates: &Certificates,
+    ) -> Result<(), StartError> {
+        Self::start(addr, settings, certificates).await.map(drop)
+    }
+
+    pub(crate) fn wait_observer(&self) -> WaitObserver {
+        match *self {}
     }
 
     pub(crate) fn attach(&self, _: Sharded<ClusterShard>, _: Sharded<KafkaShard>, _: &Certificates) {

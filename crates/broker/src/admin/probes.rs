@@ -20,15 +20,31 @@ pub(crate) fn liveness(cluster: Sharded<ClusterShard>) -> HealthCheck {
     Box::new(move || gather(outside.clone(), cluster, async |_| (), |answers| answers.len() as u16))
 }
 
+/// Like [`liveness`], but the probe also fails while the broker stops. Other brokers have no part in
+/// it, so their failure never takes this one out of a load balancer.
+pub(crate) fn readiness(cluster: Sharded<ClusterShard>) -> HealthCheck {
+    let outside = Outside::get();
+    let ask = async |local: Rc<ClusterShard>| is_stopping(&local);
+    let count = |all: Vec<bool>| if all.contains(&true) { Err(stopping()) } else { Ok(all.len() as u16) };
+    Box::new(move || {
+        let shards = gather(outside.clone(), cluster, ask, count);
+        Box::pin(async { shards.await? })
+    })
+}
+
+fn is_stopping(local: &ClusterShard) -> bool {
+    local.broker_status(local.node()).is_some_and(|status| status.presence == Presence::Stopping)
+}
+
 /// Like [`liveness`], but the probe also fails while the broker turns clients away: it stops,
 /// reaches no majority, or cannot verify tokens. The failure of a minority of the brokers does not
 /// take this one out of service.
 pub(crate) fn serving(cluster: Sharded<ClusterShard>, kafka: Sharded<KafkaShard>) -> HealthCheck {
     let outside = Outside::get();
-    let ask = async |local: Rc<ClusterShard>| match local.broker_status(local.node()) {
-        Some(status) if status.presence == Presence::Stopping => Err(stopping()),
-        _ if local.is_cut_off() => Err(Unanswered("the broker reaches no majority of the brokers".to_owned())),
-        _ => Ok(()),
+    let ask = async |local: Rc<ClusterShard>| match is_stopping(&local) {
+        true => Err(stopping()),
+        false if local.is_cut_off() => Err(Unanswered("the broker reaches no majority of the brokers".to_owned())),
+        false => Ok(()),
     };
     Box::new(move || {
         let shards = gather(outside.clone(), cluster, ask, |all| all.into_iter().collect::<Result<Vec<()>, _>>());

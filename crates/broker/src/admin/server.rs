@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use ailurus_admin::{Admin, AdminError, Bound};
 use ailurus_client::address;
-use ailurus_cluster::ClusterShard;
+use ailurus_cluster::{ClusterShard, WaitObserver};
 use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_settings::BrokerSettings;
@@ -26,7 +26,34 @@ impl AdminServer {
         settings: &BrokerSettings,
         certificates: &Certificates,
     ) -> Result<AdminServer, StartError> {
-        Ok(AdminServer(Admin::start(bind(addr).await?, guard::protection(settings, certificates).await?)?))
+        let bound = match bind(addr).await {
+            // The nodes of a Kafka cluster may share a machine, and nothing in their environment names this port.
+            Err(error)
+                if error.reason() == rt::Fatal::PortTaken
+                    && settings.has_kafka_quorum()
+                    && settings.chosen("admin.listener").is_none() =>
+            {
+                tracing::warn!("the default port of admin.listener is in use, so a free port is used");
+                bind("127.0.0.1:0").await?
+            }
+            bound => bound?,
+        };
+        Ok(AdminServer(Admin::start(bound, guard::protection(settings, certificates).await?)?))
+    }
+
+    /// Checks the settings of a server at `addr`, and opens no port.
+    pub(crate) async fn check(
+        addr: &str,
+        settings: &BrokerSettings,
+        certificates: &Certificates,
+    ) -> Result<(), StartError> {
+        check_complete(addr)?;
+        guard::protection(settings, certificates).await.map(drop)
+    }
+
+    /// Returns an observer through which the probes tell what a start waits for.
+    pub(crate) fn wait_observer(&self) -> WaitObserver {
+        WaitObserver::new(self.0.wait_recorder())
     }
 
     /// Gives the server the metrics and the probes of a broker that has started.
@@ -69,9 +96,7 @@ async fn bind(text: &str) -> Result<Bound, StartError> {
         return Ok(Bound::bind(addr)?);
     }
     let wrong = |error| StartError::settings(format!("admin.listener: {error}"));
-    if let Some(how) = incomplete_address(text) {
-        return Err(StartError::settings(format!("admin.listener: {how}")));
-    }
+    check_complete(text)?;
     match text.strip_prefix(':').map(str::parse) {
         Some(Ok(port)) => match Bound::bind(everywhere(port)) {
             Err(AdminError::Bind(_, error)) if error.kind() != io::ErrorKind::AddrInUse => {
@@ -84,6 +109,10 @@ async fn bind(text: &str) -> Result<Bound, StartError> {
             Ok(Bound::bind(first_address("admin.listener", &host, port).await?)?)
         }
     }
+}
+
+fn check_complete(text: &str) -> Result<(), StartError> {
+    incomplete_address(text).map_or(Ok(()), |how| Err(StartError::settings(format!("admin.listener: {how}"))))
 }
 
 /// Returns advice for an address without a port or a host.

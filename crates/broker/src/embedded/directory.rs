@@ -1,4 +1,4 @@
-//! The temporary directory of an embedded cluster.
+//! The temporary directory of brokers for tests.
 
 use std::fs::DirBuilder;
 use std::io;
@@ -12,10 +12,11 @@ use super::error::{EmbeddedError, EmbeddedErrorKind};
 static NEXT: AtomicU64 = AtomicU64::new(0);
 
 /// A new directory that only its owner can enter. Dropping this value removes it.
-pub(super) struct TemporaryDirectory(PathBuf);
+pub struct TemporaryDirectory(PathBuf);
 
 impl TemporaryDirectory {
-    pub(super) fn create() -> Result<Self, EmbeddedError> {
+    /// Creates a directory in the one that `TMPDIR` names.
+    pub fn create() -> Result<Self, EmbeddedError> {
         loop {
             let name = format!("ailurus-{}-{}", std::process::id(), NEXT.fetch_add(1, Ordering::Relaxed));
             let path = std::env::temp_dir().join(name);
@@ -30,12 +31,13 @@ impl TemporaryDirectory {
         }
     }
 
-    pub(super) fn path(&self) -> &Path {
+    /// Returns the absolute path.
+    pub fn path(&self) -> &Path {
         &self.0
     }
 
     /// Removes the directory, if it still exists.
-    pub(super) fn remove(&self) -> Result<(), EmbeddedError> {
+    pub fn remove(&self) -> Result<(), EmbeddedError> {
         match std::fs::remove_dir_all(&self.0) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failure("remove", &self.0, &error)),
             _ => Ok(()),

@@ -22,7 +22,7 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the application's thread is no shard")]
 
 mod cluster;
-mod directory;
+pub(crate) mod directory;
 mod error;
 mod settings;
 #[cfg(test)]

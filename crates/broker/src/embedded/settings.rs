@@ -2,33 +2,13 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
 
-use ailurus_cluster::Peering;
 use ailurus_rt::net::PortReservation;
 use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile};
 
 use super::error::EmbeddedError;
-use crate::memory;
 use crate::options::{BrokerOptions, Mode};
-
-/// The pause between two attempts of a start. All brokers start at the same moment and on the same
-/// machine, and founding a cluster takes several attempts in a row.
-const RETRY_PAUSE: Duration = Duration::from_millis(2);
-
-/// The differences from `--mode dev`, with which many brokers fit on one machine.
-const DEFAULTS: [(&str, &str); 8] = [
-    ("listeners", "PLAINTEXT://127.0.0.1:0"),
-    ("admin.listener", ""),
-    ("shards", "1"),
-    ("shard.pin", "false"),
-    ("memory.bytes", "256MiB"),
-    // The first election and the first commits of a cluster each wait for a heartbeat.
-    ("raft.heartbeat.interval.ms", "20"),
-    ("journal.file.bytes", "4MiB"),
-    ("storage.min.free.bytes", "16MiB"),
-];
+use crate::{ephemeral, memory};
 
 /// The settings that the application cannot choose, because they determine the directory, the id or
 /// the ports of each broker.
@@ -68,7 +48,7 @@ pub(super) fn for_cluster(
 
 fn common(chosen: &[(String, String)]) -> Result<BrokerSettings, EmbeddedError> {
     let mut settings = BrokerSettings::new(Profile::Dev);
-    for (name, value) in DEFAULTS {
+    for (name, value) in ephemeral::DEFAULTS.into_iter().chain([("admin.listener", "")]) {
         settings.set(Layer::File, name, value).expect("the defaults are valid");
     }
     for (name, value) in chosen {
@@ -105,15 +85,9 @@ fn for_broker(
     }
     settings.check().map_err(EmbeddedError::invalid)?;
     let mut options = BrokerOptions::new(settings, Mode::Dev, memory::available()).map_err(EmbeddedError::of_start)?;
-    options.adjust = Arc::new(|options| options.peering.iter_mut().for_each(shorten_waits));
+    ephemeral::shorten_waits(&mut options);
     let first = options.config.client_listeners().map_err(EmbeddedError::invalid)?.remove(0);
     Ok(BrokerSetup { options, address: address_of(&first.endpoint), _ports: ports })
-}
-
-fn shorten_waits(peering: &mut Peering) {
-    // The port is new, so no cluster can expect a broker there.
-    peering.invitation_wait = Duration::ZERO;
-    peering.retry_pause = RETRY_PAUSE;
 }
 
 /// Returns the address at which a client on this machine reaches a listener.

@@ -7,12 +7,11 @@ use std::thread::JoinHandle;
 
 use ailurus_base::sync::race;
 use ailurus_cluster::ClusterShard;
-use ailurus_cluster::shard::status::Presence;
-use ailurus_model::NodeId;
 use ailurus_rt as rt;
 
 use super::error::{EmbeddedError, EmbeddedErrorKind};
 use crate::broker::{Broker, StoppingBrokers};
+use crate::ephemeral::until_serving;
 use crate::error::StartError;
 use crate::options::BrokerOptions;
 
@@ -93,14 +92,4 @@ async fn serve(
     announcement.cancel().await;
     broker.stop_as(departure).await;
     Ok(())
-}
-
-/// Waits until the first response to a client would name all of the `brokers`.
-async fn until_serving(cluster: Rc<ClusterShard>, brokers: &[i32]) {
-    let serves = |id: &i32| {
-        let status = cluster.broker_status(NodeId(*id));
-        cluster.state().broker(NodeId(*id)).is_some_and(|broker| !broker.endpoints.is_empty())
-            && status.is_some_and(|status| matches!(status.presence, Presence::Serving | Presence::DiskFull))
-    };
-    cluster.changed().until(|| brokers.iter().all(serves).then_some(())).await;
 }

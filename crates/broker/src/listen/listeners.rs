@@ -43,6 +43,25 @@ pub(crate) async fn open(
     Ok(all)
 }
 
+/// Checks the settings and the certificates of a broker with this many `shards`, and opens no port.
+pub(crate) async fn check(
+    settings: &BrokerSettings,
+    shards: u16,
+    certificates: &Certificates,
+) -> Result<(), StartError> {
+    let config = settings.config();
+    let described = config.client_listeners().map_err(StartError::settings)?;
+    check_ranges(&described, if config.shard_direct { shards } else { 1 }, "shard.direct")?;
+    for (listener, setting) in ClientListener::all(settings).into_iter().zip(&described) {
+        let host = advertised_host(setting)?;
+        if listener.protocol.has_tls() {
+            let tls = certificates.open(&listener.name, &tls_settings(settings, &listener), host.as_slice()).await;
+            tls.map_err(StartError::settings)?;
+        }
+    }
+    Ok(())
+}
+
 /// Checks that the ports of the listeners do not overlap, if each listener has `count` of them
 /// because of `cause`.
 pub fn check_ranges(listeners: &[ListenerSetting], count: u16, cause: &str) -> Result<(), StartError> {
@@ -112,20 +131,9 @@ fn advertised(
     mode: Mode,
     sockets: &[rt::Listener],
 ) -> Result<Vec<NodeEndpoint>, StartError> {
-    let (host, first) = match &setting.advertised {
-        None => (host_of(&setting.endpoint.host, mode, sockets[0].local_addr()), 0),
-        Some(one) if one.host.is_empty() => {
-            return Err(StartError::settings("advertised.listeners: the host is missing"));
-        }
-        Some(one) if is_nowhere(&one.host) => {
-            return Err(StartError::settings(format!(
-                "advertised.listeners: clients cannot connect to {}, which means all addresses",
-                one.host
-            ))
-            .hint("--advertise-kafka-addr must be an address at which clients reach this machine"));
-        }
-        Some(one) => (one.host.clone(), one.port),
-    };
+    let own = || host_of(&setting.endpoint.host, mode, sockets[0].local_addr());
+    let host = advertised_host(setting)?.map_or_else(own, str::to_owned);
+    let first = setting.advertised.as_ref().map_or(0, |one| one.port);
     let endpoint = |(shard, socket): (u16, &rt::Listener)| {
         let port = match port_of("advertised.listeners", first, shard)? {
             0 => socket.local_addr().port(),
@@ -134,6 +142,17 @@ fn advertised(
         Ok(NodeEndpoint { host: host.clone(), port })
     };
     (0..).zip(sockets).map(endpoint).collect()
+}
+
+/// Returns the host of a listener in `advertised.listeners`, if it has one.
+fn advertised_host(setting: &ListenerSetting) -> Result<Option<&str>, StartError> {
+    match setting.advertised.as_ref().map(|one| &one.host[..]).filter(|host| !host.is_empty()) {
+        Some(host) if is_nowhere(host) => Err(StartError::settings(format!(
+            "advertised.listeners: clients cannot connect to {host}, which means all addresses"
+        ))
+        .hint("--advertise-kafka-addr must be an address at which clients reach this machine")),
+        host => Ok(host),
+    }
 }
 
 /// Returns the host to advertise for the listening address `local`, whose host in the settings is

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use ailurus_cluster::metadata::brokers::Address;
-use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Protection, ReplicationConfig, Rescue};
+use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Protection, ReplicationConfig, Rescue, WaitObserver};
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 
@@ -18,6 +18,33 @@ const PORT_DISTANCE: u16 = 2000;
 /// Time that a start waits for the default cluster port before it takes another one.
 const DEFAULT_PORT_WAIT: Duration = Duration::from_millis(500);
 
+/// The addresses in the settings of the cluster.
+struct Addresses {
+    listener: Option<Address>,
+    advertised: Option<Address>,
+    seeds: Vec<Address>,
+}
+
+impl Addresses {
+    fn of(config: &BrokerConfig) -> Result<Addresses, StartError> {
+        let seeds = config.cluster_seeds.iter().map(|seed| reachable("cluster.seeds", seed));
+        let seeds = seeds.collect::<Result<Vec<_>, _>>()?;
+        let advertised = config.cluster_advertised_listener.as_ref();
+        let advertised = advertised.map(|text| reachable("cluster.advertised.listener", text)).transpose()?;
+        let listener = config.cluster_listener.as_ref().map(|text| parse("cluster.listener", text)).transpose()?;
+        if listener.is_none() {
+            seeds.iter().chain(&advertised).try_for_each(check_local)?;
+        }
+        Ok(Addresses { listener, advertised, seeds })
+    }
+}
+
+/// Checks the settings of the cluster, and opens no port.
+pub(crate) async fn check(config: &BrokerConfig, certificates: &Certificates) -> Result<(), StartError> {
+    protection(config, certificates).await?;
+    Addresses::of(config).map(drop)
+}
+
 /// Checks the settings of the cluster, and waits until the cluster port is free. `kafka` is the
 /// address on which the broker listens for clients.
 pub(crate) async fn prepare(
@@ -27,14 +54,10 @@ pub(crate) async fn prepare(
     rescue: Rescue,
 ) -> Result<Peering, StartError> {
     let protection = protection(config, certificates).await?;
-    let seeds = config.cluster_seeds.iter().map(|seed| reachable("cluster.seeds", seed));
-    let seeds = seeds.collect::<Result<Vec<_>, _>>()?;
-    let advertised = config.cluster_advertised_listener.as_ref();
-    let advertised = advertised.map(|text| reachable("cluster.advertised.listener", text)).transpose()?;
-    let (listen, host) = match &config.cluster_listener {
-        Some(text) => chosen_listener(parse("cluster.listener", text)?).await?,
+    let Addresses { listener, advertised, seeds } = Addresses::of(config)?;
+    let (listen, host) = match listener {
+        Some(address) => chosen_listener(address).await?,
         None => {
-            seeds.iter().chain(&advertised).try_for_each(check_local)?;
             let first = config.client_listeners().map_err(StartError::settings)?.remove(0);
             let listen = default_listener(kafka.ip(), first.endpoint.port).await;
             (listen, listen.ip().to_string())
@@ -60,6 +83,7 @@ pub(crate) async fn prepare(
         seeds,
         invitation_wait,
         retry_pause: ailurus_cluster::RETRY_PAUSE,
+        on_wait: WaitObserver::default(),
         replication: replication(config),
         rescue,
     })

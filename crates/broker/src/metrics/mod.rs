@@ -69,6 +69,7 @@ pub(crate) fn sources(
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),
         ],
         health: probes::serving(cluster, kafka),
+        readiness: probes::readiness(cluster),
         liveness: probes::liveness(cluster),
         restart: probes::restart(cluster, kafka),
         guard: guard::guard(kafka),

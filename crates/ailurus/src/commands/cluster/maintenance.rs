@@ -8,7 +8,7 @@ use ailurus_wire::describe_balance::{BrokerBalance, DescribeBalanceResponse, Par
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::args::units::counted;
+use crate::args::units::{counted, show_ids};
 use crate::commands::cluster::balance::{self, broker_value, is_held_up, show_cpu};
 use crate::commands::dry_run;
 use crate::output::consent::Consent;
@@ -28,11 +28,17 @@ pub(crate) struct OneBroker {
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  ailurus cluster decommission 4 --yes\n\n\
-    The decommission outlasts this command.\n`ailurus cluster resume` cancels it.")]
+#[command(
+    after_help = "Examples:\n  ailurus cluster decommission 4 --yes\n  ailurus cluster decommission --above 2 --yes\n\n\
+    The decommission outlasts this command.\n`ailurus cluster resume` cancels it."
+)]
 pub(crate) struct Decommission {
-    #[command(flatten)]
-    which: OneBroker,
+    /// The id of the broker, as `ailurus cluster moves` shows it.
+    #[arg(required_unless_present = "above")]
+    broker: Option<i32>,
+    /// Decommission all brokers with a greater id together, if there are any.
+    #[arg(long, value_name = "ID", conflicts_with = "broker")]
+    above: Option<i32>,
     /// Return at once instead of waiting until the broker has left.
     #[arg(long)]
     no_wait: bool,
@@ -123,8 +129,77 @@ async fn poll(session: &Session, begun: rt::Instant) -> Result<DescribeBalanceRe
     Ok(session.client.describe_balance(None, false).await?)
 }
 
+/// The decommission of one broker.
+struct Leaving {
+    which: OneBroker,
+    no_wait: bool,
+    consent: Consent,
+}
+
 impl Decommission {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        let leaving = |broker| Leaving { which: OneBroker { broker }, no_wait: self.no_wait, consent: self.consent };
+        let Some(last) = self.above else {
+            return leaving(self.broker.expect("one of the two arguments is required")).run(session).await;
+        };
+        let mut brokers = session.client.describe_balance(None, false).await?.brokers;
+        let staying =
+            brokers.iter().filter(|it| it.broker_id <= last && it.mode.as_deref() != Some("decommissioning")).count();
+        brokers.retain(|broker| broker.broker_id > last);
+        let ids: Vec<i32> = brokers.iter().map(|broker| broker.broker_id).collect();
+        let show = |outcome: &str| {
+            let subject = if ids.is_empty() {
+                format!("no broker has an id above {last}")
+            } else {
+                format!("{outcome}: brokers {}", show_ids(&ids))
+            };
+            session.output.show(&json!({ "brokers": ids, "outcome": outcome }), &[Section::line(subject)])
+        };
+        if ids.is_empty() {
+            return show("nothing to do");
+        }
+        check_replicas_fit(session, staying).await?;
+        if self.consent.dry_run {
+            dry_run::change_of_cluster(session).await?;
+            return show("would leave the cluster");
+        }
+        self.consent.ask(&format!("remove the brokers {} for good", show_ids(&ids)), &[]).await?;
+        // All are marked first, so that few replicas move to a broker that leaves next.
+        for id in &ids {
+            leaving(*id).which.send(session, "decommission", 0).await?;
+        }
+        if self.no_wait {
+            return show("being decommissioned");
+        }
+        for broker in &brokers {
+            leaving(broker.broker_id).until_gone(session, broker.replicas).await?;
+        }
+        show("left the cluster")
+    }
+}
+
+/// Fails if a topic of users has more replicas than there are `staying` brokers.
+async fn check_replicas_fit(session: &Session, staying: usize) -> Result<(), CommandError> {
+    if staying == 0 {
+        return Err(CommandError::refused("no broker would stay in the cluster"));
+    }
+    for topic in session.client.metadata(None, false).await?.topics.iter().filter(|topic| !topic.internal) {
+        // A partition that moves has its old and its new replicas.
+        let factor = topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0);
+        if factor > staying {
+            let brokers = counted(staying as i64, "broker");
+            return Err(CommandError::refused(format!(
+                "topic {} has {factor} replicas, but only {brokers} would stay",
+                topic.name
+            ))
+            .hint("nothing was changed; lower the topic's replication.factor first"));
+        }
+    }
+    Ok(())
+}
+
+impl Leaving {
+    async fn run(self, session: &Session) -> Result<(), CommandError> {
         let broker = self.which.find(&session.client.describe_balance(None, false).await?)?;
         let replicas = counted(broker.replicas.into(), "replica");
         if self.consent.dry_run {

@@ -135,7 +135,7 @@ impl Banner {
             "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
             "node": self.node, "shards": self.shards, "io": self.backend, "files": describe_files(self.files), "memory": self.memory.limit(),
             "memory_parts": parts, "cluster_addr": self.cluster_addr, "pinned": self.pin_state.is_pinned(),
-            "data": self.data_dir, "started_in_ms": self.started_in.as_millis() as u64,
+            "data": self.data_dir, "pid": std::process::id(), "started_in_ms": self.started_in.as_millis() as u64,
         })
     }
 

@@ -9,11 +9,12 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use ailurus_rt as rt;
+use ailurus_rt::net::PortReservation;
 use ailurus_settings::Endpoint;
 use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use serde_json::{Value, json};
 
-use crate::output::report::{Output, Section, print, render, tell};
+use crate::output::report::{Output, Section, render, tell};
 use crate::version::RELEASE;
 use ailurus_broker::BrokerOptions;
 use ailurus_broker::listen::check_ranges;
@@ -23,6 +24,8 @@ use ailurus_broker::{StartError, cannot_listen};
 
 /// The interval at which the parent looks at its children.
 const INTERVAL: Duration = Duration::from_millis(100);
+/// The same interval while the children start or stop.
+const SHORT_INTERVAL: Duration = Duration::from_millis(2);
 /// Time for which a broker stays down, so that the cluster can be watched without it.
 const RESTART_AFTER: Duration = Duration::from_secs(10);
 
@@ -55,23 +58,32 @@ pub(crate) fn end_with(parent: i32) -> Result<(), StartError> {
     }
 }
 
-/// Runs `count` brokers until a signal arrives or one of them fails.
-pub(crate) async fn run(options: BrokerOptions, count: u16, output: Output) -> Result<(), StartError> {
-    let all = choose_ports(&options, count).await?;
+/// Runs `count` brokers until a signal arrives or one of them fails. `announce` gets the banner.
+pub(crate) async fn run(
+    options: &BrokerOptions,
+    count: u16,
+    is_ephemeral: bool,
+    output: Output,
+    announce: &dyn Fn(String),
+) -> Result<(), StartError> {
+    let (all, _kept) = choose_ports(options, count).await?;
     let seeds = all.iter().map(|ports| ports.cluster.to_string()).collect::<Vec<_>>().join(",");
     let mut processes = Vec::new();
     for (id, ports) in (1..).zip(all) {
-        let mut command = command(&options, id, &ports, &seeds).map_err(system)?;
+        let mut command = command(options, id, &ports, &seeds).map_err(system)?;
         processes.push(BrokerProcess { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
     }
-    let outcome = supervise(&mut processes, &options.config.log_dirs.join(","), output).await;
+    let data_dir = options.config.log_dirs.join(",");
+    let outcome = supervise(&mut processes, &|processes| announce(banner(processes, &data_dir, output))).await;
+    // An orderly stop would only save data that is removed anyway.
+    let signal = if is_ephemeral { Signal::KILL } else { Signal::TERM };
     for process in &mut processes {
         if process.child.try_wait().map_err(system)?.is_none() {
-            kill_process(Pid::from_child(&process.child), Signal::TERM).map_err(|error| system(error.into()))?;
+            kill_process(Pid::from_child(&process.child), signal).map_err(|error| system(error.into()))?;
         }
     }
     while processes.iter_mut().any(|process| matches!(process.child.try_wait(), Ok(None))) {
-        rt::sleep(INTERVAL).await;
+        rt::sleep(SHORT_INTERVAL).await;
     }
     outcome
 }
@@ -80,8 +92,9 @@ fn system(error: io::Error) -> StartError {
     StartError::new(rt::Fatal::System, format!("cannot control the processes of the brokers: {error}"))
 }
 
-/// Returns free loopback addresses, with ports that count up from those in the settings.
-async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<Vec<Ports>, StartError> {
+/// Returns free loopback addresses, with ports that count up from those in the settings. Port 0
+/// stands for any port. The reservations keep those from other programs, also while a broker is down.
+async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<(Vec<Ports>, Vec<PortReservation>), StartError> {
     let config = &options.config;
     let described = config.client_listeners().map_err(StartError::settings)?;
     let kafka = described[0].endpoint.port;
@@ -92,9 +105,15 @@ async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<Vec<Ports>,
     let admin = config.admin_listener.as_deref().map(port_of).transpose()?;
     let stride = if config.shard_direct { config.shards.max(config.shards_max.unwrap_or(0)) as u16 } else { 1 };
     check_ranges(&described, count * stride, "--brokers")?;
-    let (mut all, mut reserved) = (Vec::new(), Vec::new());
+    let (mut all, mut reserved, mut kept) = (Vec::new(), Vec::new(), Vec::new());
     let mut reserve = async |first: u16, step: u16, flag: &str| {
-        let port = if first == 0 { Some(0) } else { first.checked_add(step) };
+        if first == 0 {
+            let port = PortReservation::on_loopback().map_err(system)?;
+            let addr = port.addr();
+            kept.push(port);
+            return Ok(addr);
+        }
+        let port = first.checked_add(step);
         let port = port.ok_or_else(|| StartError::settings(format!("{flag}: too few ports follow {first}")))?;
         let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let listener = bind(addr, PORT_WAIT).await.map_err(|error| cannot_listen(addr, &error, flag))?;
@@ -117,7 +136,7 @@ async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<Vec<Ports>,
             },
         });
     }
-    Ok(all)
+    Ok((all, kept))
 }
 
 fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::Result<Command> {
@@ -139,30 +158,28 @@ fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::
     command.args(settings.iter().flat_map(|setting| ["--set", setting]));
     // All brokers log to one terminal, where each event would appear several times.
     command.env("AILURUS_LOG", std::env::var_os("AILURUS_LOG").unwrap_or_else(|| "warn,ailurus_rpc=error".into()));
-    command.stdin(Stdio::null()).stdout(Stdio::null());
+    command.stdin(Stdio::null()).stdout(Stdio::piped());
     Ok(command)
 }
 
-async fn supervise(processes: &mut [BrokerProcess], data_dir: &str, output: Output) -> Result<(), StartError> {
+async fn supervise(processes: &mut [BrokerProcess], announce: &dyn Fn(&[BrokerProcess])) -> Result<(), StartError> {
     let mut signal = std::pin::pin!(rt::shutdown_signal());
-    let mut serving = 0;
-    while rt::timeout(INTERVAL, signal.as_mut()).await.is_err() {
+    let mut is_announced = false;
+    while rt::timeout(if is_announced { INTERVAL } else { SHORT_INTERVAL }, signal.as_mut()).await.is_err() {
         processes.iter_mut().try_for_each(BrokerProcess::keep_running)?;
-        while serving < processes.len() && processes[serving].serves().await {
-            serving += 1;
-            if serving == processes.len() {
-                // The brokers also serve if the banner cannot be written.
-                let _ = print(banner(processes, data_dir, output).as_bytes());
-            }
+        if !is_announced && processes.iter().all(BrokerProcess::serves) {
+            is_announced = true;
+            announce(processes);
         }
     }
     Ok(())
 }
 
 impl BrokerProcess {
-    /// Returns whether the broker accepts connections, which is the last step of its start.
-    async fn serves(&self) -> bool {
-        rt::Conn::connect(self.ports.kafka).await.is_ok()
+    /// Returns whether the broker has printed its banner, which is the last step of its start. The
+    /// banner is all that it prints, so the pipe never fills.
+    fn serves(&self) -> bool {
+        self.child.stdout.as_ref().is_some_and(|pipe| rustix::io::ioctl_fionread(pipe).is_ok_and(|bytes| bytes > 0))
     }
 
     /// Starts the broker again some time after a signal has ended it.
@@ -199,7 +216,7 @@ fn banner(processes: &[BrokerProcess], data_dir: &str, output: Output) -> String
         };
         return format!(
             "{}\n",
-            json!({ "kafka": bootstrap, "brokers": processes.iter().map(value).collect::<Value>() })
+            json!({ "kafka": bootstrap, "pid": std::process::id(), "data": data_dir, "brokers": processes.iter().map(value).collect::<Value>() })
         );
     }
     let row = |BrokerProcess { id, ports, child, .. }: &BrokerProcess| {

@@ -17,18 +17,18 @@ pub(super) fn load(settings: &mut BrokerSettings, file: &Path, bytes: &[u8]) -> 
 }
 
 /// Refuses to found a cluster of one with the settings of a member of a Kafka cluster. A broker
-/// whose data directory belongs to a cluster already founds nothing, and only gets a warning.
+/// whose data directory belongs to a cluster already founds nothing, and only gets the warning
+/// that this function returns.
 pub(super) fn check_membership(
     settings: &BrokerSettings,
     has_identity: impl Fn(&Path) -> bool,
-) -> Result<(), StartError> {
-    let Some(sign) = settings.kafka_membership() else { return Ok(()) };
+) -> Result<Option<String>, StartError> {
+    let Some(sign) = settings.kafka_membership() else { return Ok(None) };
     if settings.config().log_dirs.first().is_some_and(|dir| has_identity(Path::new(dir))) {
-        tracing::warn!(
+        return Ok(Some(format!(
             "{sign}, which Ailurus does not join; this broker stays in the cluster of its data directory. Check \
              with `ailurus cluster info` that it has the brokers that you expect, and remove the setting"
-        );
-        return Ok(());
+        )));
     }
     Err(StartError::settings(format!(
         "{sign}; Ailurus does not join it, and this broker would found a cluster of its own"

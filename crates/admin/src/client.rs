@@ -1,0 +1,179 @@
+//! Sends a GET request over HTTP or HTTPS, and returns a small document.
+//!
+//! Each request has a thread of its own, so that it blocks neither a shard nor the thread pool,
+//! and does not delay the end of the process. Redirects are not followed.
+
+use std::error::Error;
+use std::io;
+use std::time::Duration;
+
+use ailurus_rt::TlsError;
+use ailurus_security::tls::{ClientOptions, client_config};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::header::{ACCEPT, AUTHORIZATION, HOST, USER_AGENT};
+use hyper::{Request, StatusCode, Uri};
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::RootCertStore;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+
+/// Time limit for a request with its whole response.
+const TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Maximum size of a document in bytes. A key set has a few kilobytes.
+const BYTES_MAX: usize = 1 << 20;
+
+type AnyError = Box<dyn Error + Send + Sync>;
+
+/// A request for a JSON document.
+#[derive(Clone, Default)]
+pub struct Get {
+    /// An `http:` or `https:` URL.
+    pub url: String,
+    /// The value of the header `Authorization`.
+    pub authorization: Option<String>,
+    /// The certificate authorities of an HTTPS server. `None` for those of the system, or those in
+    /// the file that `SSL_CERT_FILE` names.
+    pub trusted: Option<Vec<CertificateDer<'static>>>,
+}
+
+/// A response with any status.
+#[derive(Debug)]
+pub struct Document {
+    /// The HTTP status code.
+    pub status: u16,
+    /// The body.
+    pub body: Vec<u8>,
+}
+
+/// The reason why a request got no complete response.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct GetError(AnyError);
+
+impl GetError {
+    /// Returns whether nothing listens at the address.
+    pub fn is_refused(&self) -> bool {
+        self.0.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
+    }
+}
+
+/// Returns the JSON document at `url`, such as the public keys of a token issuer.
+///
+/// # Errors
+/// The reason, for the log. Any status other than 200 is one.
+pub async fn download(url: String) -> Result<Vec<u8>, String> {
+    let document = Get { url, ..Get::default() }.send().await.map_err(|error| error.to_string())?;
+    match StatusCode::from_u16(document.status).map_err(|error| error.to_string())? {
+        StatusCode::OK => Ok(document.body),
+        status => Err(format!("the server answers {status}")),
+    }
+}
+
+impl Get {
+    /// Sends the request on a new connection, and waits for the response.
+    pub async fn send(self) -> Result<Document, GetError> {
+        let (sender, receiver) = oneshot::channel();
+        let work = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+            // The result is sent before the runtime is dropped, which waits for a name lookup to end.
+            Ok(runtime) => sender.send(runtime.block_on(self.in_time())),
+            Err(error) => sender.send(Err(error.into())),
+        };
+        ailurus_rt::start_thread("download", work).map_err(|error| GetError(error.into()))?;
+        receiver.await.map_err(|error| GetError(error.into()))?.map_err(GetError)
+    }
+
+    async fn in_time(&self) -> Result<Document, AnyError> {
+        let late = |_| format!("no complete answer within {} s", TIME_MAX.as_secs());
+        tokio::time::timeout(TIME_MAX, self.connect_and_ask()).await.map_err(late)?
+    }
+
+    async fn connect_and_ask(&self) -> Result<Document, AnyError> {
+        let url: Uri = self.url.parse()?;
+        let host = url.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
+        let is_plain = url.scheme_str() == Some("http");
+        let socket = TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
+        if is_plain {
+            return self.ask(socket, &url).await;
+        }
+        self.ask(self.connector()?.connect(host.to_owned().try_into()?, socket).await.map_err(explain)?, &url).await
+    }
+
+    /// The system's certificates are read for each request, so that a change needs no restart.
+    fn connector(&self) -> Result<TlsConnector, AnyError> {
+        let mut trusted = self.trusted.clone().unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
+        trusted.retain(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
+        if trusted.is_empty() {
+            return Err(
+                "this system trusts no certificate authority: install ca-certificates, or set SSL_CERT_FILE".into()
+            );
+        }
+        let options = ClientOptions {
+            trusted,
+            identity: None,
+            verifies_host: true,
+            protocols: Vec::new(),
+            cipher_suites: Vec::new(),
+        };
+        Ok(client_config(&options, ailurus_rt::unix_ms)?.into())
+    }
+
+    async fn ask(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        url: &Uri,
+    ) -> Result<Document, AnyError> {
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        tokio::spawn(connection);
+        let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()))
+            .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
+            .header(ACCEPT, "application/json")
+            .header(USER_AGENT, "ailurus");
+        let request = self.authorization.iter().fold(request, |request, value| request.header(AUTHORIZATION, value));
+        let response = sender.send_request(request.body(Empty::<Bytes>::new())?).await?;
+        let status = response.status().as_u16();
+        Ok(Document { status, body: Limited::new(response.into_body(), BYTES_MAX).collect().await?.to_bytes().into() })
+    }
+}
+
+/// Returns the error of a handshake with its remedy.
+fn explain(error: io::Error) -> TlsError {
+    error.downcast().map_or_else(TlsError::Io, TlsError::Refused)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// Downloads from a server that answers with this status and this many bytes.
+    async fn download_from(status: &'static str, bytes: usize) -> Result<usize, String> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let downloaded = tokio::spawn(download(format!("http://{}/keys?a=b", listener.local_addr().unwrap())));
+        let mut socket = listener.accept().await.unwrap().0.into_std().unwrap();
+        socket.set_nonblocking(false).unwrap();
+        let head: Vec<_> =
+            BufReader::new(&socket).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        assert_eq!(head[0], "GET /keys?a=b HTTP/1.1");
+        // The client closes the connection early if the document is too large.
+        _ = socket
+            .write_all(format!("HTTP/1.1 {status}\r\nContent-Length: {bytes}\r\n\r\n{}", "x".repeat(bytes)).as_bytes());
+        downloaded.await.unwrap().map(|document| document.len())
+    }
+
+    #[test]
+    fn only_complete_documents_of_limited_size_are_returned() {
+        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+            assert_eq!(download_from("200 OK", BYTES_MAX).await, Ok(BYTES_MAX));
+            assert_eq!(download_from("200 OK", BYTES_MAX + 1).await, Err("length limit exceeded".into()));
+            assert_eq!(download_from("302 Found", 0).await, Err("the server answers 302 Found".into()));
+        });
+    }
+}

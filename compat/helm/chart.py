@@ -9,15 +9,13 @@ are created and admitted, but do not run.
 import base64
 import concurrent.futures
 import functools
-import os
 import pathlib
 import sys
-import tempfile
 import tomllib
 
 import kubernetes_validate
 import yaml
-from control_plane import CHART, ApiError, ControlPlane, Json, finish, run, until
+from control_plane import CHART, ApiError, ControlPlane, Json, finish, run, scratch, until
 from examples import ACCEPTED, ADMIN, AWKWARD, ISSUER, REFUSED
 from pod_inputs import expand
 
@@ -63,9 +61,10 @@ def check_rendered(plane: ControlPlane, release: str) -> None:
 def check_texts(plane: ControlPlane) -> None:
     """Values arrive unchanged, whatever characters they have."""
     values = ACCEPTED["everything"]
-    objects = render(plane, "everything", values | {"config": values["config"] | {"broker.rack": AWKWARD}})
+    objects = render(plane, "everything", values | {"config": values["config"] | {"broker.rack": AWKWARD + "\x7f"}})
     settings = tomllib.loads(of_kind(objects, "ConfigMap")[0]["data"]["ailurus.toml"])
-    assert settings["broker.rack"] == AWKWARD and repr(settings["log.retention.bytes"]) == "107374182400"
+    assert settings["broker.rack"] == AWKWARD + "\x7f"
+    assert repr(settings["log.retention.bytes"]) == "107374182400"
     assert settings["super.users"] == ["User:admin", "User:CN=ops,O=Example"]
     assert AWKWARD in [base64.b64decode(text).decode() for text in of_kind(objects, "Secret")[0]["data"].values()]
     assert of_kind(objects, "Service")[-1]["metadata"]["annotations"] == {"note": "2" + AWKWARD}
@@ -167,7 +166,6 @@ def check_upgrades(plane: ControlPlane) -> None:
     assert "--above=2" in job["spec"]["template"]["spec"]["containers"][0]["args"]
     plane.call("PATCH", f"{brokers}/scale", {"spec": {"replicas": 3}})
     upgrade({"replicas": 3}, "pre-upgrade")
-    finish(plane.helm("upgrades", "rollback", "ailurus", 1, "--timeout=2s"), "pre-rollback")
     upgrade({"replicas": 3, "auth": ADMIN}, "make two")
     upgrade({"replicas": 5, "tls": ISSUER}, "from off to require")
     larger = {"replicas": 5, "storage": {"size": "40Gi"}}
@@ -178,17 +176,17 @@ def check_upgrades(plane: ControlPlane) -> None:
     uid = plane.call("GET", pod)["metadata"]["uid"]
     plane.call("DELETE", brokers, {"propagationPolicy": "Orphan"})
     until("the StatefulSet is gone", lambda: not plane.find(brokers))
-    upgrade(larger | {"decommission": {"enabled": False}})
+    finish(plane.helm("upgrades", "upgrade", "--no-hooks", "ailurus", CHART, values=larger))
     until("the pods are adopted", lambda: plane.call("GET", brokers)["status"].get("updatedReplicas") == 5)
     assert plane.call("GET", pod)["metadata"]["uid"] == uid, "larger volumes must not restart the brokers"
+    finish(plane.helm("upgrades", "rollback", "ailurus", 1, "--timeout=2s"), "ailurus-decommission")
 
 
 def main(programs: pathlib.Path) -> None:
-    assert os.getpid() == 1, "this program needs namespaces of its own"
     check_copies()
-    run("ip", "link", "set", "lo", "up")
-    with tempfile.TemporaryDirectory(prefix="compat-helm-", ignore_cleanup_errors=True) as folder:
-        plane = ControlPlane(programs, pathlib.Path(folder), "127.0.0.1")
+    with scratch() as folder:
+        run("ip", "link", "set", "lo", "up")
+        plane = ControlPlane(programs, folder, "127.0.0.1")
         define_custom_kinds(plane)
         plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "node"}, "spec": {"unschedulable": True}})
         checks = [functools.partial(check, plane) for check in (check_upgrades, check_texts, check_addresses)]

@@ -4,6 +4,7 @@ The calling process must have network, mount and process namespaces of its own. 
 free, nothing reaches the real network, and nothing is left when the process ends.
 """
 
+import contextlib
 import http.client
 import json
 import os
@@ -11,6 +12,7 @@ import pathlib
 import secrets
 import ssl
 import subprocess
+import tempfile
 import time
 import typing
 
@@ -42,6 +44,19 @@ def run(*command: object, text: str = "") -> str:
     ended = subprocess.run([str(word) for word in command], input=text, capture_output=True, text=True, check=False)
     assert ended.returncode == 0, f"{command} ended with {ended.returncode}: {ended.stdout}{ended.stderr}"
     return ended.stdout
+
+
+@contextlib.contextmanager
+def scratch() -> typing.Iterator[pathlib.Path]:
+    """Provides a folder in memory, which can be removed while the servers still use it."""
+    assert os.getpid() == 1, "this program needs namespaces of its own"
+    os.umask(0o022)
+    with tempfile.TemporaryDirectory(prefix="compat-helm-") as folder:
+        run("mount", "-t", "tmpfs", "-o", "size=16g", "scratch", folder)
+        try:
+            yield pathlib.Path(folder)
+        finally:
+            run("umount", "--lazy", folder)
 
 
 def issue(folder: pathlib.Path, subject: str, names: list[str]) -> None:
@@ -162,7 +177,8 @@ class ControlPlane:
         command = [str(self.programs / "helm"), f"--namespace={namespace}", *map(str, words)]
         if values is not None:
             file = self.folder / f"values-{secrets.token_hex(4)}.json"
-            file.write_text(json.dumps(values))
+            # Helm reads the file as YAML, which allows neither surrogates nor a plain DEL.
+            file.write_text(json.dumps(values, ensure_ascii=False).replace("\x7f", "\\u007f"), "utf-8")
             command.append(f"--values={file}")
         environment = {"KUBECONFIG": str(self.config), "HOME": str(self.folder), "PATH": os.environ["PATH"]}
         return subprocess.Popen(command, env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)

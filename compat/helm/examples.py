@@ -3,7 +3,7 @@
 from control_plane import Json
 
 #: A text that would end a string of YAML or TOML, or be expanded by Helm or by the kubelet.
-AWKWARD = 'a: "b" \\ #c\n---\n{{ .Release.Name }} $(POD_NAME) <é😀\x7f>'
+AWKWARD = 'a: "b" \\ #c\n---\n{{ .Release.Name }} $(POD_NAME) <é😀\t>'
 ADMIN = {"enabled": True, "admin": {"existingSecret": "admin"}}
 ISSUER = {"enabled": True, "certManager": {"issuerName": "authority"}}
 
@@ -50,6 +50,7 @@ ACCEPTED: dict[str, Json] = {
     },
     "1.the-longest-name-that-helm-accepts-for-its-releases": {
         "replicas": 2,
+        "ipv6": True,
         "external": {"enabled": True, "type": "ClusterIP", "addresses": ["a.example:1", "[fd00::1]:2", "10.0.0.1:3"]},
         "tls": ISSUER,
     },

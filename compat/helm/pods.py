@@ -10,19 +10,20 @@ import base64
 import os
 import pathlib
 import queue
+import subprocess
 import sys
-import tempfile
 import threading
 import traceback
 import typing
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent))
 
-from control_plane import CHART, ApiError, ControlPlane, finish, issue, run, until
+from control_plane import CHART, ApiError, ControlPlane, finish, issue, scratch, until
 from installation import ADMIN_PORT, Installation
 from nodes import ZONES, Nodes
 from pod_network import GATEWAY, HOST_ANNOTATION, PodNetwork
 from pod_runtime import Runtime
+from pod_worker import PodWorker
 from traffic import Traffic
 
 
@@ -51,14 +52,20 @@ def scale(it: Installation, traffic: Traffic, *counts: int) -> None:
     assert it.brokers()[:3] == first and [pod.exit_codes for pod in first] == before, "scaling has restarted a broker"
 
 
+def names_missing_seed(pod: PodWorker, sentence: str) -> None:
+    until("the log names the missing seed", lambda: sentence in pod.log())
+    assert pod.container and not pod.is_ready
+    probe = [*pod.container.runc, "exec", pod.container.name, "/usr/bin/ailurus", "probe", "ready"]
+    ended = subprocess.run(probe, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert ended.returncode == 1 and sentence in ended.stdout + ended.stderr, ended
+
+
 def plain(it: Installation) -> int:
     """A seed is late, a rollout meets a dead broker, and the cluster is scaled and uninstalled."""
     it.hold(2)
     install = it.apply()
-    for pod in (it.pod(0), it.pod(1)):
-        until("the log names the missing seed", lambda pod=pod: f"{it.name}-2." in pod.log())  # type: ignore[misc]
-        status, reason = pod.ask("/readyz", ADMIN_PORT)
-        assert status == 503 and f"{it.name}-2." in reason and not pod.is_ready, reason
+    for id in (0, 1):
+        names_missing_seed(it.pod(id), f"the seed {it.name}-2.")
     it.let_start(2)
     finish(install)
     it.say("installed after a wait for a seed")
@@ -137,9 +144,7 @@ def mistakes(it: Installation) -> int:
     it.say("refused to go below the replication factor")
     scale(it, traffic, 5)
     for count in (4, 5):
-        path = f"/apis/apps/v1/namespaces/{it.namespace}/statefulsets/{it.name}/scale"
-        it.plane.call("PATCH", path, {"spec": {"replicas": count}})
-        until(f"{count} pods run", lambda count=count: len(it.brokers()) == count)  # type: ignore[misc]
+        scale_without_helm(it, count)
         traffic.flows()
     it.settle(5)
     finish(it.helm("rollback", 1, "--wait", "--force-conflicts"))
@@ -162,6 +167,12 @@ def mistakes(it: Installation) -> int:
     assert it.pod(2).ask("/readyz", ADMIN_PORT)[0] == 200, "readiness must not depend on other brokers"
     it.uninstall()
     return records
+
+
+def scale_without_helm(it: Installation, count: int) -> None:
+    path = f"/apis/apps/v1/namespaces/{it.namespace}/statefulsets/{it.name}/scale"
+    it.plane.call("PATCH", path, {"spec": {"replicas": count}})
+    until(f"{count} pods run", lambda: len(it.brokers()) == count)
 
 
 def evict(it: Installation, id: int) -> bool:
@@ -218,6 +229,8 @@ def play(nodes: Nodes, program: pathlib.Path, scenarios: list[Scenario]) -> bool
         threading.Thread(target=lane, args=(share,), daemon=True).start()
     failure = ends.get() or ends.get()
     if failure:
+        for event in nodes.plane.items("/api/v1/events?fieldSelector=type=Warning"):
+            print(f"{event['metadata']['namespace']}/{event['involvedObject']['name']}: {event['message']}")
         for worker in nodes.workers:
             print(f"---- {worker.namespace}/{worker.name}, exit codes {worker.exit_codes}")
             print(*worker.log().splitlines()[-25:], sep="\n")
@@ -232,21 +245,16 @@ def main() -> None:
     parser.add_argument("--full", action="store_true")
     parser.add_argument("--only")
     options = parser.parse_args()
-    assert os.getpid() == 1, "this program needs namespaces of its own"
     by_name = {scenario.__name__: scenario for scenario in RELEASES}
     names = options.only.split(",") if options.only else list(by_name)[: None if options.full else 2]
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="compat-helm-"))
-    run("mount", "-t", "tmpfs", "-o", "size=16g", "work", folder)
-    os.umask(0o022)
-    network = PodNetwork(folder)
-    runtime = Runtime(options.program, folder, network.resolver)
-    try:
+    with scratch() as folder:
+        network = PodNetwork(folder)
+        runtime = Runtime(options.program, folder, network.resolver)
         nodes = Nodes(ControlPlane(options.programs, folder, GATEWAY), network, runtime, folder)
-        has_passed = play(nodes, options.program, [by_name[name] for name in names])
-    finally:
-        runtime.remove_all()
-        run("umount", "--lazy", folder)
-        folder.rmdir()
+        try:
+            has_passed = play(nodes, options.program, [by_name[name] for name in names])
+        finally:
+            runtime.remove_all()
     sys.stdout.flush()
     # The clients of a failed scenario would delay an orderly exit.
     os._exit(0 if has_passed else 1)

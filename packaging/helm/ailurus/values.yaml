@@ -17,6 +17,8 @@ image:
 # The first part of all names. If empty, it comes from the name of the release.
 fullnameOverride: ""
 clusterDomain: cluster.local
+# Whether the first address of a pod is one of IPv6.
+ipv6: false
 
 # Settings of the brokers, such as `num.partitions: 6`. They are stored in a ConfigMap, so give
 # secrets through extraEnv.

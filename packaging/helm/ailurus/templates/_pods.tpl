@@ -51,9 +51,14 @@ resources:
   limits: {cpu: 1, memory: 256Mi}
 {{- end -}}
 
+{{/* Quotes any text. JSON's strings are valid YAML, except for the character DEL. */}}
+{{- define "ailurus.text" -}}
+{{ toJson . | replace "\x7f" "\\u007f" }}
+{{- end -}}
+
 {{/* Quotes a text for `args` or `env`, where Kubernetes would expand $(NAME). */}}
 {{- define "ailurus.literal" -}}
-{{ replace "$" "$$" . | toJson }}
+{{ replace "$" "$$" . | include "ailurus.text" }}
 {{- end -}}
 
 {{/* The key of a user's password in the chart's Secret. A user's name need not be a valid key. */}}

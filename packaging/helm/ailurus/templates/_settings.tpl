@@ -3,6 +3,10 @@
 {{ ternary "SASL_" "" .Values.auth.enabled }}{{ ternary "SSL" "PLAINTEXT" .Values.tls.enabled }}
 {{- end -}}
 
+{{- define "ailurus.anyAddress" -}}
+{{ ternary "[::]" "0.0.0.0" .Values.ipv6 }}
+{{- end -}}
+
 {{- define "ailurus.clusterTls" -}}
 {{ ternary .Values.tls.betweenBrokers "off" .Values.tls.enabled }}
 {{- end -}}
@@ -50,7 +54,7 @@ the same for any number of brokers from three on, and scaling restarts no broker
 {{- end -}}
 {{- $_ := set $settings "listeners" $listeners -}}
 {{- $_ := set $settings "listener.security.protocol.map" $protocols -}}
-{{- $_ := set $settings "cluster.listener" ":7092" -}}
+{{- $_ := set $settings "cluster.listener" (printf "%s:7092" (include "ailurus.anyAddress" .)) -}}
 {{- $_ := set $settings "cluster.seeds" $seeds -}}
 {{- if .Values.metrics.anonymous }}{{ $_ := set $settings "admin.anonymous.access" "all" }}{{ end -}}
 {{- if .Values.tls.enabled -}}

@@ -35,7 +35,7 @@ metadata:
   {{- with $external.annotations }}
   annotations:
     {{- range $key, $value := . }}
-    {{ toJson $key }}: {{ replace "{id}" (toString $id) $value | toJson }}
+    {{ toJson $key }}: {{ replace "{id}" (toString $id) $value | include "ailurus.text" }}
     {{- end }}
   {{- end }}
 spec:

@@ -117,7 +117,7 @@ spec:
             {{- end }}
             # These two are variables because the image's variables would override the file.
             - {name: AILURUS_LOG_DIRS, value: /var/lib/ailurus}
-            - {name: AILURUS_ADMIN_LISTENER, value: ":9644"}
+            - {name: AILURUS_ADMIN_LISTENER, value: "{{ include "ailurus.anyAddress" . }}:9644"}
             - {name: AILURUS_KAFKA_ENVIRONMENT, value: ignore}
             {{- if .Values.racks.enabled }}
             - {name: AILURUS_BROKER_RACK_FILE, value: /run/ailurus/rack}

@@ -28,7 +28,9 @@ def wheel(out: typing.TextIO) -> None:
         tools.run(out, python, *PIP, "install", "--no-index", built)
         tools.run(out, python, *PIP, "install", "--quiet", *TEST_PACKAGES)
         shutil.copytree(tools.COMPAT / "wheel" / "tests", place / "tests")
-        tools.run(out, python, "-m", "pytest", "-W", "error", "--basetemp", place / "tmp", "tests", cwd=place)
+        # The tests mostly wait, so there are more workers than cores.
+        flags = ["-n", 4, "-W", "error", "--basetemp", place / "tmp"]
+        tools.run(out, python, "-m", "pytest", *flags, "tests", cwd=place)
 
 
 def cargo(is_debug: bool, out: typing.TextIO) -> None:

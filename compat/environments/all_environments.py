@@ -11,7 +11,7 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 ISOLATED = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
 #: Environments that run at the same time. They mostly wait.
-PARALLEL = 4
+PARALLEL = 6
 SECONDS = 150
 
 

@@ -16,7 +16,8 @@ def round_trip(bootstrap: str, topic: str, replicas: int = 1, **properties: str)
     client = admin.AdminClient(config)
     client.create_topics([admin.NewTopic(topic, 1, replicas)])[topic].result(SECONDS)
     values = [f"{topic} {number}".encode() for number in range(10)]
-    producer = kafka.Producer(config | {"enable.idempotence": True})
+    producer = kafka.Producer(config)
+    producer.list_topics(topic, SECONDS)
     for value in values:
         producer.produce(topic, value)
     assert producer.flush(SECONDS) == 0

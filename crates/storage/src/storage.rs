@@ -530,3 +530,54 @@ impl Storage {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use ailurus_rt::sim::{DiskFaults, Sim, SimConfig};
+
+    use super::*;
+    use crate::DataDir;
+
+    async fn fill_disk(path: &str) {
+        let options = rt::OpenOptions { create: true, write: true, ..Default::default() };
+        let (file, mut taken) = (rt::File::open(path.as_ref(), options).await.unwrap(), 0);
+        while file.allocate(taken, 4096).await.is_ok() {
+            taken += 4096;
+        }
+        file.close().await.unwrap();
+    }
+
+    /// A later commit would leave a gap in the numbers.
+    #[test]
+    fn no_commit_follows_one_that_a_stop_has_given_up() {
+        let disk = DiskFaults { space: Some(2 << 20), copy_on_write: true, ..DiskFaults::default() };
+        let mut sim = Sim::new(1, SimConfig { shards: 1, disk, ..SimConfig::default() });
+        let open = async || {
+            let config = StorageConfig::tiny("/data");
+            (DataDir::open(&config, 1).await.unwrap(), Storage::open(config, ShardId(0)).await.unwrap().0)
+        };
+        sim.run(move || async move {
+            let (_dir, storage) = open().await;
+            // A start that cannot write at all ends the process.
+            storage.shared.journal.nudge();
+            // The first empty commit gets the space of the spare file, and the second one has none.
+            for filler in ["/first", "/second"] {
+                rt::sleep(Duration::from_secs(1)).await;
+                fill_disk(filler).await;
+                storage.shared.journal.nudge();
+            }
+            let commits = storage.stats().journal.commits;
+            let free = rt::spawn(rt::TaskClass::Kafka, async {
+                // The closed journal tries for five seconds.
+                rt::sleep(LAST_FLUSH_MAX + Duration::from_secs(7)).await;
+                rt::fs::remove_file("/first".as_ref()).await.unwrap();
+            });
+            storage.shutdown().await;
+            free.await;
+            assert_eq!(storage.stats().journal.commits, commits);
+        })
+        .finished();
+        sim.crash();
+        sim.run(move || async move { open().await.1.shutdown().await }).finished();
+    }
+}

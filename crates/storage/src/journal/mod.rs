@@ -461,8 +461,11 @@ impl Journal {
             rt::yield_now().await;
             while let Some(commit) = self.take_due() {
                 self.writing_since.set(Some(rt::now()));
-                self.commit(commit, false).await;
+                let is_written = self.commit(commit, false).await;
                 self.writing_since.set(None);
+                if !is_written {
+                    return;
+                }
                 let delay = self.delay.left();
                 if !delay.is_zero() {
                     rt::rare!("storage: a commit waits for the drain");
@@ -578,13 +581,15 @@ impl Journal {
         }
     }
 
-    async fn commit(&self, mut commit: Gathering, clean: bool) {
+    /// Writes and flushes a commit. Returns false if the journal is closed and the disk has no space
+    /// for it. No commit may follow then, because its number would leave a gap.
+    async fn commit(&self, mut commit: Gathering, clean: bool) -> bool {
         let length = commit.length();
         if commit.has_deferred() {
             Box::pin(self.settle(&mut commit)).await;
         }
         if !self.make_space(commit.number, commit.size()).await {
-            return;
+            return false;
         }
         let (sealed, file_seq) = self.seal(commit, clean);
         let Sealed { number, mut pages, members, size } = sealed;
@@ -592,7 +597,7 @@ impl Journal {
         if let Err(error) = pages.write(&file, IoClass::Produce, at).await
             && !Box::pin(self.write_again(error, &mut pages, &file, at)).await
         {
-            return;
+            return false;
         }
         self.on_disk_progress();
         for (log, mark) in &members {
@@ -617,6 +622,7 @@ impl Journal {
         assert_eq!(number, self.flushed.get() + 1, "commits become durable in order");
         self.flushed.set(number);
         self.recycle(number).await;
+        true
     }
 
     fn seal(&self, commit: Gathering, clean: bool) -> (Sealed, u64) {

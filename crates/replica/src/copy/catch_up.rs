@@ -6,6 +6,7 @@
 
 use ailurus_model::{Offset, ReplicaId, Term};
 use ailurus_raft::{AppendEntries, MessageBody};
+use ailurus_record::BatchHeader;
 use ailurus_rt as rt;
 use ailurus_storage::segment::SegmentFrame;
 use ailurus_storage::{CopiedState, LogPosition, SegmentPiece, StorageError};
@@ -86,7 +87,10 @@ impl CatchUp<'_> {
     /// Returns a piece as a message of the leader, unless it was compacted. A follower that lacks
     /// few entries then needs no file and no flush of its own.
     fn as_message(&self, from: LogPosition, piece: &SegmentPiece) -> Option<AppendEntries> {
-        let is_whole = piece.compacted_below <= from.offset && piece.frames.last()?.header().end() == piece.end;
+        // `compacted_below` does not cover segments that the leader has copied from another replica.
+        let is_whole = piece.compacted_below <= from.offset
+            && piece.frames.last()?.header().end() == piece.end
+            && piece.frames.iter().filter_map(|frame| frame.header().batch).all(|batch| is_as_appended(&batch));
         let append = describe(entry_before(from), &piece.frames, entry_before(piece.end).index).ok()?;
         (is_whole && self.replica.log().has_space_for_replicated()).then_some(append)
     }
@@ -174,5 +178,28 @@ impl CatchUp<'_> {
 
     fn check_leader(&self) -> Result<(), CopyError> {
         if self.replica.follows(self.leader, self.term) { Ok(()) } else { Err(CopyError::Outdated) }
+    }
+}
+
+/// Returns whether compaction has neither removed records of a batch nor given it a delete horizon.
+fn is_as_appended(batch: &BatchHeader) -> bool {
+    i64::from(batch.records_count) == batch.offsets_count() && batch.delete_horizon().is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use ailurus_record::BatchBuilder;
+
+    use super::*;
+
+    #[test]
+    fn a_batch_shows_that_it_was_compacted() {
+        let mut builder = BatchBuilder::new();
+        (0..4).for_each(|time| _ = builder.push(time, Some(b"key"), None, &[]));
+        let whole = BatchHeader::parse(&builder.build()).unwrap();
+        assert!(is_as_appended(&whole));
+        assert!(!is_as_appended(&BatchHeader { records_count: 1, ..whole }));
+        // Bit 6 says that the first timestamp is a delete horizon.
+        assert!(!is_as_appended(&BatchHeader { attributes: whole.attributes | 1 << 6, ..whole }));
     }
 }

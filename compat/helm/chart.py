@@ -13,11 +13,21 @@ import pathlib
 import sys
 import tomllib
 
-import kubernetes_validate
-import yaml
-from control_plane import CHART, ApiError, ControlPlane, Json, finish, run, scratch, until
-from examples import ACCEPTED, ADMIN, AWKWARD, ISSUER, REFUSED
+import kubernetes_validate  # type: ignore[import-not-found]
+import yaml  # type: ignore[import-untyped]
+from control_plane import (
+    CHART,
+    ApiError,
+    ControlPlane,
+    Json,
+    finish,
+    run,
+    scratch,
+    until,
+)
 from pod_inputs import expand
+
+from examples import ACCEPTED, ADMIN, AWKWARD, ISSUER, REFUSED
 
 REPOSITORY = CHART.parents[2]
 #: The oldest version of Kubernetes that kubernetes-validate and the chart both know.
@@ -68,7 +78,8 @@ def check_texts(plane: ControlPlane) -> None:
     assert settings["super.users"] == ["User:admin", "User:CN=ops,O=Example"]
     assert AWKWARD in [base64.b64decode(text).decode() for text in of_kind(objects, "Secret")[0]["data"].values()]
     assert of_kind(objects, "Service")[-1]["metadata"]["annotations"] == {"note": "2" + AWKWARD}
-    commands = of_kind(objects, "Job")[-1]["spec"]["template"]["spec"]["initContainers"]
+    (job,) = (one for one in of_kind(objects, "Job") if one["metadata"]["name"].endswith("-users"))
+    commands = job["spec"]["template"]["spec"]["initContainers"]
     assert expand(commands[-1]["args"][-1], {"POD_NAME": "expanded"}) == f"--group={AWKWARD}"
     assert commands[2]["args"] == ["acl", "add", "--allow=User:prometheus", "--operation=describe", "--cluster"]
     rules = yaml.safe_load((CHART / "files" / "alerts.yml").read_text())["groups"][0]["rules"]
@@ -121,22 +132,17 @@ def check_installed(plane: ControlPlane, release: str) -> None:
     assert apply({"config": {"num.partitions": 2}}, count) != first, "a new setting must restart the brokers"
     assert len(plane.items(f"/api/v1/namespaces/{namespace}/persistentvolumeclaims")) == count + 1
     for hook in filter(None, yaml.safe_load_all(finish(plane.helm(namespace, "get", "hooks", release)))):
-        pod = hook
-        if hook["kind"] == "Job":
-            plane.call("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs?dryRun=All&fieldValidation=Strict", hook)
-            pod = {"metadata": {"name": "hook"}, "spec": hook["spec"]["template"]["spec"]}
+        plane.call("POST", f"/apis/batch/v1/namespaces/{namespace}/jobs?dryRun=All&fieldValidation=Strict", hook)
+        pod = {"metadata": {"name": "hook"}, "spec": hook["spec"]["template"]["spec"]}
         plane.call("POST", f"{pods}?dryRun=All&fieldValidation=Strict", pod)
     token = plane.account_token(namespace, first["spec"]["serviceAccountName"])
     assert is_allowed(plane, "GET", "/api/v1/nodes/node", token) == ("racks" in values)
     for method, path in [("GET", "/api/v1/nodes"), ("DELETE", "/api/v1/nodes/node"), ("GET", pods)]:
         assert not is_allowed(plane, method, path, token), f"the brokers may {method} {path}"
-    assert not is_allowed(plane, "POST", pods, None, {"metadata": {"name": "root"}, "spec": as_root(first["spec"])})
+    unrestricted = {"metadata": {"name": "root"}, "spec": {"containers": [{"name": "root", "image": "root"}]}}
+    assert not is_allowed(plane, "POST", pods, None, unrestricted), "the namespace must enforce its profile"
     finish(plane.helm(namespace, "uninstall", release))
     until(f"the pods of {release} are gone", lambda: not plane.items(pods))
-
-
-def as_root(spec: Json) -> Json:
-    return {"containers": [{"name": "root", "image": spec["containers"][0]["image"]}]}
 
 
 def is_allowed(plane: ControlPlane, method: str, path: str, token: str | None, body: Json = None) -> bool:
@@ -190,7 +196,8 @@ def main(programs: pathlib.Path) -> None:
         define_custom_kinds(plane)
         plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "node"}, "spec": {"unschedulable": True}})
         checks = [functools.partial(check, plane) for check in (check_upgrades, check_texts, check_addresses)]
-        checks += [functools.partial(check, plane, it) for check in (check_rendered, check_installed) for it in ACCEPTED]
+        checks += [functools.partial(check_rendered, plane, release) for release in ACCEPTED]
+        checks += [functools.partial(check_installed, plane, release) for release in ACCEPTED]
         checks += [functools.partial(check_refused, plane, *case) for case in REFUSED]
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             for check in [pool.submit(check) for check in checks]:

@@ -99,8 +99,11 @@ class Installation:
     def members(self) -> list[Json]:
         return list(self.query("cluster", "info")["brokers"])
 
+    def partitions(self) -> list[Json]:
+        return list(self.query("partition", "list", TOPIC))
+
     def replica_holders(self) -> set[int]:
-        return {id for partition in self.query("partition", "list", TOPIC) for id in partition["replicas"]}
+        return {id for partition in self.partitions() for id in partition["replicas"]}
 
     def uninstall(self) -> None:
         finish(self.helm("uninstall"))

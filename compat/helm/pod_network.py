@@ -51,11 +51,11 @@ class PodNetwork:
 
     def publish(self, services: list[Json], slices: list[Json]) -> None:
         """Replaces the records by those of these services and their endpoint slices."""
-        endpoints = collections.defaultdict(list)
+        endpoints: dict[tuple[str, str], list[Json]] = collections.defaultdict(list)
         for one in slices:
             key = one["metadata"]["namespace"], one["metadata"]["labels"]["kubernetes.io/service-name"]
             endpoints[key] += [endpoint for endpoint in one["endpoints"] or [] if endpoint["conditions"]["ready"]]
-        records = collections.defaultdict(list)
+        records: dict[str, list[str]] = collections.defaultdict(list)
         for metadata in (service["metadata"] for service in services):
             domain = f"{metadata['name']}.{metadata['namespace']}.svc.cluster.local"
             for endpoint in endpoints[metadata["namespace"], metadata["name"]]:

@@ -54,7 +54,8 @@ class Runtime:
             bind(self.resolver, "/etc/resolv.conf", "ro"),
         ]
         for mount in container.get("volumeMounts", []):
-            mounts.append(bind(inputs.volumes[mount["name"]], mount["mountPath"], "ro" if mount.get("readOnly") else "rw"))
+            mode = "ro" if mount.get("readOnly") else "rw"
+            mounts.append(bind(inputs.volumes[mount["name"]], mount["mountPath"], mode))
         namespaces = [{"type": kind} for kind in ("pid", "mount", "ipc", "uts")]
         return {
             "ociVersion": "1.0.2",

@@ -45,13 +45,14 @@ class PodWorker:
         self._call("DELETE", "", {"gracePeriodSeconds": 0, "preconditions": {"uid": self.uid}})
 
     def log(self) -> str:
-        return "".join(path.read_text() for path in sorted(self.folder.glob("*/log"), key=lambda it: it.stat().st_mtime))
+        logs = sorted(self.folder.glob("*/log"), key=lambda path: path.stat().st_mtime)
+        return "".join(path.read_text() for path in logs)
 
-    def ask(self, path: str, port: int, seconds: float = 5) -> tuple[int, str]:
+    def ask(self, path: str, port: int, seconds: float = 5, headers: dict[str, str] | None = None) -> tuple[int, str]:
         """Returns the status and the body of an HTTP request. The status is 0 without an answer."""
         with contextlib.closing(http.client.HTTPConnection(self.address, port, timeout=seconds)) as connection:
             try:
-                connection.request("GET", path)
+                connection.request("GET", path, headers=headers or {})
                 response = connection.getresponse()
                 return response.status, response.read().decode()
             except (OSError, http.client.HTTPException) as error:

@@ -94,9 +94,11 @@ def plain(it: Installation) -> int:
 def add_certificate(it: Installation, *names: str) -> pathlib.Path:
     """Creates the Secret `certificate`, and returns the file of its CA."""
     folder, domain = it.nodes.folder / f"tls-{it.namespace}", f"{it.namespace}.svc.cluster.local"
-    issue(folder, "/CN=brokers", [f"DNS:{name}" for name in (f"{it.name}.{domain}", f"*.{it.name}-brokers.{domain}", *names)])
+    hosts = [f"{it.name}.{domain}", f"*.{it.name}-brokers.{domain}", *names]
+    issue(folder, "/CN=brokers", [f"DNS:{host}" for host in hosts])
     data = {name: base64.b64encode((folder / name).read_bytes()).decode() for name in ("ca.crt", "tls.crt", "tls.key")}
-    it.plane.call("POST", f"/api/v1/namespaces/{it.namespace}/secrets", {"metadata": {"name": "certificate"}, "data": data})
+    secret = {"metadata": {"name": "certificate"}, "data": data}
+    it.plane.call("POST", f"/api/v1/namespaces/{it.namespace}/secrets", secret)
     return folder / "ca.crt"
 
 
@@ -108,10 +110,11 @@ def secure(it: Installation) -> int:
         {"operations": ["read", "write"], "topics": ["orders"]},
         {"operations": ["read"], "groups": ["shop"], "prefixed": True},
     ]
+    users = [{"name": user, "password": password, "acls": acls}]
     it.variables |= {"AILURUS_TLS_CA": authority, "AILURUS_SASL_USER": "admin", "AILURUS_SASL_PASSWORD": "123456"}
     install = it.apply(
         tls={"enabled": True, "existingSecret": "certificate"},
-        auth={"enabled": True, "admin": {"password": "123456"}, "users": [{"name": user, "password": password, "acls": acls}]},
+        auth={"enabled": True, "admin": {"password": "123456"}, "users": users},
         racks={"enabled": True},
         spread={"nodes": "required", "zones": "required"},
         external={"enabled": True, "type": "ClusterIP", "host": host, "annotations": {HOST_ANNOTATION: host}},
@@ -121,7 +124,8 @@ def secure(it: Installation) -> int:
     settings = {"bootstrap.servers": ",".join(f"{host.format(id=id)}:9094" for id in range(3))}
     settings |= {"security.protocol": "SASL_SSL", "ssl.ca.location": authority, "sasl.mechanism": "SCRAM-SHA-512"}
     traffic = it.start_traffic(settings | {"sasl.username": user, "sasl.password": password})
-    told = {broker.id: (broker.host, broker.port) for broker in traffic.producer.list_topics(timeout=60).brokers.values()}
+    brokers = traffic.producer.list_topics(timeout=60).brokers
+    told = {id: (broker.host, broker.port) for id, broker in brokers.items()}
     assert told == {id: (host.format(id=id), 9094) for id in range(3)}, told
     racks = {broker["id"]: broker["rack"] for broker in it.members()}
     assert racks == {id: ZONES[it.pod(id).pod["spec"]["nodeName"]] for id in range(3)} and len(set(racks.values())) == 3
@@ -136,20 +140,23 @@ def secure(it: Installation) -> int:
 
 def mistakes(it: Installation) -> int:
     """`kubectl scale`, a scale-down that cannot work, a rollback, evictions and a reinstall."""
-    finish(it.apply(metrics={"anonymous": True}))
+    finish(it.apply(metrics={"anonymous": True}, rollout={"waitSeconds": 30}))
     traffic = it.start_traffic()
     assert it.pod(0).ask("/metrics", ADMIN_PORT)[0] == 200
     finish(it.helm("upgrade", CHART, "--reuse-values", "--set=replicas=2"), refusal="pre-upgrade")
     it.settle(3)
     it.say("refused to go below the replication factor")
     scale(it, traffic, 5)
-    for count in (4, 5):
+    for count in (3, 5):
         scale_without_helm(it, count)
-        traffic.flows()
     it.settle(5)
+    traffic.flows()
+    # Broker 4 does not run during its decommission, so only the cluster knows of it.
+    scale_without_helm(it, 4)
     finish(it.helm("rollback", 1, "--wait", "--force-conflicts"))
     it.settle(3)
     it.say("rolled back to three brokers")
+    scale(it, traffic, 5, 3)
     it.hold(1)
     until("the budget allows an eviction", lambda: evict(it, 1))
     assert not evict(it, 0), "the budget must refuse a second eviction"
@@ -193,7 +200,7 @@ def growth(it: Installation) -> int:
     traffic = it.start_traffic(replicas=1)
     finish(it.apply(replicas=3))
     it.query("topic", "alter", "orders", "--set", "replication.factor=3")
-    until("all have three replicas", lambda: all(len(one["isr"]) == 3 for one in it.query("partition", "list", "orders")))
+    until("all have three replicas", lambda: all(len(one["isr"]) == 3 for one in it.partitions()))
     it.settle(3)
     it.kill(0)
     until("the others miss the broker", lambda: it.command("cluster", "health").returncode == 1)
@@ -209,9 +216,33 @@ def growth(it: Installation) -> int:
     return records
 
 
+def securing(it: Installation) -> int:
+    """A running cluster gets TLS with client certificates in three upgrades, and then users."""
+    finish(it.apply())
+    records = it.start_traffic().verify()
+    keys = add_certificate(it).parent
+    it.variables |= {"AILURUS_TLS_CA": f"{keys}/ca.crt"}
+    it.variables |= {"AILURUS_TLS_CERT": f"{keys}/tls.crt", "AILURUS_TLS_KEY": f"{keys}/tls.key"}
+    tls = {"enabled": True, "existingSecret": "certificate", "requireClientCertificates": True}
+    for step in ("accept", "connect", "require"):
+        finish(it.apply(tls=tls | {"betweenBrokers": step}))
+        it.settle(3)
+        it.say(f"has taken the step {step}")
+    auth = {"enabled": True, "admin": {"password": "a"}, "users": [{"name": "prometheus", "password": "b"}]}
+    finish(it.apply(auth=auth, metrics={"serviceMonitor": {"user": "prometheus"}}))
+    it.variables |= {"AILURUS_SASL_USER": "admin", "AILURUS_SASL_PASSWORD": "a"}
+    it.settle(3)
+    scraper = {"Authorization": f"Basic {base64.b64encode(b'prometheus:b').decode()}"}
+    assert [it.pod(id).ask("/metrics", ADMIN_PORT, headers=scraper)[0] for id in range(3)] == [200] * 3
+    finish(it.helm("test"))
+    assert len(it.command("consume", "orders", "--offset=:latest").stdout.splitlines()) == records
+    it.uninstall()
+    return records
+
+
 Scenario = typing.Callable[[Installation], int]
 #: The name of each scenario's release. Services with these names must not disturb a broker.
-RELEASES: dict[Scenario, str] = {plain: "kafka", secure: "ailurus", mistakes: "kafka", growth: "ailurus"}
+RELEASES: dict[Scenario, str] = {plain: "kafka", secure: "ailurus", mistakes: "kafka", securing: "a", growth: "b"}
 
 
 def play(nodes: Nodes, program: pathlib.Path, scenarios: list[Scenario]) -> bool:

@@ -5,7 +5,7 @@ import threading
 import time
 import typing
 
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # type: ignore[import-not-found]
 from control_plane import until
 from faults.history import Seen, violations
 

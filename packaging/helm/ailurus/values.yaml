@@ -6,8 +6,8 @@ replicas: 3
 image:
   # The minimal image, in a registry that your nodes can reach.
   repository: localhost/ailurus
-  # If empty, the chart's appVersion.
-  tag: ""
+  # Give each build its own tag, because only a changed tag or digest replaces the pods.
+  tag: latest
   # sha256:..., which takes precedence over the tag.
   digest: ""
   pullPolicy: IfNotPresent

@@ -32,7 +32,7 @@ priorityClassName: {{ quote . }}
 {{- if $image.digest -}}
 image: {{ printf "%s@%s" $image.repository $image.digest | quote }}
 {{- else -}}
-image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
+image: {{ printf "%s:%s" $image.repository $image.tag | quote }}
 {{- end }}
 imagePullPolicy: {{ $image.pullPolicy }}
 command: [/usr/bin/ailurus]

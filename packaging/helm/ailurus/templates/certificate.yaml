@@ -9,7 +9,11 @@
 {{- $names := list }}
 {{- $addresses := list }}
 {{- range uniq $hosts }}
-{{- if regexMatch "^[0-9.]+$|:" . }}{{ $addresses = append $addresses . }}{{ else }}{{ $names = append $names . }}{{ end }}
+{{- if regexMatch "^[0-9.]+$|:" . }}
+{{- $addresses = append $addresses . }}
+{{- else }}
+{{- $names = append $names . }}
+{{- end }}
 {{- end }}
 apiVersion: cert-manager.io/v1
 kind: Certificate

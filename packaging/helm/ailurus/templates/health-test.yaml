@@ -1,14 +1,21 @@
-apiVersion: v1
-kind: Pod
+apiVersion: batch/v1
+kind: Job
 metadata:
   {{- include "ailurus.metadata" (list . "-health") | nindent 2 }}
-    app.kubernetes.io/component: job
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
-  {{- include "ailurus.jobPodSpec" . | nindent 2 }}
-  containers:
-    - name: health
-      args: [cluster, health]
-      {{- include "ailurus.client" . | nindent 6 }}
+  # After a restart or a move, a replica may be behind for a moment.
+  backoffLimit: 3
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      labels:
+        {{- include "ailurus.jobLabels" . | nindent 8 }}
+    spec:
+      {{- include "ailurus.jobPodSpec" . | nindent 6 }}
+      containers:
+        - name: health
+          args: [cluster, health]
+          {{- include "ailurus.client" . | nindent 10 }}

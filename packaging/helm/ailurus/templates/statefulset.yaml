@@ -34,7 +34,7 @@ spec:
         {{- end }}
       annotations:
         {{- /* The checksum must not depend on the number of brokers. */}}
-        {{- $addresses := ternary (pick $external "type" "host" "addresses" "port" "firstNodePort") dict $external.enabled }}
+        {{- $addresses := pick $external "type" "host" "addresses" "port" "firstNodePort" }}
         ailurus/config-checksum: {{ cat (include "ailurus.configFile" .) (toJson $addresses) | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}

@@ -39,7 +39,8 @@ spec:
             - add
             - {{ printf "--allow=User:%s" $user.name | include "ailurus.literal" }}
             - --operation={{ join "," $acl.operations }}
-            {{- range $flag, $names := dict "topic" $acl.topics "group" $acl.groups "transactional-id" $acl.transactionalIds }}
+            {{- $flags := dict "topic" $acl.topics "group" $acl.groups "transactional-id" $acl.transactionalIds }}
+            {{- range $flag, $names := $flags }}
             {{- range $names }}
             - {{ printf "--%s=%s" $flag . | include "ailurus.literal" }}
             {{- end }}

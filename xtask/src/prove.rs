@@ -116,6 +116,27 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "pods",
+        about: "the Helm chart's pods are rolled and scaled under a client, also by mistaken commands",
+        command: "compat/run --full helm helm-pods",
+        minutes_max: 60,
+        summary: last_suite,
+    },
+    Step {
+        name: "aarch64",
+        about: "the program and the images are built for aarch64, and a broker restarts under qemu-user",
+        command: "compat/run aarch64",
+        minutes_max: 90,
+        summary: last_suite,
+    },
+    Step {
+        name: "install",
+        about: "`cargo install --git` builds a program that runs a broker outside the checkout",
+        command: "compat/run --full install",
+        minutes_max: 60,
+        summary: last_suite,
+    },
+    Step {
         name: "sarama",
         about: "sarama's own test of UpdateFeatures",
         command: "compat/run sarama",

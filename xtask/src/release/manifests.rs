@@ -1,4 +1,4 @@
-//! The version in the workspace's manifest and in lock files.
+//! The version in the workspace's manifest, in lock files and in the Helm chart.
 //!
 //! The files are edited as text. That keeps their comments, needs no network, and cannot update a
 //! dependency by accident.
@@ -9,6 +9,14 @@ pub(super) fn set_in_manifest(manifest: &str, version: &str) -> Result<String, S
     let (table, tail) = rest.split_at(rest.find("\n[").unwrap_or(rest.len()));
     let table = set_version(table, version).ok_or("[workspace.package] has no version")?;
     Ok(format!("{head}[workspace.package]{table}{tail}"))
+}
+
+/// Returns the `Chart.yaml` with `version` as the version of the chart and of its image.
+pub(super) fn set_in_chart(chart: &str, version: &str) -> Result<String, String> {
+    ["version", "appVersion"].iter().try_fold(chart.to_owned(), |chart, key| {
+        let (head, rest) = chart.split_once(&format!("\n{key}: ")).ok_or_else(|| format!("{key} is missing"))?;
+        Ok(format!("{head}\n{key}: {version}{}", &rest[rest.find('\n').unwrap_or(rest.len())..]))
+    })
 }
 
 /// Returns the packages of a lock file that are built from this repository. In the workspace's own
@@ -73,6 +81,9 @@ mod tests {
         let version = env!("CARGO_PKG_VERSION");
         let (manifest, own) = (include_str!("../../../Cargo.toml"), include_str!("../../../Cargo.lock"));
         assert!(set_in_manifest(manifest, version).unwrap() == manifest);
+        let chart = include_str!("../../../packaging/helm/ailurus/Chart.yaml");
+        assert!(set_in_chart(chart, version).unwrap() == chart);
+        assert!(set_in_chart(chart, "9.0.0").unwrap() == chart.replace(version, "9.0.0"));
         let packages = local_packages(own);
         for (folder, lock) in [
             (".", own),

@@ -201,6 +201,7 @@ impl Plan {
 /// own versions, but their lock files name those of the crates that they use.
 fn version_edits(checkout: &Checkout, version: &str) -> Result<Vec<Edit>, String> {
     let mut edits = vec![checkout.edit("Cargo.toml", |manifest| manifests::set_in_manifest(manifest, version))?];
+    edits.push(checkout.edit("packaging/helm/ailurus/Chart.yaml", |chart| manifests::set_in_chart(chart, version))?);
     let own = checkout.read("Cargo.lock")?;
     let packages = manifests::local_packages(&own);
     for file in checkout.git(&["ls-files", "-z", ":(glob)**/Cargo.lock"])?.split_terminator('\0') {

@@ -4,6 +4,7 @@
 mod acks;
 mod cluster;
 mod connections;
+mod containers;
 mod damage;
 mod direct;
 mod logging;

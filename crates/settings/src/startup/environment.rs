@@ -74,6 +74,10 @@ impl BrokerSettings {
             }
             let bytes = read(path).map_err(|reason| StartupError::unsupported(variable, &reason))?;
             let value = text::decode(&bytes).map_err(|error| StartupError::not_text(path, error).at(variable))?;
+            // A secret that is not filled yet must not switch a protection off.
+            if value.trim().is_empty() && unknown_names::protects(&name) {
+                return Err(StartupError::unsupported(variable, &format!("{path} is empty")));
+            }
             self.apply(SettingSyntax::Environment, &name, &value, variable).map_err(|error| error.at(variable))?;
         }
         Ok(())

@@ -4,6 +4,7 @@ mod alter;
 mod describe;
 mod encodings;
 mod forms;
+mod kafka_environment;
 mod listeners;
 mod mistakes;
 mod named;

@@ -1,7 +1,7 @@
 //! Tests of settings that would not do what their author expects.
 
+use ailurus_settings::BrokerSettings;
 use ailurus_settings::registry::broker_settings;
-use ailurus_settings::{BrokerSettings, kafka_variables_warning};
 
 use crate::forms::four_forms;
 
@@ -65,27 +65,15 @@ fn variables_of_other_programs_do_no_harm() {
     for prefix in ["AILURUS_", "KAFKA_"] {
         let all: Vec<_> =
             variables(services).into_iter().map(|(name, value)| (prefix.to_owned() + &name, value)).collect();
-        assert_eq!(kafka_variables_warning(&all), None);
+        let mut settings = BrokerSettings::default();
+        settings.load_kafka_environment(&all, &|path| Err(path.to_owned())).unwrap();
+        assert_eq!(settings, BrokerSettings::default());
         assert_eq!(BrokerSettings::default().load_environment(all, &[]), Ok(Vec::new()));
     }
     let strangers = variables("AILURUS_BIN=a AILURUS_CLUSTER_MODE=a AILURUS_PORT=1 AILURUS_LISTENER= ailurus_shards=1");
     assert_eq!(BrokerSettings::default().load_environment(strangers, &[]).unwrap().len(), 5);
     let error = BrokerSettings::default().load_environment(variables("ailurus_super_users=User:a"), &[]).unwrap_err();
     assert!(error.to_string().contains("write AILURUS_ in upper case"), "{error}");
-}
-
-#[test]
-fn variables_for_kafka_share_one_warning_without_values() {
-    let silent = "KAFKA_HOME=a KAFKA_HEAP_OPTS=a KAFKA_JMX_PORT=1 KAFKA_LOG4J_OPTS=a KAFKA_SASL_USERNAME=a \
-                  KAFKA_BOOTSTRAP_SERVERS=a KAFKA_NUM_PARTITIONS=2 AILURUS_NUM_PARTITIONS=2";
-    assert_eq!(kafka_variables_warning(&variables(silent)), None);
-    let meant = "KAFKA_SSL_KEY_PASSWORD=hunter2 KAFKA_CFG_NODE_ID=1 KAFKA_ZOOKEEPER_CONNECT=a";
-    assert_eq!(
-        kafka_variables_warning(&variables(&format!("{silent} {meant}"))).unwrap(),
-        "variables that begin with KAFKA_ are not read, so these have no effect: KAFKA_CFG_NODE_ID (write \
-         AILURUS_NODE_ID), KAFKA_SSL_KEY_PASSWORD (write AILURUS_SSL_KEY_PASSWORD), KAFKA_ZOOKEEPER_CONNECT (Ailurus \
-         has no such setting)"
-    );
 }
 
 #[test]

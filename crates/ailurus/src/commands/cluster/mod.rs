@@ -1,6 +1,7 @@
 //! `ailurus cluster`: shows health, brokers, partitions, log directories and supported requests.
 
 pub(crate) mod balance;
+mod decommission;
 mod health;
 mod maintenance;
 mod upgrade;
@@ -12,7 +13,8 @@ use ailurus_wire::describe_health::BrokerHealth;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use self::maintenance::{Decommission, OneBroker, Shards};
+use self::decommission::Decommission;
+use self::maintenance::{OneBroker, Shards};
 use crate::args::units::{show_age, show_bytes, show_ids};
 use crate::output::error::CommandError;
 use crate::output::report::Section;

@@ -103,9 +103,6 @@ fn source(origin: &Origin) -> &'static str {
 }
 
 fn place(origin: &Origin) -> &str {
-    origin.place.as_deref().unwrap_or(if origin.layer.is_some() {
-        "the memory and CPUs of this machine"
-    } else {
-        "default"
-    })
+    let otherwise = if origin.layer.is_some() { "the memory and CPUs of this machine" } else { "default" };
+    origin.place.as_deref().unwrap_or(otherwise)
 }

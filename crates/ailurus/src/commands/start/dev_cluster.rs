@@ -214,10 +214,9 @@ fn banner(processes: &[BrokerProcess], data_dir: &str, output: Output) -> String
             let listeners: Value = listeners.collect();
             json!({ "node": id, "pid": child.id(), "kafka": ports.kafka, "listeners": listeners, "admin": ports.admin })
         };
-        return format!(
-            "{}\n",
-            json!({ "kafka": bootstrap, "pid": std::process::id(), "data": data_dir, "brokers": processes.iter().map(value).collect::<Value>() })
-        );
+        let brokers: Value = processes.iter().map(value).collect();
+        let line = json!({ "kafka": bootstrap, "pid": std::process::id(), "data": data_dir, "brokers": brokers });
+        return format!("{line}\n");
     }
     let row = |BrokerProcess { id, ports, child, .. }: &BrokerProcess| {
         let admin = ports.admin.map_or("off".to_owned(), |addr| format!("http://{addr}"));

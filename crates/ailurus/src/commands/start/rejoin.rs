@@ -22,7 +22,7 @@ pub(super) async fn prepare(marker: &Path, options: &BrokerOptions, refusal: Sta
         return Err(refusal);
     }
     let aside = DataDir::set_aside(&StorageConfig::new(Path::new(&options.config.log_dirs[0]))).await?;
-    tracing::warn!(aside = %aside.display(), "the data of a decommissioned broker was set aside; joining as a new broker");
+    tracing::warn!(aside = %aside.display(), "set the data of a decommissioned broker aside; joining as a new broker");
     Ok(())
 }
 

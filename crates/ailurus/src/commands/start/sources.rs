@@ -196,8 +196,8 @@ impl SettingFlags {
     }
 }
 
-/// Returns the environment variables that are valid UTF-8. Others are ignored, unless their name
-/// begins with `AILURUS_`, which is an error.
+/// Returns the environment variables as text. A value that is not UTF-8 is an error for
+/// `AILURUS_*`, is marked for `KAFKA_*`, which may or may not be a setting, and is otherwise ignored.
 fn readable(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<(String, String)>, StartError> {
     let text = |(name, value): (OsString, OsString)| {
         let name = name.into_string().ok()?;
@@ -206,6 +206,7 @@ fn readable(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec
             Err(_) if name.starts_with("AILURUS_") => {
                 Some(Err(StartError::settings(format!("{name}: the value is not UTF-8"))))
             }
+            Err(value) if name.starts_with("KAFKA_") => Some(Ok((name, value.to_string_lossy().into_owned()))),
             Err(_) => None,
         }
     };
@@ -270,6 +271,8 @@ mod tests {
         assert_eq!(read.unwrap(), [("A".to_owned(), "b".to_owned())]);
         let ours = readable([("AILURUS_LOG_DIRS".into(), bytes())].into_iter()).unwrap_err();
         assert!(ours.to_string().contains("AILURUS_LOG_DIRS"), "{ours}");
+        let load = |name: &str| Line::parse_from(["start"]).flags.load([(name.into(), bytes())].into_iter(), &[]);
+        assert!(load("KAFKA_HOME").is_ok() && load("KAFKA_SASL_JAAS_CONFIG").is_err());
     }
 
     #[test]

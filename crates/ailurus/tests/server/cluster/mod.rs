@@ -4,6 +4,7 @@
 mod certificates;
 mod dry_runs;
 mod outages;
+mod pods;
 
 use std::net::TcpStream;
 use std::path::PathBuf;

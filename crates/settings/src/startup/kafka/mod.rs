@@ -38,12 +38,12 @@ impl KafkaEnvironment<'_> {
         self.variables.get(variable).map(|value| value.trim()).filter(|value| !value.is_empty())
     }
 
-    /// Like [`Self::get`], but the file that `VARIABLE_FILE` names takes precedence.
+    /// Like [`Self::get`], but the file that Bitnami's `KAFKA_*_FILE` names takes precedence.
     fn get_or_read(&self, variable: &str) -> Result<Option<String>, StartupError> {
         let of_file = format!("{variable}_FILE");
-        match self.get(&of_file) {
+        match self.get(&of_file).filter(|_| variable.starts_with("KAFKA_")) {
             Some(path) => self.text_of(&of_file, path).map(Some),
-            None => Ok(self.get(variable).map(str::to_owned)),
+            None => self.get(variable).map(|value| check_text(variable, value).map(|()| value.to_owned())).transpose(),
         }
     }
 
@@ -60,8 +60,17 @@ impl KafkaEnvironment<'_> {
     }
 }
 
+/// Refuses a value that was not UTF-8, because a password would lose some of its characters.
+fn check_text(variable: &str, value: &str) -> Result<(), StartupError> {
+    match value.contains(char::REPLACEMENT_CHARACTER) {
+        true => Err(StartupError::unsupported(variable, "the value is not UTF-8")),
+        false => Ok(()),
+    }
+}
+
 impl BrokerSettings {
-    /// Applies the variables of Kafka's images. Call it after all other sources.
+    /// Applies the variables of Kafka's images. Call it after all other sources. In a value that is
+    /// not UTF-8, U+FFFD stands for the wrong bytes.
     ///
     /// # Errors
     /// All variables whose setting does not accept the value, and all that are unsafe to ignore.
@@ -90,6 +99,8 @@ impl BrokerSettings {
         for (&variable, &value) in others.into_iter().chain(of_bitnami) {
             match variables::meaning(variable, value) {
                 Meaning::Other => {}
+                // In Bitnami's image, this is the folder for the messages of the program.
+                Meaning::Setting(_) if variable == "KAFKA_LOG_DIR" && environment.is_for_bitnami() => {}
                 Meaning::Java => of_java.push(variable),
                 Meaning::Unknown => unknown.push(variable),
                 Meaning::Command => errors.push(StartupError::unsupported(
@@ -113,12 +124,13 @@ impl BrokerSettings {
     }
 
     fn apply_variable(&mut self, variable: &str, name: &str, value: &str) -> Result<(), StartupError> {
-        let (row, value) = (row_of(name), variables::unescaped(name, value));
+        let (row, value) = (row_of(name), variables::unescaped(value));
         let is_unset = value.trim().is_empty() && row.is_none_or(|row| row.check_human("").is_err());
         let is_overruled = row.is_some_and(|row| self.has_other_name_above(row));
         if is_unset || is_overruled {
             return Ok(());
         }
+        check_text(variable, &value)?;
         match self.apply(SettingSyntax::KafkaEnvironment, name, &value, variable) {
             // The value would have no effect, and the user may have replaced it for that reason.
             Err(_) if self.is_set_above(name) => Ok(()),

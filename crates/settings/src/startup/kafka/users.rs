@@ -3,12 +3,11 @@
 use std::fmt::Write;
 
 use super::KafkaEnvironment;
+use super::variables::JAAS_OPTION;
 use crate::files::jaas;
 use crate::{BrokerSettings, StartupError};
 
 const OPTIONS: &str = "KAFKA_OPTS";
-/// The option of the JVM that names the JAAS file.
-const JAAS_OPTION: &str = "-Djava.security.auth.login.config=";
 /// The JAAS files that Bitnami's image reads without that option.
 const BITNAMI_FILES: [&str; 2] = ["/opt/bitnami/kafka/config/kafka_jaas.conf", "/bitnami/kafka/config/kafka_jaas.conf"];
 
@@ -58,6 +57,9 @@ impl BrokerSettings {
         for listener in listeners {
             let names = [format!("{}.KafkaServer", listener.to_lowercase()), "KafkaServer".to_owned()];
             let section = names.iter().find_map(|name| sections.iter().find(|section| section.name == *name));
+            if section.is_none() {
+                self.remarks.push(format!("{path} has no section KafkaServer, so it lists no users for {listener}"));
+            }
             for entry in section.iter().flat_map(|section| &section.entries) {
                 match entry.split_whitespace().next().unwrap_or_default() {
                     PLAIN => self.list_users(listener, entry, path)?,

@@ -19,6 +19,9 @@ pub(super) enum Meaning {
     Other,
 }
 
+/// The option of the JVM that names the JAAS file.
+pub(super) const JAAS_OPTION: &str = "-Djava.security.auth.login.config=";
+
 /// The beginnings of the variables for the JVM, after `KAFKA_`.
 const OF_JAVA: [&str; 7] = ["OPTS", "HEAP_OPTS", "JMX_", "JVM_", "GC_LOG_OPTS", "LOG4J_", "TOOLS_LOG4J_"];
 
@@ -28,7 +31,7 @@ const ALIASES: [(&str, &str); 3] =
 
 /// The beginnings of the security settings of Kafka's and Confluent's brokers that Ailurus lacks.
 /// Other names with such words, like `sasl.username` and `tls.enabled`, belong to clients.
-const SECURITY_OF_BROKERS: [&str; 15] = [
+const SECURITY_OF_BROKERS: [&str; 16] = [
     overrides::PREFIX,
     "authorizer.",
     "confluent.authorizer.",
@@ -36,6 +39,7 @@ const SECURITY_OF_BROKERS: [&str; 15] = [
     "delegation.token.",
     "ldap.",
     "password.encoder.",
+    "principal.builder.",
     "sasl.kerberos.principal.to.local.",
     "sasl.oauthbearer.allow.",
     "sasl.oauthbearer.jwt.validator.",
@@ -49,6 +53,12 @@ const SECURITY_OF_BROKERS: [&str; 15] = [
 /// Names that differ only slightly from a broker's setting, but that clients and images use.
 const NOT_TYPOS: [&str; 4] = ["listener", "sasl.mechanism", "sasl.mechanisms", "ssl.enabled"];
 
+/// Values that ask nothing of a broker: one that only producers have, and Kafka's default.
+const WITHOUT_MEANING: [(&str, &str); 2] = [
+    ("compression.type", "none"),
+    ("principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"),
+];
+
 pub(super) fn meaning(variable: &str, value: &str) -> Meaning {
     let (rest, is_for_broker) = match (variable.strip_prefix("KAFKA_CFG_"), variable.strip_prefix("KAFKA_")) {
         (Some(rest), _) => (rest, true),
@@ -61,8 +71,11 @@ pub(super) fn meaning(variable: &str, value: &str) -> Meaning {
     match &name[..] {
         // `adopt_cluster_id` reads it, because a wrong value must do no harm.
         "cluster.id" if !is_for_broker => Meaning::Other,
+        _ if WITHOUT_MEANING.contains(&(&name[..], value.trim())) => Meaning::Other,
         _ if row_of(&name).is_some() => Meaning::Setting(name),
         _ if describes_service(&fold(&name), value) || value.trim().is_empty() => Meaning::Other,
+        // `adopt_users` reads it.
+        "opts" if value.contains(JAAS_OPTION) => Meaning::Other,
         _ if OF_JAVA.iter().any(|start| rest.starts_with(start)) => Meaning::Java,
         "node.id.command" | "broker.id.command" | "controller.quorum.voters.command" => Meaning::Command,
         // Bitnami's account for the controller's port; the protocol of that port decides.
@@ -89,16 +102,27 @@ fn setting_name(variable: &str) -> String {
 }
 
 /// Returns a value as Kafka reads it. The images write it to a file of properties, in which a
-/// backslash continues a line, and `\n` is a line end.
-pub(super) fn unescaped(name: &str, value: &str) -> String {
-    let is_pem = ["ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.truststore.certificates"]
-        .iter()
-        .any(|setting| name.ends_with(setting));
-    let joined = value.replace("\\\r\n", " ").replace("\\\n", " ");
-    match (is_pem, name.ends_with("sasl.jaas.config")) {
-        (true, _) => joined.replace("\\n", "\n"),
-        // A folded text of YAML has a space in place of the line end.
-        (_, true) => joined.replace(" \\ ", " "),
-        _ => joined,
+/// backslash begins an escape or continues a line.
+pub(super) fn unescaped(value: &str) -> String {
+    let (mut text, mut rest) = (String::new(), value);
+    while let Some((before, after)) = rest.split_once('\\') {
+        text.push_str(before);
+        let coded = after.strip_prefix('u').and_then(|digits| u32::from_str_radix(digits.get(..4)?, 16).ok());
+        let (meant, length) = match (coded.and_then(char::from_u32), after.chars().next()) {
+            (Some(meant), _) => (meant, 5),
+            (None, None) => return text,
+            (None, Some('n')) => ('\n', 1),
+            (None, Some('r')) => ('\r', 1),
+            (None, Some('t')) => ('\t', 1),
+            (None, Some('f')) => ('\u{c}', 1),
+            (None, Some('\r' | '\n')) => {
+                rest = after.trim_start();
+                continue;
+            }
+            (None, Some(other)) => (other, other.len_utf8()),
+        };
+        text.push(meant);
+        rest = &after[length..];
     }
+    text + rest
 }

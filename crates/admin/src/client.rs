@@ -79,7 +79,7 @@ impl Get {
     pub async fn send(self) -> Result<Document, GetError> {
         let (sender, receiver) = oneshot::channel();
         let work = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-            // The result is sent before the runtime is dropped, which waits for a name lookup to end.
+            // The result is sent before the runtime is dropped, which waits for a name lookup.
             Ok(runtime) => sender.send(runtime.block_on(self.in_time())),
             Err(error) => sender.send(Err(error.into())),
         };

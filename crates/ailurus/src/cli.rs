@@ -96,7 +96,7 @@ pub(crate) enum CliCommand {
     /// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses.
     Doctor(doctor::Doctor),
     /// Ask a broker whether it lives, is ready, or is safe to restart.
-    Probe(probe::Probe),
+    Probe(probe::ProbeArgs),
     /// Read what a broker's pod needs from the API server of Kubernetes.
     #[command(subcommand, arg_required_else_help = true)]
     Kubernetes(kubernetes::Kubernetes),

@@ -42,7 +42,7 @@ impl StartError {
         &self.sentence
     }
 
-    /// Returns whether the cluster refuses the data directory, because its broker was decommissioned.
+    /// Returns whether the data directory is refused, because its broker was decommissioned.
     pub fn is_decommissioned(&self) -> bool {
         self.is_decommissioned
     }

@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 18] = [
+const EFFECTS_ALLOWED: [&str; 19] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
@@ -100,7 +100,8 @@ const EFFECTS_ALLOWED: [&str; 18] = [
     "crates/broker/src/metrics/process.rs",
     "crates/broker/src/metrics/tests.rs",
     "crates/ailurus/src/commands/start/rescue/stand_in.rs",
-    "crates/ailurus/src/commands/start/mod.rs",
+    "crates/ailurus/src/commands/start/data_dir.rs",
+    "crates/ailurus/src/commands/start/sources.rs",
     // The thread of an application, which starts and stops brokers from outside.
     "crates/broker/src/embedded/mod.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.

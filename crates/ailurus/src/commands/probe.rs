@@ -32,7 +32,7 @@ const NO_SUCH_NAME: [&str; 3] =
     ailurus probe ready\n  \
     ailurus probe safe-to-restart --wait 10m\n\n\
     Exit codes: 0 yes; 1 no; 3 the admin port cannot be reached.")]
-pub(crate) struct Probe {
+pub(crate) struct ProbeArgs {
     /// What to ask.
     question: Question,
     /// The admin port, which must not use TLS [default: AILURUS_ADMIN_LISTENER in the environment,
@@ -78,7 +78,7 @@ struct AdminPort {
     authorization: Option<String>,
 }
 
-impl Probe {
+impl ProbeArgs {
     pub(crate) async fn run(self, global: &Global) -> Result<(), CommandError> {
         let port = AdminPort::new(self.admin_addr.clone(), global)?;
         let (began, mut told, mut misses) = (rt::now(), String::new(), 0);
@@ -146,7 +146,7 @@ impl AdminPort {
         Get { url: format!("http://{}{}", self.address, question.path()), authorization, trusted: None }.send().await
     }
 
-    /// Readiness is asked before and after liveness, so that a short stall is not taken for a start.
+    /// Asks for readiness before and after liveness, so that a stall is not taken for a start.
     async fn starts_or_stops(&self) -> bool {
         let status = async |question| self.get(question).await.map(|document| document.status).ok();
         status(Question::Ready).await == Some(503)

@@ -20,8 +20,8 @@ pub(crate) fn liveness(cluster: Sharded<ClusterShard>) -> HealthCheck {
     Box::new(move || gather(outside.clone(), cluster, async |_| (), |answers| answers.len() as u16))
 }
 
-/// Like [`liveness`], but the probe also fails while the broker stops. Other brokers have no part in
-/// it, so their failure never takes this one out of a load balancer.
+/// Like [`liveness`], but the probe also fails while the broker stops. Other brokers have no part
+/// in it, so their failure never takes this one out of a load balancer.
 pub(crate) fn readiness(cluster: Sharded<ClusterShard>) -> HealthCheck {
     let outside = Outside::get();
     let ask = async |local: Rc<ClusterShard>| is_stopping(&local);

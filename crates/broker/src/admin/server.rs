@@ -27,7 +27,7 @@ impl AdminServer {
         certificates: &Certificates,
     ) -> Result<AdminServer, StartError> {
         let bound = match bind(addr).await {
-            // The nodes of a Kafka cluster may share a machine, and nothing in their environment names this port.
+            // Kafka's nodes may share a machine, and nothing in their environment names this port.
             Err(error)
                 if error.reason() == rt::Fatal::PortTaken
                     && settings.has_kafka_quorum()

@@ -19,14 +19,14 @@ const PORT_DISTANCE: u16 = 2000;
 const DEFAULT_PORT_WAIT: Duration = Duration::from_millis(500);
 
 /// The addresses in the settings of the cluster.
-struct Addresses {
+struct ClusterAddresses {
     listener: Option<Address>,
     advertised: Option<Address>,
     seeds: Vec<Address>,
 }
 
-impl Addresses {
-    fn of(config: &BrokerConfig) -> Result<Addresses, StartError> {
+impl ClusterAddresses {
+    fn of(config: &BrokerConfig) -> Result<ClusterAddresses, StartError> {
         let seeds = config.cluster_seeds.iter().map(|seed| reachable("cluster.seeds", seed));
         let seeds = seeds.collect::<Result<Vec<_>, _>>()?;
         let advertised = config.cluster_advertised_listener.as_ref();
@@ -35,14 +35,14 @@ impl Addresses {
         if listener.is_none() {
             seeds.iter().chain(&advertised).try_for_each(check_local)?;
         }
-        Ok(Addresses { listener, advertised, seeds })
+        Ok(ClusterAddresses { listener, advertised, seeds })
     }
 }
 
 /// Checks the settings of the cluster, and opens no port.
 pub(crate) async fn check(config: &BrokerConfig, certificates: &Certificates) -> Result<(), StartError> {
     protection(config, certificates).await?;
-    Addresses::of(config).map(drop)
+    ClusterAddresses::of(config).map(drop)
 }
 
 /// Checks the settings of the cluster, and waits until the cluster port is free. `kafka` is the
@@ -54,7 +54,7 @@ pub(crate) async fn prepare(
     rescue: Rescue,
 ) -> Result<Peering, StartError> {
     let protection = protection(config, certificates).await?;
-    let Addresses { listener, advertised, seeds } = Addresses::of(config)?;
+    let ClusterAddresses { listener, advertised, seeds } = ClusterAddresses::of(config)?;
     let (listen, host) = match listener {
         Some(address) => chosen_listener(address).await?,
         None => {

@@ -216,7 +216,7 @@ fn certificates_are_found_where_the_images_look() {
 
 #[test]
 fn each_of_kafkas_security_settings_is_applied_or_refused() {
-    let words = ["ssl", "sasl", "security", "authorizer", "super", "principal", "delegation", "acl", "class"];
+    let words = ["ssl", "sasl", "security", "authorizer", "super", "principal", "delegation", "acl"];
     // These say how a program logs in to others, or choose a part of the JVM.
     let of_clients = [
         "sasl.client.",
@@ -237,7 +237,6 @@ fn each_of_kafkas_security_settings_is_applied_or_refused() {
         "ssl.trustmanager.",
     ];
     let names = KAFKA_NAMES.lines().skip(1).filter(|name| name.split('.').any(|word| words.contains(&word)));
-    let names = names.filter(|name| !name.starts_with("remote.") && !name.starts_with("share."));
     let names: Vec<&str> = names.filter(|name| !of_clients.iter().any(|start| name.starts_with(start))).collect();
     assert!(names.len() > 40, "{names:?}");
     for (name, prefix) in names.into_iter().flat_map(|name| [(name, "KAFKA_"), (name, "KAFKA_CFG_")]) {

@@ -10,7 +10,7 @@ use ailurus_settings::{Layer, Origin, StartupValue};
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::sources::{Loaded, SettingFlags};
+use super::sources::{LoadedSettings, SettingFlags};
 use super::{data_dir, file};
 use crate::args::flags::hidden_connection;
 use crate::output::report::{Output, Section, tell};
@@ -54,7 +54,7 @@ impl CheckArgs {
     }
 
     fn check(&self) -> Result<(Vec<StartupValue>, Vec<String>), StartError> {
-        let Loaded { settings, mut warnings } = self.flags.load(std::env::vars_os(), &[])?;
+        let LoadedSettings { settings, mut warnings } = self.flags.load(std::env::vars_os(), &[])?;
         warnings.extend(file::check_membership(&settings, data_dir::has_identity)?);
         let options = BrokerOptions::new(settings.clone(), self.flags.mode(), memory::available())?;
         let values = if self.all { options.settings.startup_values(true) } else { settings.startup_values(false) };

@@ -22,7 +22,7 @@ pub(super) fn choose(settings: &mut BrokerSettings, choices: &[String]) -> Resul
     }
     let (of_kafka, of_file) = (named(Layer::KafkaEnvironment), named(Layer::File));
     let choices: Vec<&str> = choices.iter().map(String::as_str).filter(|dir| !dir.is_empty()).collect();
-    let places = Places { of_kafka: of_kafka.as_deref(), of_file: of_file.as_deref(), choices: &choices };
+    let places = DataDirCandidates { of_kafka: of_kafka.as_deref(), of_file: of_file.as_deref(), choices: &choices };
     let Some((dir, origin)) = places.decide(|dir| has_identity(Path::new(dir)), mounts) else { return Ok(None) };
     settings.set_from(Layer::Environment, SETTING, dir, origin).map_err(StartError::settings)?;
     Ok(of_kafka
@@ -31,13 +31,13 @@ pub(super) fn choose(settings: &mut BrokerSettings, choices: &[String]) -> Resul
 }
 
 /// The directories that a start could use.
-struct Places<'a> {
+struct DataDirCandidates<'a> {
     of_kafka: Option<&'a str>,
     of_file: Option<&'a str>,
     choices: &'a [&'a str],
 }
 
-impl<'a> Places<'a> {
+impl<'a> DataDirCandidates<'a> {
     /// Returns the directory and the reason for it, or `None` if the settings apply as they are.
     fn decide(
         &self,
@@ -60,7 +60,7 @@ impl<'a> Places<'a> {
     }
 }
 
-/// Returns the table of mounts, whose fifth column has the mount points. It is empty without `/proc`.
+/// Returns the table with the mount points in its fifth column. It is empty without `/proc`.
 fn mounts() -> String {
     #[allow(clippy::disallowed_methods, reason = "read before there is a reactor to read it with")]
     let table = std::fs::read("/proc/self/mountinfo").unwrap_or_default();
@@ -97,8 +97,8 @@ mod tests {
             (Some("/k"), Some("/f"), "/f", "/", Some("/f")),
         ] {
             let has_data = |dir: &str| data.split(' ').any(|it| it == dir);
-            let decided =
-                Places { of_kafka, of_file, choices: &choices }.decide(has_data, || format!("1 2 0:3 / {mount} rw\n"));
+            let decided = DataDirCandidates { of_kafka, of_file, choices: &choices }
+                .decide(has_data, || format!("1 2 0:3 / {mount} rw\n"));
             assert_eq!(decided.map(|(dir, _)| dir), chosen, "{of_kafka:?} {of_file:?} {data} {mount}");
         }
     }

@@ -93,7 +93,7 @@ fn system(error: io::Error) -> StartError {
 }
 
 /// Returns free loopback addresses, with ports that count up from those in the settings. Port 0
-/// stands for any port. The reservations keep those from other programs, also while a broker is down.
+/// stands for any port. The reservations keep other programs away, also while a broker is down.
 async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<(Vec<Ports>, Vec<PortReservation>), StartError> {
     let config = &options.config;
     let described = config.client_listeners().map_err(StartError::settings)?;

@@ -1,4 +1,4 @@
-//! `--ephemeral` and `--stop-with-stdin`: a broker that a test starts, and that leaves nothing behind.
+//! `--ephemeral` and `--stop-with-stdin`: a broker for a test, which leaves nothing behind.
 
 use std::io;
 

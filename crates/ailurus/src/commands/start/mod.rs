@@ -30,7 +30,7 @@ use ailurus_rt as rt;
 use clap::Args;
 
 use self::banner::Banner;
-use self::sources::{CLUSTER, CONTAINERS, Loaded, SettingFlags};
+use self::sources::{CLUSTER, CONTAINERS, LoadedSettings, SettingFlags};
 use crate::args::flags::{Global, hidden_connection};
 use crate::output::consent::Consent;
 use crate::output::report::{Output, print, tell};
@@ -170,7 +170,7 @@ impl Start {
     /// Returns the options, and the directory of `--ephemeral`.
     fn options(&self) -> Result<(BrokerOptions, Option<TemporaryDirectory>), StartError> {
         let defaults = if self.ephemeral { ephemeral::defaults() } else { Vec::new() };
-        let Loaded { mut settings, mut warnings } = self.flags.load(std::env::vars_os(), &defaults)?;
+        let LoadedSettings { mut settings, mut warnings } = self.flags.load(std::env::vars_os(), &defaults)?;
         let is_first = self.parent.is_none();
         let temporary = (self.ephemeral && is_first).then(|| ephemeral::create_data_dir(&mut settings)).transpose()?;
         if self.brokers.is_none() {
@@ -238,8 +238,8 @@ impl Run {
         tracing::info!(?signal, "stopping; a second signal ends the process at once");
         if race(broker.stop(), second_signal(signal)).await.is_none() {
             // A second signal asks for an immediate end, so nothing is waited for. Acknowledged
-            // records are in the journal. For records that `write.caching` acknowledged from memory,
-            // the first signal started the flush. Only those that arrived after it can be lost.
+            // records are in the journal. For records that `write.caching` acknowledged from
+            // memory, the first signal started the flush. Only later ones can be lost.
             self.discard_data();
             rt::fatal(rt::Fatal::Killed);
         }

@@ -86,7 +86,7 @@ pub(crate) struct SettingFlags {
     sets: Vec<String>,
     /// Whether KAFKA_* and CLUSTER_ID configure the broker, as they do in Kafka's images.
     #[arg(long, value_enum, default_value = "read", env = "AILURUS_KAFKA_ENVIRONMENT", help_heading = CONTAINERS)]
-    kafka_environment: KafkaEnvironment,
+    kafka_environment: KafkaEnvironmentArg,
     /// The data directories of an image. The broker takes the first with data, else the one in the
     /// settings, else the first on a volume, else the last.
     #[arg(long, value_name = "DIR,...", value_delimiter = ',', env = "AILURUS_DATA_DIR_CHOICES")]
@@ -101,13 +101,13 @@ enum ModeArg {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum KafkaEnvironment {
+enum KafkaEnvironmentArg {
     Read,
     Ignore,
 }
 
 /// Checked settings, with the warnings about them.
-pub(crate) struct Loaded {
+pub(crate) struct LoadedSettings {
     pub(crate) settings: BrokerSettings,
     pub(crate) warnings: Vec<String>,
 }
@@ -122,7 +122,7 @@ impl SettingFlags {
         &self,
         environment: impl Iterator<Item = (OsString, OsString)>,
         defaults: &[(&str, &str)],
-    ) -> Result<Loaded, StartError> {
+    ) -> Result<LoadedSettings, StartError> {
         let mut settings =
             BrokerSettings::new(if self.mode == ModeArg::Dev { Profile::Dev } else { Profile::Production });
         for (name, value) in defaults {
@@ -138,14 +138,14 @@ impl SettingFlags {
         let strangers = settings.load_environment(variables.clone(), &others).map_err(StartError::settings)?;
         let mut warnings: Vec<String> = strangers.iter().map(|stranger| format!("{stranger} (ignored)")).collect();
         self.apply_flags(&mut settings)?;
-        if self.kafka_environment == KafkaEnvironment::Read {
+        if self.kafka_environment == KafkaEnvironmentArg::Read {
             settings.load_kafka_environment(&variables, &read_named).map_err(StartError::settings)?;
         }
         warnings.extend(data_dir::choose(&mut settings, &self.data_dir_choices)?);
         settings.respell_overrides();
         settings.check().map_err(StartError::settings)?;
         warnings.extend(settings.warnings());
-        Ok(Loaded { settings, warnings })
+        Ok(LoadedSettings { settings, warnings })
     }
 
     fn apply_flags(&self, settings: &mut BrokerSettings) -> Result<(), StartError> {
@@ -197,7 +197,7 @@ impl SettingFlags {
 }
 
 /// Returns the environment variables as text. A value that is not UTF-8 is an error for
-/// `AILURUS_*`, is marked for `KAFKA_*`, which may or may not be a setting, and is otherwise ignored.
+/// `AILURUS_*`, is marked for `KAFKA_*`, which may be a setting, and is otherwise ignored.
 fn readable(variables: impl Iterator<Item = (OsString, OsString)>) -> Result<Vec<(String, String)>, StartError> {
     let text = |(name, value): (OsString, OsString)| {
         let name = name.into_string().ok()?;

@@ -90,9 +90,12 @@ impl BrokerSettings {
     }
 
     /// Applies the variables that name a setting. Returns those that [`quorum`] reads.
-    fn apply_named<'a>(&mut self, environment: &KafkaEnvironment<'a>) -> Result<quorum::Named<'a>, StartupError> {
+    fn apply_named<'a>(
+        &mut self,
+        environment: &KafkaEnvironment<'a>,
+    ) -> Result<quorum::QuorumVariables<'a>, StartupError> {
         let (mut of_java, mut unknown, mut errors) = (Vec::new(), Vec::new(), Vec::new());
-        let mut named = quorum::Named::new();
+        let mut named = quorum::QuorumVariables::new();
         // Bitnami's own prefix comes last, and so takes precedence.
         let (of_bitnami, others): (Vec<_>, Vec<_>) =
             environment.variables.iter().partition(|(variable, _)| variable.starts_with("KAFKA_CFG_"));

@@ -16,24 +16,24 @@ use crate::{BrokerSettings, Endpoint, Layer, StartupError};
 pub(super) const READS: [&str; 3] = [VOTERS, CONTROLLERS, ZOOKEEPER];
 
 /// The variable and the value for each of [`READS`] that is set.
-pub(super) type Named<'a> = BTreeMap<String, (&'a str, &'a str)>;
+pub(super) type QuorumVariables<'a> = BTreeMap<String, (&'a str, &'a str)>;
 
 /// A node without a controller listener meets other brokers this far below its first port, as a
 /// broker without `cluster.listener` does.
 const PORT_DISTANCE: u16 = 2000;
 
 /// One entry of a quorum: `ID@HOST:PORT` or `HOST:PORT`.
-struct Controller {
+struct QuorumEntry {
     id: Option<i32>,
     endpoint: Endpoint,
 }
 
-impl Controller {
-    fn parse(text: &str) -> Result<Controller, String> {
+impl QuorumEntry {
+    fn parse(text: &str) -> Result<QuorumEntry, String> {
         let (id, address) = text.split_once('@').map_or((None, text), |(id, address)| (Some(id.trim()), address));
         let wrong_id = |_| format!("`{}` has no id: write ID@HOST:PORT", text.escape_default());
         let endpoint = Endpoint::parse_all(address)?.pop().ok_or("an entry has no address")?;
-        Ok(Controller { id: id.map(str::parse).transpose().map_err(wrong_id)?, endpoint })
+        Ok(QuorumEntry { id: id.map(str::parse).transpose().map_err(wrong_id)?, endpoint })
     }
 }
 
@@ -51,7 +51,7 @@ impl BrokerSettings {
             && self.chosen("offsets.topic.replication.factor").is_none_or(|factor| factor == "1")
     }
 
-    pub(super) fn adopt_quorum(&mut self, named: &Named<'_>) -> Result<(), StartupError> {
+    pub(super) fn adopt_quorum(&mut self, named: &QuorumVariables<'_>) -> Result<(), StartupError> {
         self.refuse_controller_only()?;
         let Some(&(variable, value)) = named.get(VOTERS).or(named.get(CONTROLLERS)) else {
             return named.get(ZOOKEEPER).map_or(Ok(()), |(variable, value)| self.adopt_zookeeper(variable, value));
@@ -60,7 +60,7 @@ impl BrokerSettings {
             self.remarks.push(format!("{variable} has no effect, because cluster.seeds is set"));
             return Ok(());
         }
-        let controllers = list(value).map(Controller::parse).collect::<Result<Vec<_>, _>>();
+        let controllers = list(value).map(QuorumEntry::parse).collect::<Result<Vec<_>, _>>();
         let controllers = controllers.map_err(|reason| StartupError::unsupported(variable, &reason))?;
         let config = self.config();
         let own = controllers.iter().find(|it| it.id == Some(config.node_id));

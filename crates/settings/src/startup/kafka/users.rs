@@ -21,7 +21,7 @@ const WITHOUT_USERS: [&str; 2] = [
 const USERS: &str = "KAFKA_CLIENT_USERS";
 
 /// The name and the password of a user.
-type Account = (String, String);
+type UserAndPassword = (String, String);
 
 impl BrokerSettings {
     /// Derives the users, if a listener has SASL.
@@ -75,7 +75,7 @@ impl BrokerSettings {
     fn adopt_accounts(
         &mut self,
         environment: &KafkaEnvironment<'_>,
-        clients: &[Account],
+        clients: &[UserAndPassword],
         listeners: &[String],
     ) -> Result<(), StartupError> {
         let of_brokers = environment.get_or_read("KAFKA_INTER_BROKER_USER")?;
@@ -83,7 +83,7 @@ impl BrokerSettings {
         let between_brokers = self.config().inter_broker_listener_name.unwrap_or_else(|| "INTERNAL".to_owned());
         for listener in listeners {
             let own = of_brokers.iter().filter(|_| listener.eq_ignore_ascii_case(&between_brokers));
-            let accounts: Vec<&Account> = clients.iter().chain(own).collect();
+            let accounts: Vec<&UserAndPassword> = clients.iter().chain(own).collect();
             if !accounts.is_empty() {
                 self.list_users(listener, &plain_entry(&accounts), USERS)?;
             }
@@ -119,7 +119,7 @@ fn jaas_file(environment: &KafkaEnvironment<'_>) -> Result<Option<String>, Start
     Ok(named.or_else(found).map(str::to_owned))
 }
 
-fn client_accounts(environment: &KafkaEnvironment<'_>) -> Result<Vec<Account>, StartupError> {
+fn client_accounts(environment: &KafkaEnvironment<'_>) -> Result<Vec<UserAndPassword>, StartupError> {
     let words = |variable: &str, alias: &str| -> Result<Vec<String>, StartupError> {
         let text = environment.get_or_read(variable)?;
         let text = text.as_deref().or(environment.get(alias).filter(|_| environment.is_for_bitnami()));
@@ -141,7 +141,7 @@ fn client_accounts(environment: &KafkaEnvironment<'_>) -> Result<Vec<Account>, S
 }
 
 /// Returns the value of `sasl.jaas.config` that lists these users.
-fn plain_entry(accounts: &[&Account]) -> String {
+fn plain_entry(accounts: &[&UserAndPassword]) -> String {
     let quoted = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
     let mut entry = format!("{PLAIN} required");
     for (user, password) in accounts {

@@ -51,7 +51,7 @@ const SECURITY_OF_BROKERS: [&str; 16] = [
 ];
 
 /// Names that differ only slightly from a broker's setting, but that clients and images use.
-const NOT_TYPOS: [&str; 4] = ["listener", "sasl.mechanism", "sasl.mechanisms", "ssl.enabled"];
+const NOT_TYPOS: [&str; 5] = ["listener", "sasl.mechanism", "sasl.mechanisms", "ssl.enabled", "tls.client.auth"];
 
 /// Values that ask nothing of a broker: one that only producers have, and Kafka's default.
 const WITHOUT_MEANING: [(&str, &str); 2] = [

@@ -47,9 +47,19 @@ def prepare(out: typing.TextIO) -> None:
 def run(program: pathlib.Path, only: str | None, out: typing.TextIO) -> None:
     tools.run(out, *XTASK, "--bin", program, cwd=tools.ROOT)
     archives = _archives(tools.output("dpkg", "--print-architecture").strip())
-    suite = [VENV / "bin" / "python", "-u", tools.COMPAT / "images" / "suite.py", *archives]
+    suite = [VENV / "bin" / "python", "-u", tools.COMPAT / "images" / "image_suite.py", *archives]
     path = f"{COMPOSE_PREFIX / 'bin'}:{os.environ['PATH']}"
     tools.run(out, "unshare", "--net", "--mount", *suite, *(["--only", only] if only else []), PATH=path)
+
+
+def run_containerfile(program: pathlib.Path, out: typing.TextIO) -> None:
+    """Builds the default image of the Containerfile on stand-ins for its bases, and runs it."""
+    _install(out, ["mmdebstrap"])
+    archive, folder = tools.CACHE / "ailurus-debian.tar", tools.COMPAT / "images"
+    archive.unlink(missing_ok=True)
+    tools.run(out, "unshare", "--mount", sys.executable, "-u", folder / "containerfile.py", program, archive)
+    suite = [sys.executable, "-u", folder / "image_suite.py", archive, "--only=debian"]
+    tools.run(out, "unshare", "--net", "--mount", *suite)
 
 
 def prepare_aarch64(out: typing.TextIO) -> None:

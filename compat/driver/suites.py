@@ -179,6 +179,8 @@ class ImagesSuite(Suite):
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         images.run(broker.program, options.only, out)
+        if options.full:
+            images.run_containerfile(broker.program, out)
 
     def remark(self) -> str:
         return _results(self.name)

@@ -1,6 +1,7 @@
 """The images serve a client, stop in an orderly way, and keep their data on a volume."""
 
 import json
+import urllib.request
 
 from podman import COMPATIBLE, MINIMAL, Container, attempt, expect, produce, run
 
@@ -35,6 +36,24 @@ def restart(image: str, path: str, flags: list[str]) -> None:
 def volumes() -> None:
     for case in CASES:
         restart(*case)
+
+
+def debian() -> None:
+    """Checks the default image of the Containerfile, which has a shell and no health check."""
+    image = "localhost/ailurus-debian"
+    arguments = [PUBLISH, "--volume=data:/var/lib/ailurus", image, "--advertise-kafka-addr", ADDRESS]
+    records: list[str] = []
+    for _ in range(2):
+        with Container("--publish=127.0.0.1:9644:9644", *arguments) as broker:
+            assert broker.shell("ailurus probe ready --wait 60 >&2; id -u; ls /var/lib/ailurus/node.properties") == (
+                "10001\n/var/lib/ailurus/node.properties\n"
+            )
+            with urllib.request.urlopen("http://127.0.0.1:9644/livez", timeout=10) as answer:
+                assert answer.status == 200
+            records += produce(ADDRESS)
+            expect(ADDRESS, records)
+            broker.stop()
+    run("podman", "volume", "rm", "data")
 
 
 def contents() -> None:

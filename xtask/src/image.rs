@@ -78,8 +78,11 @@ pub fn image(repository: &Path, arguments: &[String]) -> Result<(), String> {
     let buildah = Buildah { work, architecture };
     buildah.clear()?;
     let layers = buildah.import_layers()?;
-    let arguments =
-        [format!("LAYERS={layers}"), format!("VERSION={version}"), format!("BUILD_AILURUS_COMMIT={commit}")];
+    let source = repository.join("packaging/Containerfile");
+    let text = with_layers(&std::fs::read_to_string(&source).map_err(failed(&source))?, layers)?;
+    let file = buildah.work.join("Containerfile");
+    std::fs::write(&file, text).map_err(failed(&file))?;
+    let arguments = [format!("VERSION={version}"), format!("BUILD_AILURUS_COMMIT={commit}")];
     for (stage, name, bytes_max) in IMAGES {
         let archive = target.join(format!("image/{name}_{version}_{}.tar", architecture.name));
         let tag = format!("localhost/{name}:latest");
@@ -88,6 +91,15 @@ pub fn image(repository: &Path, arguments: &[String]) -> Result<(), String> {
         println!("{}", archive.display());
     }
     buildah.clear()
+}
+
+/// Returns the Containerfile with the image `layers` in place of the stages that build its files.
+/// An argument in `FROM` would not do: buildah skips a stage that only an argument names.
+fn with_layers(containerfile: &str, layers: &str) -> Result<String, String> {
+    match (containerfile.split_once("\nFROM "), containerfile.find("\nFROM scratch AS minimal\n")) {
+        (Some((head, _)), Some(at)) => Ok(format!("{head}\nFROM {layers} AS layers\n{}", &containerfile[at..])),
+        _ => Err("the Containerfile has no stage `minimal`".to_owned()),
+    }
 }
 
 fn parse(arguments: &[String]) -> Result<(Option<PathBuf>, Architecture), String> {
@@ -187,7 +199,7 @@ impl Buildah {
         let mut build = self.command(&["bud", "--quiet", "--pull-never", "--format", "docker", "--target", stage]);
         build.args(["--arch", self.architecture.name, "--tag", tag]);
         build.args(arguments.iter().flat_map(|argument| ["--build-arg", argument]));
-        run(build.arg("--file").arg(context.join("Containerfile")).arg(context)).map(drop)
+        run(build.arg("--file").arg(self.work.join("Containerfile")).arg(context)).map(drop)
     }
 
     /// Writes an image to `archive`, unless it is larger than `bytes_max`.

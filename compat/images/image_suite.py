@@ -1,4 +1,4 @@
-"""Tests the images: suite.py ARCHIVE... [--only PART,...]
+"""Tests the images: image_suite.py ARCHIVE... [--only PART,...]
 
 Needs root, and network and mount namespaces of its own.
 """
@@ -21,6 +21,8 @@ PARTS = {
     "library": modules.library,
     "compose": compose.compose,
 }
+#: Parts that need a further archive, from containerfile.py.
+FURTHER_PARTS = {"debian": lifecycle.debian}
 
 
 def main() -> None:
@@ -28,13 +30,14 @@ def main() -> None:
     parser.add_argument("archives", nargs="+", type=pathlib.Path)
     parser.add_argument("--only", default=",".join(PARTS))
     options = parser.parse_args()
-    if unknown := set(options.only.split(",")) - set(PARTS):
-        parser.error(f"no part {', '.join(unknown)}; there are {', '.join(PARTS)}")
+    parts = PARTS | FURTHER_PARTS
+    if unknown := set(options.only.split(",")) - set(parts):
+        parser.error(f"no part {', '.join(unknown)}; there are {', '.join(parts)}")
     podman.set_up(options.archives)
     try:
         for name in options.only.split(","):
             began = time.monotonic()
-            PARTS[name]()
+            parts[name]()
             print(f"ok    {name}, {time.monotonic() - began:.0f} s", flush=True)
     finally:
         podman.run("podman", "rm", "--all", "--force", "--time=0")

@@ -272,7 +272,7 @@ class Keeping(unittest.TestCase):
 
 class Page(unittest.TestCase):
     def test_the_raw_data_reproduces_the_page(self) -> None:
-        workloads = [importlib.import_module(f"workloads.{file.stem}") for file in (HERE / "workloads").glob("*.py")]
+        workloads = [importlib.import_module(f"workloads.{file.stem}") for file in (HERE / "workloads").glob("[a-z]*.py")]
         self.assertEqual({workload.NAME for workload in workloads}, set(sections.COLUMNS))
         checked_in = parts.PAGE.read_text()
         with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.object(parts, "PAGE", pathlib.Path(folder) / "page.md"):

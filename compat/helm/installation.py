@@ -7,10 +7,10 @@ import subprocess
 import time
 import typing
 
+from client_traffic import PARTITIONS, TOPIC, Traffic
 from control_plane import CHART, Json, finish, until
 from nodes import Nodes
 from pod_worker import PodWorker
-from traffic import PARTITIONS, TOPIC, Traffic
 
 ADMIN_PORT = 9644
 SMALL: Json = {

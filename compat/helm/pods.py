@@ -18,13 +18,13 @@ import typing
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent))
 
+from client_traffic import Traffic
 from control_plane import CHART, ApiError, ControlPlane, finish, issue, scratch, until
 from installation import ADMIN_PORT, Installation
 from nodes import ZONES, Nodes
 from pod_network import GATEWAY, HOST_ANNOTATION, PodNetwork
 from pod_runtime import Runtime
 from pod_worker import PodWorker
-from traffic import Traffic
 
 
 def roll(it: Installation, traffic: Traffic) -> None:

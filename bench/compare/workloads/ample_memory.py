@@ -7,9 +7,9 @@ import dataclasses
 
 from goals import Goal
 from subjects import GIBIBYTE, TWO_SHARED, D
-from workloads import busy_partitions
 
 from bench import Bench, Row
+from workloads import busy_partitions
 
 NAME = "ample-memory"
 ABOUT = "the load of busy-partitions, on a broker with 16 GiB"

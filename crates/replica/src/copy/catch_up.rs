@@ -87,7 +87,7 @@ impl CatchUp<'_> {
     /// Returns a piece as a message of the leader, unless it was compacted. A follower that lacks
     /// few entries then needs no file and no flush of its own.
     fn as_message(&self, from: LogPosition, piece: &SegmentPiece) -> Option<AppendEntries> {
-        // `compacted_below` does not cover segments that the leader has copied from another replica.
+        // `compacted_below` is a lower bound, so a batch after it may be compacted too.
         let is_whole = piece.compacted_below <= from.offset
             && piece.frames.last()?.header().end() == piece.end
             && piece.frames.iter().filter_map(|frame| frame.header().batch).all(|batch| is_as_appended(&batch));

@@ -581,8 +581,8 @@ impl Journal {
         }
     }
 
-    /// Writes and flushes a commit. Returns false if the journal is closed and the disk has no space
-    /// for it. No commit may follow then, because its number would leave a gap.
+    /// Writes and flushes a commit. Returns false if the journal is closed and the disk has no
+    /// space for it. No commit may follow then, because its number would leave a gap.
     async fn commit(&self, mut commit: Gathering, clean: bool) -> bool {
         let length = commit.length();
         if commit.has_deferred() {

@@ -29,8 +29,6 @@ class Network:
         self._numbers = itertools.count(2)
         #: The address and port of a container, by the published port.
         self._targets: dict[int, tuple[str, int]] = {}
-        #: The latest address of each host name.
-        self.addresses: dict[str, str] = {}
         self.forget_names()
 
     def forget_names(self) -> None:
@@ -45,7 +43,6 @@ class Network:
         inside = ["nsenter", f"--net=/run/netns/{name}"]
         steps = f"link set lo up\nlink set eth0 up\naddr add {address}/24 dev eth0\nroute add default via {SUBNET}.1\n"
         shell(*inside, "ip", "-batch", "-", text=steps)
-        self.addresses |= dict.fromkeys(names, address)
         with HOSTS.open("a") as hosts:
             hosts.write(f"{address} {' '.join(names)}\n")
         for pair in ports:

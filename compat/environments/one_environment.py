@@ -76,9 +76,9 @@ class Project:
     def run_clients(self, is_written: bool) -> None:
         for number, client in enumerate(self.environment.clients):
             task = {"topic": f"topic-{number}", "is_written": is_written, **client}
-            addresses = {name.replace("-", "_"): address for name, address in self.network.addresses.items()}
+            hostnames = {it.service.name.replace("-", "_"): it.hostname for it in self.containers}
             brokers = task.get("brokers", {}).items()
-            task["brokers"] = {id: string.Template(address).substitute(addresses) for id, address in brokers}
+            task["brokers"] = {id: string.Template(address).substitute(hostnames) for id, address in brokers}
             self.run_client(task)
 
     def run_client(self, task: dict[str, typing.Any]) -> None:

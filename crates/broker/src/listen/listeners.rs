@@ -31,7 +31,7 @@ pub(crate) async fn open(
     let mut all = Vec::new();
     for (mut listener, setting) in ClientListener::all(settings).into_iter().zip(&described) {
         let sockets = bind_sockets(&config, &setting.endpoint, count).await?;
-        let advertised = advertised(setting, mode, &sockets)?;
+        let advertised = advertised(setting, mode, &sockets).await?;
         if listener.protocol.has_tls() {
             let tls =
                 certificates.open(&listener.name, &tls_settings(settings, &listener), &[&advertised[0].host]).await;
@@ -126,13 +126,17 @@ fn port_of(setting: &str, first: u16, shard: u16) -> Result<u16, StartError> {
 /// Returns the advertised address of each socket. The default is the listening address. If that
 /// stands for all addresses, it is replaced by one that clients can connect to: localhost in dev
 /// mode, otherwise the address from which this machine reaches others.
-fn advertised(
+async fn advertised(
     setting: &ListenerSetting,
     mode: Mode,
     sockets: &[rt::Listener],
 ) -> Result<Vec<NodeEndpoint>, StartError> {
     let own = || host_of(&setting.endpoint.host, mode, sockets[0].local_addr());
-    let host = advertised_host(setting)?.map_or_else(own, str::to_owned);
+    let host = match advertised_host(setting)? {
+        Some(host) => host.to_owned(),
+        None if setting.advertised.is_some() => machine_name().await.unwrap_or_else(own),
+        None => own(),
+    };
     let first = setting.advertised.as_ref().map_or(0, |one| one.port);
     let endpoint = |(shard, socket): (u16, &rt::Listener)| {
         let port = match port_of("advertised.listeners", first, shard)? {
@@ -142,6 +146,17 @@ fn advertised(
         Ok(NodeEndpoint { host: host.clone(), port })
     };
     (0..).zip(sockets).map(endpoint).collect()
+}
+
+/// Returns the name of this machine, which Kafka advertises for an entry without a host. Returns
+/// `None`, with a warning, if the name does not resolve.
+async fn machine_name() -> Option<String> {
+    let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    if first_address("advertised.listeners", &name, 0).await.is_err() {
+        tracing::warn!(name, "the name of this machine does not resolve, so its address is advertised");
+        return None;
+    }
+    Some(name)
 }
 
 /// Returns the host of a listener in `advertised.listeners`, if it has one.

@@ -28,7 +28,7 @@ settings! {
     replica_selector_class: Option<String> = "replica.selector.class" { valid: OneOf(&["org.apache.kafka.common.replica.RackAwareReplicaSelector"]), example: "org.apache.kafka.common.replica.RackAwareReplicaSelector" }
     "Names and addresses of the listeners for Kafka clients. An empty host means all addresses, IPv4 and IPv6. Port 0 selects a free port."
     listeners: Vec<Endpoint> = "listeners" { default: Some("PLAINTEXT://:9092"), valid: Listeners, example: "PLAINTEXT://0.0.0.0:9092" }
-    "Addresses to which clients connect, by listener. A client is told the addresses of the listener through which it came. A listener without an entry is advertised with its address in `listeners`, and an entry without a host with that host."
+    "Addresses to which clients connect, by listener. A client is told the addresses of the listener through which it came. A listener without an entry is advertised with its address in `listeners`, and an entry without a host with the machine's name."
     advertised_listeners: Vec<Endpoint> = "advertised.listeners" { valid: Listeners, example: "PLAINTEXT://broker-1.example.net:9092" }
     "The security protocol of each listener: `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. A listener that is named after its protocol needs no entry."
     listener_security_protocol_map: Vec<String> = "listener.security.protocol.map" { default: Some("SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT"), example: "INTERNAL:PLAINTEXT,EXTERNAL:SASL_SSL" }

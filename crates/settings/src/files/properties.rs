@@ -37,13 +37,22 @@ pub fn parse_properties(file: &str, bytes: &[u8]) -> Result<Vec<Property>, Start
             let Some((_, next)) = lines.next() else { break };
             whole.push_str(next.trim_start_matches(BLANK));
         }
-        let (name, value) = split(&whole).ok_or_else(|| {
-            let message = r"\u must be followed by the four hexadecimal digits of a character".to_owned();
-            StartupError::Syntax { message, hint: r"; write \\ for a backslash" }.at(format!("{file}:{line}"))
-        })?;
+        let (name, value) = split(&whole).ok_or_else(|| incomplete_escape().at(format!("{file}:{line}")))?;
         properties.push(Property { line, name, value });
     }
     Ok(properties)
+}
+
+/// Resolves the escapes and continued lines in the value of a property.
+pub(crate) fn unescape(value: &str) -> Result<String, StartupError> {
+    // The line end lets a backslash at the end continue with nothing, as in a file.
+    let text = take(&mut format!("{value}\n").chars().peekable(), |_| false).ok_or_else(incomplete_escape)?;
+    Ok(text.trim_end().to_owned())
+}
+
+fn incomplete_escape() -> StartupError {
+    let message = r"\u must be followed by the four hexadecimal digits of a character".to_owned();
+    StartupError::Syntax { message, hint: r"; write \\ for a backslash" }
 }
 
 /// Returns the name and the value of a line, or `None` if an escape is incomplete.
@@ -77,6 +86,10 @@ fn take(chars: &mut Peekable<Chars<'_>>, ends: impl Fn(char) -> bool) -> Option<
             Some('f') => '\u{c}',
             Some('u') => {
                 units.push((0..4).try_fold(0, |unit, _| Some(unit * 16 + chars.next()?.to_digit(16)? as u16))?);
+                continue;
+            }
+            Some('\r' | '\n') => {
+                while chars.next_if(|c| c.is_ascii_whitespace()).is_some() {}
                 continue;
             }
             Some(other) => other,

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 use self::variables::Meaning;
 use super::environment::ReadFile;
 use super::pair::SettingSyntax;
-use crate::files::text;
+use crate::files::{properties, text};
 use crate::resources::broker::chain;
 use crate::resources::overrides::row_of;
 use crate::schema::setting::Setting;
@@ -127,7 +127,8 @@ impl BrokerSettings {
     }
 
     fn apply_variable(&mut self, variable: &str, name: &str, value: &str) -> Result<(), StartupError> {
-        let (row, value) = (row_of(name), variables::unescaped(value));
+        // The images write the value to a file of properties, from which Kafka reads it.
+        let (row, value) = (row_of(name), properties::unescape(value).map_err(|error| error.at(variable))?);
         let is_unset = value.trim().is_empty() && row.is_none_or(|row| row.check_human("").is_err());
         let is_overruled = row.is_some_and(|row| self.has_other_name_above(row));
         if is_unset || is_overruled {

@@ -100,29 +100,3 @@ fn is_unsafe_to_ignore(name: &str, is_for_broker: bool, is_typo: bool) -> bool {
 fn setting_name(variable: &str) -> String {
     variable.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_")
 }
-
-/// Returns a value as Kafka reads it. The images write it to a file of properties, in which a
-/// backslash begins an escape or continues a line.
-pub(super) fn unescaped(value: &str) -> String {
-    let (mut text, mut rest) = (String::new(), value);
-    while let Some((before, after)) = rest.split_once('\\') {
-        text.push_str(before);
-        let coded = after.strip_prefix('u').and_then(|digits| u32::from_str_radix(digits.get(..4)?, 16).ok());
-        let (meant, length) = match (coded.and_then(char::from_u32), after.chars().next()) {
-            (Some(meant), _) => (meant, 5),
-            (None, None) => return text,
-            (None, Some('n')) => ('\n', 1),
-            (None, Some('r')) => ('\r', 1),
-            (None, Some('t')) => ('\t', 1),
-            (None, Some('f')) => ('\u{c}', 1),
-            (None, Some('\r' | '\n')) => {
-                rest = after.trim_start();
-                continue;
-            }
-            (None, Some(other)) => (other, other.len_utf8()),
-        };
-        text.push(meant);
-        rest = &after[length..];
-    }
-    text + rest
-}

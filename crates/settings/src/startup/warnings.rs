@@ -16,7 +16,9 @@ impl BrokerSettings {
         let config = self.config();
         let written: BTreeMap<&String, &String> = Layer::WRITTEN.into_iter().flat_map(|it| self.layer(it)).collect();
         let mut by_reason: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for (name, value) in &written {
+        // The roles tell which entry of Kafka's quorum is this node.
+        let is_for_quorum = |name: &str| name == "process.roles" && self.has_kafka_quorum();
+        for (name, value) in written.iter().filter(|(name, _)| !is_for_quorum(name)) {
             let reason = NoEffect::of_broker(name).map(|it| it.reason).or_else(|| unused(&config, name, value));
             if let Some(reason) = reason.map(str::to_owned).or_else(|| self.outranked(name)) {
                 by_reason.entry(reason).or_default().push(name);

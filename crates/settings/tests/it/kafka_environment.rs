@@ -272,3 +272,18 @@ fn the_variables_for_the_jvm_share_one_warning_without_values() {
         "Ailurus does not run on a JVM, so these variables are ignored: JMX_PORT, KAFKA_HEAP_OPTS, KAFKA_OPTS";
     assert_eq!(settings.warnings(), [expected]);
 }
+
+#[test]
+fn variables_without_effect_are_named_and_the_roles_of_a_quorum_are_not() {
+    let warnings = |variables: &str| gives(variables, &[], "").warnings().join("\n");
+    for variable in ["KAFKA_CREATE_TOPICS", "KAFKA_SSL_PROTOCOL", "KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM"] {
+        assert!(warnings(&format!("{variable}=x")).contains(variable), "{variable}");
+    }
+    let node = "KAFKA_NODE_ID=1 | KAFKA_PROCESS_ROLES=broker,controller | KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093";
+    assert_eq!(warnings(node), "");
+}
+
+#[test]
+fn an_incomplete_escape_stops_the_start() {
+    assert!(load(r"KAFKA_BROKER_RACK=a\u00", &[]).unwrap_err().starts_with("KAFKA_BROKER_RACK: "));
+}

@@ -50,6 +50,17 @@ const SECURITY_OF_BROKERS: [&str; 16] = [
     "zookeeper.set.acl",
 ];
 
+/// The beginnings of names that get a warning and do not stop a start: the options of Java's TLS,
+/// which clients have too, and the list of topics that some images create.
+const WARNED_ABOUT: [&str; 6] = [
+    "create.topics",
+    "ssl.endpoint.identification.",
+    "ssl.keymanager.",
+    "ssl.protocol",
+    "ssl.secure.random.",
+    "ssl.trustmanager.",
+];
+
 /// Names that differ only slightly from a broker's setting, but that clients and images use.
 const NOT_TYPOS: [&str; 5] = ["listener", "sasl.mechanism", "sasl.mechanisms", "ssl.enabled", "tls.client.auth"];
 
@@ -69,12 +80,12 @@ pub(super) fn meaning(variable: &str, value: &str) -> Meaning {
     let name = alias.map_or_else(|| setting_name(rest), |(_, name)| (*name).to_owned());
     let is_typo = || !NOT_TYPOS.contains(&&name[..]) && unknown_names::typo_of(&name).is_some();
     match &name[..] {
-        // `adopt_cluster_id` reads it, because a wrong value must do no harm.
+        // `adopt_cluster_id` reads this variable, because a wrong value must do no harm.
         "cluster.id" if !is_for_broker => Meaning::Other,
         _ if WITHOUT_MEANING.contains(&(&name[..], value.trim())) => Meaning::Other,
         _ if row_of(&name).is_some() => Meaning::Setting(name),
         _ if describes_service(&fold(&name), value) || value.trim().is_empty() => Meaning::Other,
-        // `adopt_users` reads it.
+        // `adopt_users` reads the JAAS file.
         "opts" if value.contains(JAAS_OPTION) => Meaning::Other,
         _ if OF_JAVA.iter().any(|start| rest.starts_with(start)) => Meaning::Java,
         "node.id.command" | "broker.id.command" | "controller.quorum.voters.command" => Meaning::Command,
@@ -83,7 +94,7 @@ pub(super) fn meaning(variable: &str, value: &str) -> Meaning {
         _ if is_unsafe_to_ignore(&name, is_for_broker, is_typo()) => Meaning::Setting(name),
         _ if is_typo() || unknown_names::advice(&name).is_some() => Meaning::Unknown,
         _ if unknown_names::is_without_effect(&name) => Meaning::Setting(name),
-        _ if is_for_broker => Meaning::Unknown,
+        _ if is_for_broker || WARNED_ABOUT.iter().any(|start| name.starts_with(start)) => Meaning::Unknown,
         _ => Meaning::Other,
     }
 }

@@ -24,7 +24,7 @@ use ailurus_broker::{StartError, cannot_listen};
 
 /// The interval at which the parent looks at its children.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// The same interval while the children start or stop.
+/// The interval at which the parent looks at its children while they start or stop.
 const SHORT_INTERVAL: Duration = Duration::from_millis(2);
 /// Time for which a broker stays down, so that the cluster can be watched without it.
 const RESTART_AFTER: Duration = Duration::from_secs(10);

@@ -24,31 +24,34 @@ pub enum SegmentFileAccess {
 
 /// Creates the data directory if it is missing, and returns its absolute path.
 pub(crate) async fn create(config: &BrokerConfig) -> Result<PathBuf, StartError> {
-    let dir = check(config).await?;
-    let unusable = |error: io::Error| cannot_use(&dir, &error);
-    rt::fs::create_dir_all(&dir).await.map_err(unusable)?;
-    rt::fs::check_writable(&dir).await.map_err(unusable)?;
-    std::path::absolute(&dir).map_err(unusable)
+    let dir = only_dir(config)?;
+    let unusable = |error: io::Error| cannot_use(dir, &error);
+    rt::fs::create_dir_all(dir).await.map_err(unusable)?;
+    rt::fs::check_writable(dir).await.map_err(unusable)?;
+    check(config).await?;
+    std::path::absolute(dir).map_err(unusable)
 }
 
-/// Returns the data directory if the settings name one that Kafka has not used. Changes nothing.
-pub(crate) async fn check(config: &BrokerConfig) -> Result<PathBuf, StartError> {
-    let dir = match &config.log_dirs[..] {
-        [dir] => PathBuf::from(dir),
-        [] => return Err(StartError::settings("log.dirs: the data directory is missing")),
-        _ => {
-            return Err(StartError::settings(
-                "log.dirs: only one directory is supported; join several disks in one file system",
-            ));
-        }
-    };
-    if rt::fs::exists(&dir.join("meta.properties")).await.map_err(|error| cannot_use(&dir, &error))? {
+/// Checks that the settings name one data directory, which Kafka has not used. Changes nothing.
+pub(crate) async fn check(config: &BrokerConfig) -> Result<(), StartError> {
+    let dir = only_dir(config)?;
+    if rt::fs::exists(&dir.join("meta.properties")).await.map_err(|error| cannot_use(dir, &error))? {
         let sentence = format!("{} holds data of Apache Kafka, which Ailurus cannot read", dir.display());
         return Err(StartError::settings(sentence).hint(
             "choose another directory with --data-dir; clients can copy topics from the old broker to the new one",
         ));
     }
-    Ok(dir)
+    Ok(())
+}
+
+fn only_dir(config: &BrokerConfig) -> Result<&Path, StartError> {
+    match &config.log_dirs[..] {
+        [dir] => Ok(Path::new(dir)),
+        [] => Err(StartError::settings("log.dirs: the data directory is missing")),
+        _ => Err(StartError::settings(
+            "log.dirs: only one directory is supported; join several disks in one file system",
+        )),
+    }
 }
 
 fn cannot_use(dir: &Path, error: &io::Error) -> StartError {

@@ -94,7 +94,7 @@ pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<(), Star
             AdminServer::check(addr, settings, &certificates).await?;
         }
         peering::check(config, &certificates).await?;
-        data_dir::check(config).await.map(drop)
+        data_dir::check(config).await
     })
 }
 

@@ -254,6 +254,32 @@ def test_a_quota_throttles_its_client(cluster: Cluster, api: Api, console: Conso
     producer.flush(10)
 
 
+def test_editing_a_quota_keeps_the_limits_that_were_set_meanwhile(api: Api, console: Console) -> None:
+    client, dialog = unique("shared"), console.dialog
+
+    def limits() -> dict[str, float]:
+        [stored] = [
+            each for each in api.get("/security/quotas", search=client)["quotas"] if each["entity"]["user"] is None
+        ]
+        return {key: value for key, value in stored["limits"].items() if value}
+
+    def store(**values: float) -> None:
+        api.put("/security/quotas", {"entity": {"client_id": client}, "limits": values})
+        eventually(lambda: limits() == values)
+
+    # The search for the client id also finds this entity.
+    api.put("/security/quotas", {"entity": {"user": "a", "client_id": client}, "limits": {"request_percentage": 7}})
+    store(producer_byte_rate=1 << 20, consumer_byte_rate=1 << 20, controller_mutation_rate=5)
+    console.goto(f"#/security/quotas?q={client}")
+    console.page.locator("tbody tr", has_not_text="User a").get_by_role("button", name="Edit").click()
+    store(producer_byte_rate=1 << 20, consumer_byte_rate=3 << 20, request_percentage=50)
+    dialog.get_by_label("Produce").fill("2")
+    dialog.get_by_role("button", name="Save quotas").click()
+    console.toast("Saved the quotas")
+    eventually(lambda: limits()["producer_byte_rate"] == 2 << 20)
+    assert limits() == {"producer_byte_rate": 2 << 20, "consumer_byte_rate": 3 << 20, "request_percentage": 50}
+
+
 def test_the_audit_log_is_filtered_and_paged(cluster: Cluster, api: Api, console: Console) -> None:
     page, role = console.page, unique('<u>"a\\b"')
     api.post("/security/roles/members", {"role": role, "members": [f"User:m{number}" for number in range(30)]})

@@ -177,6 +177,22 @@ def test_the_page_creates_changes_and_deletes_a_topic(console: Console, api: Api
     assert api.refused("GET", f"/topics/{name}").status == 404
 
 
+def test_a_setting_that_was_changed_meanwhile_is_not_replaced_unseen(
+    cluster: Cluster, console: Console, api: Api
+) -> None:
+    topic = cluster.create_topic(unique("contested"), config={"retention.ms": "1000000"})
+    console.goto(f"#/topics/{topic}")
+    console.page.get_by_role("link", name="Settings").click()
+    console.page.get_by_role("button", name="Edit retention.ms").click()
+    api.patch(f"/topics/{topic}/settings", {"settings": {"retention.ms": "2000000"}})
+    eventually(lambda: setting(api, topic, "retention.ms")["value"] == "2000000")
+    console.dialog.get_by_role("button", name="Save").click()
+    expect(console.dialog.get_by_role("alert")).to_contain_text("has changed to “2000000”")
+    assert setting(api, topic, "retention.ms")["value"] == "2000000"
+    console.dialog.get_by_role("button", name="Save").click()
+    eventually(lambda: setting(api, topic, "retention.ms")["value"] == "1000000")
+
+
 def test_the_page_shows_and_trims_a_topic(cluster: Cluster, console: Console, api: Api) -> None:
     topic, group, page = filled(cluster, "shown"), unique(MARKUP), console.page
     commit(cluster, group, topic, 3)

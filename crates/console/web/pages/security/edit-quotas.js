@@ -8,6 +8,9 @@ import { entityText, KINDS } from "./limits.js";
 /** The only quota of addresses, which users and client ids cannot have. */
 const ADDRESS_KEY = "connection_creation_rate";
 
+/** The largest page of a list in the API, and the longest text that it searches for. */
+const [PAGE_ITEMS_MAX, SEARCH_LENGTH_MAX] = [500, 256];
+
 /** The components of an entity that the form offers. */
 const SCOPES = [
   { value: "user", label: "A user" },
@@ -26,7 +29,7 @@ export function editQuotas(view, existing) {
     const value = existing?.limits[kind.key];
     const text = typeof value === "number" ? String(value / kind.scale) : "";
     const control = input({ type: "number", min: 0, step: "any", placeholder: "no limit", value: text });
-    return { ...kind, control, element: field(kind.title, control, kind.unit) };
+    return { ...kind, control, initial: control.value, element: field(kind.title, control, kind.unit) };
   });
   const chooser = entityChooser();
   const entity = () => existing?.entity ?? chooser.entity();
@@ -38,11 +41,12 @@ export function editQuotas(view, existing) {
   showLimits();
 
   const onSubmit = async () => {
-    const given = shown().filter(({ control }) => control.value !== "").map(({ key, scale, control }) => {
-      const value = control.valueAsNumber * scale;
-      return /** @type {const} */ ([key, scale > 1 ? Math.round(value) : value]);
-    });
-    const quotas = { entity: entity(), limits: Object.fromEntries(given) };
+    const edited = shown().filter(({ control, initial }) => control.value !== initial);
+    if (existing && edited.length === 0) return;
+    const changes = Object.fromEntries(edited.map(({ key, scale, control }) => [key, limitOf(control, scale)]));
+    // The API replaces all limits, and another user may have changed some since the list was loaded.
+    const stored = existing && (await storedLimits(view, existing.entity));
+    const quotas = { entity: entity(), limits: { ...stored, ...changes } };
     await view.put("/security/quotas", quotas, { only_new: !existing });
     toast("Saved the quotas.");
   };
@@ -51,6 +55,33 @@ export function editQuotas(view, existing) {
     existing ? h("strong", { class: "break" }, entityText(existing.entity)) : chooser.fields,
     limitFields,
   );
+}
+
+/**
+ * Returns the limit in a field, or null if the field is empty.
+ * @param {HTMLInputElement} control
+ * @param {number} scale
+ */
+function limitOf(control, scale) {
+  if (control.value === "") return null;
+  return scale > 1 ? Math.round(control.valueAsNumber * scale) : control.valueAsNumber;
+}
+
+/**
+ * Loads the limits that an entity has at present.
+ * @param {View} view
+ * @param {Entity} entity
+ * @returns {Promise<Quotas["limits"]>}
+ */
+async function storedLimits(view, entity) {
+  const name = entity.user ?? entity.client_id ?? entity.ip ?? "default";
+  const search = name.length <= SEARCH_LENGTH_MAX ? name : null;
+  for (let offset = 0; ; offset += PAGE_ITEMS_MAX) {
+    /** @type {{total: number, quotas: Quotas[]}} */
+    const page = await view.get("/security/quotas", { search, offset, limit: PAGE_ITEMS_MAX });
+    const found = page.quotas.find((each) => JSON.stringify(each.entity) === JSON.stringify(entity));
+    if (found || offset + PAGE_ITEMS_MAX >= page.total) return found?.limits ?? {};
+  }
 }
 
 function entityChooser() {

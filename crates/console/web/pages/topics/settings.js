@@ -27,8 +27,18 @@ export function renderSettings(view, name) {
     },
   });
 
+  /** @returns {Promise<Setting[]>} */
+  const load = async () => (await view.get(path)).settings;
+
   /** @type {Save} */
   async function save(setting, value) {
+    const stored = (await load()).find((each) => each.name === setting.name);
+    if (stored && stored.value !== setting.value && stored.value !== value) {
+      // The user knows this value from here on, so the next attempt replaces it.
+      setting.value = stored.value;
+      void settings.refresh();
+      throw new Error(`The value has changed to “${stored.value ?? ""}” since it was loaded. Try again to replace it.`);
+    }
     await view.patch(path, { settings: { [setting.name]: value } });
     toast(value === null ? `Reset ${setting.name}.` : `Changed ${setting.name}.`);
     await settings.refresh();
@@ -42,9 +52,7 @@ export function renderSettings(view, name) {
     toolbar: own.element,
     empty: empty("This topic sets nothing itself", "All its settings are the defaults of the brokers."),
     rows: async () => {
-      /** @type {{settings: Setting[]}} */
-      const answer = await view.get(path);
-      const shown = answer.settings.filter(({ source }) => source === "topic" || !view.params.has("own"));
+      const shown = (await load()).filter(({ source }) => source === "topic" || !view.params.has("own"));
       return shown.sort((a, b) => rank(a) - rank(b));
     },
   });

@@ -6,6 +6,7 @@ import io
 import json
 import pathlib
 import random
+import re
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -153,11 +154,16 @@ def test_compressed_and_large_batches(cluster: Cluster, api: Api) -> None:
     assert numbers(search(api, topic, whole=True, filter="value.order = 47")) == [47]
 
 
-def test_a_record_that_decompresses_too_far_is_reported(cluster: Cluster, api: Api) -> None:
-    topic = cluster.create_topic(unique("inflating"))
+def produce_unreadable(cluster: Cluster, topic: str) -> None:
+    """Writes a record that is too large to show once it is decompressed."""
     producer = kafka.Producer(cluster.client_config() | {"compression.type": "zstd", "message.max.bytes": 20 << 20})
     producer.produce(topic, bytes(9 << 20))
     assert producer.flush(30) == 0
+
+
+def test_a_record_that_decompresses_too_far_is_reported(cluster: Cluster, api: Api) -> None:
+    topic = cluster.create_topic(unique("inflating"))
+    produce_unreadable(cluster, topic)
     cluster.produce(topic, ["after"])
     found = list(pages(api, topic, start="oldest"))
     assert values([record for page in found for record in page["records"]]) == [b"after"]
@@ -275,7 +281,9 @@ def test_each_action_needs_its_right(cluster: Cluster, nobody: Api, odd: str) ->
     assert [cluster.api(user).refused(*call).status for call in writes] == [403] * 2
 
 
-def test_a_search_continues_without_a_dead_broker(start_cluster: Callable[..., Cluster]) -> None:
+def test_a_search_continues_without_a_dead_broker(
+    start_cluster: Callable[..., Cluster], open_console: Callable[..., Console]
+) -> None:
     cluster = start_cluster(3, {"default.replication.factor": "1"})
     topic = cluster.create_topic("spread", 6)
     cluster.produce(topic, [{"value": str(partition), "partition": partition} for partition in range(6)])
@@ -283,9 +291,19 @@ def test_a_search_continues_without_a_dead_broker(start_cluster: Callable[..., C
     page = cluster.api().post(path(topic, "/search"), {})
     assert page["outcome"] == "unavailable" and 0 < len(page["records"]) < 6
     assert "cannot be read at present" in page["notes"][0]
+    console = open_console(cluster)
+    note = console.page.locator(".records-notes .notice")
+    console.goto(f"#/topics/{topic}/records")
+    expect(note.first).to_contain_text("cannot be read at present")
+    export(console, "these", "jsonl")
+    expect(console.dialog).to_contain_text(re.compile("The export is incomplete.*cannot be read at present"))
+    console.page.keyboard.press("Escape")
     cluster.start(2)
     rest = eventually(lambda: search(cluster.api(), topic, cursor=page["cursor"]))
     assert sorted(record["partition"] for record in page["records"] + rest) == list(range(6))
+    console.page.get_by_role("button", name="Try again").click()
+    expect(console.page.locator("tbody tr")).to_have_count(6)
+    expect(note).to_have_count(0)
 
 
 def test_page_searches_and_keeps_its_address(console: Console, orders: str) -> None:
@@ -382,6 +400,24 @@ def test_page_produces_tails_and_replays(cluster: Cluster, console: Console) -> 
     expect(page.locator("td.records-value")).to_have_text(["second", "first"])
 
 
+def test_a_tail_keeps_its_note_on_skipped_records(cluster: Cluster, console: Console) -> None:
+    page, topic = console.page, cluster.create_topic(unique("gapped"))
+    note, shown = page.get_by_text("Offsets 0 to 0 of partition 0 were skipped"), page.locator("td.records-value")
+    console.goto(f"#/topics/{topic}/records")
+    page.get_by_label("Show").select_option("live")
+    expect(page.get_by_text("Live", exact=True)).to_be_visible()
+    produce_unreadable(cluster, topic)
+    cluster.produce(topic, ["first"])
+    expect(shown).to_have_text(["first"])
+    page.get_by_role("button", name="Pause").click()
+    cluster.produce(topic, ["second"])
+    page.get_by_role("button", name="Resume").click()
+    expect(shown).to_have_text(["second", "first"])
+    expect(note).to_be_visible()
+    page.get_by_label("Filter").press("Enter")
+    expect(note).to_have_count(0)
+
+
 def export(console: Console, scope: str, kind: str) -> str:
     console.page.get_by_role("button", name="Export…").click()
     console.dialog.get_by_label("Records").select_option(scope)
@@ -402,6 +438,21 @@ def test_page_exports(console: Console, odd: str, orders: str) -> None:
     console.goto(f"#/topics/{orders}/records")
     exported = [json.loads(json.loads(line)["value"])["order"] for line in export(console, "all", "jsonl").splitlines()]
     assert exported == list(range(ORDERS))[::-1]
+    console.toast(f"Exported {ORDERS} records.")
+
+
+def test_an_export_says_what_it_lacks(cluster: Cluster, console: Console) -> None:
+    topic = cluster.create_topic(unique("lacking"))
+    produce_unreadable(cluster, topic)
+    cluster.produce(topic, ["after"])
+    console.goto(f"#/topics/{topic}/records")
+    for scope in ("all", "these"):
+        assert json.loads(export(console, scope, "jsonl"))["value"] == "after"
+        expect(console.dialog.get_by_role("heading")).to_have_text("The export is incomplete")
+        expect(console.dialog).to_contain_text("Offsets 0 to 0 of partition 0 were skipped")
+        assert console.page.locator(".toast").count() == 0
+        console.screenshot("records-export-incomplete")
+        console.page.keyboard.press("Escape")
 
 
 def test_page_without_rights(cluster: Cluster, open_console: Callable[..., Console], odd: str) -> None:

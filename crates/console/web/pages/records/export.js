@@ -1,22 +1,24 @@
 // The dialog that saves records in a file.
 
-import { download, field, format, formDialog, h, select, toast } from "../../kit/index.js";
+import { dialog, download, field, format, formDialog, h, notice, select, toast } from "../../kit/index.js";
 import { loadWhole, searchPages } from "./api.js";
 import { FORMATS } from "./formats.js";
+import { SearchNotes } from "./notes.js";
 
 /** @import { Search, Topic, TopicRecord } from "./api.js" */
 
 /** The file is built in the browser's memory. */
 const EXPORT_RECORDS_MAX = 100_000;
 const EXPORT_BYTES_MAX = 128 << 20;
+const LIMITS = `at most ${format.count(EXPORT_RECORDS_MAX)} records or ${format.bytes(EXPORT_BYTES_MAX)}`;
 
 /**
  * @param {Topic} topic
- * @param {TopicRecord[]} records The selected records, or else the listed ones.
- * @param {string} adjective "selected" or "listed".
+ * @param {{records: TopicRecord[], kind: "selected" | "listed", gaps: string[]}} shown Records of the page.
+ *   `gaps` are the notes on records that are missing among them.
  * @param {Search | null} search The search, if all its matches can be exported.
  */
-export async function exportDialog(topic, records, adjective, search) {
+export async function exportDialog(topic, { records, kind: adjective, gaps }, search) {
   const scope = select([
     { value: "these", label: `The ${format.plural(records.length, `${adjective} record`)}` },
     ...(search ? [{ value: "all", label: "All matches of the search" }] : []),
@@ -25,10 +27,13 @@ export async function exportDialog(topic, records, adjective, search) {
   const status = h("p", { class: "muted small", role: "status" });
   const closed = new AbortController();
   const signal = AbortSignal.any([closed.signal, topic.view.signal]);
+  const saved = { count: "", gaps };
 
   async function save() {
     const { head, line, type } = FORMATS[kind.value];
-    const source = search && scope.value === "all" ? allMatches(topic, search, signal) : completed(topic, records);
+    const notes = new SearchNotes(false);
+    const isAll = search !== null && scope.value === "all";
+    const source = isAll ? allMatches(topic, search, notes, signal) : completed(topic, records);
     const lines = [];
     let size = 0;
     let isCut = false;
@@ -45,18 +50,29 @@ export async function exportDialog(topic, records, adjective, search) {
       status.textContent = `${format.plural(lines.length, "record")} so far…`;
     }
     download(`${topic.name}.${kind.value}`, head + lines.join(""), type);
-    const count = format.plural(lines.length, "record");
-    if (isCut) toast(`Exported only the first ${count}. Use ailurus consume for more.`, "warn");
-    else toast(`Exported ${count}.`);
+    const cut = isCut ? [`An export has ${LIMITS}. Use ailurus consume for more.`] : [];
+    saved.count = format.plural(lines.length, "record");
+    saved.gaps = [...(isAll ? notes.list() : gaps), ...cut];
   }
 
-  const limits = `At most ${format.count(EXPORT_RECORDS_MAX)} records or ${format.bytes(EXPORT_BYTES_MAX)}.`;
-  await formDialog(
+  const isSaved = await formDialog(
     { title: "Export records", submit: "Export", onSubmit: save, onClose: () => closed.abort() },
-    field("Records", scope, `Values are never cut. ${limits}`),
+    field("Records", scope, `Values are never cut. An export has ${LIMITS}.`),
     field("Format", kind, "JSON lines keep every byte. CSV puts an apostrophe before text that looks like a formula."),
     status,
   );
+  if (isSaved) reportExport(saved);
+}
+
+/**
+ * A toast would disappear unread after a long export, so an incomplete file gets a dialog.
+ * @param {{count: string, gaps: string[]}} saved
+ */
+function reportExport({ count, gaps }) {
+  if (gaps.length === 0) return toast(`Exported ${count}.`);
+  dialog({ title: "The export is incomplete" },
+    h("p", null, `The file has ${count}, and lacks others:`),
+    gaps.map((gap) => notice("warn", gap)));
 }
 
 /**
@@ -68,15 +84,16 @@ async function* completed(topic, records) {
 }
 
 /**
- * Throws if a partition is unavailable, and warns about records that are skipped.
+ * Throws if a partition is unavailable, and adds the notes on missing records to `notes`.
  * @param {Topic} topic
  * @param {Search} search
+ * @param {SearchNotes} notes
  * @param {AbortSignal} signal
  */
-async function* allMatches(topic, search, signal) {
+async function* allMatches(topic, search, notes, signal) {
   for await (const page of searchPages(topic, { ...search, whole: true }, { count: Infinity, signal })) {
-    if (page.outcome === "unavailable") throw new Error(page.notes.join(" "));
-    for (const note of page.notes) toast(note, "warn");
+    if (page.outcome === "unavailable") throw new Error(`The export would be incomplete. ${page.notes.join(" ")}`);
+    notes.accept(page.notes);
     yield page.records;
   }
 }

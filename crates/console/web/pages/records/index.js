@@ -17,6 +17,8 @@ import { SearchSession, TAIL_RECORDS_MAX } from "./session.js";
 
 export const style = new URL("style.css", import.meta.url);
 
+const TOO_FAST = "Records arrived too fast to show them all. A filter helps.";
+
 /** @param {View} view */
 export async function render(view) {
   const topic = { view, name: view.path[1] };
@@ -101,9 +103,11 @@ class Results {
 
   #exportShown() {
     const selected = this.#list.selected();
-    const search = this.#session && !this.#session.isLive ? this.#session.search : null;
-    if (selected.length > 0) return exportDialog(this.topic, selected, "selected", search);
-    return exportDialog(this.topic, this.#list.records(), "listed", search);
+    const session = this.#session;
+    const search = session && !session.isLive ? session.search : null;
+    if (selected.length > 0) return exportDialog(this.topic, { records: selected, kind: "selected", gaps: [] }, search);
+    const gaps = [...(session?.notes.list() ?? []), ...(session?.hasSkipped ? [TOO_FAST] : [])];
+    return exportDialog(this.topic, { records: this.#list.records(), kind: "listed", gaps }, search);
   }
 
   #showActions() {
@@ -122,8 +126,8 @@ class Results {
     this.#toggle.textContent = isRunning ? stop : resume;
     this.#toggle.hidden = !isRunning && !isStopped && page?.outcome !== "unavailable";
     this.#more.hidden = isLive || isStopped || error !== null || count === 0 || page?.outcome === "end";
-    const skipped = session.hasSkipped && notice("info", "Records arrive too fast to show them all. A filter helps.");
-    fill(this.#notes, [...session.notes].map((note) => notice("warn", note)), skipped);
+    const skipped = session.hasSkipped && notice("info", TOO_FAST);
+    fill(this.#notes, session.notes.list().map((note) => notice("warn", note)), skipped);
     fill(this.#placeholder, error === null ? count === 0 && emptyState(session) : errorState(session));
   }
 }

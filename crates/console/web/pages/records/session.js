@@ -1,6 +1,7 @@
 // One search of the page: its requests, its progress, and stopping and continuing it.
 
 import { searchOnce, searchPages } from "./api.js";
+import { SearchNotes } from "./notes.js";
 
 /** @import { Page, Search, Topic, TopicRecord } from "./api.js" */
 
@@ -22,8 +23,6 @@ export class SearchSession {
   page = null;
   /** @type {unknown} Why the latest request has failed. */
   error = null;
-  /** @type {Set<string>} */
-  notes = new Set();
   scannedRecords = 0;
   scannedBytes = 0;
   isStopped = false;
@@ -42,6 +41,7 @@ export class SearchSession {
     this.search = search;
     this.onChange = onChange;
     this.isLive = search.start === "end";
+    this.notes = new SearchNotes(this.isLive);
   }
 
   get isRunning() {
@@ -97,7 +97,7 @@ export class SearchSession {
       } catch (error) {
         const status = /** @type {{status?: number}} */ (error).status;
         if (signal.aborted || (status !== 0 && status !== 429 && status !== 503)) throw error;
-        this.notes = new Set([`${/** @type {Error} */ (error).message} The tail continues when the broker answers.`]);
+        this.notes.accept([`${/** @type {Error} */ (error).message} The tail continues when the broker answers.`]);
         this.onChange([]);
         pause = TAIL_RETRY_MS;
       }
@@ -114,7 +114,7 @@ export class SearchSession {
     this.page = page;
     this.scannedRecords += page.progress.scanned_records;
     this.scannedBytes += page.progress.scanned_bytes;
-    this.notes = new Set([...(this.isLive ? [] : this.notes), ...page.notes]);
+    this.notes.accept(page.notes);
     this.onChange(page.records);
   }
 }

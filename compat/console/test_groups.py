@@ -186,11 +186,14 @@ def test_the_page_resets_and_deletes_a_group(cluster: Cluster, console: Console,
     console.check()
 
     page.get_by_role("button", name="Reset offsets").click()
+    expect(console.dialog.get_by_role("heading")).to_have_text(f"Reset the offsets of {group}")
     expect(console.dialog).to_contain_text("The group will read 13 records again.")
     console.dialog.get_by_label("Move to").select_option("shift")
     expect(console.dialog).to_contain_text("Enter a number of records")
     console.dialog.get_by_label("Records", exact=True).fill("2")
     expect(console.dialog).to_contain_text("The group will skip 3 records.")
+    page.set_viewport_size({"width": 400, "height": 900})
+    expect(console.dialog.get_by_role("columnheader", name="New offset")).to_be_in_viewport(ratio=0.95)
     assert offsets_of(api, group) == [4, 9]
     console.dialog.get_by_role("button", name="Reset").click()
     console.toast("The offsets are reset")

@@ -24,7 +24,7 @@ import { shownId } from "./model.js";
 const COLUMNS = [
   { key: "topic", title: "Topic", cell: (move) => h("span", { class: "break" }, move.topic) },
   { key: "partition", title: "Partition", numeric: true },
-  { key: "offset", title: "Offset", numeric: true, cell: (move) => format.count(move.offset) },
+  { key: "offset", title: "Offset", numeric: true, wide: true, cell: (move) => format.count(move.offset) },
   { key: "new_offset", title: "New offset", numeric: true, cell: newOffsetCell },
   { key: "lag", title: "Lag", numeric: true, wide: true, cell: (move) => format.count(move.lag) },
   { key: "new_lag", title: "New lag", numeric: true, wide: true, cell: (move) => format.count(move.new_lag) },
@@ -51,7 +51,7 @@ export async function resetOffsets(view, { id, topics }) {
   enablePartitions();
   const scope = () => (topic.value ? { topic: topic.value, partitions: partitions.value() } : {});
   const isDone = await previewDialog({
-    title: "Reset offsets",
+    title: `Reset the offsets of ${shownId(id)}`,
     submit: "Reset",
     /** @returns {Promise<Plan>} */
     load: () => view.post("/groups/offsets/preview", { id, to: position.value(), ...scope() }),

@@ -157,3 +157,37 @@ def test_a_chart_shows_gaps_and_single_values(blank: Console) -> None:
     chart.press("Home")
     expect(chart.locator(".chart-tip")).to_have_text(f"00:00:00{MARKUP} 1 KiB")
     expect(blank.page.get_by_role("group", name="None")).to_contain_text("No measurements yet")
+
+
+def test_the_scale_and_the_legend_of_a_chart_fit_its_values(blank: Console) -> None:
+    body = """
+      return given.map(([values, name]) => {
+        const series = [{ name: "a", points: values.map((value, index) => [1000 * index, value]) }];
+        const chart = kit.timeChart({ label: "Chart", series, format: kit.format[name] });
+        const texts = (selector) => [...chart.querySelectorAll(selector)].map((each) => each.textContent).join("|");
+        view.root.append(chart);
+        return [texts(".chart-rule"), texts(".chart-legend strong"), texts(".chart-empty")];
+      });
+    """
+    cases = [
+        ([0, 0], "compact", ["0|1", "0", ""]),
+        ([1], "compact", ["0|1", "1", ""]),
+        ([0.004], "byteRate", ["0 B/s|1 B/s", "0 B/s", ""]),
+        ([2.0**63], "compact", ["0|5E|10E", "9.2E", ""]),
+        ([3, None], "compact", ["0|1|2|3", "–", ""]),
+        ([None, None], "compact", ["0|1", "–", "No measurements yet"]),
+    ]
+    assert run(blank, body, [[values, name] for values, name, _ in cases]) == [expected for _, _, expected in cases]
+
+
+def test_the_tip_of_a_chart_fits_a_narrow_window(blank: Console) -> None:
+    blank.page.set_viewport_size({"width": 400, "height": 900})
+    body = """
+      const series = [{ name: "long".repeat(50), points: [[0, 1], [1000, 2], [2000, 3]] }];
+      view.root.append(kit.timeChart({ label: "Lag", series }));
+    """
+    run(blank, body)
+    for key in ("Home", "ArrowRight"):
+        blank.page.get_by_role("group", name="Lag").press(key)
+    box = blank.page.locator(".chart-tip").bounding_box()
+    assert box and box["x"] + box["width"] <= 400, box

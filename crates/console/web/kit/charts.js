@@ -16,17 +16,14 @@ import * as format from "./format.js";
  * @property {string} label
  * @property {Series[]} series
  * @property {(value: number) => string} [format]
- * @property {number} [max] The top of the scale. By default, a round number above all values.
  * @property {number} [from]
  * @property {number} [to]
  * @property {number} [height] In pixels.
- * @property {boolean} [stacked]
  */
 
 /**
- * A series at all times of its chart. `tops` includes the series below it in a stack. A time at
- * which the series has no point is undefined.
- * @typedef {{name: string, color: string, values: Sample[], tops: Sample[], bases: number[]}} Layer
+ * A series with a value for each time of its chart. The value is undefined where the series has no point.
+ * @typedef {{name: string, color: string, values: Sample[]}} Layer
  */
 /** @typedef {number | null | undefined} Sample */
 
@@ -40,13 +37,13 @@ const STRETCHED = { viewBox: "0 0 100 100", preserveAspectRatio: "none" };
  * Returns a chart with axes and a legend. The pointer and the arrow keys show single values.
  * @param {ChartOptions} options
  */
-export function timeChart({ label, series, format: text = format.compact, max, from, to, height = 180, stacked }) {
+export function timeChart({ label, series, format: text = format.compact, from, to, height = 180 }) {
   const times = [...new Set(series.flatMap(({ points }) => points.map(([ms]) => ms ?? 0)))]
     .filter((ms) => ms >= (from ?? ms) && ms <= (to ?? ms))
     .sort((a, b) => a - b);
-  const layers = toLayers(series, times, stacked ?? false);
-  const highest = largest(layers.map((layer) => largest(layer.tops)));
-  const ticks = valueTicks(highest, max, text(1024).includes("KiB"));
+  const layers = toLayers(series, times);
+  const measured = layers.flatMap((layer) => layer.values.filter(isNumber));
+  const ticks = valueTicks(measured, text);
   const [start, end] = [from ?? times[0] ?? 0, to ?? times.at(-1) ?? 0];
   const x = (/** @type {number} */ ms) => (end > start ? (100 * (ms - start)) / (end - start) : 100);
   const y = (/** @type {number} */ value) => 100 - 100 * Math.min(1, value / ticks[ticks.length - 1]);
@@ -55,49 +52,28 @@ export function timeChart({ label, series, format: text = format.compact, max, f
   const plot = h("div", { class: "chart-plot", role: "group", "aria-label": label, tabindex: 0 },
     ticks.map((tick) => h("span", { class: "chart-rule", style: { top: `${y(tick)}%` } }, h("span", null, text(tick)))),
     timeTicks(start, end).map(({ ms, name }) => h("span", { class: "chart-time", style: { left: `${x(ms)}%` } }, name)),
-    svg("svg", { ...STRETCHED, "aria-hidden": true },
-      layers.map((layer) => draw(layer, xs, y, stacked || layers.length === 1))),
-    times.length === 0 && h("span", { class: "chart-empty" }, "No measurements yet"));
+    svg("svg", { ...STRETCHED, "aria-hidden": true }, layers.map((layer) => draw(layer, xs, y, layers.length === 1))),
+    measured.length === 0 && h("span", { class: "chart-empty" }, "No measurements yet"));
   addCursor(plot, xs, (index) => [
     h("div", { class: "muted" }, format.clock(times[index])),
     layers.map((layer) => entry(layer, layer.values[index], text)),
   ]);
-  const legend = layers.map((layer) => entry(layer, layer.values.findLast(isNumber), text));
+  // The legend shows the latest point. A value from before a gap would pass for the present one.
+  const legend = layers.map((layer) => entry(layer, layer.values.findLast((value) => value !== undefined), text));
   const axisWidth = `${largest(ticks.map((tick) => text(tick).length)) + 1}ch`;
   const style = { "--height": `${height}px`, "--axis": axisWidth };
-  return h("div", { class: stacked ? "chart stacked" : "chart", style },
-    plot, h("div", { class: "chart-legend" }, legend));
-}
-
-/**
- * Returns a small line without axes.
- * @param {(number | null)[]} values
- * @param {{label?: string, max?: number, color?: number}} [options]
- */
-export function sparkline(values, { label, max, color = 0 } = {}) {
-  const top = max || largest(values) || 1;
-  const xs = values.map((_, index) => (100 * index) / Math.max(1, values.length - 1));
-  const layer = { name: "", color: colorOf(color), values, tops: values, bases: values.map(() => 0) };
-  const role = label ? { role: "img", "aria-label": label } : { "aria-hidden": true };
-  return svg("svg", { class: "sparkline", ...STRETCHED, ...role },
-    draw(layer, xs, (value) => 100 - 95 * Math.min(1, value / top), true));
+  return h("div", { class: "chart", style }, plot, h("div", { class: "chart-legend" }, legend));
 }
 
 /**
  * @param {Series[]} series
  * @param {number[]} times
- * @param {boolean} stacked
  * @returns {Layer[]}
  */
-function toLayers(series, times, stacked) {
-  let below = times.map(() => 0);
+function toLayers(series, times) {
   return series.map(({ name, points, color }, position) => {
     const byTime = new Map(points.map(([ms, value]) => [ms, value]));
-    const values = times.map((ms) => byTime.get(ms));
-    const bases = below;
-    const tops = values.map((value, index) => (isNumber(value) ? bases[index] + value : value));
-    if (stacked) below = tops.map((top, index) => top ?? bases[index]);
-    return { name, color: colorOf(color ?? position), values, tops, bases };
+    return { name, color: `var(--series-${(color ?? position) % COLORS})`, values: times.map((ms) => byTime.get(ms)) };
   });
 }
 
@@ -107,38 +83,40 @@ function toLayers(series, times, stacked) {
  * @param {(value: number) => number} y
  * @param {boolean} isFilled
  */
-function draw({ color, tops, bases }, xs, y, isFilled) {
+function draw({ color, values }, xs, y, isFilled) {
   /** @type {number[][]} The indices of the points between two gaps. */
   const runs = [[]];
-  tops.forEach((top, index) => {
-    if (isNumber(top)) runs[runs.length - 1].push(index);
-    else if (top !== undefined) runs.push([]);
+  values.forEach((value, index) => {
+    if (isNumber(value)) runs[runs.length - 1].push(index);
+    else if (value !== undefined) runs.push([]);
   });
-  /** @type {(run: number[], values: Sample[]) => string} */
-  const trace = (run, values) => run.map((at) => `${xs[at].toFixed(2)} ${y(values[at] ?? 0).toFixed(2)}`).join("L");
+  /** @type {(run: number[]) => string} */
+  const trace = (run) => run.map((at) => `${xs[at].toFixed(2)} ${y(values[at] ?? 0).toFixed(2)}`).join("L");
   const drawn = runs.filter((run) => run.length > 0);
   // "h0" makes a single point visible.
-  const line = drawn.map((run) => `M${trace(run, tops)}h0`).join("");
-  const area = drawn.map((run) => `M${trace(run, tops)}L${trace(run.toReversed(), bases)}z`).join("");
+  const line = drawn.map((run) => `M${trace(run)}h0`).join("");
+  const area = drawn.map((run) => `M${trace(run)}V100H${xs[run[0]].toFixed(2)}z`).join("");
   return svg("g", { style: { color } },
     isFilled && svg("path", { class: "chart-area", d: area }),
     svg("path", { class: "chart-line", d: line }));
 }
 
 /**
- * Returns round values from 0 to the top of the scale.
- * @param {number} highest
- * @param {number | undefined} max
- * @param {boolean} isBinary Whether the units are powers of 1024.
+ * Returns round values from 0 to the top of the scale. Whole values get whole ticks, and no two
+ * ticks have the same label.
+ * @param {number[]} values
+ * @param {(value: number) => string} text
  */
-function valueTicks(highest, max, isBinary) {
-  if (max) return Array.from({ length: VALUE_TICKS + 1 }, (_, index) => (max * index) / VALUE_TICKS);
+function valueTicks(values, text) {
+  const highest = largest(values);
   if (highest <= 0) return [0, 1];
+  const isBinary = text(1024).includes("KiB");
   const unit = isBinary ? 1024 ** Math.max(0, Math.floor(Math.log2(highest) / 10)) : 1;
-  const least = highest / unit / VALUE_TICKS;
+  const least = Math.max(highest / unit / VALUE_TICKS, values.every(Number.isInteger) ? 1 / unit : 0);
   const decade = 10 ** Math.floor(Math.log10(least));
   const step = unit * decade * ([1, 2, 5].find((factor) => factor * decade >= least) ?? 10);
-  return Array.from({ length: Math.ceil(highest / step) + 1 }, (_, index) => index * step);
+  const ticks = Array.from({ length: Math.ceil(highest / step) + 1 }, (_, index) => index * step);
+  return new Set(ticks.map(text)).size === ticks.length ? ticks : [0, Math.ceil(highest)];
 }
 
 /**
@@ -157,6 +135,7 @@ function timeTicks(start, end) {
 }
 
 /**
+ * Lets the pointer and the arrow keys select a time, and shows its values.
  * @param {HTMLElement} plot
  * @param {number[]} xs
  * @param {(index: number) => import("./dom.js").Child} describe
@@ -189,7 +168,8 @@ function addCursor(plot, xs, describe) {
   plot.addEventListener("blur", () => (cursor.hidden = true));
   plot.addEventListener("keydown", (event) => {
     const index = { ArrowLeft: current - 1, ArrowRight: current + 1, Home: 0, End: xs.length }[event.key];
-    if (index === undefined) return;
+    // With Alt, the arrow keys move through the browser's history.
+    if (index === undefined || event.altKey) return;
     event.preventDefault();
     tip.ariaLive = "polite";
     moveTo(index);
@@ -206,14 +186,9 @@ function entry({ name, color }, value, text) {
     h("span", null, name), " ", h("strong", null, isNumber(value) ? text(value) : "–"));
 }
 
-/** @param {number} number */
-function colorOf(number) {
-  return `var(--series-${number % COLORS})`;
-}
-
-/** @param {Sample[]} values */
+/** @param {number[]} values */
 function largest(values) {
-  return values.filter(isNumber).reduce((a, b) => Math.max(a, b), 0);
+  return values.reduce((a, b) => Math.max(a, b), 0);
 }
 
 /**

@@ -15,7 +15,6 @@ import { icon } from "./icons.js";
  * @property {Child} [note]
  * @property {Tone} [tone]
  * @property {string} [href]
- * @property {Child} [chart]
  */
 
 const RELATIVE_TIME_REFRESH_MS = 10_000;
@@ -107,12 +106,11 @@ export function time(ms) {
 }
 
 /** @param {Figure} item */
-function figure({ label, value, note, tone, href, chart }) {
+function figure({ label, value, note, tone, href }) {
   return h(href ? "a" : "div", { class: "figure", href },
     h("span", { class: "figure-label" }, label),
     h("span", { class: classes("figure-value", tone && `tone-${tone}`) }, value),
-    note && h("span", { class: "figure-note" }, note),
-    chart);
+    note && h("span", { class: "figure-note" }, note));
 }
 
 setInterval(() => {

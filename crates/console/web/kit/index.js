@@ -19,7 +19,7 @@ export * as format from "./format.js";
 export { href, link } from "./address.js";
 export { ApiError } from "./api.js";
 export { button, copyButton, download, linkButton } from "./buttons.js";
-export { sparkline, timeChart } from "./charts.js";
+export { timeChart } from "./charts.js";
 export { confirm, dialog, formDialog } from "./dialogs.js";
 export { badge, card, code, facts, figures, meter, notice, sentence, time } from "./display.js";
 export { fill, h, svg } from "./dom.js";

@@ -10,7 +10,7 @@ from playwright.sync_api import Locator, expect
 
 #: Remembers that something has flown over the map.
 WATCH_FLIGHTS = """() => { new MutationObserver(() => { document.body.dataset.flown = "yes"; })
-  .observe(document.querySelector(".cores-sky"), { childList: true }); }"""
+  .observe(document.querySelector(".cores-overlay"), { childList: true }); }"""
 
 
 def shards_of(cores: Any) -> list[Any]:
@@ -137,6 +137,25 @@ def test_a_tile_is_explained_with_the_keyboard(console: Console, cluster: Cluste
     expect(page.locator(".cores-status")).to_have_text("No topic matches the filter.")
     console.goto("#/cores?topic=%3Cb%3Egone&partition=0")
     expect(explanation.get_by_role("heading").first).to_have_text("<b>gone:0")
+
+
+def test_a_tile_keeps_the_focus_when_it_changes_the_shard(console: Console) -> None:
+    script = """async () => {
+      const { Board } = await import("/console/pages/cores/board.js");
+      const board = new Board({ onSelect() {}, onAction() {}, signal: new AbortController().signal });
+      document.querySelector("main").append(board.element);
+      const replica = (topic) => ({ topic, partition: 0, role: "leader", load_percent: 0, motion: null });
+      const shard = (topics, id) => ({ id, cpu_percent: 0, replicas: topics.map(replica), matching_count: 0 });
+      const broker = { id: 1, state: "serving", mode: null, rack: null, disk_percent: null, active_shards: 2 };
+      const show = (...shards) => board.update({ brokers: [{ ...broker, shards: shards.map(shard) }] });
+      show(["a"], []);
+      board.element.querySelector(".cores-tile").focus();
+      show(["b"], ["a"]);
+      const dimmed = [...board.element.querySelectorAll(".cores-other-topic")];
+      return [document.activeElement, ...dimmed].map((tile) => tile.ariaLabel);
+    }"""
+    console.goto("#/blank")
+    assert console.page.evaluate(script) == ["a:0, leader, idle", "b:0, leader, idle"]
 
 
 def test_partitions_move_with_their_reasons(

@@ -13,16 +13,16 @@ import { fly, isAnimated, line, slide } from "./motion.js";
 
 /** Maximum number of moves that are drawn as lines. */
 const LINES_MAX = 60;
-/** Tiles are large, medium or small, by the number of them on the fullest shard. */
+/** The largest numbers of tiles on one shard at which tiles are large, and medium. */
 const [LARGE_MAX, MEDIUM_MAX] = [24, 60];
 
-/** The map. */
+/** The brokers with their shards and tiles, and the overlay on top of them. */
 export class Board {
   #list = h("div", { class: "cores-brokers" });
   #lines = svg("g");
   #trails = svg("g");
   #tip = h("div", { class: "cores-tip", hidden: true });
-  #layer = h("div", { class: "cores-sky", "aria-hidden": "true" }, svg("svg", {}, this.#lines, this.#trails));
+  #layer = h("div", { class: "cores-overlay", "aria-hidden": "true" }, svg("svg", {}, this.#lines, this.#trails));
   element = h("div", { class: "cores-board" }, this.#list, this.#layer, this.#tip);
 
   /** @type {Map<number, BrokerBox>} */
@@ -74,8 +74,11 @@ export class Board {
     const before = changes.length > 0 && isAnimated() ? this.#centres() : null;
     const beforeInShard = before && this.#centres(centreInShard);
     this.#places = places;
+    const focused = this.#placeOf.get(document.activeElement ?? this.element);
     this.#draw(map);
+    this.#keepFocus(focused);
     this.#point(this.#pointed && places.get(this.#pointed.name)?.find((it) => it.key === this.#pointed?.key));
+    this.#dimOtherTopics();
     this.#highlight();
     if (before && beforeInShard) {
       this.#slide(changes, beforeInShard);
@@ -118,11 +121,20 @@ export class Board {
     this.element.dataset.size = fullest <= LARGE_MAX ? "large" : fullest <= MEDIUM_MAX ? "medium" : "small";
     const boxes = map.brokers.map((broker) => {
       const box = this.#brokers.get(broker.id) ?? new BrokerBox(broker, this.#onAction);
-      this.#brokers.set(broker.id, box);
       box.update(broker, map, (it) => /** @type {HTMLElement} */ (this.#tiles.get(`${nameOf(it)}@${broker.id}`)));
-      return box.element;
+      return /** @type {const} */ ([broker.id, box]);
     });
-    arrange(this.#list, boxes);
+    this.#brokers = new Map(boxes);
+    arrange(this.#list, boxes.map(([, box]) => box.element));
+  }
+
+  /**
+   * Returns the focus to a tile that has lost it by moving to another shard or position.
+   * @param {Place | undefined} focused
+   */
+  #keepFocus(focused) {
+    const tile = focused && this.#tiles.get(focused.key);
+    if (tile && tile !== document.activeElement) tile.focus({ preventScroll: true });
   }
 
   /**
@@ -173,14 +185,19 @@ export class Board {
       this.#tip.style.setProperty("top", `${y - tile.offsetHeight / 2}px`);
     }
     if (!isOther) return;
+    this.#dimOtherTopics();
     this.#highlight();
-    for (const each of this.#tiles.values()) {
-      const topic = this.#placeOf.get(each)?.replica.topic;
-      each.classList.toggle("cores-other-topic", place !== undefined && topic !== place.replica.topic);
+  }
+
+  #dimOtherTopics() {
+    const topic = this.#pointed?.replica.topic;
+    for (const tile of this.#tiles.values()) {
+      const isOther = topic !== undefined && topic !== this.#placeOf.get(tile)?.replica.topic;
+      tile.classList.toggle("cores-other-topic", isOther);
     }
   }
 
-  /** Marks the selected partition and the one under the pointer, and draws their lines and those of moves. */
+  /** Marks the selected and the pointed partition, and draws lines to their followers and for each copy. */
   #highlight() {
     const names = new Set([this.#selected, this.#pointed?.name]);
     const marked = [...names].map((name) => this.#places.get(name ?? "") ?? []);

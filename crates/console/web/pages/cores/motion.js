@@ -1,4 +1,4 @@
-// Draws on top of the map: things that fly from one place to another, and the lines between replicas.
+// The overlay of the map: the animations of moves, and the lines between replicas.
 
 import { h, svg } from "../../kit/index.js";
 import { heat } from "./model.js";
@@ -6,13 +6,13 @@ import { heat } from "./model.js";
 /** @import { Change } from "./changes.js" */
 /** @typedef {{x: number, y: number}} Point */
 
-/** Maximum number of things in flight after one update. Further ones just appear. */
+/** Maximum number of moves that one update animates. Further moves are shown without animation. */
 const FLIGHTS_MAX = 160;
 const FLIGHT_MS = 1000;
-/** The departures of one update are spread over this time. All flights end before the next map. */
+/** The animations of one update start within this time, so that all end before the next update. */
 const DEPARTURES_MS = 400;
 
-/** Returns whether the person accepts animations. */
+/** Returns whether the user accepts animations. */
 export function isAnimated() {
   return !window.matchMedia("(prefers-reduced-motion: reduce)").matches;
 }
@@ -42,17 +42,17 @@ export function line(from, to, kind, radius) {
 }
 
 /**
- * Lets each change fly to its tile, and leave a trail. A replica appears when it has landed.
- * @param {{layer: HTMLElement, trails: SVGElement}} sky
+ * Animates each change along an arc to its tile. The tile of a replica appears when the animation ends.
+ * @param {{layer: HTMLElement, trails: SVGElement}} overlay
  * @param {{change: Change, from: Point, to: Point, tile: HTMLElement}[]} flights
  */
 export function fly({ layer, trails }, flights) {
   const shown = flights.slice(0, FLIGHTS_MAX);
   shown.forEach(({ change, from, to, tile }, index) => {
     const timing = { duration: FLIGHT_MS, delay: (index * DEPARTURES_MS) / shown.length, easing: "ease-in-out" };
-    const isSpark = change.kind === "leadership";
+    const isLeadership = change.kind === "leadership";
     const body = h("span", {
-      class: isSpark ? "cores-flight cores-spark" : "cores-flight",
+      class: isLeadership ? "cores-flight cores-spark" : "cores-flight",
       "data-heat": heat(change.to.replica.load_percent),
       style: { "offset-path": `path("${arc(from, to)}")` },
     });
@@ -67,13 +67,13 @@ export function fly({ layer, trails }, flights) {
       trail.remove();
       tile.animate({ scale: [1.45, 1] }, { duration: 350, easing: "ease-out" });
     };
-    const waiting = isSpark ? 0.4 : 0;
+    const waiting = isLeadership ? 0.4 : 0;
     tile.animate({ opacity: [waiting, waiting] }, { duration: timing.delay + FLIGHT_MS });
   });
 }
 
 /**
- * Slides a tile from its former position, where its neighbours have come or gone.
+ * Slides a tile from its former position, after tiles before it were added or removed.
  * @param {HTMLElement} tile
  * @param {Point} from
  * @param {Point} to

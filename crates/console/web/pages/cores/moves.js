@@ -12,7 +12,7 @@ const NAMED_MAX = 4;
 const UNFOLDED_MAX = 4;
 
 /**
- * For each state: its label, its tone, and the thing that it counts.
+ * For each state: its label, its tone, and the noun for its count.
  * @type {Record<string, [string, "neutral" | "good" | "warn" | "bad" | "info" | "accent", string]>}
  */
 const STATES = {
@@ -36,7 +36,7 @@ export function stateBadge(state) {
 }
 
 /**
- * Describes what is left of a copy.
+ * Describes the bytes and the time that a copy still needs.
  * @param {{left_bytes: number, time_left_ms: number | null}} move
  */
 export function remainder({ left_bytes: bytes, time_left_ms: time }) {

@@ -64,3 +64,16 @@ def test_a_user_without_rights_learns_what_is_missing(
     for area in ("overview", "cores"):
         console.goto(f"#/{area}")
         expect(console.page.locator("main")).to_contain_text("needs the right Describe on the cluster")
+
+
+def test_a_finding_names_few_partitions_and_keeps_its_label_on_one_line(console: Console) -> None:
+    page = console.page
+    finding = {"problem": True, "what": "missing replicas", "why": "a", "next": "b", "age_ms": 4000}
+    finding |= {"partition_count": 136, "partitions": [f"orders:{number}" for number in range(136)]}
+    changes = {"healthy": False, "findings": [finding], "findings_total": 1}
+    page.route("**/api/v1/overview", lambda route: route.fulfill(json=route.fetch().json() | changes))
+    console.goto("#/overview")
+    lines = "(label) => { const r = new Range(); r.selectNodeContents(label); return r.getClientRects().length; }"
+    assert page.locator(".overview-kind").evaluate(lines) == 1
+    expect(page.locator(".overview-findings")).to_contain_text("orders:7 and 128 more")
+    page.unroute_all(behavior="wait")

@@ -34,6 +34,9 @@ import { format, h, href, icon, link } from "../../kit/index.js";
  * @property {number} moving_partitions
  */
 
+/** The number of partitions that a finding names. A dead broker affects hundreds. */
+const NAMED_MAX = 8;
+
 /**
  * Returns the verdict with its findings.
  * @param {Overview} overview
@@ -82,7 +85,8 @@ function summary({ brokers, topics, partitions, moving_partitions: moving }) {
 
 /** @param {Finding} finding */
 function findingItem(finding) {
-  const { partition_count: count, partitions, age_ms: age } = finding;
+  const { partition_count: count, age_ms: age } = finding;
+  const partitions = finding.partitions.slice(0, NAMED_MAX);
   const links = partitions.map((name, index) => {
     const colon = name.lastIndexOf(":");
     const address = href(["cores"], { topic: name.slice(0, colon), partition: name.slice(colon + 1) });

@@ -36,19 +36,24 @@ def test_a_session_says_who_the_user_is(cluster: Cluster, dev: Cluster) -> None:
 
 
 def test_a_wrong_password_and_an_unknown_user_look_alike_and_are_audited(cluster: Cluster) -> None:
-    user = cluster.add_user(unique("forgetful"))
+    user, stranger = cluster.add_user(unique("forgetful")), unique("stranger")
     cluster.api(user)
+    known = cluster.audit()
     wrong, unknown = (
-        send(cluster, "POST", "/api/v1/session", auth=(name, "wrong-guess")) for name in (user, "stranger")
+        send(cluster, "POST", "/api/v1/session", auth=(name, "wrong-guess")) for name in (user, stranger)
     )
     assert Refusal.of(wrong) == Refusal.of(unknown)
     assert Refusal.of(wrong)[:2] == (401, "unauthenticated")
     # With this challenge, browsers would show their own dialog and remember the password.
     assert "basic" not in wrong.headers.get("WWW-Authenticate", "").lower()
-    failed = eventually(
-        lambda: [each for each in cluster.audit() if each.get("outcome") == "failed" and user in json.dumps(each)]
-    )
-    assert "wrong-guess" not in json.dumps(failed)
+
+    def are_both_audited() -> bool:
+        failed = [json.dumps(each) for each in cluster.audit() if each.get("outcome") == "failed" and each not in known]
+        return {user in each for each in failed} == {True, False}
+
+    eventually(are_both_audited)
+    # The name of an unknown user may be a password that was typed into the wrong field.
+    assert not re.search(f"wrong-guess|{stranger}", json.dumps(cluster.audit()))
 
 
 @pytest.mark.parametrize(
@@ -58,13 +63,19 @@ def test_broken_credentials_are_refused(cluster: Cluster, authorization: str) ->
     assert Refusal.of(send(cluster, "GET", "/api/v1/topics", {"Authorization": authorization})).status == 401
 
 
-def test_opening_the_metrics_does_not_open_the_console(start_cluster: Start) -> None:
+def test_no_setting_opens_the_console_of_a_secured_cluster(start_cluster: Start) -> None:
     broker = start_cluster(settings={"admin.anonymous.access": "all", "console.anonymous.access": "all"}, secured=True)
     assert send(broker, "GET", "/metrics").ok
     anonymous = Api(broker.urls[0])
     statuses = {operation: anonymous.request(*operation).status_code for operation in operations(broker.api())}
     assert len(statuses) > 20
     assert {operation: status for operation, status in statuses.items() if status != 401} == {}
+
+
+def test_opening_the_metrics_does_not_open_the_console(start_cluster: Start) -> None:
+    broker, remote = start_cluster(settings={"admin.anonymous.access": "all"}), {"X-Forwarded-For": "192.0.2.1"}
+    assert send(broker, "GET", "/metrics", remote).ok and send(broker, "GET", "/api/v1/topics").ok
+    assert Refusal.of(send(broker, "GET", "/api/v1/topics", remote)).status == 401
 
 
 def test_anonymous_access_can_be_closed_and_a_host_allowed(start_cluster: Start) -> None:
@@ -102,9 +113,10 @@ def test_a_foreign_host_name_gets_no_anonymous_access(dev: Cluster, host: str) -
 def test_another_site_cannot_change_anything(dev: Cluster, headers: dict[str, str]) -> None:
     topic = dev.create_topic(unique("kept"))
     response = send(dev, "DELETE", f"/api/v1/topics/{topic}", headers)
-    assert Refusal.of(response).status == 403
+    assert Refusal.of(response)[:2] == (403, "cross_site")
     assert "Access-Control-Allow-Origin" not in response.headers
-    assert topic in dev.admin.list_topics(timeout=30).topics
+    # This would give 404 if the first request had deleted the topic.
+    assert send(dev, "DELETE", f"/api/v1/topics/{topic}", {"Origin": dev.urls[0]}).ok
 
 
 def test_a_page_of_another_origin_cannot_use_the_api(
@@ -120,6 +132,12 @@ def test_a_page_of_another_origin_cannot_use_the_api(
       return (await Promise.allSettled([fetch(url)]))[0].status;
     }"""
     assert tab.page.evaluate(script, [f"{dev.urls[0]}/api/v1/topics", json.dumps({"name": topic})]) == "rejected"
+    # A script cannot see why a request has failed. The answer to a form shows that the broker refuses the origin.
+    submit = """(action) => document.body.appendChild(
+      Object.assign(document.createElement("form"), { action, method: "POST" })).submit()"""
+    with tab.page.expect_response(lambda response: response.request.is_navigation_request()) as answer:
+        tab.page.evaluate(submit, f"{dev.urls[0]}/api/v1/topics")
+    assert (answer.value.status, answer.value.json()["error"]["code"]) == (403, "cross_site")
     assert topic not in dev.admin.list_topics(timeout=30).topics
     tab.problems[:] = [problem for problem in tab.problems if "CORS" not in problem]
 
@@ -133,8 +151,9 @@ def test_headers(dev: Cluster) -> None:
         "frame-ancestors 'none'",
         "require-trusted-types-for 'script'",
     ]:
-        assert directive in policy
+        assert directive in policy.split("; ")
     assert "unsafe" not in policy
+    assert page.headers["X-Frame-Options"] == "DENY"
     assert script.headers["Content-Type"].startswith("text/javascript")
     assert answer.headers["Cache-Control"] == "no-store"
     for response in (page, script, answer):

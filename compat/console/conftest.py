@@ -66,8 +66,10 @@ def open_console(browser: Browser) -> Iterator[Callable[..., Console]]:
     """Opens tabs that are signed in, unless `user` is None. An error in one of them fails the test."""
     opened: list[Console] = []
 
-    def open_tab(cluster: Cluster, user: str | None = "admin", width: int = 1280, dark: bool = False) -> Console:
-        opened.append(Console(browser, cluster.urls[0], cluster.api(user).token if user else None, width, dark))
+    def open_tab(
+        cluster: Cluster, user: str | None = "admin", width: int = 1280, dark: bool = False, url: str | None = None
+    ) -> Console:
+        opened.append(Console(browser, url or cluster.urls[0], cluster.api(user).token if user else None, width, dark))
         return opened[-1]
 
     yield open_tab

@@ -114,7 +114,8 @@ class Console:
         policy = {name: value for name, value in headers.items() if name.lower() == "content-security-policy"}
 
         def serve(route: Route) -> None:
-            file = folder / (urllib.parse.urlsplit(route.request.url).path.removeprefix("/console/") or "index.html")
+            name = urllib.parse.urlsplit(route.request.url).path.partition("/console/")[2]
+            file = folder / (name or "index.html")
             if file.is_file():
                 route.fulfill(body=file.read_bytes(), content_type=mimetypes.guess_type(file)[0], headers=policy)
             else:

@@ -462,7 +462,7 @@ impl Shard {
         }
     }
 
-    fn take_outsiders(self: &Rc<Self>) {
+    pub(crate) fn take_outsiders(self: &Rc<Self>) {
         for _ in 0..OUTSIDE_PER_TURN {
             let Some(job) = self.inbox.outside.pop() else { return };
             self.run_called(Lane::Admin.class(), self.now_ns(), || job(self));

@@ -530,6 +530,7 @@ impl World {
             process.enter(place.shard, |shard| {
                 f(shard);
                 shard.take_inbox();
+                shard.take_outsiders();
                 shard.crossing.flush(shard);
                 (shard.queues.borrow().ready() > 0, shard.crossing.is_dirty())
             })

@@ -20,8 +20,9 @@ pub struct Visitor {
 /// The future of the response of an [`Application`].
 pub type Responding = Pin<Box<dyn Future<Output = hyper::Response<Bytes>> + Send>>;
 
-/// Answers the requests for `/console` and `/api`, and decides by itself whom it admits.
-pub type Application = Box<dyn Fn(hyper::Request<Incoming>, Visitor) -> Responding + Send + Sync>;
+/// Answers the requests for `/console` and `/api`, and decides by itself whom it admits. `B` is
+/// the body of a request, which only the server reads from a connection.
+pub type Application<B = Incoming> = Box<dyn Fn(hyper::Request<B>, Visitor) -> Responding + Send + Sync>;
 
 /// Returns whether requests for `path` belong to the [`Application`].
 pub(crate) fn owns(path: &str) -> bool {

@@ -154,6 +154,12 @@ impl Broker {
         &self.kafka
     }
 
+    /// Returns the console, which a simulated machine reaches without the admin HTTP server.
+    #[cfg(feature = "admin")]
+    pub fn console(&self) -> &Console {
+        &self.console
+    }
+
     /// Returns the address of the admin HTTP server, if there is one.
     pub fn admin_addr(&self) -> Option<SocketAddr> {
         self.admin.as_ref().map(AdminServer::local_addr)

@@ -2,14 +2,15 @@
 
 use std::sync::{Arc, OnceLock};
 
-use ailurus_admin::{Application, Visitor};
+use ailurus_admin::{Application, Responding, Visitor};
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_rt::{Lane, Sharded};
-use axum::Router;
+use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::http::{HeaderValue, Response as HttpResponse};
 use axum::response::{IntoResponse, Response};
+use axum::{BoxError, Router};
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower_service::Service;
@@ -66,12 +67,20 @@ impl Console {
     }
 
     /// Returns the part of the admin server that answers for the console, unless it is off.
-    pub fn application(&self) -> Option<Application> {
+    pub fn application<B>(&self) -> Option<Application<B>>
+    where
+        B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
+    {
+        let front = self.front()?;
+        Some(Box::new(move |request, visitor| front.clone().answer(request.map(Body::new), visitor)))
+    }
+
+    fn front(&self) -> Option<Arc<Front>> {
         let kafka = self.shards.local().kafka();
         if kafka.cluster().settings().console_mode == "off" {
             return None;
         }
-        let front = Arc::new(Front {
+        Some(Arc::new(Front {
             policy: Policy::new(&kafka),
             identities: IdentityAccess {
                 sessions: ShardAccess::new(self.shards, CHECKS_MAX),
@@ -81,12 +90,6 @@ impl Console {
             unsent: Arc::new(Semaphore::new(UNSENT_BYTES_MAX)),
             requests: ShardAccess::new(self.shards, REQUESTS_MAX),
             router: OnceLock::new(),
-        });
-        Some(Box::new(move |request, visitor| {
-            let front = front.clone();
-            Box::pin(
-                async move { front.finish(front.respond(request.map(axum::body::Body::new), visitor).await).await },
-            )
         }))
     }
 
@@ -112,6 +115,10 @@ struct Front {
 }
 
 impl Front {
+    fn answer(self: Arc<Self>, request: Request, visitor: Visitor) -> Responding {
+        Box::pin(async move { self.finish(self.respond(request, visitor).await).await })
+    }
+
     async fn respond(&self, mut request: Request, visitor: Visitor) -> Response {
         if request.uri().path().starts_with("/console") {
             return assets::respond(request.method(), request.uri().path());

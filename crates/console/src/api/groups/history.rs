@@ -10,6 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::{ClusterShard, OFFSETS_TOPIC};
+use ailurus_coordinator::Readable;
 use ailurus_rt::{self as rt, Instant};
 use serde::{Deserialize, Serialize};
 
@@ -87,15 +88,16 @@ pub(crate) async fn sample_lag(shard: Rc<ConsoleShard>) {
         let (led, _) = read_partitions(&shard).await;
         let offsets_topic = cluster.state().topic(OFFSETS_TOPIC).map(|topic| topic.id);
         let lags = match led.iter().any(|(id, _)| Some(id.topic) == offsets_topic) {
-            true => lags_here(&shard, all_logs(&cluster).await.readable(|_| true).await).await,
+            true => lags_here(&shard, whole_topics(&cluster).await).await,
             false => Vec::new(),
         };
         sampler.history.borrow_mut().add(rt::unix_ms(), &lags);
     }
 }
 
-/// Returns the offsets of all partitions whose leaders answer.
-async fn all_logs(cluster: &ClusterShard) -> ClusterLogs {
+/// Returns the offsets of the topics in which each partition has a leader that answers. In other
+/// topics, a part of the lag would look like a group that catches up.
+async fn whole_topics(cluster: &ClusterShard) -> Readable {
     let ids = cluster.state().topics().flat_map(|topic| topic.iter()).map(|(id, _)| id).collect();
     let mut logs = ClusterLogs::default();
     for at in cluster.positions(ids).await {
@@ -107,13 +109,16 @@ async fn all_logs(cluster: &ClusterShard) -> ClusterLogs {
             logs.add(topic.name.to_string(), vec![(at.partition.partition.0, log)]);
         }
     }
-    logs
+    let is_whole = |name: &str| {
+        cluster.state().topic(name).is_some_and(|topic| logs.of_topic(name).count() == topic.partitions.len())
+    };
+    logs.readable(is_whole).await
 }
 
 /// The lags of one group by topic. The last value of each belongs to the last sample.
 type Series = BTreeMap<String, VecDeque<i64>>;
 
-/// The samples of a broker's groups.
+/// The samples of a broker's groups. Invariant: `times` rises.
 #[derive(Default)]
 struct History {
     times: VecDeque<i64>,
@@ -132,6 +137,7 @@ impl History {
     /// Adds a sample. The space goes first to the groups that were looked at, then to those that
     /// have a history. Groups that are missing in `lags` are forgotten.
     fn add(&mut self, time: i64, lags: &[Lag]) {
+        self.forget_from(time);
         push(&mut self.times, time);
         let mut before = std::mem::take(&mut self.groups);
         let rank = |lag: &Lag| match self.watched.iter().position(|watched| *watched == lag.group) {
@@ -151,6 +157,13 @@ impl History {
             if !series.is_empty() {
                 self.groups.insert(lag.group.clone(), series);
             }
+        }
+    }
+
+    /// Forgets the samples that seem to be from `time` or later, because the clock was set back.
+    fn forget_from(&mut self, time: i64) {
+        while self.times.pop_back_if(|last| *last >= time).is_some() {
+            self.groups.values_mut().flat_map(Series::values_mut).for_each(|lags| _ = lags.pop_back());
         }
     }
 

@@ -17,6 +17,10 @@ use crate::shard::WorkContext;
 /// whose clocks are slightly behind have not begun it.
 const CURRENT_AGE_MIN_MS: i64 = 2000;
 
+/// A broker whose current interval is further from that of the asking broker gets a note. With equal
+/// clocks, an interval may end during the question, and a sampler may be slightly late.
+const CLOCK_DIFFERENCE_MAX_MS: i64 = 2 * INTERVAL_MS;
+
 /// The activity of the cluster during the last hour. Each broker keeps its part in memory.
 #[derive(Serialize, ToSchema)]
 pub(super) struct ClusterHistory {
@@ -28,7 +32,7 @@ pub(super) struct ClusterHistory {
     points: Vec<HistoryPoint>,
     /// The present state of the brokers that have answered.
     brokers: Vec<BrokerActivity>,
-    /// One sentence for each broker that is missing from the points.
+    /// One sentence for each broker that is missing from the points, or whose clock differs.
     notes: Vec<String>,
 }
 
@@ -78,7 +82,10 @@ pub(super) async fn describe(caller: ApiCaller) -> Result<Json<ClusterHistory>, 
         let (mut hours, mut notes) = (Vec::new(), Vec::new());
         for (broker, answer) in context.ask_brokers(LastHour).await {
             match answer {
-                Ok(hour) => hours.push((broker.0, hour)),
+                Ok(hour) => {
+                    notes.extend(clock_note(broker.0, &hour, timestamp_ms));
+                    hours.push((broker.0, hour));
+                }
                 Err(why) => notes.push(format!("The figures leave out broker {broker} ({why}).")),
             }
         }
@@ -87,6 +94,17 @@ pub(super) async fn describe(caller: ApiCaller) -> Result<Json<ClusterHistory>, 
         Ok(ClusterHistory { timestamp_ms, interval_ms: INTERVAL_MS, points, brokers, notes })
     };
     caller.run(describe).await.map(Json)
+}
+
+/// Returns a note if the samples of a broker are added to the wrong points, or to none.
+fn clock_note(broker: i32, hour: &BrokerHour, now_ms: i64) -> Option<String> {
+    let ahead_ms = hour.samples.last()?.start_ms - interval_start(now_ms);
+    let (seconds, direction) = (ahead_ms.abs() / 1000, if ahead_ms > 0 { "late" } else { "early" });
+    (ahead_ms.abs() > CLOCK_DIFFERENCE_MAX_MS).then(|| {
+        format!(
+            "The figures of broker {broker} are dated about {seconds} s too {direction}. Compare the brokers' clocks."
+        )
+    })
 }
 
 /// Adds the samples of each interval in the hour that ends with the interval at `last_ms`.

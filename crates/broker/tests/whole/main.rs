@@ -15,6 +15,8 @@ mod clients;
 mod cluster;
 mod compression;
 mod connection_moves;
+#[cfg(feature = "admin")]
+mod console;
 mod denials;
 mod denials_in_groups;
 mod failures;
@@ -99,6 +101,24 @@ fn for_seeds<F: Future<Output = ()>>(
     }
 }
 
+/// Returns the options of a broker that advertises `host`, and has tiny limits of storage.
+fn options(host: &str, settings: &[(&str, &str)], peering: Option<Peering>, level_max: FormatLevel) -> BrokerOptions {
+    let mut layers = BrokerSettings::default();
+    for (name, value) in settings {
+        layers.set(Layer::Flags, name, value).unwrap();
+    }
+    let advertised = |listener: Endpoint| Endpoint { host: host.into(), ..listener }.to_string();
+    let advertised: Vec<String> = layers.config().listeners.into_iter().map(advertised).collect();
+    layers.set(Layer::Profile, "advertised.listeners", &advertised.join(",")).unwrap();
+    layers.set(Layer::Profile, "log.dirs", DATA_DIR).unwrap();
+    BrokerOptions::simulated(layers, move |options| {
+        options.storage = StorageConfig::tiny(DATA_DIR);
+        options.limits = Default::default();
+        options.peering = peering.clone();
+        options.release.levels = FormatLevel::FIRST..=level_max;
+    })
+}
+
 /// A broker with its clients.
 #[derive(Clone, Copy)]
 struct Broker {
@@ -126,21 +146,7 @@ impl Broker {
         peering: Option<Peering>,
         level_max: FormatLevel,
     ) -> Result<Broker, StartError> {
-        let mut layers = BrokerSettings::default();
-        for (name, value) in settings {
-            layers.set(Layer::Flags, name, value).unwrap();
-        }
-        let advertised = |listener: Endpoint| Endpoint { host: host.into(), ..listener }.to_string();
-        let advertised: Vec<String> = layers.config().listeners.into_iter().map(advertised).collect();
-        layers.set(Layer::Profile, "advertised.listeners", &advertised.join(",")).unwrap();
-        layers.set(Layer::Profile, "log.dirs", DATA_DIR).unwrap();
-        let options = BrokerOptions::simulated(layers, move |options| {
-            options.storage = StorageConfig::tiny(DATA_DIR);
-            options.limits = Default::default();
-            options.peering = peering.clone();
-            options.release.levels = FormatLevel::FIRST..=level_max;
-        });
-        let broker = ailurus_broker::Broker::start(options).await?;
+        let broker = ailurus_broker::Broker::start(options(host, settings, peering, level_max)).await?;
         let (cluster, services, shards) = (broker.cluster(), broker.services(), broker.kafka().shards());
         rt::spawn(rt::TaskClass::Admin, async move {
             let _serves_until_the_machine_ends = broker;

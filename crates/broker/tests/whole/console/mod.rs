@@ -1,0 +1,167 @@
+//! The console's background work under faults: the relay of requests between brokers, the questions
+//! that they ask each other, and their samplers. Requests are JSON, and pass the real router.
+//!
+//! Reading order: the tests here; `visits` (requests and their checks); `api` (the way to the
+//! router, and the facts for the checks); `machines` (brokers and faults).
+
+mod api;
+mod machines;
+mod visits;
+
+use std::time::Duration;
+
+use ailurus_model::Acks;
+use ailurus_record::BatchBuilder;
+use ailurus_rt as rt;
+use ailurus_rt::sim::{Dice, World, seeds};
+
+use self::machines::Machines;
+use self::visits::{KINDS, activity, lag_history, numbers, visit};
+
+/// The time between two visits.
+const TICK: Duration = Duration::from_millis(150);
+/// The time between two samples of lag.
+const LAG_INTERVAL: Duration = Duration::from_secs(30);
+/// Time within which a cluster recovers, and each broker samples a whole interval of its activity.
+const RECOVERY: Duration = Duration::from_secs(25);
+
+fn three_with_topics(seed: u64) -> Machines {
+    let mut machines = Machines::start(seed, 3);
+    machines.with_client(async |client| visits::create_topics(client, [1, 2, 3]).await);
+    machines
+}
+
+#[test]
+fn answers_are_right_or_say_what_is_missing_under_random_faults() {
+    for seed in seeds(3) {
+        let (mut machines, mut dice) = (three_with_topics(seed), Dice::new(seed));
+        machines.ledger.has_faults.set(true);
+        machines.visit(1, visits::create_onlooker);
+        machines.run_for(Duration::from_secs(1));
+        for _ in 0..300 {
+            let (broker, kind, choice) = (1 + dice.below(3) as i32, dice.below(KINDS), dice.below(6));
+            machines.begin(broker, move |api| async move { visit(&api, kind, choice).await });
+            // Most requests take a few milliseconds, and faults must meet them.
+            machines.run_for(Duration::from_micros(dice.below(4000)));
+            if dice.chance(120_000) {
+                machines.cause_fault(&mut dice);
+            }
+            machines.run_for(TICK);
+        }
+        recover(&mut machines);
+        // Each broker reaches each leader, and then finds the records of all.
+        for (kind, broker) in (1..KINDS).flat_map(|kind| (1..=3).map(move |broker| (kind, broker))) {
+            (0..3).for_each(|choice| machines.visit(broker, async move |api| visit(api, kind, choice).await));
+        }
+        let stored = machines.with_client(visits::consume);
+        visits::check_stored(&machines.ledger, &stored);
+    }
+}
+
+/// Ends all faults. From then on, answers must be complete.
+fn recover(machines: &mut Machines) {
+    machines.heal();
+    machines.ledger.brokers().for_each(|broker| machines.set_clock(broker, 0));
+    machines.start_all();
+    machines.run_for(RECOVERY);
+    machines.finish_visits();
+    machines.ledger.has_faults.set(false);
+}
+
+/// The requests wait for brokers that are cut off, and for each other's large responses.
+#[test]
+fn a_stop_ends_the_requests_that_run() {
+    for seed in seeds(2) {
+        let (mut machines, mut dice) = (three_with_topics(seed), Dice::new(seed));
+        machines.ledger.has_faults.set(true);
+        machines.cut(1, 3);
+        for broker in 1..=3 {
+            machines.stop(broker);
+        }
+        while machines.ledger.brokers().any(|broker| machines.ledger.broker(broker).down_since.is_none()) {
+            // The last kind needs a user.
+            let (broker, kind, choice) = (1 + dice.below(3) as i32, dice.below(KINDS - 1), dice.below(6));
+            machines.begin(broker, move |api| async move { visit(&api, kind, choice).await });
+            machines.run_for(TICK / 5);
+        }
+    }
+}
+
+#[test]
+fn the_samples_add_up_to_the_produced_bytes_although_a_link_fails() {
+    const RECORDS: i64 = 30;
+    const RECORD_BYTES: i64 = 10_000;
+    for seed in seeds(1) {
+        let mut machines = three_with_topics(seed);
+        // A broker's first interval is shorter than the others.
+        machines.run_for(Duration::from_secs(11));
+        machines.cut(1, 2);
+        let begun_ms = machines.with_client(async |client| {
+            let begun_ms = rt::unix_ms();
+            for number in 0..RECORDS {
+                let mut batch = BatchBuilder::new();
+                batch.push(rt::unix_ms(), None, Some(&[7; RECORD_BYTES as usize]), &[]);
+                client.produce("t", number as i32 % 3, batch.build(), Acks::All).await.unwrap();
+                rt::sleep(Duration::from_millis(700)).await;
+            }
+            begun_ms
+        });
+        machines.heal();
+        machines.run_for(Duration::from_secs(15));
+        for broker in 1..=3 {
+            let points = machines.visit(broker, activity).unwrap();
+            let first = numbers(&points, "timestamp_ms").partition_point(|start_ms| start_ms + 10_000 <= begun_ms);
+            let sum = |field| numbers(&points, field)[first..].iter().sum::<i64>();
+            assert_eq!(sum("produce_requests"), RECORDS, "{points}");
+            // The heads of requests and batches count too.
+            let (sampled, produced) = (10 * sum("bytes_in_per_second"), RECORDS * RECORD_BYTES);
+            assert!((produced..produced * 103 / 100).contains(&sampled), "{sampled}: {points}");
+        }
+    }
+}
+
+#[test]
+fn the_lag_is_unknown_while_a_partition_has_no_leader() {
+    for seed in seeds(1) {
+        let mut machines = Machines::start(seed, 3);
+        let coordinator = machines.with_client(async |client| client.find_coordinator("g").await.unwrap());
+        let other = coordinator % 3 + 1;
+        machines.with_client(async move |client| {
+            visits::create_topics(client, [coordinator, coordinator, other]).await;
+        });
+        machines.run_for(LAG_INTERVAL);
+        machines.ledger.has_faults.set(true);
+        machines.end(other, World::crash);
+        machines.run_for(LAG_INTERVAL);
+        recover(&mut machines);
+        machines.run_for(LAG_INTERVAL - RECOVERY);
+        assert_eq!(machines.visit(other, lag_history).unwrap(), [Some(3), None, Some(3)]);
+    }
+}
+
+#[test]
+fn a_broker_whose_clock_differs_is_named() {
+    for seed in seeds(1) {
+        let mut machines = Machines::start(seed, 3);
+        machines.ledger.has_faults.set(true);
+        machines.set_clock(2, 7_200_000);
+        machines.run_for(Duration::from_secs(12));
+        (1..=3).for_each(|broker| assert!(machines.visit(broker, activity).is_some()));
+    }
+}
+
+#[test]
+fn one_hour_of_samples_is_kept_in_order_although_the_clock_is_set_back() {
+    for seed in seeds(1) {
+        let mut machines = Machines::start(seed, 1);
+        machines.with_client(async |client| visits::create_topics(client, [1; 3]).await);
+        machines.run_for(5 * LAG_INTERVAL);
+        machines.set_clock(1, -70_000);
+        machines.run_for(LAG_INTERVAL);
+        assert_eq!(machines.visit(1, lag_history).unwrap(), [Some(3); 4]);
+        machines.visit(1, activity);
+        machines.run_for(121 * LAG_INTERVAL);
+        assert_eq!(machines.visit(1, lag_history).unwrap(), [Some(3); 120]);
+        assert_eq!(numbers(&machines.visit(1, activity).unwrap(), "brokers"), [1; 360]);
+    }
+}

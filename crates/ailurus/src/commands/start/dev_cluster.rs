@@ -73,8 +73,7 @@ pub(crate) async fn run(
         let mut command = command(options, id, &ports, &seeds).map_err(system)?;
         processes.push(BrokerProcess { id, ports, child: command.spawn().map_err(system)?, command, restart_at: None });
     }
-    let data_dir = options.config.log_dirs.join(",");
-    let outcome = supervise(&mut processes, &|processes| announce(banner(processes, &data_dir, output))).await;
+    let outcome = supervise(&mut processes, &|processes| announce(banner(processes, options, output))).await;
     // An orderly stop would only save data that is removed anyway.
     let signal = if is_ephemeral { Signal::KILL } else { Signal::TERM };
     for process in &mut processes {
@@ -206,7 +205,8 @@ impl BrokerProcess {
     }
 }
 
-fn banner(processes: &[BrokerProcess], data_dir: &str, output: Output) -> String {
+fn banner(processes: &[BrokerProcess], options: &BrokerOptions, output: Output) -> String {
+    let data_dir = options.config.log_dirs.join(",");
     let bootstrap = processes.iter().map(|process| process.ports.kafka.to_string()).collect::<Vec<_>>().join(",");
     if output.is_json() {
         let value = |BrokerProcess { id, ports, child, .. }: &BrokerProcess| {
@@ -226,7 +226,8 @@ fn banner(processes: &[BrokerProcess], data_dir: &str, output: Output) -> String
         };
         vec![id.to_string(), child.id().to_string(), kafka, ports.cluster.to_string(), admin]
     };
-    let console = processes[0].ports.admin.map_or("off".to_owned(), |addr| format!("http://{addr}/console/"));
+    let console = processes[0].ports.admin.filter(|_| options.config.console_mode != "off");
+    let console = console.map_or("off".to_owned(), |addr| format!("http://{addr}/console/"));
     let headings = vec!["#BROKER", "#PID", "KAFKA", "CLUSTER", "ADMIN"];
     render(&[
         Section::line(format!("Ailurus {RELEASE} is running in dev mode, on loopback only")),

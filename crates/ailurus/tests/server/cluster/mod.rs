@@ -6,9 +6,10 @@ mod dry_runs;
 mod outages;
 mod pods;
 
+use std::io::{BufRead, BufReader};
 use std::net::TcpStream;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
@@ -183,6 +184,22 @@ fn a_start_that_waits_is_alive_and_can_be_stopped() {
         assert!(broker.get("/livez").starts_with("HTTP/1.1 200"));
         assert!(broker.get("/healthz").starts_with("HTTP/1.1 503"));
         assert!(broker.end("-TERM").success());
+    }
+}
+
+#[test]
+fn the_banner_of_three_brokers_names_the_console_unless_it_is_off() {
+    for (mode, shown) in [("off", "off"), ("read-only", "http://127.0.0.1:")] {
+        let flags = format!("start --mode dev --brokers 3 {QUICK} -s console.mode={mode} -s journal.file.bytes=4MiB");
+        let mut command = Command::new(BINARY);
+        command.args(words(&flags)).args(words("--kafka-addr 127.0.0.1:0 --admin-addr 127.0.0.1:0 --data-dir"));
+        let mut parent = command.arg(fresh("cluster-banner")).env_clear().stdout(Stdio::piped()).spawn().unwrap();
+        let mut lines = BufReader::new(parent.stdout.as_mut().unwrap()).lines().map_while(Result::ok);
+        let banner: Vec<String> = lines.by_ref().take_while(|line| !line.contains("Ctrl-C")).collect();
+        assert!(Command::new("kill").arg(parent.id().to_string()).status().unwrap().success());
+        parent.wait().unwrap();
+        let console = banner.iter().find_map(|line| line.trim().strip_prefix("console"));
+        assert!(console.is_some_and(|console| console.trim().starts_with(shown)), "{banner:#?}");
     }
 }
 

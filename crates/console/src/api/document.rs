@@ -50,3 +50,137 @@ pub(super) fn complete(routes: OpenApi) -> OpenApi {
     document.components.get_or_insert_default().add_security_schemes_from_iter(schemes);
     document
 }
+
+#[cfg(test)]
+#[path = "../../../ailurus/tests/support/interface.rs"]
+#[allow(dead_code, reason = "the binary checks the other entries")]
+mod list;
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// The lines that an OpenAPI document has in the list of the interface. They follow the paths
+    /// of fields, because programs do not see the names of schemas.
+    struct Entries<'a> {
+        document: &'a Value,
+        lines: BTreeSet<String>,
+    }
+
+    fn items(list: &Value) -> impl Iterator<Item = &Value> {
+        list.as_array().into_iter().flatten()
+    }
+
+    fn fields(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+        object.as_object().into_iter().flatten()
+    }
+
+    /// Returns the texts of a list, or the only text.
+    fn texts(value: &Value) -> BTreeSet<&str> {
+        items(value).chain([value]).filter_map(Value::as_str).collect()
+    }
+
+    fn joined(words: BTreeSet<&str>, separator: &str) -> String {
+        if words.is_empty() { "nothing".to_owned() } else { Vec::from_iter(words).join(separator) }
+    }
+
+    impl<'a> Entries<'a> {
+        fn of(document: &'a Value) -> BTreeSet<String> {
+            let mut entries = Entries { document, lines: BTreeSet::new() };
+            for (path, operations) in fields(&document["paths"]) {
+                for (method, operation) in fields(operations) {
+                    entries.add_operation(&format!("api {} {path}", method.to_uppercase()), operation);
+                }
+            }
+            entries.add_value("api error: $", &document["components"]["schemas"]["ErrorBody"], false, false);
+            entries.lines
+        }
+
+        fn add_operation(&mut self, start: &str, operation: &'a Value) {
+            let mut required = BTreeSet::new();
+            for parameter in items(&operation["parameters"]) {
+                let (place, name) = (parameter["in"].as_str().unwrap(), parameter["name"].as_str().unwrap());
+                self.add_value(&format!("{start} {place}: {name}"), &parameter["schema"], true, false);
+                required.extend((parameter["required"] == true).then_some(name));
+            }
+            required.extend((operation["requestBody"]["required"] == true).then_some("body"));
+            self.lines.insert(format!("{start} requires {}", joined(required, ",")));
+            for (_, content) in fields(&operation["requestBody"]["content"]) {
+                self.add_value(&format!("{start} body: $"), &content["schema"], true, false);
+            }
+            for (status, response) in fields(&operation["responses"]).filter(|(status, _)| status.starts_with('2')) {
+                self.lines.insert(format!("{start} returns {status}"));
+                for (_, content) in fields(&response["content"]) {
+                    self.add_value(&format!("{start} {status}: $"), &content["schema"], false, false);
+                }
+            }
+        }
+
+        /// Adds the type of a value and its parts. An object in a request also gets the list of its
+        /// required fields, so that a further one changes a line.
+        fn add_value(&mut self, path: &str, schema: &'a Value, is_request: bool, may_be_absent: bool) {
+            let parts = self.parts(schema);
+            let mut types: BTreeSet<&str> = parts.iter().flat_map(|part| texts(&part["type"])).collect();
+            assert!(!types.is_empty(), "{path} has no type");
+            types.extend(may_be_absent.then_some("absent"));
+            self.lines.insert(format!("{path} {}", joined(types, "|")));
+            for part in parts {
+                self.lines.extend(items(&part["enum"]).map(|value| format!("{path} may be {value}")));
+                let required = texts(&part["required"]);
+                for (name, field) in fields(&part["properties"]) {
+                    let may_be_absent = !is_request && !required.contains(name.as_str());
+                    self.add_value(&format!("{path}.{name}"), field, is_request, may_be_absent);
+                }
+                if is_request && part["properties"].is_object() {
+                    self.lines.insert(format!("{path} requires {}", joined(required, ",")));
+                }
+                for (key, step) in [("items", "[]"), ("additionalProperties", ".*")] {
+                    if part[key].is_object() {
+                        self.add_value(&format!("{path}{step}"), &part[key], is_request, false);
+                    }
+                }
+            }
+        }
+
+        /// Returns a schema with all that it refers to or is composed of.
+        fn parts(&self, schema: &'a Value) -> Vec<&'a Value> {
+            let referred = schema["$ref"].as_str().map(|to| self.document.pointer(&to[1..]).expect(to));
+            let composed = ["allOf", "anyOf", "oneOf"].into_iter().flat_map(|key| items(&schema[key]));
+            referred.into_iter().chain(composed).flat_map(|part| self.parts(part)).chain([schema]).collect()
+        }
+    }
+
+    fn document() -> Value {
+        serde_json::to_value(complete(crate::api::routes().into_openapi())).unwrap()
+    }
+
+    #[test]
+    fn parameters_and_fields_are_listed() {
+        list::check(&["api "], &Entries::of(&document()));
+    }
+
+    #[test]
+    fn only_a_change_that_breaks_programs_takes_an_entry_away() {
+        let (whole, place) = (document(), "/components/schemas/RecordPlace");
+        let (listed, number) = (Entries::of(&whole), json!({ "type": "integer" }));
+        for (object, key, value, breaks) in [
+            (place, "properties", json!({ "partition": number, "offset": number, "new": number }), false),
+            (place, "properties", json!({ "partition": number }), true),
+            (place, "properties", json!({ "partition": number, "offset": { "type": "string" } }), true),
+            (place, "properties", json!({ "partition": number, "offset": { "type": ["integer", "null"] } }), true),
+            ("/components/schemas/TopicList", "required", json!(["total", "topics"]), true),
+            ("/components/schemas/RecordSearch", "required", json!(["limit"]), true),
+            ("/components/schemas/SearchStart", "enum", json!(["newest"]), true),
+            ("/paths/~1api~1v1~1topics/get", "parameters", json!([]), true),
+            ("/paths/~1api~1v1~1topics/get/parameters/0", "required", json!(true), true),
+        ] {
+            let mut changed = whole.clone();
+            changed.pointer_mut(object).unwrap()[key] = value;
+            assert_eq!(!listed.is_subset(&Entries::of(&changed)), breaks, "{object} {key}");
+        }
+    }
+}

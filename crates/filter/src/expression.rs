@@ -3,6 +3,7 @@
 use memchr::memmem::Finder;
 
 use crate::predicate::{Comparator, Predicate};
+use crate::screen::DocumentScreen;
 
 /// A condition, or a combination of conditions.
 #[derive(Clone, Debug)]
@@ -41,15 +42,5 @@ pub(crate) struct FieldCondition {
     /// The slot of the field's path in the paths of `side`.
     pub(crate) slot: usize,
     pub(crate) predicate: Predicate,
-    /// See [`Predicate::required_text`].
-    pub(crate) required_text: Option<Box<Finder<'static>>>,
-}
-
-impl FieldCondition {
-    /// Returns whether `document` may fulfil the condition, which is far faster than parsing it. An
-    /// escape can hide the required text.
-    pub(crate) fn is_possible_in(&self, document: &[u8]) -> bool {
-        let has = |text: &Finder<'_>| text.find(document).is_some() || memchr::memchr(b'\\', document).is_some();
-        self.required_text.as_deref().is_none_or(has)
-    }
+    pub(crate) screen: DocumentScreen,
 }

@@ -93,7 +93,8 @@ impl<'a> FilterEvaluation<'a> {
     }
 
     fn has_field(&mut self, condition: &FieldCondition) -> bool {
-        let Some(document) = self.side(condition.side).filter(|it| condition.is_possible_in(it)) else { return false };
+        let is_possible = |document: &&[u8]| condition.screen.passes(document, &condition.predicate);
+        let Some(document) = self.side(condition.side).filter(is_possible) else { return false };
         let side = condition.side as usize;
         let fields = self.fields[side].get_or_insert_with(|| self.paths[side].find(document));
         fields[condition.slot].is_some_and(|text| condition.predicate.accepts(FilterOperand::of_json(text)))

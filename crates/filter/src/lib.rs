@@ -19,6 +19,7 @@ pub mod limits;
 mod number;
 mod parser;
 mod predicate;
+mod screen;
 
 pub use error::ParseFilterError;
 pub use filter::Filter;

@@ -17,6 +17,7 @@ use crate::json::{PathStep, PathTree};
 use crate::limits::{CONDITIONS_MAX, DEPTH_MAX, FILTER_BYTES_MAX, PATH_STEPS_MAX, REGEX_BYTES_MAX, REGEXES_MAX};
 use crate::number::DecimalNumber;
 use crate::predicate::{Comparator, FilterConstant, Predicate, finder};
+use crate::screen::DocumentScreen;
 
 /// The symbols of comparisons. A symbol stands before those with which it begins.
 const COMPARATORS: [(&str, Comparator); 7] = [
@@ -112,8 +113,8 @@ impl<'a> FilterParser<'a> {
         let (path, predicate) = (self.path()?, self.predicate()?);
         if !path.is_empty() {
             let slot = self.paths[side as usize].insert(&path, self.conditions - 1);
-            let required_text = predicate.required_text().map(finder);
-            return Ok(FilterExpression::Field(FieldCondition { side, slot, predicate, required_text }));
+            let screen = DocumentScreen::new(&path, &predicate);
+            return Ok(FilterExpression::Field(FieldCondition { side, slot, predicate, screen }));
         }
         Ok(match predicate {
             // Kafka makes no difference between a null key or value and a missing one.

@@ -130,7 +130,34 @@ fn a_filter_can_be_used_on_other_threads() {
     assert!(!Filter::parse("key contains 'a'").unwrap().has_regex());
 }
 
+/// Returns JSON texts in which the same few names appear as members and as strings, at all depths.
+fn documents() -> impl Strategy<Value = String> {
+    let name = || prop::sample::select(vec![r#""a""#, r#"",""#, r#"":""#, r#""""#, r#""\u0061""#]);
+    let scalar = prop::sample::select(vec!["1", "1.0", "10E-1", "-2", "true", "null"]);
+    prop_oneof![scalar, name()].prop_map(str::to_owned).prop_recursive(3, 16, 4, move |inner| {
+        let member = (name(), "[ \t\r\n]?", inner.clone());
+        let member = member.prop_map(|(name, space, value)| format!("{name}{space}:{space}{value}{space}"));
+        prop_oneof![
+            3 => prop::collection::vec(member, 0..4).prop_map(|members| format!("{{{}}}", members.join(","))),
+            1 => prop::collection::vec(inner, 0..3).prop_map(|elements| format!("[{}]", elements.join(","))),
+        ]
+    })
+}
+
 proptest! {
+    /// A document with an escape is always parsed, so its result is the reference.
+    #[test]
+    fn a_document_is_skipped_only_if_it_cannot_match(document in documents()) {
+        let with = |other: &str| record(None, Some(format!("[{document},{other}]").as_bytes()));
+        let (plain, escaped) = (with("0"), with(r#""\n""#));
+        for path in [".a", ".a.a", r#"[","]"#, r#"[":"]"#, r#"[""]"#, ".a[0]"] {
+            for test in ["= 1", "!= 1", "< 0", "= true", "= null", "= 'a'", "> ','", "exists", "contains ','"] {
+                let filter = format!("value[0]{path} {test}");
+                prop_assert_eq!(selects(&filter, &plain), selects(&filter, &escaped), "{}", filter);
+            }
+        }
+    }
+
     #[test]
     fn numbers_compare_exactly(a in prop_oneof![any::<i64>(), -200..200i64], step in -2..3i128, shift in 0..25usize) {
         // The same number, with its point moved to the left.

@@ -15,8 +15,9 @@ use std::rc::Rc;
 
 use ailurus_model::NodeId;
 use ailurus_rpc::Channel;
+use ailurus_rt as rt;
 use ailurus_security::Principal;
-use ailurus_wire::LENGTH_BYTES;
+use ailurus_wire::{ApiKey, LENGTH_BYTES};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +28,9 @@ use crate::connection::client_context::ClientContext;
 use crate::request::Answer;
 use crate::shard::KafkaShard;
 use crate::{dispatch, in_process};
+
+/// Bytes of a response that are copied between two looks at the time slice.
+const COPY_STEP_BYTES: usize = 64 << 10;
 
 /// The user for whom a request is made.
 #[derive(Clone, Debug)]
@@ -104,7 +108,8 @@ impl Relay {
     async fn handle(&self, user: &RelayedUser, request: Bytes) -> Result<Bytes, RelayError> {
         let listener = self.shard.listeners()[0].clone();
         let origin = Rc::new(ClientContext::relayed((user.address, 0).into(), user.principal.clone(), listener));
-        let handled = Box::pin(async {
+        let is_fetch = request.starts_with(&(ApiKey::Fetch as i16).to_be_bytes());
+        let mut handled = Box::pin(async {
             let accounts = self.shard.accounts();
             if accounts.is_active() {
                 origin.throttle().until_readable(accounts, user.principal.clone(), request.len()).await;
@@ -114,10 +119,22 @@ impl Relay {
             let request = in_process::admit(origin, self.shard.clone(), request).await.ok()?;
             match dispatch::answer(request).await {
                 // The copy lets go of the memory that the shards have granted for the response.
-                Answer::Send(parts, _held) => Some(Bytes::from(parts.concat()).slice(LENGTH_BYTES..)),
+                Answer::Send(parts, _held) => Some(joined(&parts).await.slice(LENGTH_BYTES..)),
                 Answer::Silence | Answer::Close | Answer::Reset => None,
             }
         });
+        // A search reads as fast as it can, and must not delay producers.
+        let handled = async { if is_fetch { rt::deferring(handled.as_mut()).await } else { handled.await } };
         self.work.run(handled).await.ok_or(RelayError::Stopping)?.ok_or(RelayError::Refused)
     }
+}
+
+/// Copies the parts of a response into one buffer. Other tasks run in between.
+async fn joined(parts: &[Bytes]) -> Bytes {
+    let mut whole = Vec::with_capacity(parts.iter().map(Bytes::len).sum());
+    for piece in parts.iter().flat_map(|part| part.chunks(COPY_STEP_BYTES)) {
+        whole.extend_from_slice(piece);
+        rt::yield_if_needed().await;
+    }
+    whole.into()
 }

@@ -3,9 +3,10 @@
 //! These operations are rare and run on the small thread pool, or on the simulated disk. A name is
 //! durable only after [`sync_dir`] of its directory.
 //!
-//! [`file`](mod@file) has open files, `disk_queue` the order of their operations, and `space` the
-//! limit of disk space.
+//! [`file`](mod@file) has open files, `disk_queue` the order of their operations, `deferral` the
+//! work that gives way to commits, and `space` the limit of disk space.
 
+pub(crate) mod deferral;
 pub(crate) mod disk_queue;
 pub mod file;
 mod file_system;

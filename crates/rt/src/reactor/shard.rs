@@ -9,6 +9,7 @@
 use crate::calls::crossing::Crossing;
 use crate::calls::hub::{Hub, Inbox};
 use crate::calls::lane::Direction;
+use crate::fs::deferral::Deferral;
 use crate::fs::disk_queue::DiskQueue;
 use crate::memory::budget::{DecompressionMemory, Memory};
 use crate::memory::dma::slab::Slab;
@@ -41,6 +42,7 @@ pub(crate) struct Shard {
     pub(crate) memory: Rc<Memory>,
     pub(crate) decompression: Rc<DecompressionMemory>,
     pub(crate) disk: DiskQueue,
+    pub(crate) deferral: Deferral,
     pub(crate) stats: Counters,
     pub(crate) machine: Machine,
     /// When the running task should yield, in nanoseconds of [`crate::now`].
@@ -87,6 +89,7 @@ impl Shard {
             memory: Memory::new(memory),
             decompression: DecompressionMemory::new(decompression),
             disk: DiskQueue::new(),
+            deferral: Deferral::new(),
             stats: Counters::default(),
             machine,
             slice_end_ns: Cell::new(u64::MAX),

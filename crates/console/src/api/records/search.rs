@@ -4,6 +4,7 @@
 //! timestamps that the scans have reached. The order is exact if timestamps rise in each partition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::time::Duration;
 
 use ailurus_client::{ClientError, Isolation};
@@ -45,7 +46,7 @@ pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery)
     loop {
         search.locate().await?;
         let turn = context.shard.part::<ReaderQueue>().turn().await;
-        let outcome = search.scan().await?;
+        let outcome = rt::deferring(pin!(search.scan())).await?;
         drop(turn);
         let patience = match outcome {
             SearchOutcome::End => query.wait.unwrap_or_default(),

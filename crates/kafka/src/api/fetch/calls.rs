@@ -32,9 +32,11 @@ impl<R> OwnerCall<R> {
         R: Send + 'static,
     {
         let key = shard.waits().new_key();
-        let payer = shard.accounts().payer();
+        let (payer, is_deferring) = (shard.accounts().payer(), rt::is_deferring());
         let body = move |owner: Rc<KafkaShard>| async move {
-            let answer = paid_by(payer, pin!(work(owner.clone(), owner.waits().enter(key)))).await;
+            let work = pin!(work(owner.clone(), owner.waits().enter(key)));
+            let paid = pin!(paid_by(payer, work));
+            let answer = if is_deferring { rt::deferring(paid).await } else { paid.await };
             owner.waits().leave(key);
             answer
         };

@@ -5,6 +5,7 @@
 //! while the reader processes the current one.
 
 use std::ops::Range;
+use std::pin::pin;
 use std::rc::Rc;
 
 use ailurus_model::{Index, Offset};
@@ -218,10 +219,11 @@ impl SegmentReader {
             return;
         };
         self.cache.readers().begin_loading(next);
-        let reader = self.clone();
+        let (reader, is_deferring) = (self.clone(), ailurus_rt::is_deferring());
         ailurus_rt::spawn(TaskClass::Fetch, async move {
+            let read = pin!(reader.read_chunk(next, 0));
             // The next reader gets the same error and reports it.
-            let _ = reader.read_chunk(next, 0).await;
+            let _ = if is_deferring { ailurus_rt::deferring(read).await } else { read.await };
             reader.cache.readers().end_loading(next);
             drop(pass);
         })

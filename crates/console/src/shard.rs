@@ -67,6 +67,11 @@ impl ConsoleShard {
         self.kafka.cluster().clone()
     }
 
+    /// Returns whether there is a controller, by the same source as the report of health.
+    pub(crate) async fn has_controller(&self) -> bool {
+        self.cluster().quorum().await.is_ok_and(|quorum| quorum.leader.is_some())
+    }
+
     /// Returns the way to other brokers.
     pub(crate) fn relay(&self) -> &Relay {
         &self.relay

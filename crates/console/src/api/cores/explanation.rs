@@ -66,7 +66,7 @@ pub(super) async fn explain(
 
 async fn explanation(context: &WorkContext, topic: &str, partition: i32) -> Result<PartitionExplanation, ApiError> {
     let cluster = context.shard.cluster();
-    if cluster.controller_id().is_none() {
+    if !context.shard.has_controller().await {
         rights::require(context, Operation::Describe).await?;
         return Err(ApiError::unavailable("there is no controller, so no partition moves and none can be explained"));
     }

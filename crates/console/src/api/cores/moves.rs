@@ -47,7 +47,9 @@ pub(super) async fn list(caller: ApiCaller) -> Result<Json<MoveList>, ApiError> 
 
 /// Adds what the planner reports, and returns the reason for its pause.
 async fn add_planned(context: &WorkContext, groups: &mut MoveGroups) -> Result<Option<String>, String> {
-    context.shard.cluster().controller_id().ok_or("there is no controller")?;
+    if !context.shard.has_controller().await {
+        return Err("there is no controller".to_owned());
+    }
     let balance = context.client.describe_balance(None, false).await.map_err(|error| error.to_string())?;
     for planned in &balance.partitions {
         groups.add_planned(planned, rights::sees(context, &planned.topic));

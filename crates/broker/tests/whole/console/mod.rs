@@ -14,9 +14,12 @@ use ailurus_model::Acks;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Dice, World, seeds};
+use ailurus_wire::ErrorCode;
+use serde_json::{Value, json};
 
 use self::machines::Machines;
 use self::visits::{KINDS, activity, lag_history, numbers, visit};
+use crate::cluster::{NEWS, try_create};
 
 /// The time between two visits.
 const TICK: Duration = Duration::from_millis(150);
@@ -136,6 +139,26 @@ fn the_lag_is_unknown_while_a_partition_has_no_leader() {
         recover(&mut machines);
         machines.run_for(LAG_INTERVAL - RECOVERY);
         assert_eq!(machines.visit(other, lag_history).unwrap(), [Some(3), None, Some(3)]);
+    }
+}
+
+/// All brokers answer, so no note about a broker explains the missing lag.
+#[test]
+fn a_group_with_a_partition_without_a_leader_has_a_note() {
+    for seed in seeds(1) {
+        let mut machines = Machines::start(seed, 3);
+        machines.with_client(async |client| {
+            assert_eq!(try_create(1, "pair", &[&[1, 2], &[2, 3]]).await, ErrorCode::None);
+            rt::sleep(NEWS).await;
+            client.commit("g", &(0..2).map(|partition| (("pair".to_owned(), partition), 0)).collect()).await.unwrap();
+        });
+        machines.ledger.has_faults.set(true);
+        machines.cut(2, 3);
+        machines.run_for(RECOVERY);
+        for path in ["/groups?topic=pair", "/groups/details?id=g"] {
+            let answer = machines.visit(1, async move |api| api.ask(path, &Value::Null).await).unwrap();
+            assert_eq!(answer["notes"], json!(["Figures may be incomplete (partitions without a leader: 1)."]));
+        }
     }
 }
 

@@ -179,7 +179,7 @@ pub(super) async fn lag_history(api: &Api) -> Option<Vec<Option<i64>>> {
     for broker in api.ledger.silent_since(begun) {
         assert!(has_note(&group, &format!("broker {broker}")), "broker {broker} is not named: {group}");
     }
-    assert!(group["lag"] == 3 || api.ledger.has_faults.get(), "{group}");
+    assert!(group["lag"] == 3 || has_note(&group, "incomplete"), "{group}");
     let history = &group["history"];
     let times: Vec<i64> = list(&history["timestamps_ms"]).iter().map(|time| time.as_i64().unwrap()).collect();
     let lags: Vec<_> = history["topics"]["large"].as_array().into_iter().flatten().map(Value::as_i64).collect();

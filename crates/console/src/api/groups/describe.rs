@@ -48,7 +48,7 @@ pub(super) struct GroupDetails {
     history: LagHistory,
     /// The time of this description in milliseconds since 1970.
     timestamp_ms: i64,
-    /// Sentences about brokers that did not answer.
+    /// Sentences about brokers that did not answer, or partitions without a leader.
     notes: Vec<String>,
 }
 
@@ -168,7 +168,7 @@ async fn partitions(
         rt::yield_if_needed().await;
     }
     let topics: BTreeSet<&String> = readers.keys().map(|(topic, _)| topic).collect();
-    let logs = ClusterLogs::ask(context, Some(topics.into_iter().cloned().collect()), notes).await;
+    let logs = ClusterLogs::ask_for_lag(context, Some(topics.into_iter().cloned().collect()), notes).await;
     let row = |(place, readers): (TopicPartition, Vec<usize>)| {
         let (offset, log) = (group.offsets.get(&place).copied(), logs.get(&place.0, place.1));
         let lag = group.share_lags.get(&place).copied().or_else(|| Some(unread(offset?, log?)));

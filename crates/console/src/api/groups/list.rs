@@ -67,7 +67,7 @@ pub(super) struct GroupList {
     /// The number of groups that match.
     total: usize,
     groups: Vec<ListedGroup>,
-    /// Sentences about brokers that did not answer.
+    /// Sentences about brokers that did not answer, or partitions without a leader.
     notes: Vec<String>,
 }
 
@@ -108,7 +108,7 @@ async fn gather(context: &WorkContext, paging: &Paging, choice: &GroupChoice) ->
     }
     let mut notes = Notes::default();
     let listed = list_all(&context.client, choice.group_type, &mut notes).await?;
-    let logs = ClusterLogs::ask(context, choice.topic.clone().map(|topic| vec![topic]), &mut notes).await;
+    let logs = ClusterLogs::ask_for_lag(context, choice.topic.clone().map(|topic| vec![topic]), &mut notes).await;
     let lags = visible_lags(context, &logs, &mut notes).await;
     let lags: HashMap<&str, &Lag> = lags.iter().map(|lag| (&*lag.group, lag)).collect();
     let mut groups = Vec::new();

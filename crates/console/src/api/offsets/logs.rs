@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::notes::Notes;
 use super::rates::{AppendCounters, CounterReadings, RateWindow};
+use super::viewer::Viewer;
 use crate::reports::BrokerQuestion;
 use crate::shard::{ConsoleShard, WorkContext};
 
@@ -108,6 +109,26 @@ impl ClusterLogs {
             logs.add(topic, partitions);
             rt::yield_if_needed().await;
         }
+        logs
+    }
+
+    /// Like [`ClusterLogs::ask`], and also notes the partitions without a leader that the user may
+    /// describe. A sum of lag would leave them out without a sign.
+    pub(crate) async fn ask_for_lag(
+        context: &WorkContext,
+        topics: Option<Vec<String>>,
+        notes: &mut Notes,
+    ) -> ClusterLogs {
+        let (cluster, viewer) = (context.shard.cluster(), Viewer::of(context));
+        let all = || cluster.state().topics().map(|topic| topic.name.to_string()).collect();
+        let (names, mut unled): (Vec<String>, _) = (topics.clone().unwrap_or_else(all), 0);
+        let logs = ClusterLogs::ask(context, topics, notes).await;
+        for name in names.iter().filter(|name| viewer.sees_topic(name)) {
+            let count = cluster.state().topic(name).map_or(0, |topic| topic.partitions.len());
+            unled += count.saturating_sub(logs.of_topic(name).count());
+            rt::yield_if_needed().await;
+        }
+        notes.unled(unled);
         logs
     }
 

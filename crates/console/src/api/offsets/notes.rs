@@ -4,14 +4,24 @@ use std::collections::BTreeMap;
 
 use ailurus_model::NodeId;
 
-/// The brokers that have not answered, each with the first reason.
+/// The reasons why figures are missing.
 #[derive(Default)]
-pub(crate) struct Notes(BTreeMap<i32, String>);
+pub(crate) struct Notes {
+    /// The brokers that have not answered, each with the first reason.
+    silent: BTreeMap<i32, String>,
+    /// The number of partitions for which no leader has answered.
+    unled: usize,
+}
 
 impl Notes {
     /// Notes that a broker has not answered.
     pub(crate) fn missing(&mut self, broker: i32, why: String) {
-        self.0.entry(broker).or_insert(why);
+        self.silent.entry(broker).or_insert(why);
+    }
+
+    /// Notes that no leader has answered for this many partitions.
+    pub(crate) fn unled(&mut self, partitions: usize) {
+        self.unled = partitions;
     }
 
     /// Returns the answers that there are, and notes the brokers without one.
@@ -21,13 +31,17 @@ impl Notes {
         results.into_iter().filter_map(answer).collect()
     }
 
-    /// Returns one sentence for each broker.
+    /// Returns one sentence for each broker. If all have answered, a sentence counts the
+    /// partitions without a leader.
     pub(crate) fn into_sentences(self) -> Vec<String> {
+        if self.silent.is_empty() && self.unled > 0 {
+            return vec![format!("Figures may be incomplete (partitions without a leader: {}).", self.unled)];
+        }
         let sentence = |(broker, why): (i32, String)| {
             let name = format!("broker {broker}");
             let why = if why.starts_with(&name) { why } else { format!("{name}: {why}") };
             format!("Figures may be incomplete ({}).", why.trim_end_matches('.'))
         };
-        self.0.into_iter().map(sentence).collect()
+        self.silent.into_iter().map(sentence).collect()
     }
 }

@@ -5,7 +5,7 @@ use memchr::memmem::Finder;
 use crate::json::PathStep;
 use crate::predicate::{FilterOperand, Predicate, finder};
 
-/// A quick test that each document passes if its field fulfils a condition.
+/// A quick test of a document. A document whose field fulfils the condition always passes.
 #[derive(Clone, Debug)]
 pub(crate) enum DocumentScreen {
     /// The document contains this text.

@@ -29,7 +29,7 @@ use crate::request::Answer;
 use crate::shard::KafkaShard;
 use crate::{dispatch, in_process};
 
-/// Bytes of a response that are copied between two looks at the time slice.
+/// Bytes of a response that are copied before the task may yield.
 const COPY_STEP_BYTES: usize = 64 << 10;
 
 /// The user for whom a request is made.

@@ -5,7 +5,8 @@
 //! So deferring work pauses while a commit is at the disk, and reads in small pieces.
 //!
 //! Invariants:
-//! - Deferring work is paused for at most three quarters of the time, plus [`CREDIT_MAX`].
+//! - All deferring work of a shard shares one credit for pauses. A task that is alone pauses for
+//!   at most three quarters of the time, and no pause is longer than [`CREDIT_MAX`].
 //! - On a shard without commits, deferring work is not delayed.
 
 use crate::reactor::shard::Shard;

@@ -121,14 +121,14 @@ impl ClusterLogs {
     ) -> ClusterLogs {
         let (cluster, viewer) = (context.shard.cluster(), Viewer::of(context));
         let all = || cluster.state().topics().map(|topic| topic.name.to_string()).collect();
-        let (names, mut unled): (Vec<String>, _) = (topics.clone().unwrap_or_else(all), 0);
+        let (names, mut leaderless): (Vec<String>, _) = (topics.clone().unwrap_or_else(all), 0);
         let logs = ClusterLogs::ask(context, topics, notes).await;
         for name in names.iter().filter(|name| viewer.sees_topic(name)) {
             let count = cluster.state().topic(name).map_or(0, |topic| topic.partitions.len());
-            unled += count.saturating_sub(logs.of_topic(name).count());
+            leaderless += count.saturating_sub(logs.of_topic(name).count());
             rt::yield_if_needed().await;
         }
-        notes.unled(unled);
+        notes.leaderless(leaderless);
         logs
     }
 

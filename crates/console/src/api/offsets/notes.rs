@@ -10,7 +10,7 @@ pub(crate) struct Notes {
     /// The brokers that have not answered, each with the first reason.
     silent: BTreeMap<i32, String>,
     /// The number of partitions for which no leader has answered.
-    unled: usize,
+    leaderless: usize,
 }
 
 impl Notes {
@@ -20,8 +20,8 @@ impl Notes {
     }
 
     /// Notes that no leader has answered for this many partitions.
-    pub(crate) fn unled(&mut self, partitions: usize) {
-        self.unled = partitions;
+    pub(crate) fn leaderless(&mut self, partitions: usize) {
+        self.leaderless = partitions;
     }
 
     /// Returns the answers that there are, and notes the brokers without one.
@@ -34,8 +34,8 @@ impl Notes {
     /// Returns one sentence for each broker. If all have answered, a sentence counts the
     /// partitions without a leader.
     pub(crate) fn into_sentences(self) -> Vec<String> {
-        if self.silent.is_empty() && self.unled > 0 {
-            return vec![format!("Figures may be incomplete (partitions without a leader: {}).", self.unled)];
+        if self.silent.is_empty() && self.leaderless > 0 {
+            return vec![format!("Figures may be incomplete (partitions without a leader: {}).", self.leaderless)];
         }
         let sentence = |(broker, why): (i32, String)| {
             let name = format!("broker {broker}");

@@ -71,7 +71,7 @@ export async function exportDialog(topic, { records, kind: adjective, gaps }, se
 function reportExport({ count, gaps }) {
   if (gaps.length === 0) return toast(`Exported ${count}.`);
   dialog({ title: "The export is incomplete" },
-    h("p", null, `The file has ${count}, and lacks others:`),
+    h("p", null, `The file has ${count}. Some records are missing:`),
     gaps.map((gap) => notice("warn", gap)));
 }
 

@@ -103,7 +103,9 @@ impl Scene<'_> {
     /// extends this log by itself, so the modes of its brokers take its place.
     fn state(&self) -> Value {
         let members = self.broker.json(&words("cluster info"))["members"].as_array().unwrap().clone();
-        let topics = self.broker.json(&words("topic list --internal"));
+        let mut topics = self.broker.json(&words("topic list --internal"));
+        // A size on the disk changes by itself when the broker writes segments.
+        topics.as_array_mut().unwrap().iter_mut().for_each(|topic| topic["bytes"] = Value::Null);
         if members.len() > 1 {
             return json!([topics, members.iter().map(|member| &member["mode"]).collect::<Vec<_>>()]);
         }

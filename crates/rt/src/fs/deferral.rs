@@ -6,96 +6,21 @@
 //!
 //! Invariants:
 //! - All deferring work of a shard shares one credit for pauses. A task that is alone pauses for
-//!   at most three quarters of the time, and no pause is longer than [`CREDIT_MAX`].
+//!   at most three quarters of the time, and no pause is longer than `CREDIT_MAX`.
 //! - On a shard without commits, deferring work is not delayed.
 
 use crate::reactor::shard::Shard;
-use crate::time::{Instant, now, timeout};
-use ailurus_base::sync::{Notify, Semaphore, Units};
-use std::cell::Cell;
+use crate::time::timeout;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::rc::Rc;
 use std::task::Poll;
-use std::time::Duration;
 
-/// Maximum size of a deferring read while producers are active, in bytes.
-pub(crate) const DEFERRED_PIECE_BYTES: usize = 128 << 10;
-/// Time after an operation of a commit during which producers count as active.
-const ACTIVE_TIME: Duration = Duration::from_secs(1);
-/// The longest pause.
-const CREDIT_MAX: Duration = Duration::from_millis(20);
-/// Time for which work may pause per unit of time without a pause.
-const PAUSE_PER_RUN: u32 = 3;
-
-/// The commits of a shard, as far as deferring work needs to know them.
-pub(crate) struct Deferral {
-    /// Whether the code that is running is deferring work.
-    is_polling: Cell<bool>,
-    /// Number of operations of commits at the disk.
-    operations: Cell<u32>,
-    /// The beginning of the latest of these operations.
-    latest: Cell<Option<Instant>>,
-    quiet: Notify,
-    /// The time for which work could still pause at `accounted`.
-    credit: Cell<Duration>,
-    accounted: Cell<Instant>,
-    /// Held during a deferring read.
-    read: Rc<Semaphore>,
-}
-
-impl Deferral {
-    pub(crate) fn new() -> Self {
-        let (is_polling, operations, latest, quiet, credit) = Default::default();
-        let (accounted, read) = (Cell::new(Instant::from_nanos(0)), Semaphore::new(1));
-        Deferral { is_polling, operations, latest, quiet, credit, accounted, read }
-    }
-
-    /// Counts an operation of a commit until the result is dropped.
-    pub(crate) fn begin_operation(&self, begun: Instant) -> CommitOperation<'_> {
-        self.operations.update(|count| count + 1);
-        self.latest.set(Some(begun));
-        CommitOperation(self)
-    }
-
-    /// Returns whether the running code must read in small pieces.
-    pub(crate) fn limits_reads(&self) -> bool {
-        self.is_polling.get() && self.latest.get().is_some_and(|latest| latest.elapsed() < ACTIVE_TIME)
-    }
-
-    /// Waits until no other deferring read is at the disk.
-    pub(crate) fn read_turn(&self) -> impl Future<Output = Units> + use<> {
-        self.read.acquire(1)
-    }
-
-    /// Waits until no commit is at the disk, or the credit is used up.
-    async fn give_way(&self) {
-        if self.operations.get() == 0 {
-            return;
-        }
-        self.credit.set((self.credit.get() + self.account() * PAUSE_PER_RUN).min(CREDIT_MAX));
-        let quiet = self.quiet.until(|| (self.operations.get() == 0).then_some(()));
+/// Waits until no commit is at the disk, or the credit is used up.
+async fn give_way(shard: &Shard) {
+    if let Some(credit) = shard.deferral.begin_pause(shard.now_ns()) {
         // The work continues in both cases.
-        let _quiet_or_late = timeout(self.credit.get(), quiet).await;
-        self.credit.set(self.credit.get().saturating_sub(self.account()));
-    }
-
-    /// Returns the time since the previous call. Tasks that pause together are thus charged once.
-    fn account(&self) -> Duration {
-        let now = now();
-        now - self.accounted.replace(now)
-    }
-}
-
-/// An operation of a commit that is at the disk.
-pub(crate) struct CommitOperation<'a>(&'a Deferral);
-
-impl Drop for CommitOperation<'_> {
-    fn drop(&mut self) {
-        self.0.operations.update(|count| count - 1);
-        if self.0.operations.get() == 0 {
-            self.0.quiet.notify_all();
-        }
+        let _quiet_or_late = timeout(credit, shard.deferral.until_quiet()).await;
+        shard.deferral.end_pause(shard.now_ns());
     }
 }
 
@@ -106,7 +31,7 @@ pub fn deferring<'a, T: 'a>(mut work: Pin<&'a mut dyn Future<Output = T>>) -> Pi
         let shard = Shard::current();
         let deferral = &shard.deferral;
         loop {
-            deferral.give_way().await;
+            give_way(&shard).await;
             let mut is_polled = false;
             // Polls the work once, and ends when the task is woken.
             let step = poll_fn(|context| {
@@ -134,10 +59,12 @@ pub fn is_deferring() -> bool {
 #[cfg(all(test, feature = "sim"))]
 mod tests {
     use super::*;
+    use crate::fs::deferral_state::{ACTIVE_TIME, CREDIT_MAX, DEFERRED_PIECE_BYTES};
     use crate::sim::{DiskFaults, Sim, SimConfig};
-    use crate::{DmaBuf, File, IoClass, OpenOptions, TaskClass, sleep, spawn};
+    use crate::{DmaBuf, File, IoClass, OpenOptions, TaskClass, now, sleep, spawn};
     use std::path::Path;
     use std::pin::pin;
+    use std::time::Duration;
 
     const MILLISECOND: Duration = Duration::from_millis(1);
 
@@ -162,7 +89,7 @@ mod tests {
 
     async fn commit(duration: Duration) {
         let shard = Shard::current();
-        let _operation = shard.deferral.begin_operation(now());
+        let _operation = shard.deferral.begin_operation(shard.now_ns());
         sleep(duration).await;
         assert!(!is_deferring());
     }

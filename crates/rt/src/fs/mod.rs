@@ -7,6 +7,7 @@
 //! work that gives way to commits, and `space` the limit of disk space.
 
 pub(crate) mod deferral;
+pub(crate) mod deferral_state;
 pub(crate) mod disk_queue;
 pub mod file;
 mod file_system;

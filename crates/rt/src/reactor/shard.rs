@@ -9,7 +9,7 @@
 use crate::calls::crossing::Crossing;
 use crate::calls::hub::{Hub, Inbox};
 use crate::calls::lane::Direction;
-use crate::fs::deferral::Deferral;
+use crate::fs::deferral_state::Deferral;
 use crate::fs::disk_queue::DiskQueue;
 use crate::memory::budget::{DecompressionMemory, Memory};
 use crate::memory::dma::slab::Slab;

@@ -7,14 +7,13 @@
 
 pub(crate) mod options;
 
-use crate::fs::deferral::DEFERRED_PIECE_BYTES;
+use crate::fs::deferral_state::DEFERRED_PIECE_BYTES;
 use crate::memory::dma::{DmaBuf, PAGE};
 use crate::memory::parts::UnwrittenParts;
 use crate::reactor::driver::Driver;
 use crate::reactor::shard::Shard;
 use crate::stats::counters::{ShardCounter, record};
 use crate::task::blocking::{run_blocking, run_blocking_as};
-use crate::time::Instant;
 use bytes::Bytes;
 use compio::BufResult;
 use compio::buf::{IntoInner, IoBuf, IoBufMut, SetLen};
@@ -291,7 +290,7 @@ impl File {
         let begun = shard.now_ns();
         counters.in_flight.add(1);
         let _flight = InFlight(&counters.in_flight);
-        let _commit = (class == IoClass::Produce).then(|| shard.deferral.begin_operation(Instant::from_nanos(begun)));
+        let _commit = (class == IoClass::Produce).then(|| shard.deferral.begin_operation(begun));
         let outcome = run(&self.0).await;
         let histogram = match kind {
             FileOperation::Read => &counters.read_ns,
@@ -424,7 +423,8 @@ impl FileBackend {
     async fn read(&self, class: IoClass, offset: u64, mut buf: DmaBuf) -> (io::Result<usize>, DmaBuf) {
         let (mut done, end) = (0, buf.capacity());
         while done < end {
-            let is_deferred = class == IoClass::Fetch && Shard::with(|shard| shard.deferral.limits_reads());
+            let is_deferred =
+                class == IoClass::Fetch && Shard::with(|shard| shard.deferral.limits_reads(shard.now_ns()));
             let (piece_bytes, _turn) = match is_deferred {
                 true => (DEFERRED_PIECE_BYTES, Some(Shard::with(|shard| shard.deferral.read_turn()).await)),
                 false => (class.piece_bytes(), Shard::with(|shard| shard.disk.turn(class)).await),

@@ -1,0 +1,91 @@
+//! The state on a shard by which deferring work gives way to commits. Times are in nanoseconds.
+
+use ailurus_base::sync::{Notify, Semaphore, Units};
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// Maximum size of a deferring read while producers are active, in bytes.
+pub(crate) const DEFERRED_PIECE_BYTES: usize = 128 << 10;
+/// Time after an operation of a commit during which producers count as active.
+pub(super) const ACTIVE_TIME: Duration = Duration::from_secs(1);
+/// The longest pause.
+pub(super) const CREDIT_MAX: Duration = Duration::from_millis(20);
+/// Time for which work may pause per unit of time without a pause.
+const PAUSE_PER_RUN: u32 = 3;
+
+/// The commits of a shard, as far as deferring work needs to know them.
+pub(crate) struct Deferral {
+    /// Whether the code that is running is deferring work.
+    pub(super) is_polling: Cell<bool>,
+    /// Number of operations of commits at the disk.
+    operations: Cell<u32>,
+    /// The beginning of the latest of these operations.
+    latest_ns: Cell<Option<u64>>,
+    quiet: Notify,
+    /// The time for which work could still pause at `accounted_ns`.
+    credit: Cell<Duration>,
+    accounted_ns: Cell<u64>,
+    /// Held during a deferring read.
+    read: Rc<Semaphore>,
+}
+
+impl Deferral {
+    pub(crate) fn new() -> Self {
+        let (is_polling, operations, latest_ns, quiet, credit, accounted_ns) = Default::default();
+        Deferral { is_polling, operations, latest_ns, quiet, credit, accounted_ns, read: Semaphore::new(1) }
+    }
+
+    /// Counts an operation of a commit until the result is dropped.
+    pub(crate) fn begin_operation(&self, now_ns: u64) -> CommitOperation<'_> {
+        self.operations.update(|count| count + 1);
+        self.latest_ns.set(Some(now_ns));
+        CommitOperation(self)
+    }
+
+    /// Returns whether the running code must read in small pieces.
+    pub(crate) fn limits_reads(&self, now_ns: u64) -> bool {
+        let is_recent = |latest_ns| Duration::from_nanos(now_ns.saturating_sub(latest_ns)) < ACTIVE_TIME;
+        self.is_polling.get() && self.latest_ns.get().is_some_and(is_recent)
+    }
+
+    /// Waits until no other deferring read is at the disk.
+    pub(crate) fn read_turn(&self) -> impl Future<Output = Units> + use<> {
+        self.read.acquire(1)
+    }
+
+    /// Returns the longest time for which work may pause, if a commit is at the disk.
+    pub(super) fn begin_pause(&self, now_ns: u64) -> Option<Duration> {
+        (self.operations.get() > 0).then(|| {
+            self.credit.set((self.credit.get() + self.account(now_ns) * PAUSE_PER_RUN).min(CREDIT_MAX));
+            self.credit.get()
+        })
+    }
+
+    /// Waits until no commit is at the disk.
+    pub(super) async fn until_quiet(&self) {
+        self.quiet.until(|| (self.operations.get() == 0).then_some(())).await;
+    }
+
+    /// Charges a pause to the credit.
+    pub(super) fn end_pause(&self, now_ns: u64) {
+        self.credit.set(self.credit.get().saturating_sub(self.account(now_ns)));
+    }
+
+    /// Returns the time since the previous call. Tasks that pause together are thus charged once.
+    fn account(&self, now_ns: u64) -> Duration {
+        Duration::from_nanos(now_ns.saturating_sub(self.accounted_ns.replace(now_ns)))
+    }
+}
+
+/// An operation of a commit that is at the disk.
+pub(crate) struct CommitOperation<'a>(&'a Deferral);
+
+impl Drop for CommitOperation<'_> {
+    fn drop(&mut self) {
+        self.0.operations.update(|count| count - 1);
+        if self.0.operations.get() == 0 {
+            self.0.quiet.notify_all();
+        }
+    }
+}

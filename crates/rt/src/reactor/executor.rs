@@ -462,7 +462,16 @@ impl Shard {
         }
     }
 
+    #[inline]
     pub(crate) fn take_outsiders(self: &Rc<Self>) {
+        // The queue is usually empty, which `is_empty` finds out without the fence of `pop`.
+        if !self.inbox.outside.is_empty() {
+            self.run_outside_jobs();
+        }
+    }
+
+    #[cold]
+    fn run_outside_jobs(self: &Rc<Self>) {
         for _ in 0..OUTSIDE_PER_TURN {
             let Some(job) = self.inbox.outside.pop() else { return };
             self.run_called(Lane::Admin.class(), self.now_ns(), || job(self));

@@ -13,14 +13,12 @@ use ailurus_base::sync::{Semaphore, Units, oneshot};
 use ailurus_rt as rt;
 use ailurus_security::sasl::Login;
 use ailurus_wire::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-use ailurus_wire::{
-    ApiKey, ErrorCode, LENGTH_BYTES, Request, Response, Str, WireError, decode_response, encode_request,
-    peek_correlation_id,
-};
+use ailurus_wire::{ApiKey, ErrorCode, LENGTH_BYTES, Request, Str, WireError, decode_response, peek_correlation_id};
 use bytes::{Buf, Bytes};
 
 use crate::ClientError;
 use crate::error::plain;
+use crate::exchange::{Exchange, TypedExchange};
 use crate::security::{self, SaslChannel, Security};
 use crate::transport::RequestTransport;
 
@@ -222,13 +220,19 @@ impl BrokerConnection {
 
     /// Sends a request and waits for the response.
     pub(crate) async fn call<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
-        let mut frame = self.exchange(version, request).await?;
-        let decoded = decode_response::<R::Response>(&mut frame, version);
-        let (_, response) = decoded.map_err(|error| self.malformed(R::API, error))?;
-        if let Ok(throttle_ms @ 1..) = u64::try_from(response.throttle_time_ms()) {
+        let mut exchange = TypedExchange::new(request);
+        self.complete(version, &mut exchange).await?;
+        Ok(exchange.into_response())
+    }
+
+    /// Sends the request of `exchange`, and gives the response to it.
+    pub(crate) async fn complete(&self, version: i16, exchange: &mut dyn Exchange) -> Result<(), ClientError> {
+        let frame = self.response_to(version, exchange).await?;
+        let throttle_ms = exchange.accept(frame, version).map_err(|error| self.malformed(exchange.api(), error))?;
+        if let Ok(throttle_ms @ 1..) = u64::try_from(throttle_ms) {
             self.throttled_until.update(|until| until.max(rt::now() + Duration::from_millis(throttle_ms)));
         }
-        Ok(response)
+        Ok(())
     }
 
     /// Returns whether no call waits for its response.
@@ -236,48 +240,49 @@ impl BrokerConnection {
         self.waiting.slots.borrow().is_empty()
     }
 
-    /// Like [`BrokerConnection::call`], but closes the connection if there is no response within
-    /// `time_max` or [`SILENCE_MAX`], whichever is longer.
-    pub(crate) async fn call_within<R: Request>(
+    /// Like [`BrokerConnection::complete`], but closes the connection if there is no response
+    /// within `time_max` or [`SILENCE_MAX`], whichever is longer.
+    pub(crate) async fn complete_within(
         &self,
         time_max: Duration,
         version: i16,
-        request: &R,
-    ) -> Result<R::Response, ClientError> {
+        exchange: &mut dyn Exchange,
+    ) -> Result<(), ClientError> {
         // The abandoned call closes the connection.
-        let response = rt::timeout(time_max.max(SILENCE_MAX), self.call(version, request)).await;
-        response.unwrap_or_else(|_| Err(self.lost()))
+        let outcome = rt::timeout(time_max.max(SILENCE_MAX), self.complete(version, exchange)).await;
+        outcome.unwrap_or_else(|_| Err(self.lost()))
     }
 
     /// Sends a request that has no response (Produce with acks=0).
     pub(crate) async fn send<R: Request>(&self, version: i16, request: &R) -> Result<(), ClientError> {
-        self.write(self.frame(version, request)?).await
+        self.write(self.frame(version, &TypedExchange::new(request))?).await
     }
 
     /// Encodes a request whose response no call waits for.
-    pub(crate) fn frame<R: Request>(&self, version: i16, request: &R) -> Result<Vec<Bytes>, ClientError> {
-        let frame = encode_request(self.correlation(), Some(&self.client_id), version, request);
-        frame.map_err(|error| unwritable(R::API, error))
+    pub(crate) fn frame(&self, version: i16, exchange: &dyn Exchange) -> Result<Vec<Bytes>, ClientError> {
+        let frame = exchange.encode(self.correlation(), &self.client_id, version);
+        frame.map_err(|error| unwritable(exchange.api(), error))
     }
 
-    async fn exchange<R: Request>(&self, version: i16, request: &R) -> Result<Bytes, ClientError> {
+    /// Sends a request, and returns the frame of the response.
+    async fn response_to(&self, version: i16, exchange: &dyn Exchange) -> Result<Bytes, ClientError> {
         let Link::Transport(transport, node) = &self.link else {
-            return self.exchange_by(version, request, async |frame| self.write(frame).await).await;
+            return self.response_by(version, exchange, async |frame| self.write(frame).await).await;
         };
-        let frame = Bytes::from(self.frame(version, request)?.concat()).slice(LENGTH_BYTES..);
+        let frame = Bytes::from(self.frame(version, exchange)?.concat()).slice(LENGTH_BYTES..);
         transport.exchange(*node, frame).await.map_err(|why| ClientError::Lost { peer: self.peer.clone(), why })
     }
 
     /// Sends a request with `write`, and returns the frame of the response.
-    async fn exchange_by<R: Request>(
+    async fn response_by(
         &self,
         version: i16,
-        request: &R,
+        exchange: &dyn Exchange,
         write: impl AsyncFnOnce(Vec<Bytes>) -> Result<(), ClientError>,
     ) -> Result<Bytes, ClientError> {
         let correlation = self.correlation();
-        let frame = encode_request(correlation, Some(&self.client_id), version, request);
-        let frame = frame.map_err(|error| unwritable(R::API, error))?;
+        let frame = exchange.encode(correlation, &self.client_id, version);
+        let frame = frame.map_err(|error| unwritable(exchange.api(), error))?;
         let (tell, told) = oneshot::channel();
         self.waiting.slots.borrow_mut().insert(correlation, tell);
         let _slot = PendingCallGuard { connection: self, correlation, sent_at: rt::now() };
@@ -317,7 +322,7 @@ impl BrokerConnection {
             ..Default::default()
         };
         let version = (*ApiKey::ApiVersions.versions().end()).min(3);
-        let mut frame = self.exchange(version, &request).await?;
+        let mut frame = self.response_to(version, &TypedExchange::new(&request)).await?;
         // A broker that does not support our version answers in version 0 and lists the versions
         // that it supports.
         let refused = frame.len() >= 6 && (&frame[4..6]).get_i16() == ErrorCode::UnsupportedVersion.code();
@@ -401,7 +406,8 @@ impl SaslChannel for Turn<'_> {
         let connection = self.connection;
         // In version 0 of the handshake, the tokens would follow without headers.
         let version = connection.version(R::API, &(i16::from(R::API == ApiKey::SaslHandshake)..=i16::MAX))?;
-        let mut frame = connection.exchange_by(version, request, async |frame| self.write(frame).await).await?;
+        let exchange = TypedExchange::new(request);
+        let mut frame = connection.response_by(version, &exchange, async |frame| self.write(frame).await).await?;
         Ok(decode_response(&mut frame, version).map_err(|error| connection.malformed(R::API, error))?.1)
     }
 }

@@ -27,6 +27,7 @@ pub mod client;
 mod connection;
 pub mod consumer;
 pub mod error;
+mod exchange;
 mod metadata;
 mod producer;
 mod security;

@@ -7,6 +7,7 @@
 pub(crate) mod availability;
 pub mod interceptor;
 pub(crate) mod obstacle;
+mod retries;
 mod watch;
 
 use std::cell::{Cell, RefCell};
@@ -28,8 +29,10 @@ use ailurus_wire::{ApiKey, ErrorCode, Request};
 use crate::client::availability::AvailabilityWatch;
 use crate::client::interceptor::{HeldRequest, Interceptor};
 use crate::client::obstacle::unless;
+use crate::client::retries::Retries;
 use crate::connection::BrokerConnection;
 use crate::error::check;
+use crate::exchange::{Exchange, TypedExchange};
 use crate::metadata::{Cache, Metadata, TopicMetadata};
 use crate::{ClientError, RequestTransport, Security, address};
 
@@ -97,10 +100,11 @@ pub enum ConnectionChange {
     NoMajority(String),
 }
 
-type Observer = Rc<dyn Fn(ConnectionChange)>;
+/// A boxed operation. An `async fn` is compiled again in each crate that awaits it, with all that
+/// it awaits in turn. The code behind this type is compiled once.
+type Operation<'a, T> = rt::BorrowingFuture<'a, Result<T, ClientError>>;
 
-/// The longest pause between two attempts.
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
+type Observer = Rc<dyn Fn(ConnectionChange)>;
 
 /// Time after which a client that watches its cluster tries the next bootstrap address as well.
 const NEXT_ADDRESS_AFTER: Duration = Duration::from_millis(500);
@@ -265,46 +269,45 @@ impl Client {
         retriable: impl Fn(&ClientError) -> bool,
         attempt: impl AsyncFnMut() -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        unless(pin!(self.repeat(after, what, retriable, attempt)), self.watching()).await
+        unless(pin!(self.repeat(after, what, &retriable, attempt)), self.watching()).await
     }
 
     async fn repeat<T>(
         &self,
         after: Duration,
         what: &str,
-        retriable: impl Fn(&ClientError) -> bool,
+        retriable: &dyn Fn(&ClientError) -> bool,
         mut attempt: impl AsyncFnMut() -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        let deadline = rt::now() + after;
-        let mut pause = self.0.config.retry_pause;
-        let mut last = None;
+        let mut retries = Retries::new(what, after, self.0.config.retry_pause);
         loop {
-            let left = deadline - rt::now();
             // An attempt that begins with this knowledge asks for the broker's own state.
             let was_hopeless = self.0.watch.hopeless().is_some();
-            let Ok(outcome) = rt::timeout(left, attempt()).await else {
-                return Err(ClientError::Timeout { what: what.to_owned(), after, last });
-            };
-            let error = match outcome {
-                Err(error) if retriable(&error) => error,
-                Err(error) => return Err(error),
+            let pause = match rt::timeout(retries.time_left(), attempt()).await.map_err(|_| retries.timeout())? {
                 Ok(done) => {
                     self.report_connection(None);
                     return Ok(done);
                 }
+                Err(error) if retriable(&error) => self.prepare_retry(&mut retries, error, was_hopeless)?,
+                Err(error) => return Err(error),
             };
-            if let Some(why) = self.0.watch.hopeless().filter(|_| was_hopeless) {
-                return Err(ClientError::NoMajority(why));
-            }
-            self.report_connection(Some(&error));
-            self.distrust(&error);
-            last = Some(Box::new(error));
-            if rt::now() + pause >= deadline {
-                return Err(ClientError::Timeout { what: what.to_owned(), after, last });
-            }
             rt::sleep(pause).await;
-            pause = (pause * 2).min(RETRY_PAUSE_MAX);
         }
+    }
+
+    /// Returns the pause after a retriable error, or the error that ends the operation.
+    fn prepare_retry(
+        &self,
+        retries: &mut Retries<'_>,
+        error: ClientError,
+        was_hopeless: bool,
+    ) -> Result<Duration, ClientError> {
+        if let Some(why) = self.0.watch.hopeless().filter(|_| was_hopeless) {
+            return Err(ClientError::NoMajority(why));
+        }
+        self.report_connection(Some(&error));
+        self.distrust(&error);
+        retries.pause_after(error)
     }
 
     /// Sends one request to one broker, without retries, in the highest version that both support.
@@ -320,10 +323,24 @@ impl Client {
         versions: RangeInclusive<i16>,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        self.prepare().await?;
-        let response = unless(pin!(self.exchange(target, versions, request)), self.majority_for(R::API)).await?;
-        self.note_success(R::API);
-        Ok(response)
+        let mut exchange = TypedExchange::new(request);
+        self.complete(target, versions, &mut exchange).await?;
+        Ok(exchange.into_response())
+    }
+
+    fn complete<'a>(
+        &'a self,
+        target: Target<'a>,
+        versions: RangeInclusive<i16>,
+        exchange: &'a mut dyn Exchange,
+    ) -> Operation<'a, ()> {
+        Box::pin(async move {
+            let api = exchange.api();
+            self.prepare().await?;
+            unless(pin!(self.route_and_complete(target, versions, exchange)), self.majority_for(api)).await?;
+            self.note_success(api);
+            Ok(())
+        })
     }
 
     /// Learns which brokers are missing before a request, if the client watches its cluster.
@@ -335,36 +352,36 @@ impl Client {
         self.0.watch.is_streaming.update(|is| is || matches!(api, ApiKey::Produce | ApiKey::Fetch));
     }
 
-    async fn exchange<R: Request>(
+    async fn route_and_complete(
         &self,
         target: Target<'_>,
         versions: RangeInclusive<i16>,
-        request: &R,
-    ) -> Result<R::Response, ClientError> {
-        let connection = self.connection(target).await?;
-        let version = connection.version(R::API, &versions)?;
+        exchange: &mut dyn Exchange,
+    ) -> Result<(), ClientError> {
+        let (api, connection) = (exchange.api(), self.connection(target).await?);
+        let version = connection.version(api, &versions)?;
         let interceptor = self.0.interceptor.borrow().clone();
-        if let Some(interceptor) = interceptor.filter(|interceptor| interceptor.holds(R::API)) {
-            let frame = connection.frame(version, request)?;
+        if let Some(interceptor) = interceptor.filter(|interceptor| interceptor.holds(api)) {
+            let frame = connection.frame(version, exchange)?;
             self.forget(&connection);
-            return Err(interceptor.hold(R::API, HeldRequest { connection, frame }));
+            return Err(interceptor.hold(api, HeldRequest { connection, frame }));
         }
         let has_alternative = self.0.config.bootstrap.len() > 1 || self.0.cache.borrow().brokers.len() > 1;
-        if has_alternative && is_answered_promptly(R::API) && connection.is_idle() {
-            let response = connection.call_within(self.0.config.timeout / 3, version, request).await;
-            return self.explained(&connection, response).await;
+        if has_alternative && is_answered_promptly(api) && connection.is_idle() {
+            let outcome = connection.complete_within(self.0.config.timeout / 3, version, exchange).await;
+            return self.explained(&connection, outcome).await;
         }
-        let response = connection.call(version, request).await;
-        self.explained(&connection, response).await
+        let outcome = connection.complete(version, exchange).await;
+        self.explained(&connection, outcome).await
     }
 
     /// Replaces the loss of a connection by its cause, if that is a missing login. The broker logs
     /// the probe as an attempt to use SASL, so a listener that has served this client gets none.
-    async fn explained<T>(
+    async fn explained(
         &self,
         connection: &BrokerConnection,
-        outcome: Result<T, ClientError>,
-    ) -> Result<T, ClientError> {
+        outcome: Result<(), ClientError>,
+    ) -> Result<(), ClientError> {
         let config = &self.0.config;
         self.0.was_served.update(|was| was || outcome.is_ok());
         let is_suspect = config.probes_for_sasl && config.security.login.is_none() && !self.0.was_served.get();
@@ -386,12 +403,26 @@ impl Client {
         version: i16,
         request: &R,
     ) -> Result<R::Response, ClientError> {
-        self.prepare().await?;
-        let exchange = async {
-            let connection = self.connection(target).await?;
-            self.explained(&connection, connection.call(version, request).await).await
-        };
-        unless(pin!(exchange), self.majority_for(R::API)).await
+        let mut exchange = TypedExchange::new(request);
+        self.complete_unadvertised(target, version, &mut exchange).await?;
+        Ok(exchange.into_response())
+    }
+
+    fn complete_unadvertised<'a>(
+        &'a self,
+        target: Target<'a>,
+        version: i16,
+        exchange: &'a mut dyn Exchange,
+    ) -> Operation<'a, ()> {
+        Box::pin(async move {
+            let api = exchange.api();
+            self.prepare().await?;
+            let completed = async {
+                let connection = self.connection(target).await?;
+                self.explained(&connection, connection.complete(version, exchange).await).await
+            };
+            unless(pin!(completed), self.majority_for(api)).await
+        })
     }
 
     /// Sends a request that is never answered (Produce with acks=0).
@@ -483,37 +514,39 @@ impl Client {
         self.0.bootstrapped.borrow_mut().take_if(|open| Rc::ptr_eq(open, connection));
     }
 
-    async fn ask_metadata(&self, topics: Option<&[String]>, create: bool) -> Result<Metadata, ClientError> {
+    fn ask_metadata<'a>(&'a self, topics: Option<&'a [String]>, create: bool) -> Operation<'a, Metadata> {
         let named = |name: &String| MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
         let request = MetadataRequest {
             topics: topics.map(|names| names.iter().map(named).collect()),
             allow_auto_topic_creation: create,
             ..Default::default()
         };
-        // Boxed because the futures are recursive: routing needs metadata, and a metadata request
-        // is routed.
-        Box::pin(self.prepare()).await?;
-        let Some(why) = self.0.watch.hopeless() else {
-            let metadata = Metadata::from(Box::pin(self.call(Target::Any, &request)).await?);
+        Box::pin(async move {
+            self.prepare().await?;
+            let Some(why) = self.0.watch.hopeless() else {
+                let metadata = Metadata::from(self.call(Target::Any, &request).await?);
+                self.0.cache.borrow_mut().learn(&metadata);
+                self.0.watch.abandoned.borrow_mut().clear();
+                return Ok(metadata);
+            };
+            let metadata = Box::pin(self.own_metadata(topics)).await?;
             self.0.cache.borrow_mut().learn(&metadata);
-            self.0.watch.abandoned.borrow_mut().clear();
-            return Ok(metadata);
-        };
-        let metadata = Box::pin(self.own_metadata(topics)).await?;
-        self.0.cache.borrow_mut().learn(&metadata);
-        match create && metadata.topics.iter().any(|topic| topic.error == ErrorCode::UnknownTopicOrPartition) {
-            true => Err(ClientError::NoMajority(why)),
-            false => Ok(metadata),
-        }
+            match create && metadata.topics.iter().any(|topic| topic.error == ErrorCode::UnknownTopicOrPartition) {
+                true => Err(ClientError::NoMajority(why)),
+                false => Ok(metadata),
+            }
+        })
     }
 
     /// Returns the connection to `target`, once a request may be sent on it.
-    pub(crate) async fn connection(&self, target: Target<'_>) -> Result<Rc<BrokerConnection>, ClientError> {
-        let connection = self.route(target).await?;
-        if self.0.config.honors_throttle {
-            connection.until_unthrottled().await;
-        }
-        Ok(connection)
+    pub(crate) fn connection<'a>(&'a self, target: Target<'a>) -> Operation<'a, Rc<BrokerConnection>> {
+        Box::pin(async move {
+            let connection = self.route(target).await?;
+            if self.0.config.honors_throttle {
+                connection.until_unthrottled().await;
+            }
+            Ok(connection)
+        })
     }
 
     async fn route(&self, target: Target<'_>) -> Result<Rc<BrokerConnection>, ClientError> {
@@ -554,7 +587,7 @@ impl Client {
         }
         let request = FindCoordinatorRequest { key: id.into(), key_type: key_type as i8, ..Default::default() };
         // From version 4 on, the request holds a list of keys.
-        let found = Box::pin(self.call_in(Target::Any, 0..=3, &request)).await?;
+        let found = self.call_in(Target::Any, 0..=3, &request).await?;
         let (noun, topic) = match key_type {
             KeyType::Group => ("group", OFFSETS_TOPIC),
             KeyType::Transaction => ("transactional id", TRANSACTIONS_TOPIC),

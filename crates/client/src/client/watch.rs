@@ -128,7 +128,7 @@ impl Client {
             let connection = self.any().await?;
             // A listener with SASL closes the connection in place of a report.
             if connection.is_closed() && self.0.watch.latest.borrow().is_none() {
-                let cause = self.explained::<()>(&connection, Err(connection.lost())).await;
+                let cause = self.explained(&connection, Err(connection.lost())).await;
                 return cause.err().filter(ClientError::is_of_security).map_or(Ok(()), Err);
             }
         }

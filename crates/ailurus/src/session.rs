@@ -41,6 +41,13 @@ pub(crate) fn run<F>(global: Global, verb: F) -> ExitCode
 where
     F: AsyncFnOnce(Session) -> Result<(), CommandError> + Send + 'static,
 {
+    run_boxed(global, Box::new(move |session| Box::pin(async move { verb(session).await })))
+}
+
+type BoxedVerb = Box<dyn FnOnce(Session) -> rt::LocalBoxFuture<Result<(), CommandError>> + Send>;
+
+/// The part of [`run`] that is not compiled again for each command.
+fn run_boxed(global: Global, verb: BoxedVerb) -> ExitCode {
     finish(on_one_shard(async move || {
         let access = ConnectionSources::read(&global)?.for_brokers()?;
         access.profile.iter().for_each(|name| consent::name_profile(name));

@@ -17,6 +17,7 @@
 
 use crate::calls::crossing::{Crossing, connect};
 use crate::calls::hub::{BARRIERS, Hub, HubMessage};
+use crate::calls::outside::LocalBoxFuture;
 use crate::calls::sharded::Lane;
 use crate::config::{RuntimeConfig, RuntimeError, Spin};
 use crate::fs::space::SpaceLimit;
@@ -82,6 +83,13 @@ where
     T: Send + 'static,
     F: Future<Output = T> + 'static,
 {
+    let (result, results) = mpsc::channel();
+    run_shards(config, Box::new(move || Box::pin(async move { _ = result.send(main().await) })))?;
+    results.try_recv().map_err(|_| RuntimeError::Lost)
+}
+
+/// The part of [`run`] that is not compiled again for each caller.
+fn run_shards(config: RuntimeConfig, main: Box<dyn FnOnce() -> LocalBoxFuture<()> + Send>) -> Result<(), RuntimeError> {
     let cpus = Cpus::of_process();
     let shards = shard_count(&config, &cpus)?;
     let spin_max_ns = spin_max_ns(&config, shards, &cpus);
@@ -96,12 +104,9 @@ where
         .map_err(|error| RuntimeError::NoDriver(format!("no eventfd for blocking work: {error}")))?;
     hub.pin_state.set(pin_state);
     let pool = ClosingPool(hub.pool.clone());
-    let (result, results) = mpsc::channel();
     let mut main = Some(move || {
         spawn(TaskClass::Cluster, async move {
-            let output = main().await;
-            // `run` reads the result from this channel in `finish`.
-            _ = result.send(output);
+            main().await;
             Shard::with(|shard| shard.hub.phase.stop());
         })
         .detach();
@@ -137,14 +142,14 @@ where
     }
     let pinner = Pinner::new(&hub, cpus);
     let _watchdog = Watchdog::start(hub, pinner).map_err(|source| RuntimeError::Thread { shard: shards, source })?;
-    let result = finish(threads, || results.try_recv().ok());
+    finish(threads);
     // Blocking work that is still running may write to files. It must end before the next runtime
     // in this process uses them. A containment waits for the threads instead, because after a
     // failure there may be jobs without a thread.
     if Containment::current().is_none() {
         pool.0.wait_idle();
     }
-    result
+    Ok(())
 }
 
 /// Like [`run`], for a runtime in the process of another program, which it must never end.
@@ -174,10 +179,7 @@ impl Drop for ClosingPool {
 
 /// Lets all shards start their main loops, waits until they have ended, and resumes a panic of any
 /// of them.
-fn finish<T>(
-    threads: Vec<(JoinHandle<()>, mpsc::Sender<()>)>,
-    result: impl FnOnce() -> Option<T>,
-) -> Result<T, RuntimeError> {
+fn finish(threads: Vec<(JoinHandle<()>, mpsc::Sender<()>)>) {
     let mut panic: Option<Box<dyn Any + Send>> = None;
     let threads: Vec<JoinHandle<()>> = threads
         .into_iter()
@@ -192,9 +194,8 @@ fn finish<T>(
             panic.get_or_insert(payload);
         }
     }
-    match panic {
-        Some(payload) => resume_unwind(payload),
-        None => result().ok_or(RuntimeError::Lost),
+    if let Some(payload) = panic {
+        resume_unwind(payload);
     }
 }
 

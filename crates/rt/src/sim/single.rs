@@ -4,7 +4,7 @@ use crate::sim::disk::{DiskFaults, SimDisk};
 use crate::sim::machine::MachineConfig;
 use crate::sim::machine_id::MachineId;
 use crate::sim::network::NetworkFaults;
-use crate::sim::process::Outcome;
+use crate::sim::process::{Outcome, ProcessHandle};
 use crate::sim::world::{World, WorldConfig};
 use crate::time::Instant;
 use std::cell::RefMut;
@@ -107,6 +107,10 @@ impl Sim {
         main: impl FnOnce() -> F + 'static,
     ) -> Outcome<T> {
         let run = self.world.start(self.machine, main);
+        self.run_to_end(&run)
+    }
+
+    fn run_to_end<T>(&mut self, run: &ProcessHandle<T>) -> Outcome<T> {
         let begun = self.world.steps();
         let crash_at = self.crash_after.take().map(|steps| begun + steps);
         loop {

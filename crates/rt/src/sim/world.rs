@@ -10,6 +10,7 @@
 //! without ready tasks is visited only for an event or after a notification.
 
 use crate::calls::lane::Direction;
+use crate::calls::outside::LocalBoxFuture;
 use crate::process::failure::FatalPayload;
 use crate::random::generator::mix;
 use crate::reactor::shard::Shard;
@@ -183,6 +184,16 @@ impl World {
     ) -> ProcessHandle<T> {
         let run = ProcessHandle { life: Rc::new(Cell::new(Life::Runs)), value: Rc::new(RefCell::new(None)) };
         let (life, value) = (run.life.clone(), run.value.clone());
+        let main = Box::pin(async move {
+            let output = main().await;
+            *value.borrow_mut() = Some(output);
+        });
+        self.start_process(machine, life, main);
+        run
+    }
+
+    /// The part of [`World::start`] that is not compiled again for each test.
+    fn start_process(&mut self, machine: MachineId, life: Rc<Cell<Life>>, main: LocalBoxFuture<()>) {
         let seed = self.seed_of(machine);
         let node = self.node_mut(machine);
         assert!(node.process.is_none(), "a process runs on {}", node.config.name);
@@ -193,13 +204,11 @@ impl World {
         node.process = Some(process);
         self.visit(place, |_| {
             spawn(TaskClass::Cluster, async move {
-                let output = main().await;
-                *value.borrow_mut() = Some(output);
+                main.await;
                 life.set(Life::Returned);
             })
             .detach();
         });
-        run
     }
 
     /// Returns true if a process runs on `machine`.

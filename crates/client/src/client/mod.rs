@@ -100,9 +100,9 @@ pub enum ConnectionChange {
     NoMajority(String),
 }
 
-/// A boxed operation. An `async fn` is compiled again in each crate that awaits it, with all that
+/// A boxed call. An `async fn` is compiled again in each crate that awaits it, with all that
 /// it awaits in turn. The code behind this type is compiled once.
-type Operation<'a, T> = rt::BorrowingFuture<'a, Result<T, ClientError>>;
+type BoxedCall<'a, T> = rt::BorrowingFuture<'a, Result<T, ClientError>>;
 
 type Observer = Rc<dyn Fn(ConnectionChange)>;
 
@@ -333,7 +333,7 @@ impl Client {
         target: Target<'a>,
         versions: RangeInclusive<i16>,
         exchange: &'a mut dyn Exchange,
-    ) -> Operation<'a, ()> {
+    ) -> BoxedCall<'a, ()> {
         Box::pin(async move {
             let api = exchange.api();
             self.prepare().await?;
@@ -413,7 +413,7 @@ impl Client {
         target: Target<'a>,
         version: i16,
         exchange: &'a mut dyn Exchange,
-    ) -> Operation<'a, ()> {
+    ) -> BoxedCall<'a, ()> {
         Box::pin(async move {
             let api = exchange.api();
             self.prepare().await?;
@@ -514,7 +514,7 @@ impl Client {
         self.0.bootstrapped.borrow_mut().take_if(|open| Rc::ptr_eq(open, connection));
     }
 
-    fn ask_metadata<'a>(&'a self, topics: Option<&'a [String]>, create: bool) -> Operation<'a, Metadata> {
+    fn ask_metadata<'a>(&'a self, topics: Option<&'a [String]>, create: bool) -> BoxedCall<'a, Metadata> {
         let named = |name: &String| MetadataRequestTopic { name: Some(name.into()), ..Default::default() };
         let request = MetadataRequest {
             topics: topics.map(|names| names.iter().map(named).collect()),
@@ -539,7 +539,7 @@ impl Client {
     }
 
     /// Returns the connection to `target`, once a request may be sent on it.
-    pub(crate) fn connection<'a>(&'a self, target: Target<'a>) -> Operation<'a, Rc<BrokerConnection>> {
+    pub(crate) fn connection<'a>(&'a self, target: Target<'a>) -> BoxedCall<'a, Rc<BrokerConnection>> {
         Box::pin(async move {
             let connection = self.route(target).await?;
             if self.0.config.honors_throttle {

@@ -19,8 +19,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 COPIED = [
     ".gitattributes",
     "LICENSE",
-    "crates/ailurus/build.rs",
-    "crates/ailurus/src/version.rs",
+    "crates/cli/build.rs",
+    "crates/cli/src/version.rs",
     "docs/reference/metrics.md",
     "docs/reference/settings.md",
     "packaging",
@@ -31,7 +31,7 @@ WRITTEN = {
     "releases.toml": '[[release]]\nname = "0e9bfa30"\nrevision = "0e9bfa30"\nlevel = 1\ndirectory = 5\n',
     "Cargo.toml": """[workspace]
 resolver = "3"
-members = ["crates/ailurus"]
+members = ["crates/cli"]
 
 [workspace.package]
 version = "0.2.0-dev"
@@ -39,8 +39,8 @@ version = "0.2.0-dev"
 [profile.release]
 opt-level = 0
 """,
-    "crates/ailurus/Cargo.toml": '[package]\nname = "ailurus"\nversion.workspace = true\nedition = "2024"\n',
-    "crates/ailurus/src/main.rs": """#[allow(dead_code)]
+    "crates/cli/Cargo.toml": '[package]\nname = "ailurus"\nversion.workspace = true\nedition = "2024"\n',
+    "crates/cli/src/main.rs": """#[allow(dead_code)]
 mod version;
 
 fn main() {
@@ -58,7 +58,7 @@ version = "0.1.0"
 edition = "2024"
 
 [dependencies]
-ailurus = { path = "../crates/ailurus" }
+ailurus = { path = "../crates/cli" }
 """,
     "fuzz/src/lib.rs": "",
     # `DISTURBANCE` is a command with which a test makes the release fail.
@@ -136,7 +136,7 @@ def miniature(path: pathlib.Path) -> Folder:
         else:
             shutil.copy(ROOT / name, path / name)
     # In an archive of the sources, the placeholder has been replaced.
-    script = path / "crates/ailurus/build.rs"
+    script = path / "crates/cli/build.rs"
     script.write_text(re.sub(r'(const ARCHIVED: &str = )"[0-9a-f]+"', r'\1"$Format:%H$"', script.read_text()))
     (path / "compat/fixtures/write").chmod(0o755)
     repository = Folder(path)
@@ -184,7 +184,7 @@ def copies_name_their_commit(repository: Folder, place: pathlib.Path) -> None:
         (shallow, {"PATH": str(place)}, "BUILT_COMMIT=unknown commit"),
         (inner, {}, "BUILT_COMMIT=unknown commit"),
     ]:
-        said = Folder(sources / "crates/ailurus").run(script, **env)
+        said = Folder(sources / "crates/cli").run(script, **env)
         assert line in said, f"{sources} with {env}: {said}"
     print("ok    copies of the sources name their commit or none")
 

@@ -1,70 +1,13 @@
-//! The `ailurus` binary: the broker and the command line.
+//! The `ailurus` program. It chooses the allocator; `crates/cli` has everything else.
 //!
-//! The binary makes no decisions about data. It reads settings and flags, runs an
-//! [`ailurus_broker::Broker`], and prints what [`ailurus_client::Client`] returns. All state of the
-//! process belongs here: signals, limits, the umask, the logger and the allocator.
-//!
-//! Invariants: results go to standard output, everything else to standard error. A failure is an
-//! error message with a hint and an exit code for its class ([`output::error`]). Commands that
-//! delete or move something ask for confirmation first ([`output::consent`]).
-//!
-//! Reading order: [`cli`] parses the command line, with the shared arguments of [`args`].
-//! [`session`] connects a command to a cluster, [`commands`] carries it out, and [`output`] shows
-//! the result. [`logging`] owns the log.
-
-mod args;
-mod cli;
-mod commands;
-#[cfg(test)]
-mod interface;
-mod logging;
-mod output;
-mod session;
-mod version;
-
-use std::process::ExitCode;
-
-use clap::CommandFactory;
-
-use cli::{Cli, CliCommand};
-use commands::config::Config;
-use commands::{doctor, start};
-use output::report;
+//! The optimization level of this crate applies to the whole program at link time. The commands
+//! are in a crate of their own, so that they can be optimized for size and the broker for speed.
 
 /// Shards often free memory that another shard allocated. mimalloc returns it without a lock. The
 /// allocator of the C library would take a lock, and the two shards would wait for each other.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-fn main() -> ExitCode {
-    let Cli { global, command } = Cli::from_arguments();
-    logging::log_to_stderr(global.verbose, matches!(command, CliCommand::Start(_)));
-    match command {
-        CliCommand::Start(start) => start::run(&global, &start),
-        CliCommand::Doctor(doctor) => doctor::run(&global, doctor),
-        CliCommand::Topic(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Partition(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Group(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Quota(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Transaction(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Acl(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Role(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Config(Config::Check(check)) => check.run(report::Output::new(global.format)),
-        CliCommand::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::LogLevel(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::User(verb) => session::run(global, async move |session| verb.run(&session).await),
-        CliCommand::Security(verb) => session::finish(verb.run(report::Output::new(global.format))),
-        CliCommand::Profile(verb) => session::finish(verb.run(&global)),
-        CliCommand::Bundle(bundle) => session::finish(session::on_one_shard(async move || bundle.run(&global).await)),
-        CliCommand::Probe(probe) => session::finish(session::on_one_shard(async move || probe.run(&global).await)),
-        CliCommand::Kubernetes(verb) => {
-            session::finish(session::on_one_shard(async move || verb.run(report::Output::new(global.format)).await))
-        }
-        CliCommand::Completions(shell) => session::finish(shell.run(Cli::command())),
-        CliCommand::Man(pages) => session::finish(pages.run(Cli::command())),
-    }
+fn main() -> std::process::ExitCode {
+    ailurus::run()
 }

@@ -8,7 +8,7 @@ use crate::repository::{files, no_complaints, read, root, short};
 use crate::tokens::tokens;
 
 /// The crates above the broker's core. They derive `Serialize` only for JSON.
-const WITH_JSON: [&str; 3] = ["crates/ailurus/", "crates/admin/", "crates/broker/"];
+const WITH_JSON: [&str; 3] = ["crates/cli/", "crates/admin/", "crates/broker/"];
 
 /// Returns the parts of `body` between its outermost commas, without attributes and visibilities.
 fn parts(body: &[&str]) -> Vec<String> {

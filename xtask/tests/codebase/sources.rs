@@ -96,27 +96,27 @@ const EFFECTS_ALLOWED: [&str; 21] = [
     // A lock around the current certificates, which the shards share with that thread.
     "crates/security/src/tls/shared.rs",
     // Code that runs before the reactor, or uses system information that `rt` does not provide.
-    "crates/ailurus/src/commands/start/dev_cluster.rs",
+    "crates/cli/src/commands/start/dev_cluster.rs",
     "crates/broker/src/metrics/process.rs",
     "crates/broker/src/metrics/tests.rs",
-    "crates/ailurus/src/commands/start/rescue/stand_in.rs",
-    "crates/ailurus/src/commands/start/data_dir.rs",
-    "crates/ailurus/src/commands/start/sources.rs",
+    "crates/cli/src/commands/start/rescue/stand_in.rs",
+    "crates/cli/src/commands/start/data_dir.rs",
+    "crates/cli/src/commands/start/sources.rs",
     // The thread of an application, which starts and stops brokers from outside.
     "crates/broker/src/embedded/mod.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.
     "crates/broker/src/data_dir.rs",
-    "crates/ailurus/src/args/client_options.rs",
-    "crates/ailurus/src/args/profiles/store.rs",
-    "crates/ailurus/src/commands/bundle/files.rs",
-    "crates/ailurus/src/commands/pages.rs",
-    "crates/ailurus/src/commands/security/store.rs",
+    "crates/cli/src/args/client_options.rs",
+    "crates/cli/src/args/profiles/store.rs",
+    "crates/cli/src/commands/bundle/files.rs",
+    "crates/cli/src/commands/pages.rs",
+    "crates/cli/src/commands/security/store.rs",
     // The program around the simulated machines.
     "sim/src/main.rs",
-    "crates/ailurus/src/commands/produce/mod.rs",
+    "crates/cli/src/commands/produce/mod.rs",
     "xtask/",
     // It asks git for the commit, and is not part of the program.
-    "crates/ailurus/build.rs",
+    "crates/cli/build.rs",
 ];
 
 #[test]

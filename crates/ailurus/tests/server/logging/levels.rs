@@ -144,6 +144,6 @@ fn each_library_that_logs_is_a_logger() {
         let name = folder.file_name().into_string().unwrap();
         let logs = std::fs::read_to_string(folder.path().join("Cargo.toml")).unwrap().contains("\ntracing.");
         let is_listed = loggers.contains(&format!("ailurus_{name} "));
-        assert!(name == "ailurus" || logs == is_listed, "CRATES in src/logging.rs is wrong about {name}");
+        assert!(name == "cli" || logs == is_listed, "CRATES in crates/cli/src/logging.rs is wrong about {name}");
     }
 }

@@ -2,7 +2,7 @@
 //! `docs/reference/interface.txt`. The crate `broker` checks the metrics, and
 //! `tests/commands/interface.rs` the other entries.
 
-#[path = "../tests/support/interface.rs"]
+#[path = "../../ailurus/tests/support/interface.rs"]
 #[allow(dead_code, reason = "JSON is checked with a running broker")]
 mod list;
 

@@ -1,12 +1,12 @@
-//! Work that gives way to the commits of producers, such as a search through a topic.
+//! Work that gives way to journal commits, such as a search through a topic.
 //!
 //! A share of the CPU does not protect a commit from such work. The commit waits for the kernel's
 //! threads, which need the same CPU as the shard, and for a disk that is busy with large reads.
 //! So deferring work pauses while a commit is at the disk, and reads in small pieces.
 //!
 //! Invariants:
-//! - All deferring work of a shard shares one credit for pauses. A task that is alone pauses for
-//!   at most three quarters of the time, and no pause is longer than `CREDIT_MAX`.
+//! - All deferring work of a shard shares one credit for pauses. It pauses for at most three
+//!   quarters of the time, and no pause is longer than `CREDIT_MAX`.
 //! - On a shard without commits, deferring work is not delayed.
 
 use crate::reactor::shard::Shard;
@@ -18,9 +18,17 @@ use std::task::Poll;
 /// Waits until no commit is at the disk, or the credit is used up.
 async fn give_way(shard: &Shard) {
     if let Some(credit) = shard.deferral.begin_pause(shard.now_ns()) {
-        // The work continues in both cases.
+        let _pause = PauseGuard(shard);
         let _quiet_or_late = timeout(credit, shard.deferral.until_quiet()).await;
-        shard.deferral.end_pause(shard.now_ns());
+    }
+}
+
+/// Ends a pause, also if the work is dropped during it.
+struct PauseGuard<'a>(&'a Shard);
+
+impl Drop for PauseGuard<'_> {
+    fn drop(&mut self) {
+        self.0.deferral.end_pause(self.0.now_ns());
     }
 }
 
@@ -111,6 +119,20 @@ mod tests {
             let _commit = spawn(TaskClass::Raft, commit(Duration::from_secs(60)));
             let time = time_of(steps(1000)).await;
             assert!(time > 3900 * MILLISECOND && time < 4200 * MILLISECOND, "{time:?}");
+        });
+    }
+
+    #[test]
+    fn tasks_that_pause_together_share_the_credit() {
+        run(async || {
+            let _commit = spawn(TaskClass::Raft, commit(Duration::from_secs(60)));
+            let others = (1..8).map(|number| async move {
+                sleep(number * 3 * MILLISECOND).await;
+                time_of(steps(10_000)).await
+            });
+            let _others: Vec<_> = others.map(|work| spawn(TaskClass::Fetch, work)).collect();
+            let time = time_of(steps(1000)).await;
+            assert!(time < 4200 * MILLISECOND, "{time:?}");
         });
     }
 

@@ -23,6 +23,8 @@ pub(crate) struct Deferral {
     /// The beginning of the latest of these operations.
     latest_ns: Cell<Option<u64>>,
     quiet: Notify,
+    /// Number of tasks that are pausing.
+    pauses: Cell<u32>,
     /// The time for which work could still pause at `accounted_ns`.
     credit: Cell<Duration>,
     accounted_ns: Cell<u64>,
@@ -32,8 +34,8 @@ pub(crate) struct Deferral {
 
 impl Deferral {
     pub(crate) fn new() -> Self {
-        let (is_polling, operations, latest_ns, quiet, credit, accounted_ns) = Default::default();
-        Deferral { is_polling, operations, latest_ns, quiet, credit, accounted_ns, read: Semaphore::new(1) }
+        let (is_polling, operations, latest_ns, quiet, pauses, credit, accounted_ns) = Default::default();
+        Deferral { is_polling, operations, latest_ns, quiet, pauses, credit, accounted_ns, read: Semaphore::new(1) }
     }
 
     /// Counts an operation of a commit until the result is dropped.
@@ -54,10 +56,11 @@ impl Deferral {
         self.read.acquire(1)
     }
 
-    /// Returns the longest time for which work may pause, if a commit is at the disk.
+    /// Begins a pause if a commit is at the disk, and returns the longest time that it may take.
     pub(super) fn begin_pause(&self, now_ns: u64) -> Option<Duration> {
         (self.operations.get() > 0).then(|| {
-            self.credit.set((self.credit.get() + self.account(now_ns) * PAUSE_PER_RUN).min(CREDIT_MAX));
+            self.account(now_ns);
+            self.pauses.update(|count| count + 1);
             self.credit.get()
         })
     }
@@ -69,12 +72,17 @@ impl Deferral {
 
     /// Charges a pause to the credit.
     pub(super) fn end_pause(&self, now_ns: u64) {
-        self.credit.set(self.credit.get().saturating_sub(self.account(now_ns)));
+        self.account(now_ns);
+        self.pauses.update(|count| count - 1);
     }
 
-    /// Returns the time since the previous call. Tasks that pause together are thus charged once.
-    fn account(&self, now_ns: u64) -> Duration {
-        Duration::from_nanos(now_ns.saturating_sub(self.accounted_ns.replace(now_ns)))
+    /// Brings the credit up to date. It falls while any task pauses, and otherwise grows.
+    fn account(&self, now_ns: u64) {
+        let elapsed = Duration::from_nanos(now_ns.saturating_sub(self.accounted_ns.replace(now_ns)));
+        self.credit.update(|credit| match self.pauses.get() {
+            0 => (credit + elapsed * PAUSE_PER_RUN).min(CREDIT_MAX),
+            _ => credit.saturating_sub(elapsed),
+        });
     }
 }
 

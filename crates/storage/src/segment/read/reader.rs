@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use super::cache::CachedBatch;
 use super::log_cache::LogCache;
-use super::readers::ReadCursor;
+use super::readers::{ReadAhead, ReadCursor};
 use super::source::{LocalSource, Seek, SegmentLocation, bad_payload};
 use super::walker::{FrameOrDamage, StoredFrame, Walker};
 use crate::segment::SegmentError;
@@ -218,13 +218,13 @@ impl SegmentReader {
         let (true, true, Some(pass)) = (sequential, there, self.source.enter()) else {
             return;
         };
-        self.cache.readers().begin_loading(next);
-        let (reader, is_deferring) = (self.clone(), ailurus_rt::is_deferring());
+        let (reader, ahead) = (self.clone(), ReadAhead { from: next, is_deferring: ailurus_rt::is_deferring() });
+        self.cache.readers().begin_loading(ahead);
         ailurus_rt::spawn(TaskClass::Fetch, async move {
             let read = pin!(reader.read_chunk(next, 0));
             // The next reader gets the same error and reports it.
-            let _ = if is_deferring { ailurus_rt::deferring(read).await } else { read.await };
-            reader.cache.readers().end_loading(next);
+            let _ = if ahead.is_deferring { ailurus_rt::deferring(read).await } else { read.await };
+            reader.cache.readers().end_loading(ahead);
             drop(pass);
         })
         .detach();

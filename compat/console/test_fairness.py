@@ -49,17 +49,22 @@ def test_a_large_record_of_another_broker_is_charged_once(cluster: Cluster, api:
 
 def test_waiting_searches_leave_room_for_other_requests(dev: Cluster) -> None:
     topic = dev.create_topic(unique("quiet"))
-    body = json.dumps({"start": "oldest", "wait_ms": 10_000})
+    # The producer connects now, so that this takes none of the time for which the searches wait.
+    dev.produce(topic, ["old"])
+    path, request = f"/topics/{topic}/records/search", {"start": "offset", "offset": 1, "wait_ms": 10_000}
     with contextlib.ExitStack() as stack:
         host = urllib.parse.urlsplit(dev.urls[0]).netloc
         tails = [stack.enter_context(contextlib.closing(http.client.HTTPConnection(host))) for _ in range(TAILS)]
         for tail in tails:
-            tail.request("POST", f"/api/v1/topics/{topic}/records/search", body, {"Content-Type": "application/json"})
+            tail.request("POST", f"/api/v1{path}", json.dumps(request), {"Content-Type": "application/json"})
+        # A later search waits and ends first. Otherwise the next request could overtake the searches.
+        assert dev.api().post(path, request | {"wait_ms": 400})["records"] == []
         dev.api().get(f"/topics/{topic}")
         assert not select.select([tail.sock for tail in tails], [], [], 0)[0], "a search has ended first"
         dev.produce(topic, ["new"])
         for tail in tails:
-            assert [record["value"]["text"] for record in json.load(tail.getresponse())["records"]] == ["new"]
+            page = dev.api().search_page(topic, request, json.load(tail.getresponse()))
+            assert [record["value"]["text"] for record in page["records"]] == ["new"]
 
 
 def test_a_password_that_no_listener_accepts_opens_only_the_metrics(start_cluster: Callable[..., Cluster]) -> None:

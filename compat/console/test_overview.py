@@ -25,11 +25,11 @@ def test_the_history_adds_the_traffic_of_all_brokers(api: Api, cluster: Cluster)
         history = api.get("/overview/history")
         assert sum(point["produce_requests"] for point in history["points"]) >= before + 3
         assert history["points"][-1]["log_bytes"] >= 9 * 100_000, "three partitions have three replicas each"
+        assert history["notes"] == [] and history["points"][-1]["brokers"] == 3
         return history
 
     history = eventually(with_traffic)
     points = history["points"]
-    assert history["notes"] == [] and points[-1]["brokers"] == 3
     assert all(point["timestamp_ms"] % history["interval_ms"] == 0 for point in points)
     assert sum(point["bytes_in_per_second"] for point in points[-3:]) >= 20_000
     for point in points:

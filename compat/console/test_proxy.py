@@ -65,6 +65,6 @@ def test_a_user_signs_in_and_creates_a_topic_below_a_prefix(dev: Cluster, open_c
         console.dialog.get_by_role("button", name="Create").click()
         expect(page.get_by_role("heading", level=1)).to_have_text(topic)
         assert page.url == f"{url}/console/#/topics/{topic}"
-        assert topic in dev.admin.list_topics(timeout=30).topics
+        eventually(lambda: topic in dev.admin.list_topics(timeout=30).topics)
         assert [each for each in requested if not each.startswith(f"{url}/")] == []
         page.close()

@@ -258,10 +258,10 @@ def test_editing_a_quota_keeps_the_limits_that_were_set_meanwhile(api: Api, cons
     client, dialog = unique("shared"), console.dialog
 
     def limits() -> dict[str, float]:
-        [stored] = [
-            each for each in api.get("/security/quotas", search=client)["quotas"] if each["entity"]["user"] is None
-        ]
-        return {key: value for key, value in stored["limits"].items() if value}
+        quotas = api.get("/security/quotas", search=client)["quotas"]
+        stored = [each["limits"] for each in quotas if each["entity"]["user"] is None]
+        assert len(stored) == 1, quotas
+        return {key: value for key, value in stored[0].items() if value}
 
     def store(**values: float) -> None:
         api.put("/security/quotas", {"entity": {"client_id": client}, "limits": values})
@@ -276,8 +276,8 @@ def test_editing_a_quota_keeps_the_limits_that_were_set_meanwhile(api: Api, cons
     dialog.get_by_label("Produce").fill("2")
     dialog.get_by_role("button", name="Save quotas").click()
     console.toast("Saved the quotas")
-    eventually(lambda: limits()["producer_byte_rate"] == 2 << 20)
-    assert limits() == {"producer_byte_rate": 2 << 20, "consumer_byte_rate": 3 << 20, "request_percentage": 50}
+    merged = {"producer_byte_rate": 2 << 20, "consumer_byte_rate": 3 << 20, "request_percentage": 50}
+    eventually(lambda: limits() == merged)
 
 
 def test_the_audit_log_is_filtered_and_paged(cluster: Cluster, api: Api, console: Console) -> None:

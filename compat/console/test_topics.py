@@ -36,13 +36,17 @@ def test_the_list_has_size_rate_and_lag(cluster: Cluster, api: Api) -> None:
     large, small = filled(cluster, prefix, 30), filled(cluster, prefix, 3)
     commit(cluster, unique("near"), large, 28)
     commit(cluster, unique("far"), large, 5)
-    for broker in range(3):
+
+    def is_listed(broker: int) -> bool:
         page = cluster.api("admin", broker).get("/topics", search=prefix, sort="size")
         assert [(t["name"], t["records"], t["groups"], t["lag"]) for t in page["topics"]] == [
             (small, 3, 0, None),
             (large, 30, 2, 25),
         ]
         assert 0 < page["topics"][0]["size_bytes"] < page["topics"][1]["size_bytes"] and page["notes"] == []
+        return True
+
+    eventually(lambda: all(map(is_listed, range(3))))
     page = api.get("/topics", search=prefix, sort="lag", descending=True, offset=1, limit=1)
     assert (page["total"], [t["name"] for t in page["topics"]]) == (2, [small])
     assert api.get("/topics", search="__consumer_offsets")["total"] == 0

@@ -1,6 +1,7 @@
 """A client of the console's HTTP API."""
 
 import base64
+import time
 from typing import Any, NamedTuple
 
 import requests
@@ -64,6 +65,21 @@ class Api:
 
     def delete(self, path: str, /, body: Any = None, **query: Any) -> Any:
         return _json(self.request("DELETE", path, body, **query))
+
+    def search_page(self, topic: str, request: dict[str, Any], first: Any = None) -> Any:
+        """Continues a search while its responses end with `budget`, as they can on a slow machine.
+
+        Returns the last response with the records of all. `first` is a response that has arrived already.
+        """
+        path, deadline = f"/topics/{topic}/records/search", time.monotonic() + TIMEOUT_SECONDS
+        page = first or self.post(path, request)
+        records = page["records"]
+        while page["outcome"] == "budget":
+            assert time.monotonic() < deadline, f"the search has not ended: {page['progress']}"
+            rest = {"limit": request["limit"] - len(records)} if "limit" in request else {}
+            page = self.post(path, request | rest | {"cursor": page["cursor"]})
+            records += page["records"]
+        return page | {"records": records}
 
 
 def _json(response: requests.Response) -> Any:

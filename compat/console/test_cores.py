@@ -1,16 +1,23 @@
 """The page Cores and its API."""
 
+import contextlib
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
 from harness import MARKUP, Api, Cluster, Console, eventually, unique
-from playwright.sync_api import Locator, expect
+from playwright.sync_api import Browser, Locator, expect
 
 #: Remembers that something has flown over the map.
 WATCH_FLIGHTS = """() => { new MutationObserver(() => { document.body.dataset.flown = "yes"; })
   .observe(document.querySelector(".cores-overlay"), { childList: true }); }"""
+#: Remembers the status at each flight of a replica, because the next move replaces the status.
+WATCH_REPLICAS = """() => { new MutationObserver((changes) => {
+  if (changes.some((it) => [...it.addedNodes].some((node) => node.matches(".cores-flight:not(.cores-spark)"))))
+    document.body.dataset.moves += document.querySelector(".cores-status").textContent;
+}).observe(document.querySelector(".cores-overlay"), { childList: true }); document.body.dataset.moves = ""; }"""
+DECOMMISSIONED_EXIT_CODE = 72
 
 
 def shards_of(cores: Any) -> list[Any]:
@@ -23,6 +30,28 @@ def replicas_of(cores: Any) -> list[Any]:
 
 def broker_box(console: Console, id: int) -> Locator:
     return console.page.get_by_role("region", name=f"Broker {id}")
+
+
+def under_load(cluster: Cluster, topic: str, condition: Callable[[], object]) -> None:
+    """Writes to partition 4 until the condition holds. The load of a single burst could fade unseen."""
+
+    def attempt() -> object:
+        cluster.produce(topic, [{"value": "x" * 100_000, "partition": 4}])
+        return condition()
+
+    eventually(attempt)
+
+
+def open_plan(console: Console, broker: int, action: str, step: str) -> None:
+    """Opens a plan until it has this step. A dialog keeps a plan that was made during an election."""
+
+    def attempt() -> bool:
+        console.page.keyboard.press("Escape")
+        broker_box(console, broker).get_by_role("button", name=action).click()
+        assert step in console.dialog.inner_text()
+        return True
+
+    eventually(attempt)
 
 
 @pytest.fixture(scope="module")
@@ -49,7 +78,7 @@ def test_the_map_shows_where_replicas_are_and_their_load(api: Api, cluster: Clus
     def busiest() -> Any:
         return max(replicas_of(api.get("/cores", search=topic)), key=lambda replica: replica["load_percent"])
 
-    eventually(lambda: busiest()["partition"] == 4)
+    under_load(cluster, topic, lambda: busiest()["partition"] == 4)
     explained = api.get(f"/cores/partitions/{topic}/4")
     assert explained["reason"] and explained["leader"] in explained["from"]
     assert max(replica["size_bytes"] for replica in explained["replicas"]) >= 2_000_000
@@ -129,8 +158,9 @@ def test_a_tile_is_explained_with_the_keyboard(console: Console, cluster: Cluste
     page.keyboard.press("Escape")
     expect(explanation).to_be_hidden()
     expect(tiles.nth(1)).to_be_focused()
-    cluster.produce(topic, [{"value": "x" * 500_000, "partition": 4}] * 2)
-    page.locator(".cores-busiest").get_by_role("link", name=f"{topic}:4").click()
+    busy = page.locator(".cores-busiest").get_by_role("link", name=f"{topic}:4")
+    under_load(cluster, topic, busy.is_visible)
+    busy.click()
     expect(explanation.get_by_role("heading")).to_have_text(f"{topic}:4")
 
     page.get_by_label("Filter by topic").fill(MARKUP)
@@ -158,6 +188,52 @@ def test_a_tile_keeps_the_focus_when_it_changes_the_shard(console: Console) -> N
     assert console.page.evaluate(script) == ["a:0, leader, idle", "b:0, leader, idle"]
 
 
+@pytest.fixture(scope="module")
+def joined(browser: Browser) -> Iterator[tuple[Cluster, Console]]:
+    """A broker with four partitions, and a second one that has joined while the page was open."""
+    with contextlib.closing(Cluster("joined", 1, {"default.replication.factor": "1"}, secured=False)) as own:
+        own.launch()
+        own.create_topic("orders", 4)
+        console = Console(browser, own.urls[0], token=None, width=1280, dark=False)
+        with console.context:
+            console.goto("#/cores")
+            expect(console.page.locator(".cores-tile")).to_have_count(4)
+            console.page.emulate_media(reduced_motion="no-preference")
+            console.page.evaluate(WATCH_REPLICAS)
+            own.add_broker()
+            for id in (1, 2):
+                expect(broker_box(console, id).locator(".cores-tile")).to_have_count(2)
+            yield own, console
+        assert not console.problems
+
+
+@pytest.fixture(scope="module")
+def leaving(joined: tuple[Cluster, Console]) -> Iterator[tuple[Cluster, Console]]:
+    """The same cluster, after the page has shown the plan for broker 2 and has decommissioned it."""
+    own, console = joined
+    open_plan(console, 2, "Decommission", "Broker 2 gives up its leaderships and 2 replicas.")
+    expect(console.dialog.get_by_role("row")).to_contain_text(["2 → 4", "2 → 0"])
+    expect(console.dialog.locator(".notice")).to_have_count(0)
+    assert [broker["mode"] for broker in own.api().get("/cores")["brokers"]] == [None, None]
+    console.dialog.get_by_label("Type broker 2 to confirm").fill("broker 2")
+    console.dialog.get_by_role("button", name="Decommission broker 2").click()
+    yield own, console
+    assert own.wait_ended(1) == DECOMMISSIONED_EXIT_CODE
+
+
+def test_replicas_move_to_a_broker_that_joins(joined: tuple[Cluster, Console]) -> None:
+    _, console = joined
+    expect(console.page.locator("body")).to_have_attribute("data-moves", re.compile("replicas? moved to broker 2"))
+    expect(console.page.locator(".cores-side")).to_contain_text("Broker 1 has more than its share of the replicas.")
+    console.screenshot("cores-joined")
+
+
+def test_replicas_leave_a_decommissioned_broker(leaving: tuple[Cluster, Console]) -> None:
+    _, console = leaving
+    expect(console.page.locator("body")).to_have_attribute("data-moves", re.compile("replicas? moved to broker 1"))
+    expect(console.page.locator(".cores-side")).to_contain_text("Broker 2 is being decommissioned.")
+
+
 def test_partitions_move_with_their_reasons(
     start_cluster: Callable[..., Cluster], open_console: Callable[..., Console]
 ) -> None:
@@ -170,20 +246,24 @@ def test_partitions_move_with_their_reasons(
     page.emulate_media(reduced_motion="no-preference")
     page.evaluate(WATCH_FLIGHTS)
     expect(third).to_contain_text("rack <b>rack")
-    expect(leaders).to_have_count(2)
 
-    third.get_by_role("button", name="Drain").click()
-    expect(console.dialog).to_contain_text("Broker 3 hands 2 leaderships to other brokers.")
-    console.check()
-    console.dialog.get_by_role("button", name="Drain broker 3").click()
-    expect(leaders).to_have_count(0)
-    expect(page.locator(".cores-status")).to_contain_text("moved from broker 3, which is drained")
+    def drain() -> bool:
+        """Can be repeated, because an unrelated election at the same time changes the status."""
+        own.api().post("/cores/brokers/3/change", {"action": "resume"})
+        expect(leaders).to_have_count(2)
+        open_plan(console, 3, "Drain", "Broker 3 hands 2 leaderships to other brokers.")
+        console.check()
+        console.dialog.get_by_role("button", name="Drain broker 3").click()
+        expect(leaders).to_have_count(0)
+        assert "moved from broker 3, which is drained" in page.locator(".cores-status").inner_text()
+        return True
+
+    eventually(drain)
     expect(page.locator("body")).to_have_attribute("data-flown", "yes")
     expect(moves).to_contain_text("The preferred leader, broker 3, is drained.")
     page.emulate_media(reduced_motion="reduce")
 
-    third.get_by_role("button", name="Resume").click()
-    expect(console.dialog).to_contain_text("Broker 3 takes back 2 leaderships.")
+    open_plan(console, 3, "Resume", "Broker 3 takes back 2 leaderships.")
     console.dialog.get_by_role("button", name="Resume broker 3").click()
     third.get_by_role("button", name="Shards").click()
     console.dialog.get_by_label("Active shards").select_option("1")
@@ -217,6 +297,13 @@ def test_partitions_move_with_their_reasons(
     own.kill(1)
     eventually(lambda: own.api().get("/overview")["controller"] is None)
     assert len(replicas_of(own.api().get("/cores"))) == 18
-    # Requests go to the last known controller for a little longer than health names it.
+    # The list of moves and the explanation need the controller, and say that it is missing.
     eventually(lambda: "no controller" in " ".join(own.api().get("/cores/moves")["notes"]))
     assert "no controller" in own.api().refused("GET", "/cores/partitions/orders/0").message
+
+
+def test_a_decommissioned_broker_leaves_the_map(leaving: tuple[Cluster, Console]) -> None:
+    """The broker takes several seconds to end. This test is the last, so that another one runs meanwhile."""
+    _, console = leaving
+    expect(broker_box(console, 2)).to_have_count(0)
+    expect(broker_box(console, 1).get_by_role("button", name=re.compile(", leader"))).to_have_count(4)

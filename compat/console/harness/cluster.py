@@ -22,6 +22,8 @@ from .values import eventually
 #: The time that a request of a Kafka client may take.
 SECONDS = 30
 MECHANISM = "SCRAM-SHA-256"
+#: The largest page of a list in the API.
+PAGE_MAX = 500
 SMALL = {
     "offsets.topic.num.partitions": "4",
     "transaction.state.log.num.partitions": "4",
@@ -53,6 +55,7 @@ class Cluster:
         program = pathlib.Path(os.environ["CONSOLE_BIN"])
         cluster = clusters.of_ailurus(program, wish, ["127.0.0.1"] * size, 2, sys.stdout)
         self.members = [member for member in cluster.members.values() if isinstance(member, brokers.Ailurus)]
+        self._cluster, self._name = cluster, wish.name
         self.secured, self.bootstrap = secured, cluster.bootstrap
         self.urls = [f"http://127.0.0.1:{member.admin_port}" for member in self.members]
         self._apis: dict[tuple[str, int], Api] = {}
@@ -84,9 +87,26 @@ class Cluster:
         self._apis = {key: api for key, api in self._apis.items() if key[1] != index}
 
     def start(self, index: int) -> None:
-        """Starts a killed broker again."""
+        """Starts a broker that does not run."""
         self.members[index].start()
         self._wait_ready(index)
+
+    def add_broker(self) -> None:
+        """Starts a further broker, and waits until it has joined."""
+        assert not self.secured, "the new broker would inherit the listener of the last one"
+        member = self._cluster.members[clusters.add_ailurus(self._cluster, self._name, sys.stdout)]
+        assert isinstance(member, brokers.Ailurus)
+        self.members.append(member)
+        self.urls.append(f"http://127.0.0.1:{member.admin_port}")
+        self.start(len(self.members) - 1)
+
+    def wait_ended(self, index: int) -> int:
+        """Waits until a broker ends by itself, and returns its exit code."""
+        child = self.members[index].child
+        assert child is not None, "the broker does not run"
+        code: int = child.wait(SECONDS)
+        self.members[index].child = None
+        return code
 
     def api(self, user: str = "admin", broker: int = 0) -> Api:
         """Returns a client with a session of the user. Without security, it is anonymous."""
@@ -112,14 +132,16 @@ class Cluster:
         return admin.AdminClient(self.client_config())
 
     def create_topic(self, name: str, partitions: int = 1, config: dict[str, str] | None = None) -> str:
-        """Creates a topic, and waits until its partitions have leaders."""
+        """Creates a topic, and waits until each running broker knows the leaders of its partitions."""
         _wait(self.admin.create_topics([admin.NewTopic(name, partitions, config=config or {})]))
 
-        def is_led() -> bool:
-            known = self.admin.list_topics(timeout=SECONDS).topics.get(name)
-            return known is not None and sum(each.leader >= 0 for each in known.partitions.values()) == partitions
+        def is_led(api: Api) -> bool:
+            pages = [api.get(f"/topics/{name}", offset=at, limit=PAGE_MAX) for at in range(0, partitions, PAGE_MAX)]
+            return sum(each["leader"] is not None for page in pages for each in page["partitions"]) == partitions
 
-        eventually(is_led)
+        # librdkafka cannot ask a particular broker for metadata.
+        apis = [self.api(broker=index) for index, member in enumerate(self.members) if member.child is not None]
+        eventually(lambda: all(map(is_led, apis)))
         return name
 
     def produce(self, topic: str, records: Iterable[str | bytes | dict[str, Any] | None]) -> None:

@@ -13,7 +13,7 @@ import { fly, isAnimated, line, slide } from "./motion.js";
 
 /** Maximum number of moves that are drawn as lines. */
 const LINES_MAX = 60;
-/** The largest numbers of tiles on one shard at which tiles are large, and medium. */
+/** Tiles are large if no shard has more than `LARGE_MAX` of them, and medium up to `MEDIUM_MAX`. */
 const [LARGE_MAX, MEDIUM_MAX] = [24, 60];
 
 /** The brokers with their shards and tiles, and the overlay on top of them. */

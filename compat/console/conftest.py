@@ -5,17 +5,24 @@ import shutil
 from collections.abc import Callable, Iterator
 
 import pytest
-from harness import Api, Cluster, Console, unique
+from harness import TOKENS, Api, Cluster, Console, unique
 from harness.browser import TIMEOUT_MS
 from playwright.sync_api import Browser, expect, sync_playwright
 
 expect.set_options(timeout=TIMEOUT_MS)
 
+WITH_TOKENS = {
+    "sasl.enabled.mechanisms": "SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
+    "sasl.oauthbearer.jwks.endpoint.url": (TOKENS / "jwks.json").as_uri(),
+    "sasl.oauthbearer.expected.audience": "kafka",
+    "sasl.oauthbearer.expected.issuer": "idp",
+}
+
 
 @pytest.fixture(scope="session")
 def cluster() -> Iterator[Cluster]:
-    """Three brokers with SCRAM, ACLs and the audit log, and the users `admin` and `nobody`."""
-    with contextlib.closing(Cluster("shared", 3, {}, secured=True)) as shared:
+    """Three brokers with SCRAM, bearer tokens, ACLs and the audit log, and the users `admin` and `nobody`."""
+    with contextlib.closing(Cluster("shared", 3, WITH_TOKENS, secured=True)) as shared:
         shared.launch()
         shared.add_user("nobody")
         yield shared

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable
 
 import pytest
-from harness import Api, Cluster, Console, Refusal, unique
+from harness import TOKENS, Api, Cluster, Console, Refusal, unique
 from playwright.sync_api import Locator, expect
 
 AREAS = ["Overview", "Cores", "Topics", "Groups", "Transactions", "Security"]
@@ -61,6 +61,25 @@ def test_a_name_beyond_ascii_signs_in_and_stays_text(cluster: Cluster, open_cons
     console.goto("#/topics")
     sign_in(console, user, cluster.password(user))
     expect(console.page.locator(".account-name")).to_have_text(user)
+
+
+def test_a_token_signs_in_with_the_rights_of_its_subject(cluster: Cluster, open_console: Open) -> None:
+    token, allowed = (TOKENS / "rs256.jwt").read_text().strip(), unique("allowed")
+    cluster.allow("alice", "topic", allowed, "describe")
+    for topic in (allowed, unique("hidden")):
+        cluster.create_topic(topic)
+    console = open_console(cluster, user=None)
+    page = console.page
+    console.goto("#/topics")
+    page.get_by_role("radio", name="Token").check()
+    # A pasted token often has spaces around it.
+    page.get_by_label("Access token").fill(f" {token} ")
+    page.keyboard.press("Enter")
+    expect(page.locator(".account-name")).to_have_text("alice")
+    stored = page.evaluate("({ ...localStorage, ...sessionStorage })")
+    assert list(stored) == ["ailurus.session"] and token not in stored["ailurus.session"]
+    expect(console.row(allowed)).to_be_visible()
+    expect(console.row("hidden")).to_have_count(0)
 
 
 @pytest.mark.parametrize(("token", "problem"), [("not a token", "no spaces"), ("abc.def.ghi", "token is wrong")])

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 import requests
-from harness import Api, Cluster, Console, Refusal, eventually, unique
+from harness import TOKENS, Api, Cluster, Console, Refusal, eventually, unique
 
 BODY_BYTES_MAX = 2 << 20
 Start = Callable[..., Cluster]
@@ -196,3 +196,9 @@ def test_an_oversized_body_is_refused(dev: Cluster, is_chunked: bool) -> None:
         response = connection.getresponse()
         assert (response.status, "error" in json.load(response)) == (413, True)
     assert dev.api().get("/session")
+
+
+def test_a_token_is_refused_where_no_listener_accepts_tokens(dev: Cluster) -> None:
+    api = Api(dev.urls[0])
+    api.http.headers["Authorization"] = f"Bearer {(TOKENS / 'rs256.jwt').read_text().strip()}"
+    assert api.refused("POST", "/session").status == 401

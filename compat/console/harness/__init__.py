@@ -3,6 +3,6 @@
 from .api import Api, Refusal
 from .browser import Console
 from .cluster import Cluster
-from .values import MARKUP, eventually, unique
+from .values import MARKUP, TOKENS, eventually, unique
 
-__all__ = ["MARKUP", "Api", "Cluster", "Console", "Refusal", "eventually", "unique"]
+__all__ = ["MARKUP", "TOKENS", "Api", "Cluster", "Console", "Refusal", "eventually", "unique"]

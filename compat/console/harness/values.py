@@ -5,10 +5,14 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
+from driver import tools
+
 T = TypeVar("T")
 
 #: A name that must appear on a page exactly as it is.
 MARKUP = "<img src=x onerror=alert(1)><b>\"ä'&amp;</b>/?#%"
+#: The folder with a bearer token for `alice` that is valid until 2096, and the keys of its issuer.
+TOKENS = tools.ROOT / "crates" / "security" / "testdata"
 
 _NUMBERS = itertools.count(1)
 

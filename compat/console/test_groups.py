@@ -215,3 +215,28 @@ def test_the_page_shows_members(cluster: Cluster, console: Console, topic: str) 
         page.get_by_role("button", name="Reset offsets").click()
         expect(console.dialog).to_contain_text("Stop all consumers")
         console.check()
+
+
+def test_the_page_shows_and_resets_a_share_group(cluster: Cluster, console: Console, api: Api, topic: str) -> None:
+    group, page = unique("queue"), console.page
+    lag = page.locator(".figure-value").first
+    with member(cluster, topic, group, "share"):
+        console.goto(f"#/groups?q={group}")
+        expect(console.row(group)).to_contain_text("share")
+        page.get_by_role("link", name=group).click()
+        expect(page.get_by_text("share group", exact=True)).to_be_visible()
+        # A new share group begins at the end of its partitions.
+        expect(lag).to_have_text("0")
+        expect(console.row(topic)).to_contain_text(["reader", "reader"])
+        console.check()
+        console.screenshot("groups-share")
+        console.goto(f"#/groups?id={group}&tab=members")
+        expect(console.row("reader")).to_contain_text(f"{topic} 0–1")
+    eventually(lambda: api.get("/groups/details", id=group)["members"] == [])
+    page.get_by_role("button", name="Reset offsets").click()
+    expect(console.dialog).to_contain_text("The group will read 20 records again.")
+    console.dialog.get_by_role("button", name="Reset").click()
+    expect(lag).to_have_text("20")
+    assert offsets_of(api, group) == [0, 0]
+    page.get_by_role("button", name="Delete", exact=True).click()
+    expect(console.dialog).to_contain_text("share.auto.offset.reset")

@@ -99,14 +99,15 @@ function newOffsetCell({ offset, new_offset: goal, new_lag: lag, limited }) {
  * @param {View} view
  * @param {Group} group
  */
-export async function deleteGroup(view, { id, partition_count: count, members }) {
+export async function deleteGroup(view, { id, type, partition_count: count, members }) {
+  const setting = type === "share" ? "the group's share.auto.offset.reset" : "their auto.offset.reset";
   const partitions = format.plural(count, "partition");
   const isDone = await confirm({
     title: "Delete this group?",
     text: [
       h("p", null, "This deletes ", h("strong", { class: "break" }, shownId(id)),
         ` with its offsets in ${partitions}. `,
-        "Consumers that join it again begin where their auto.offset.reset says."),
+        `Consumers that join it again begin where ${setting} says.`),
       members.length > 0 && notice("warn", "The group has members. Stop all consumers first."),
     ],
     action: "Delete group",

@@ -18,6 +18,8 @@ from playwright.sync_api import expect
 
 EPOCH_MS = (int(time.time()) - 3600) * 1000
 ORDERS = 600
+#: The number of rows that a live tail keeps.
+TAIL_ROWS = 200
 BIG_NUMBER = "9007199254740993123"
 LARGE = "é" * 30_000 + "the end"
 ODD: list[dict[str, Any]] = [
@@ -121,8 +123,8 @@ def test_pages_merge_the_partitions(api: Api, orders: str, request_: dict[str, A
 
 def test_a_cursor_continues_on_another_broker(cluster: Cluster, orders: str) -> None:
     request = {"start": "offset", "offset": 5, "partitions": [1], "limit": 3}
-    first = cluster.api().post(path(orders, "/search"), request)
-    second = cluster.api(broker=1).post(path(orders, "/search"), request | {"cursor": first["cursor"]})
+    first = cluster.api().search_page(orders, request)
+    second = cluster.api(broker=1).search_page(orders, request | {"cursor": first["cursor"]})
     places = [(record["partition"], record["offset"]) for record in first["records"] + second["records"]]
     assert places == [(1, offset) for offset in range(5, 11)]
     assert second["progress"]["offsets_total"] - second["progress"]["offsets_left"] == 6
@@ -203,7 +205,7 @@ def test_transactions_are_hidden_unless_committed(cluster: Cluster, api: Api) ->
 def test_a_search_passes_over_deleted_records(cluster: Cluster, api: Api) -> None:
     topic = cluster.create_topic(unique("trimmed"))
     cluster.produce(topic, "abcdef")
-    cursors = {start: next(pages(api, topic, start=start, limit=1))["cursor"] for start in ("oldest", "newest")}
+    cursors = {start: api.search_page(topic, {"start": start, "limit": 1})["cursor"] for start in ("oldest", "newest")}
     for future in cluster.admin.delete_records([kafka.TopicPartition(topic, 0, 4)]).values():
         future.result(30)
     assert values(search(api, topic, start="oldest", cursor=cursors["oldest"])) == [b"e", b"f"]
@@ -288,7 +290,7 @@ def test_a_search_continues_without_a_dead_broker(
     topic = cluster.create_topic("spread", 6)
     cluster.produce(topic, [{"value": str(partition), "partition": partition} for partition in range(6)])
     cluster.kill(2)
-    page = cluster.api().post(path(topic, "/search"), {})
+    page = cluster.api().search_page(topic, {})
     assert page["outcome"] == "unavailable" and 0 < len(page["records"]) < 6
     assert "cannot be read at present" in page["notes"][0]
     console = open_console(cluster)
@@ -341,6 +343,39 @@ def test_page_stops_and_continues_a_search(console: Console, orders: str) -> Non
     page.get_by_role("button", name="Continue").click()
     expect(page.locator("tbody tr").last).to_contain_text('"order": 500,')
     expect(page.locator("tbody tr")).to_have_count(100)
+
+
+def test_page_shows_the_progress_of_a_search(cluster: Cluster, console: Console, api: Api) -> None:
+    page, held, topic = console.page, list[Any](), cluster.create_topic(unique("searched"))
+    status, meter = page.locator(".records-bar").get_by_role("status"), page.get_by_role("meter", name="Progress")
+    cluster.produce(topic, ["match"] * 8)
+
+    def answer(limit: int) -> int:
+        """Answers the page's request with only `limit` matches, and returns the number of records read."""
+        # Playwright delivers requests only during a call to the page.
+        eventually(lambda: status.is_visible() and held)
+        route = held.pop()
+        response = api.search_page(topic, route.request.post_data_json | {"limit": limit})
+        route.fulfill(json=response)
+        return response["progress"]["scanned_records"]
+
+    console.goto(f"#/topics/{topic}/records?start=oldest")
+    expect(status).to_have_text("8 records")
+    page.route("**/records/search", lambda route: held.append(route))
+    page.get_by_label("Filter").fill('"match"')
+    page.keyboard.press("Enter")
+    expect(status).to_have_text("Searching…")
+    read = 0
+    for found, percent in [(2, 25), (4, 50)]:
+        read += answer(2)
+        expect(meter).to_have_attribute("aria-valuenow", str(percent))
+        expect(status).to_contain_text(re.compile(f"^{found} matching records.*{percent} % searched, {read} record"))
+    expect(meter).to_be_visible()
+    console.check()
+    read += answer(50)
+    expect(status).to_contain_text(re.compile(f"^8 matching records.*Searched to the end, {read} records read"))
+    expect(meter).to_have_count(0)
+    expect(page.get_by_role("button", name="Stop")).to_be_hidden()
 
 
 def test_page_shows_a_record(console: Console, odd: str) -> None:
@@ -403,9 +438,7 @@ def test_page_produces_tails_and_replays(cluster: Cluster, console: Console) -> 
 def test_a_tail_keeps_its_note_on_skipped_records(cluster: Cluster, console: Console) -> None:
     page, topic = console.page, cluster.create_topic(unique("gapped"))
     note, shown = page.get_by_text("Offsets 0 to 0 of partition 0 were skipped"), page.locator("td.records-value")
-    console.goto(f"#/topics/{topic}/records")
-    page.get_by_label("Show").select_option("live")
-    expect(page.get_by_text("Live", exact=True)).to_be_visible()
+    open_tail(console, topic)
     produce_unreadable(cluster, topic)
     cluster.produce(topic, ["first"])
     expect(shown).to_have_text(["first"])
@@ -414,6 +447,11 @@ def test_a_tail_keeps_its_note_on_skipped_records(cluster: Cluster, console: Con
     page.get_by_role("button", name="Resume").click()
     expect(shown).to_have_text(["second", "first"])
     expect(note).to_be_visible()
+    # Once the list is full, the skipped record may be older than all rows.
+    for count, title in [(1, "The export is incomplete"), (TAIL_ROWS, "The export may be incomplete")]:
+        export_tail(cluster, console, topic, count)
+        expect(console.dialog).to_contain_text(re.compile(f"{title}.*Offsets 0 to 0 of partition 0 were skipped"))
+        page.keyboard.press("Escape")
     page.get_by_label("Filter").press("Enter")
     expect(note).to_have_count(0)
 
@@ -453,6 +491,44 @@ def test_an_export_says_what_it_lacks(cluster: Cluster, console: Console) -> Non
         assert console.page.locator(".toast").count() == 0
         console.screenshot("records-export-incomplete")
         console.page.keyboard.press("Escape")
+
+
+def open_tail(console: Console, topic: str) -> None:
+    console.goto(f"#/topics/{topic}/records")
+    console.page.get_by_label("Show").select_option("live")
+    expect(console.page.get_by_text("Live", exact=True)).to_be_visible()
+
+
+def export_tail(cluster: Cluster, console: Console, topic: str, count: int) -> list[str]:
+    """Produces records, waits until the tail shows them, and returns the values in its export."""
+    written = [unique("late") for _ in range(count)]
+    cluster.produce(topic, written)
+    expect(console.page.locator("td.records-value").first).to_have_text(written[-1])
+    return [json.loads(line)["value"] for line in export(console, "these", "jsonl").splitlines()]
+
+
+def test_an_export_of_a_tail_is_complete_once_a_jump_has_left_the_list(cluster: Cluster, console: Console) -> None:
+    page, topic = console.page, cluster.create_topic(unique("flooded"))
+    note = page.locator(".records-notes").get_by_text("Records arrived too fast")
+    open_tail(console, topic)
+
+    def flood(route: Any) -> None:
+        """Lets the tail fall further behind with each request, until it drops its cursor."""
+        if not note.is_visible():
+            cluster.produce(topic, ["flood"] * 2500)
+        route.continue_()
+
+    with page.expect_response(lambda it: it.url.endswith("/search") and "cursor" not in it.request.post_data_json):
+        page.route("**/records/search", flood)
+        cluster.produce(topic, ["flood"])
+    page.unroute_all(behavior="wait")
+    assert export_tail(cluster, console, topic, TAIL_ROWS - 1).count("flood") == 1
+    expect(console.dialog).to_contain_text(re.compile("The export is incomplete.*Records arrived too fast"))
+    page.keyboard.press("Escape")
+    assert "flood" not in export_tail(cluster, console, topic, 1)
+    console.toast(f"Exported {TAIL_ROWS} records.")
+    expect(console.dialog).to_have_count(0)
+    expect(note).to_be_visible()
 
 
 def test_page_without_rights(cluster: Cluster, open_console: Callable[..., Console], odd: str) -> None:

@@ -14,11 +14,12 @@ const LIMITS = `at most ${format.count(EXPORT_RECORDS_MAX)} records or ${format.
 
 /**
  * @param {Topic} topic
- * @param {{records: TopicRecord[], kind: "selected" | "listed", gaps: string[]}} shown Records of the page.
- *   `gaps` are the notes on records that are missing among them.
+ * @param {{records: TopicRecord[], kind: "selected" | "listed", gaps: string[], gapsMayBeOlder?: boolean}} shown
+ *   Records of the page. `gaps` are the notes on records that are missing among them. With
+ *   `gapsMayBeOlder`, the missing records may instead precede them all.
  * @param {Search | null} search The search, if all its matches can be exported.
  */
-export async function exportDialog(topic, { records, kind: adjective, gaps }, search) {
+export async function exportDialog(topic, { records, kind: adjective, gaps, gapsMayBeOlder }, search) {
   const scope = select([
     { value: "these", label: `The ${format.plural(records.length, `${adjective} record`)}` },
     ...(search ? [{ value: "all", label: "All matches of the search" }] : []),
@@ -27,7 +28,7 @@ export async function exportDialog(topic, { records, kind: adjective, gaps }, se
   const status = h("p", { class: "muted small", role: "status" });
   const closed = new AbortController();
   const signal = AbortSignal.any([closed.signal, topic.view.signal]);
-  const saved = { count: "", gaps };
+  const saved = { count: "", gaps, isCertain: true };
 
   async function save() {
     const { head, line, type } = FORMATS[kind.value];
@@ -53,6 +54,7 @@ export async function exportDialog(topic, { records, kind: adjective, gaps }, se
     const cut = isCut ? [`An export has ${LIMITS}. Use ailurus consume for more.`] : [];
     saved.count = format.plural(lines.length, "record");
     saved.gaps = [...(isAll ? notes.list() : gaps), ...cut];
+    saved.isCertain = isCut || !gapsMayBeOlder;
   }
 
   const isSaved = await formDialog(
@@ -66,13 +68,14 @@ export async function exportDialog(topic, { records, kind: adjective, gaps }, se
 
 /**
  * A toast would disappear unread after a long export, so an incomplete file gets a dialog.
- * @param {{count: string, gaps: string[]}} saved
+ * @param {{count: string, gaps: string[], isCertain: boolean}} saved
  */
-function reportExport({ count, gaps }) {
+function reportExport({ count, gaps, isCertain }) {
   if (gaps.length === 0) return toast(`Exported ${count}.`);
-  dialog({ title: "The export is incomplete" },
-    h("p", null, `The file has ${count}. Some records are missing:`),
-    gaps.map((gap) => notice("warn", gap)));
+  const [title, lack] = isCertain
+    ? ["The export is incomplete", "Some records are missing:"]
+    : ["The export may be incomplete", "The tail has left out records, which may be older than those in the file:"];
+  dialog({ title }, h("p", null, `The file has ${count}. ${lack}`), gaps.map((gap) => notice("warn", gap)));
 }
 
 /**

@@ -106,8 +106,11 @@ class Results {
     const session = this.#session;
     const search = session && !session.isLive ? session.search : null;
     if (selected.length > 0) return exportDialog(this.topic, { records: selected, kind: "selected", gaps: [] }, search);
-    const gaps = [...(session?.notes.list() ?? []), ...(session?.hasSkipped ? [TOO_FAST] : [])];
-    return exportDialog(this.topic, { records: this.#list.records(), kind: "listed", gaps }, search);
+    const records = this.#list.records();
+    const gaps = [...(session?.notes.list() ?? []), ...(session?.hasSkippedAmongRows ? [TOO_FAST] : [])];
+    // A full tail drops its oldest rows but keeps its notes, which have no position among the rows.
+    const gapsMayBeOlder = session?.isLive && records.length === TAIL_RECORDS_MAX && !session.hasSkippedAmongRows;
+    return exportDialog(this.topic, { records, kind: "listed", gaps, gapsMayBeOlder }, search);
   }
 
   #showActions() {

@@ -28,6 +28,8 @@ export class SearchSession {
   isStopped = false;
   /** Whether a tail has left out records, because they arrived faster than it shows them. */
   hasSkipped = false;
+  /** Records that a tail has received since it last jumped to the end. */
+  #recordsSinceSkip = 0;
   /** @type {AbortController | null} */
   #running = null;
 
@@ -46,6 +48,11 @@ export class SearchSession {
 
   get isRunning() {
     return this.#running !== null;
+  }
+
+  /** Whether a tail still keeps rows from before its latest jump to the end. */
+  get hasSkippedAmongRows() {
+    return this.hasSkipped && this.#recordsSinceSkip < TAIL_RECORDS_MAX;
   }
 
   /** Continues at the cursor, until a page of records is found or the search is stopped. */
@@ -93,6 +100,7 @@ export class SearchSession {
         cursor = isFallingBehind ? undefined : page.cursor;
         this.hasSkipped ||= isFallingBehind;
         this.#accept(page, signal);
+        this.#recordsSinceSkip = isFallingBehind ? 0 : this.#recordsSinceSkip + page.records.length;
         if (page.outcome === "budget") continue;
       } catch (error) {
         const status = /** @type {{status?: number}} */ (error).status;

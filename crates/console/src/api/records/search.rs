@@ -54,7 +54,8 @@ pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery)
             SearchOutcome::Limit | SearchOutcome::Budget => Duration::ZERO,
         };
         if !search.records.is_empty() || rt::now() + POLL_INTERVAL > began + patience {
-            return Ok(search.finish(outcome));
+            let held_back = search.notes_on_transactions().await;
+            return Ok(search.finish(outcome, held_back));
         }
         rt::sleep(POLL_INTERVAL).await;
         search.retry_failed().await?;
@@ -72,6 +73,9 @@ struct TopicSearch<'a> {
     records: Vec<ShownRecord>,
     records_weight: usize,
     scanned: ScanCounts,
+    /// The first end that this request has known, for each partition whose end it has asked for.
+    first_ends: BTreeMap<i32, i64>,
+    /// The notes on records that were skipped or deleted.
     notes: BTreeSet<String>,
 }
 
@@ -94,8 +98,8 @@ impl<'a> TopicSearch<'a> {
         };
         let positions = std::mem::take(&mut cursor.positions).into_iter().filter(is_wanted);
         let scans = positions.map(|at| (at.partition, PartitionScan::new(at, cursor.is_backwards))).collect();
-        let (failed, records, scanned, notes) = Default::default();
-        Ok(TopicSearch { source, query, cursor, scans, failed, records, records_weight: 0, scanned, notes })
+        let (failed, records, scanned, first_ends, notes) = Default::default();
+        Ok(TopicSearch { source, query, cursor, scans, failed, records, records_weight: 0, scanned, first_ends, notes })
     }
 
     /// Finds the offsets of partitions that have none yet, and the new ends if the search follows.
@@ -109,6 +113,7 @@ impl<'a> TopicSearch<'a> {
         partitions.retain(|partition| follows || !self.scans.contains_key(partition));
         let mut ends = self.offsets(&partitions, LATEST).await?;
         ends.retain(|partition, end| {
+            self.first_ends.entry(*partition).or_insert(self.scans.get(partition).map_or(*end, PartitionScan::end));
             let added = self.scans.get_mut(partition).map(|scan| scan.extend_to(*end));
             self.cursor.offsets_total = self.cursor.offsets_total.saturating_add(added.unwrap_or(0));
             added.is_none()
@@ -128,24 +133,27 @@ impl<'a> TopicSearch<'a> {
             self.cursor.offsets_total = self.cursor.offsets_total.saturating_add(offsets_left(&position));
             self.scans.insert(partition, PartitionScan::new(position, self.cursor.is_backwards));
         }
-        self.note_open_transactions(&new, &ends).await;
         Ok(())
     }
 
-    async fn note_open_transactions(&mut self, partitions: &[i32], ends: &BTreeMap<i32, i64>) {
+    /// Returns notes on the partitions whose end an open transaction has held in place.
+    async fn notes_on_transactions(&self) -> Vec<String> {
         if self.query.isolation != Isolation::ReadCommitted {
-            return;
+            return Vec::new();
         }
-        let all = self.source.uncommitted().offsets(partitions, LATEST).await;
+        let ends = &self.first_ends;
+        let readable: Vec<i32> =
+            ends.keys().copied().filter(|partition| !self.failed.contains_key(partition)).collect();
+        let all = self.source.uncommitted().offsets(&readable, LATEST).await;
         let is_behind = |partition: &i32, end: i64| ends.get(partition).is_some_and(|stable| *stable < end);
         let behind = all.iter().filter(|(partition, end)| end.as_ref().is_ok_and(|end| is_behind(partition, *end)));
         // Records may have arrived between the two questions. Only an end that stays is held back.
         let behind: Vec<i32> = behind.map(|(partition, _)| *partition).collect();
-        for (partition, stable) in self.source.offsets(&behind, LATEST).await {
-            if let Some(offset) = stable.ok().filter(|stable| ends.get(&partition) == Some(stable)) {
-                self.note(format!("An open transaction hides partition {partition} from offset {offset} on."));
-            }
-        }
+        let held = self.source.offsets(&behind, LATEST).await.into_iter().filter_map(|(partition, stable)| {
+            let offset = stable.ok().filter(|stable| ends.get(&partition) == Some(stable))?;
+            Some(format!("An open transaction hides partition {partition} from offset {offset} on."))
+        });
+        held.take(NOTES_MAX).collect()
     }
 
     /// Returns the offsets of the partitions whose leaders answer.
@@ -300,7 +308,7 @@ impl<'a> TopicSearch<'a> {
         }
     }
 
-    fn finish(self, outcome: SearchOutcome) -> RecordSearchPage {
+    fn finish(self, outcome: SearchOutcome, held_back: Vec<String>) -> RecordSearchPage {
         let positions: Vec<ScanPosition> = self.scans.into_values().map(PartitionScan::into_position).collect();
         let progress = SearchProgress {
             scanned_records: self.scanned.records,
@@ -313,6 +321,7 @@ impl<'a> TopicSearch<'a> {
         if self.failed.len() > NOTES_MAX {
             notes.push(format!("In all, {} partitions cannot be read.", self.failed.len()));
         }
+        notes.extend(held_back);
         notes.extend(self.notes);
         let cursor = SearchCursor { positions, ..self.cursor }.encode();
         RecordSearchPage { records: self.records, outcome, cursor, progress, notes }

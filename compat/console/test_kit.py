@@ -180,6 +180,20 @@ def test_the_scale_and_the_legend_of_a_chart_fit_its_values(blank: Console) -> N
     assert run(blank, body, [[values, name] for values, name, _ in cases]) == [expected for _, _, expected in cases]
 
 
+def test_the_lag_of_other_topics_is_never_a_partial_sum(blank: Console) -> None:
+    body = """
+      const draw = (await import("/console/pages/groups/chart.js")).lagChart();
+      return given.map((lags, index) => {
+        const topics = lags.map((lag, number) => ({ topic: `t${number}`, lag }));
+        const chart = draw({ timestamp_ms: 1000 * index, topics, history: { timestamps_ms: [], topics: {} } });
+        return [...chart.querySelectorAll(".chart-legend strong")].at(-1)?.textContent ?? "no line";
+      });
+    """
+    # The last topic never has an offset.
+    lags = [[None] * 10, [9] * 7 + [1, 2, None], [9] * 7 + [1, None, None]]
+    assert run(blank, body, lags)[1:] == ["3", "–"]
+
+
 def test_the_tip_of_a_chart_fits_a_narrow_window(blank: Console) -> None:
     blank.page.set_viewport_size({"width": 400, "height": 900})
     body = """

@@ -20,7 +20,7 @@ const VISITS_MAX: usize = 8;
 /// The partition and the offset of a record.
 pub(super) type Place = (i64, i64);
 
-/// Everything that a test has done to its cluster, and has been told by it.
+/// The faults and requests of a test, and the answers of its cluster.
 pub(super) struct Ledger {
     brokers: RefCell<BTreeMap<i32, BrokerFacts>>,
     /// Whether faults may affect an answer. Otherwise each answer must be complete.

@@ -52,7 +52,7 @@ fn answers_are_right_or_say_what_is_missing_under_random_faults() {
             machines.run_for(TICK);
         }
         recover(&mut machines);
-        // Each broker reaches each leader, and then finds the records of all.
+        // Each broker reaches each leader, and then finds the records that all brokers have written.
         for (kind, broker) in (1..KINDS).flat_map(|kind| (1..=3).map(move |broker| (kind, broker))) {
             (0..3).for_each(|choice| machines.visit(broker, async move |api| visit(api, kind, choice).await));
         }
@@ -155,7 +155,7 @@ fn a_group_with_a_partition_without_a_leader_has_a_note() {
         machines.ledger.has_faults.set(true);
         machines.cut(2, 3);
         machines.run_for(RECOVERY);
-        for path in ["/groups?topic=pair", "/groups/details?id=g"] {
+        for path in ["/groups?topic=pair", "/groups/details?id=g", "/topics"] {
             let answer = machines.visit(1, async move |api| api.ask(path, &Value::Null).await).unwrap();
             assert_eq!(answer["notes"], json!(["Figures may be incomplete (partitions without a leader: 1)."]));
         }

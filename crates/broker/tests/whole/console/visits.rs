@@ -1,4 +1,4 @@
-//! The things that users do at a console, each with the checks of its answers.
+//! The requests that users make at a console, each with the checks of its answers.
 //!
 //! The topic `t` gets numbered records through the consoles. The topic `large` has one record in
 //! each partition, which the group `g` has not read.
@@ -180,6 +180,7 @@ pub(super) async fn lag_history(api: &Api) -> Option<Vec<Option<i64>>> {
         assert!(has_note(&group, &format!("broker {broker}")), "broker {broker} is not named: {group}");
     }
     assert!(group["lag"] == 3 || has_note(&group, "incomplete"), "{group}");
+    assert!(group["topics"][0]["lag"].as_i64().is_none_or(|lag| lag == 3), "a wrong point of the chart: {group}");
     let history = &group["history"];
     let times: Vec<i64> = list(&history["timestamps_ms"]).iter().map(|time| time.as_i64().unwrap()).collect();
     let lags: Vec<_> = history["topics"]["large"].as_array().into_iter().flatten().map(Value::as_i64).collect();

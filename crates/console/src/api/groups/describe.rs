@@ -56,6 +56,7 @@ pub(super) struct GroupDetails {
 #[derive(Serialize, ToSchema)]
 struct GroupTopic {
     topic: String,
+    /// Null without an offset, and while the lag of a partition with an offset is unknown.
     lag: Option<i64>,
 }
 
@@ -111,7 +112,7 @@ async fn gather(context: &WorkContext, id: String) -> Result<GroupDetails, ApiEr
     let mut notes = Notes::default();
     let members = members(&group.description);
     let mut partitions = partitions(context, &group, &members, &mut notes).await;
-    let (topics, partition_count) = (topics(&partitions), partitions.len());
+    let (topics, lag, partition_count) = (topics(&partitions), known_lag(&partitions), partitions.len());
     partitions.sort_by_key(|it| Reverse(it.lag));
     partitions.truncate(PARTITIONS_MAX);
     add_ages(context, &mut partitions, &mut notes).await;
@@ -124,7 +125,7 @@ async fn gather(context: &WorkContext, id: String) -> Result<GroupDetails, ApiEr
         state: group.description.state,
         assignor: Some(group.description.protocol).filter(|name| !name.is_empty()),
         coordinator,
-        lag: topics.iter().filter_map(|topic| topic.lag).reduce(i64::saturating_add),
+        lag,
         lag_seconds,
         topics,
         partition_count,
@@ -190,10 +191,15 @@ fn unread(offset: i64, log: LedLog) -> i64 {
     (log.end - offset.max(log.start)).max(0)
 }
 
+fn known_lag(partitions: &[GroupPartition]) -> Option<i64> {
+    partitions.iter().filter_map(|it| it.lag).reduce(i64::saturating_add)
+}
+
 fn topics(partitions: &[GroupPartition]) -> Vec<GroupTopic> {
     let topic = |partitions: &[GroupPartition]| GroupTopic {
         topic: partitions[0].topic.clone(),
-        lag: partitions.iter().filter_map(|it| it.lag).reduce(i64::saturating_add),
+        // In the chart, a partial sum would look as if the group had caught up.
+        lag: known_lag(partitions).filter(|_| partitions.iter().all(|it| it.lag.is_some() || it.offset.is_none())),
     };
     partitions.chunk_by(|one, next| one.topic == next.topic).map(topic).collect()
 }

@@ -112,8 +112,8 @@ impl ClusterLogs {
         logs
     }
 
-    /// Like [`ClusterLogs::ask`], and also notes the partitions without a leader that the user may
-    /// describe. A sum of lag would leave them out without a sign.
+    /// Like [`ClusterLogs::ask`], and also notes the partitions without a leader, in topics that
+    /// the user may describe. A sum of lag would leave them out silently.
     pub(crate) async fn ask_for_lag(
         context: &WorkContext,
         topics: Option<Vec<String>>,

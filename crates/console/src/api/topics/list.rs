@@ -83,7 +83,7 @@ pub(super) async fn list(
 async fn gather(context: &WorkContext, paging: &Paging, choice: &TopicChoice) -> Result<TopicList, ApiError> {
     let metadata = context.client.metadata(None, false).await?;
     let mut notes = Notes::default();
-    let logs = ClusterLogs::ask(context, None, &mut notes).await;
+    let logs = ClusterLogs::ask_for_lag(context, None, &mut notes).await;
     let lags = visible_lags(context, &logs, &mut notes).await;
     let (readers, with_sizes) = (readers(&lags).await, Viewer::of(context).sees_sizes());
     let mut topics = Vec::new();

@@ -41,7 +41,7 @@ function seriesOf(samples) {
   /** @type {Map<string, number>} */
   const peaks = new Map();
   for (const { lags } of samples) {
-    for (const [topic, lag] of lags) peaks.set(topic, Math.max(peaks.get(topic) ?? 0, lag ?? 0));
+    for (const [topic, lag] of lags) if (lag !== null) peaks.set(topic, Math.max(peaks.get(topic) ?? 0, lag));
   }
   const ranked = [...peaks].sort((a, b) => b[1] - a[1]).map(([topic]) => topic);
   const lines = ranked.slice(0, LINES_MAX).sort().map((topic) => ({ name: topic, topics: [topic] }));
@@ -50,10 +50,12 @@ function seriesOf(samples) {
 }
 
 /**
+ * Returns null if the lag of one of the topics is unknown. A partial sum would look like progress.
  * @param {Sample} sample
  * @param {string[]} topics
  */
 function sum({ lags }, topics) {
+  if (topics.some((topic) => lags.get(topic) === null)) return null;
   const values = topics.flatMap((topic) => lags.get(topic) ?? []);
   return values.length > 0 ? values.reduce((a, b) => a + b) : null;
 }

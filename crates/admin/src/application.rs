@@ -21,7 +21,7 @@ pub struct Visitor {
 pub type Responding = Pin<Box<dyn Future<Output = hyper::Response<Bytes>> + Send>>;
 
 /// Answers the requests for `/console` and `/api`, and decides by itself whom it admits. `B` is
-/// the body of a request, which only the server reads from a connection.
+/// the body of a request. The simulator has no HTTP connections, and uses another type.
 pub type Application<B = Incoming> = Box<dyn Fn(hyper::Request<B>, Visitor) -> Responding + Send + Sync>;
 
 /// Returns whether requests for `path` belong to the [`Application`].

@@ -17,8 +17,8 @@ use crate::shard::WorkContext;
 /// whose clocks are slightly behind have not begun it.
 const CURRENT_AGE_MIN_MS: i64 = 2000;
 
-/// A broker whose current interval is further from that of the asking broker gets a note. With
-/// equal clocks, an interval may end during the question, and a sampler may be slightly late.
+/// A broker gets a note if its current interval is further than this from the asking broker's.
+/// With equal clocks, an interval may end during the question, and a sampler may be slightly late.
 const CLOCK_DIFFERENCE_MAX_MS: i64 = 2 * INTERVAL_MS;
 
 /// The activity of the cluster during the last hour. Each broker keeps its part in memory.

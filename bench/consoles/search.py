@@ -40,6 +40,14 @@ T = typing.TypeVar("T")
 
 
 @dataclasses.dataclass(frozen=True)
+class Window:
+    """The latency of a producer, and the speed of the search beside it."""
+
+    p99_ms: float
+    searched_megabytes_per_second: float
+
+
+@dataclasses.dataclass(frozen=True)
 class Readers:
     """The clients of a broker with a filled topic."""
 
@@ -57,16 +65,17 @@ class Readers:
         covered = self._search_until(condition, start, lambda: time.monotonic() - begun > self.sizes.window_seconds)
         return covered / (time.monotonic() - begun)
 
-    def latencies(self, condition: str | None) -> list[float]:
-        """Returns the latencies of a producer in one window. With a condition, one search follows
-        the other for all of that time.
+    def window(self, condition: str | None) -> Window:
+        """Runs a producer for one window. With a condition, one search follows the other for all of
+        that time.
         """
+        begun, covered = time.monotonic(), 0
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             producing = pool.submit(self._franz, "latency", topic=WRITTEN, rate=RECORDS_PER_SECOND, window=f"{self.sizes.window_seconds}s")
             while condition and not producing.done():
-                self._search_until(condition, "newest", producing.done)
+                covered += self._search_until(condition, "newest", producing.done)
             seconds: list[float] = producing.result()
-        return seconds
+        return Window(1000 * p99(seconds), covered * RECORD_BYTES / 1e6 / (time.monotonic() - begun))
 
     def _search_until(self, condition: str, start: str, is_over: Callable[[], bool]) -> int:
         """Follows the cursor without a pause, as the page does. Returns the records covered."""
@@ -121,14 +130,16 @@ def _speed(readers: Readers) -> Iterator[summaries.Row]:
 
 def _latency(readers: Readers) -> Iterator[summaries.Row]:
     alone = "a producer's p99 alone"
-    conditions = {alone: None, **{f"the same during a search for {name}": condition for name, condition in FILTERS.items()}}
-    turns = {name: functools.partial(readers.latencies, condition) for name, condition in conditions.items()}
-    tails = {name: [1000 * p99(window) for window in windows] for name, windows in _take_turns(dict(turns), readers.sizes.repeats).items()}
+    conditions = {alone: None, **{f"a producer's p99 during a search for {name}": condition for name, condition in FILTERS.items()}}
+    turns = {name: functools.partial(readers.window, condition) for name, condition in conditions.items()}
+    windows = _take_turns(dict(turns), readers.sizes.windows)
+    tails = {name: [window.p99_ms for window in of_kind] for name, of_kind in windows.items()}
     calm = tails.pop(alone)
     yield row(alone, middle(calm, "ms", 2))
     for name, values in tails.items():
         ratio = statistics.median(values) / statistics.median(calm)
         yield row(name, f"{middle(values, 'ms', 2)}; {ratio:.2f} x", f"<= {P99_RATIO_MAX} x", ratio <= P99_RATIO_MAX)
+        yield row("the speed of that search", middle([window.searched_megabytes_per_second for window in windows[name]], "MB/s", 0))
 
 
 def _take_turns(turns: dict[str, Callable[[], T]], repeats: int) -> dict[str, list[T]]:

@@ -64,7 +64,7 @@ const BENCHMARKS: [Benchmark; 16] = [
     },
     Benchmark {
         name: "console",
-        minutes: 3,
+        minutes: 4,
         about: "the console: pages with 10,000 topics and groups, searches, its cost while idle",
         program: Program::Script("bench/console"),
     },

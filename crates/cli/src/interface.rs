@@ -1,6 +1,6 @@
 //! Tests that the commands, flags, settings and variables that the program declares are those of
 //! `docs/reference/interface.txt`. The crate `broker` checks the metrics, and
-//! `tests/commands/interface.rs` the other entries.
+//! `crates/ailurus/tests/commands/interface.rs` the other entries.
 
 #[path = "../../ailurus/tests/support/interface.rs"]
 #[allow(dead_code, reason = "JSON is checked with a running broker")]

@@ -225,7 +225,7 @@ impl BrokerConnection {
         Ok(exchange.into_response())
     }
 
-    /// Sends the request of `exchange`, and gives the response to it.
+    /// Sends the request of `exchange`, and stores the response there.
     pub(crate) async fn complete(&self, version: i16, exchange: &mut dyn Exchange) -> Result<(), ClientError> {
         let frame = self.response_to(version, exchange).await?;
         let throttle_ms = exchange.accept(frame, version).map_err(|error| self.malformed(exchange.api(), error))?;

@@ -194,6 +194,18 @@ def test_the_lag_of_other_topics_is_never_a_partial_sum(blank: Console) -> None:
     assert run(blank, body, lags)[1:] == ["3", "–"]
 
 
+def test_a_new_or_former_topic_leaves_no_gap_in_the_lag_of_other_topics(blank: Console) -> None:
+    body = """
+      const draw = (await import("/console/pages/groups/chart.js")).lagChart();
+      const topics = Object.keys(given).filter((topic) => topic !== "former").map((topic) => ({ topic, lag: 1 }));
+      view.root.append(draw({ timestamp_ms: 2000, topics, history: { timestamps_ms: [0, 1000], topics: given } }));
+    """
+    run(blank, body, {f"t{number}": [9, 9] for number in range(7)} | {"new": [None, 2], "former": [3, None]})
+    for key, lag in (("Home", 3), ("ArrowRight", 2)):
+        blank.page.get_by_role("group", name="Lag over time").press(key)
+        expect(blank.page.locator(".chart-tip")).to_contain_text(f"other topics {lag}")
+
+
 def test_the_tip_of_a_chart_fits_a_narrow_window(blank: Console) -> None:
     blank.page.set_viewport_size({"width": 400, "height": 900})
     body = """

@@ -56,7 +56,7 @@ pub(super) struct GroupDetails {
 #[derive(Serialize, ToSchema)]
 struct GroupTopic {
     topic: String,
-    /// Null without an offset, and while the lag of a partition with an offset is unknown.
+    /// Null if the group has no offset in the topic, or if the lag behind an offset is unknown.
     lag: Option<i64>,
 }
 

@@ -30,9 +30,14 @@ export function lagChart() {
  * @returns {Sample[]}
  */
 function samplesOf({ history, topics, timestamp_ms: now }) {
-  const series = Object.entries(history.topics);
-  const past = history.timestamps_ms.map((ms, index) =>
-    ({ ms, lags: new Map(series.map(([topic, lags]) => [topic, lags[index]])) }));
+  /** @type {Sample[]} */
+  const past = history.timestamps_ms.map((ms) => ({ ms, lags: new Map() }));
+  for (const [topic, lags] of Object.entries(history.topics)) {
+    // Null also stands for the time before and after the group has read the topic.
+    const known = lags.flatMap((lag, index) => (lag === null ? [] : [index]));
+    const last = topics.some((it) => it.topic === topic) ? lags.length - 1 : Math.max(...known);
+    for (let index = Math.min(...known); index <= last; index++) past[index].lags.set(topic, lags[index]);
+  }
   return [...past, { ms: now, lags: new Map(topics.map(({ topic, lag }) => [topic, lag])) }];
 }
 

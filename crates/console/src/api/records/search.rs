@@ -45,6 +45,8 @@ pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery)
     let mut search = TopicSearch::new(TopicReader::open(&context.client, topic, query.isolation).await?, query)?;
     loop {
         search.locate().await?;
+        // A search that does not follow keeps these ends, even if a transaction commits meanwhile.
+        let mut held_back = if query.wait.is_none() { search.notes_on_transactions().await } else { Vec::new() };
         let turn = context.shard.part::<ReaderQueue>().turn().await;
         let outcome = rt::deferring(pin!(search.scan())).await?;
         drop(turn);
@@ -54,7 +56,9 @@ pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery)
             SearchOutcome::Limit | SearchOutcome::Budget => Duration::ZERO,
         };
         if !search.records.is_empty() || rt::now() + POLL_INTERVAL > began + patience {
-            let held_back = search.notes_on_transactions().await;
+            if query.wait.is_some() {
+                held_back = search.notes_on_transactions().await;
+            }
             return Ok(search.finish(outcome, held_back));
         }
         rt::sleep(POLL_INTERVAL).await;
@@ -73,7 +77,7 @@ struct TopicSearch<'a> {
     records: Vec<ShownRecord>,
     records_weight: usize,
     scanned: ScanCounts,
-    /// The first end that this request has known, for each partition whose end it has asked for.
+    /// The end offset of each queried partition, as this request first knew it.
     first_ends: BTreeMap<i32, i64>,
     /// The notes on records that were skipped or deleted.
     notes: BTreeSet<String>,

@@ -2,17 +2,21 @@
 //!
 //! A share of the CPU does not protect a commit from such work. The commit waits for the kernel's
 //! threads, which need the same CPU as the shard, and for a disk that is busy with large reads.
-//! So deferring work pauses while a commit is at the disk, and reads in small pieces.
+//! So deferring work pauses while a commit is at the disk, and reads in small pieces. Cloud
+//! disks stop all operations when their allowance is used up, so these reads are also rationed.
 //!
 //! Invariants:
-//! - All deferring work of a shard shares one credit for pauses. It pauses for at most three
-//!   quarters of the time, and no pause is longer than `CREDIT_MAX`.
+//! - All deferring work of a shard shares one credit for pauses. The work pauses for at most
+//!   three quarters of the time, and no pause is longer than `CREDIT_MAX`.
+//! - While producers are active, deferring reads use a quarter of the disk's time, one at a time.
 //! - On a shard without commits, deferring work is not delayed.
 
 use crate::reactor::shard::Shard;
-use crate::time::timeout;
+use crate::time::{sleep, timeout};
+use ailurus_base::sync::Units;
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::rc::Rc;
 use std::task::Poll;
 
 /// Waits until no commit is at the disk, or the credit is used up.
@@ -39,6 +43,7 @@ pub fn deferring<'a, T: 'a>(mut work: Pin<&'a mut dyn Future<Output = T>>) -> Pi
         let shard = Shard::current();
         let deferral = &shard.deferral;
         loop {
+            let woken_ns = deferral.woken_ns.get().unwrap_or_else(|| shard.now_ns());
             give_way(&shard).await;
             let mut is_polled = false;
             // Polls the work once, and ends when the task is woken.
@@ -46,9 +51,9 @@ pub fn deferring<'a, T: 'a>(mut work: Pin<&'a mut dyn Future<Output = T>>) -> Pi
                 if std::mem::replace(&mut is_polled, true) {
                     return Poll::Ready(None);
                 }
-                let outer = deferral.is_polling.replace(true);
+                let outer = deferral.woken_ns.replace(Some(woken_ns));
                 let poll = work.as_mut().poll(context);
-                deferral.is_polling.set(outer);
+                deferral.woken_ns.set(outer);
                 poll.map(Some)
             });
             if let Some(output) = step.await {
@@ -61,15 +66,45 @@ pub fn deferring<'a, T: 'a>(mut work: Pin<&'a mut dyn Future<Output = T>>) -> Pi
 /// Returns whether the caller runs within [`deferring`]. Code that starts a task or calls another
 /// shard for such work uses [`deferring`] there too.
 pub fn is_deferring() -> bool {
-    Shard::with(|shard| shard.deferral.is_polling.get())
+    Shard::with(|shard| shard.deferral.woken_ns.get().is_some())
+}
+
+/// Returns whether the caller is deferring work on a shard with active producers.
+pub fn has_rationed_reads() -> bool {
+    Shard::with(|shard| shard.deferral.woken_ns.get().is_some_and(|now_ns| shard.deferral.has_producers(now_ns)))
+}
+
+/// The right to make one rationed read. When it is dropped, the disk's rest begins.
+pub(crate) struct RationedRead {
+    shard: Rc<Shard>,
+    begun_ns: u64,
+    _turn: Units,
+}
+
+impl RationedRead {
+    /// Waits until the previous rationed read and the rest after it have ended.
+    pub(crate) async fn begin() -> RationedRead {
+        let shard = Shard::current();
+        let turn = shard.deferral.read_turn().await;
+        if let Some(rest) = shard.deferral.rest_left(shard.now_ns()) {
+            sleep(rest).await;
+        }
+        RationedRead { begun_ns: shard.now_ns(), shard, _turn: turn }
+    }
+}
+
+impl Drop for RationedRead {
+    fn drop(&mut self) {
+        self.shard.deferral.end_read(self.begun_ns);
+    }
 }
 
 #[cfg(all(test, feature = "sim"))]
 mod tests {
     use super::*;
-    use crate::fs::deferral_state::{ACTIVE_TIME, CREDIT_MAX, DEFERRED_PIECE_BYTES};
+    use crate::fs::deferral_state::{ACTIVE_TIME, CREDIT_MAX, RATIONED_PIECE_BYTES};
     use crate::sim::{DiskFaults, Sim, SimConfig};
-    use crate::{DmaBuf, File, IoClass, OpenOptions, TaskClass, now, sleep, spawn};
+    use crate::{DmaBuf, File, IoClass, OpenOptions, TaskClass, now, spawn};
     use std::path::Path;
     use std::pin::pin;
     use std::time::Duration;
@@ -136,12 +171,39 @@ mod tests {
         });
     }
 
+    /// Returns the time of a large read as a multiple of the time for which its pieces use the disk.
+    async fn slowdown_of_read() -> f64 {
+        const PIECES: usize = 100;
+        let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };
+        let file = File::open(Path::new("/file"), options).await.unwrap();
+        file.set_len((PIECES * RATIONED_PIECE_BYTES) as u64).await.unwrap();
+        let read =
+            async |bytes| assert_eq!(file.read_at(IoClass::Fetch, 0, DmaBuf::new(bytes)).await.0.unwrap(), bytes);
+        let begun = now();
+        for _ in 0..PIECES {
+            read(RATIONED_PIECE_BYTES).await;
+        }
+        let at_disk = begun.elapsed();
+        time_of(read(PIECES * RATIONED_PIECE_BYTES)).await.div_duration_f64(at_disk)
+    }
+
+    #[test]
+    fn reads_use_a_quarter_of_the_disk_however_long_the_commits_are() {
+        for duration in [MILLISECOND, Duration::from_secs(60)] {
+            run(async move || {
+                let _commit = spawn(TaskClass::Raft, commit(duration));
+                let slowdown = slowdown_of_read().await;
+                assert!((3.5..4.7).contains(&slowdown), "{slowdown} with a commit of {duration:?}");
+            });
+        }
+    }
+
     #[test]
     fn reads_are_split_only_while_producers_are_active() {
         run(async || {
             let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };
             let file = File::open(Path::new("/file"), options).await.unwrap();
-            let content = vec![7; 16 * DEFERRED_PIECE_BYTES];
+            let content = vec![7; 16 * RATIONED_PIECE_BYTES];
             file.write_at(IoClass::Produce, 0, DmaBuf::from_slice(&content)).await.0.unwrap();
             let read = async || {
                 let (result, buf) = file.read_at(IoClass::Fetch, 0, DmaBuf::new(content.len())).await;

@@ -5,19 +5,23 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
-/// Maximum size of a deferring read while producers are active, in bytes.
-pub(crate) const DEFERRED_PIECE_BYTES: usize = 128 << 10;
+/// Maximum size of a rationed read, in bytes.
+pub(crate) const RATIONED_PIECE_BYTES: usize = 128 << 10;
 /// Time after an operation of a commit during which producers count as active.
 pub(super) const ACTIVE_TIME: Duration = Duration::from_secs(1);
 /// The longest pause.
 pub(super) const CREDIT_MAX: Duration = Duration::from_millis(20);
 /// Time for which work may pause per unit of time without a pause.
 const PAUSE_PER_RUN: u32 = 3;
+/// Time without rationed reads per unit of time that such a read has taken.
+const REST_PER_READ: u64 = 3;
+/// The longest rest. It keeps one stalled read from stopping all searches for much longer.
+const REST_MAX_NS: u64 = 100_000_000;
 
 /// The commits of a shard, as far as deferring work needs to know them.
 pub(crate) struct Deferral {
-    /// Whether the code that is running is deferring work.
-    pub(super) is_polling: Cell<bool>,
+    /// If the running code is deferring work, the time at which it was woken, before any pause.
+    pub(super) woken_ns: Cell<Option<u64>>,
     /// Number of operations of commits at the disk.
     operations: Cell<u32>,
     /// The beginning of the latest of these operations.
@@ -28,14 +32,26 @@ pub(crate) struct Deferral {
     /// The time for which work could still pause at `accounted_ns`.
     credit: Cell<Duration>,
     accounted_ns: Cell<u64>,
-    /// Held during a deferring read.
+    /// The time from which the next rationed read may begin.
+    rested_ns: Cell<u64>,
+    /// Held during a rationed read.
     read: Rc<Semaphore>,
 }
 
 impl Deferral {
     pub(crate) fn new() -> Self {
-        let (is_polling, operations, latest_ns, quiet, pauses, credit, accounted_ns) = Default::default();
-        Deferral { is_polling, operations, latest_ns, quiet, pauses, credit, accounted_ns, read: Semaphore::new(1) }
+        let (woken_ns, operations, latest_ns, quiet, pauses, credit, accounted_ns, rested_ns) = Default::default();
+        Deferral {
+            woken_ns,
+            operations,
+            latest_ns,
+            quiet,
+            pauses,
+            credit,
+            accounted_ns,
+            rested_ns,
+            read: Semaphore::new(1),
+        }
     }
 
     /// Counts an operation of a commit until the result is dropped.
@@ -45,15 +61,29 @@ impl Deferral {
         CommitOperation(self)
     }
 
-    /// Returns whether the running code must read in small pieces.
-    pub(crate) fn limits_reads(&self, now_ns: u64) -> bool {
-        let is_recent = |latest_ns| Duration::from_nanos(now_ns.saturating_sub(latest_ns)) < ACTIVE_TIME;
-        self.is_polling.get() && self.latest_ns.get().is_some_and(is_recent)
+    /// Returns whether producers count as active.
+    pub(super) fn has_producers(&self, now_ns: u64) -> bool {
+        self.latest_ns
+            .get()
+            .is_some_and(|latest_ns| Duration::from_nanos(now_ns.saturating_sub(latest_ns)) < ACTIVE_TIME)
     }
 
-    /// Waits until no other deferring read is at the disk.
-    pub(crate) fn read_turn(&self) -> impl Future<Output = Units> + use<> {
+    /// Waits until no other rationed read is at the disk.
+    pub(super) fn read_turn(&self) -> impl Future<Output = Units> + use<> {
         self.read.acquire(1)
+    }
+
+    /// Returns the time until the next rationed read may begin, unless it may begin at once.
+    pub(super) fn rest_left(&self, now_ns: u64) -> Option<Duration> {
+        (now_ns < self.rested_ns.get()).then(|| Duration::from_nanos(self.rested_ns.get() - now_ns))
+    }
+
+    /// Begins the rest after a rationed read. The read has ended when its task was woken, so a
+    /// pause after that counts towards the rest.
+    pub(super) fn end_read(&self, begun_ns: u64) {
+        let Some(ended_ns) = self.woken_ns.get() else { return };
+        let rest_ns = ended_ns.saturating_sub(begun_ns) * REST_PER_READ;
+        self.rested_ns.set(ended_ns + rest_ns.min(REST_MAX_NS));
     }
 
     /// Begins a pause if a commit is at the disk, and returns the longest time that it may take.

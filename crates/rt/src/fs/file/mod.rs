@@ -7,7 +7,8 @@
 
 pub(crate) mod options;
 
-use crate::fs::deferral_state::DEFERRED_PIECE_BYTES;
+use crate::fs::deferral::{RationedRead, has_rationed_reads};
+use crate::fs::deferral_state::RATIONED_PIECE_BYTES;
 use crate::memory::dma::{DmaBuf, PAGE};
 use crate::memory::parts::UnwrittenParts;
 use crate::reactor::driver::Driver;
@@ -423,11 +424,9 @@ impl FileBackend {
     async fn read(&self, class: IoClass, offset: u64, mut buf: DmaBuf) -> (io::Result<usize>, DmaBuf) {
         let (mut done, end) = (0, buf.capacity());
         while done < end {
-            let is_deferred =
-                class == IoClass::Fetch && Shard::with(|shard| shard.deferral.limits_reads(shard.now_ns()));
-            let (piece_bytes, _turn) = match is_deferred {
-                true => (DEFERRED_PIECE_BYTES, Some(Shard::with(|shard| shard.deferral.read_turn()).await)),
-                false => (class.piece_bytes(), Shard::with(|shard| shard.disk.turn(class)).await),
+            let (piece_bytes, _ration, _turn) = match class == IoClass::Fetch && has_rationed_reads() {
+                true => (RATIONED_PIECE_BYTES, Some(RationedRead::begin().await), None),
+                false => (class.piece_bytes(), None, Shard::with(|shard| shard.disk.turn(class)).await),
             };
             let upto = end.min(done.saturating_add(piece_bytes));
             let result;

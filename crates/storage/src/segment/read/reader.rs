@@ -5,7 +5,6 @@
 //! while the reader processes the current one.
 
 use std::ops::Range;
-use std::pin::pin;
 use std::rc::Rc;
 
 use ailurus_model::{Index, Offset};
@@ -14,7 +13,7 @@ use bytes::Bytes;
 
 use super::cache::CachedBatch;
 use super::log_cache::LogCache;
-use super::readers::{ReadAhead, ReadCursor};
+use super::readers::ReadCursor;
 use super::source::{LocalSource, Seek, SegmentLocation, bad_payload};
 use super::walker::{FrameOrDamage, StoredFrame, Walker};
 use crate::segment::SegmentError;
@@ -211,20 +210,20 @@ impl SegmentReader {
     }
 
     /// Starts to read the chunk at `next` into the cache, if a sequential reader has just reached
-    /// `next`.
+    /// `next`. A reader with rationed reads gains nothing from that, and may not need the chunk.
     fn read_ahead(self: &Rc<Self>, next: Offset) {
         let sequential = self.cache.readers().cursor(next).is_some_and(|cursor| cursor.streak > 0);
+        let is_wanted = sequential && !ailurus_rt::has_rationed_reads();
         let there = next < self.source.end().offset && self.cache.readers().loading(next).is_none();
-        let (true, true, Some(pass)) = (sequential, there, self.source.enter()) else {
+        let (true, true, Some(pass)) = (is_wanted, there, self.source.enter()) else {
             return;
         };
-        let (reader, ahead) = (self.clone(), ReadAhead { from: next, is_deferring: ailurus_rt::is_deferring() });
-        self.cache.readers().begin_loading(ahead);
+        self.cache.readers().begin_loading(next);
+        let reader = self.clone();
         ailurus_rt::spawn(TaskClass::Fetch, async move {
-            let read = pin!(reader.read_chunk(next, 0));
             // The next reader gets the same error and reports it.
-            let _ = if ahead.is_deferring { ailurus_rt::deferring(read).await } else { read.await };
-            reader.cache.readers().end_loading(ahead);
+            let _ = reader.read_chunk(next, 0).await;
+            reader.cache.readers().end_loading(next);
             drop(pass);
         })
         .detach();

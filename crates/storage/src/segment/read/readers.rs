@@ -14,15 +14,8 @@ const CURSORS_MAX: usize = 8;
 #[derive(Default)]
 pub(crate) struct Readers {
     cursors: RefCell<Vec<ReadCursor>>,
-    loading: RefCell<Vec<(ReadAhead, Rc<Notify>)>>,
-}
-
-/// The read of a chunk that a sequential reader will ask for next.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ReadAhead {
-    pub(crate) from: Offset,
-    /// Whether the read pauses for producers; see [`ailurus_rt::deferring`].
-    pub(crate) is_deferring: bool,
+    /// The offsets at which a chunk is being read ahead.
+    loading: RefCell<Vec<(Offset, Rc<Notify>)>>,
 }
 
 /// The position at which a read ended.
@@ -52,21 +45,21 @@ impl Readers {
     }
 
     /// Returns a future that completes when the chunk at `from` has been read ahead. Returns `None`
-    /// if it is not being read, or only with pauses that the caller would not make.
+    /// if it is not being read.
     pub(crate) fn loading(&self, from: Offset) -> Option<impl Future<Output = ()> + use<>> {
-        let serves = |read: &ReadAhead| read.from == from && (!read.is_deferring || ailurus_rt::is_deferring());
-        let done = self.loading.borrow().iter().find(|(read, _)| serves(read)).map(|(_, done)| done.clone());
+        let done = self.loading.borrow().iter().find(|(offset, _)| *offset == from).map(|(_, done)| done.clone());
         done.map(|done| async move { done.notified().await })
     }
 
-    /// Records that `read` has begun.
-    pub(crate) fn begin_loading(&self, read: ReadAhead) {
-        self.loading.borrow_mut().push((read, Rc::new(Notify::new())));
+    /// Records that the chunk at `at` is being read ahead.
+    pub(crate) fn begin_loading(&self, at: Offset) {
+        self.loading.borrow_mut().push((at, Rc::new(Notify::new())));
     }
 
-    /// Records that `read` has ended, and wakes the readers that wait for it.
-    pub(crate) fn end_loading(&self, read: ReadAhead) {
-        let ended: Vec<_> = self.loading.borrow_mut().extract_if(.., |(begun, _)| *begun == read).collect();
+    /// Records that the read of the chunk at `at` has ended, and wakes the readers that wait for
+    /// it.
+    pub(crate) fn end_loading(&self, at: Offset) {
+        let ended: Vec<_> = self.loading.borrow_mut().extract_if(.., |(offset, _)| *offset == at).collect();
         ended.iter().for_each(|(_, done)| done.notify_all());
     }
 

@@ -4,6 +4,8 @@
 use std::{fs, path::Path};
 
 use ailurus_rpc::protocol::frame::{Content, FrameWriter, HEAD_BYTES, ItemKind};
+// This program shares the instrumented libraries of the targets, which call into libFuzzer.
+use libfuzzer_sys as _;
 
 fn unhex(text: &str) -> Vec<u8> {
     let pair = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).expect("ascii"), 16).expect("hex");

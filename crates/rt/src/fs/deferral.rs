@@ -2,8 +2,8 @@
 //!
 //! A share of the CPU does not protect a commit from such work. The commit waits for the kernel's
 //! threads, which need the same CPU as the shard, and for a disk that is busy with large reads.
-//! So deferring work pauses while a commit is at the disk, and reads in small pieces. Cloud
-//! disks stop all operations when their allowance is used up, so these reads are also rationed.
+//! So deferring work pauses while a commit is at the disk, and reads in small pieces. A virtual
+//! disk may stall all operations when it is saturated, so these reads are also rationed.
 //!
 //! Invariants:
 //! - All deferring work of a shard shares one credit for pauses. The work pauses for at most
@@ -171,7 +171,7 @@ mod tests {
         });
     }
 
-    /// Returns the time of a large read as a multiple of the time for which its pieces use the disk.
+    /// Returns the time of a large read as a multiple of its time at the disk.
     async fn slowdown_of_read() -> f64 {
         const PIECES: usize = 100;
         let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };

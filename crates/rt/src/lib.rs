@@ -55,8 +55,9 @@ pub use calls::outside::{BorrowingFuture, CallRefused, LocalBoxFuture, Outside, 
 pub use calls::owners::{Share, by_owner};
 pub use calls::sharded::{Call, Lane, Overloaded, Sharded};
 pub use config::{Backend, Pinning, RuntimeConfig, RuntimeError, Spin};
-pub use fs::deferral::{deferring, has_rationed_reads, is_deferring};
+pub use fs::deferral::{deferring, is_deferring};
 pub use fs::file::{File, IoClass, OpenOptions};
+pub use fs::rationing::has_rationed_reads;
 pub use limits::Limit;
 pub use limits::log_limit::{LOG_KEYS_MAX, LOG_WINDOW, LogLimit, log_excerpt};
 pub use marks::stuck::stuck_call;

@@ -12,11 +12,9 @@
 //! - On a shard without commits, deferring work is not delayed.
 
 use crate::reactor::shard::Shard;
-use crate::time::{sleep, timeout};
-use ailurus_base::sync::Units;
+use crate::time::timeout;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::rc::Rc;
 use std::task::Poll;
 
 /// Waits until no commit is at the disk, or the credit is used up.
@@ -69,42 +67,12 @@ pub fn is_deferring() -> bool {
     Shard::with(|shard| shard.deferral.woken_ns.get().is_some())
 }
 
-/// Returns whether the caller is deferring work on a shard with active producers.
-pub fn has_rationed_reads() -> bool {
-    Shard::with(|shard| shard.deferral.woken_ns.get().is_some_and(|now_ns| shard.deferral.has_producers(now_ns)))
-}
-
-/// The right to make one rationed read. When it is dropped, the disk's rest begins.
-pub(crate) struct RationedRead {
-    shard: Rc<Shard>,
-    begun_ns: u64,
-    _turn: Units,
-}
-
-impl RationedRead {
-    /// Waits until the previous rationed read and the rest after it have ended.
-    pub(crate) async fn begin() -> RationedRead {
-        let shard = Shard::current();
-        let turn = shard.deferral.read_turn().await;
-        if let Some(rest) = shard.deferral.rest_left(shard.now_ns()) {
-            sleep(rest).await;
-        }
-        RationedRead { begun_ns: shard.now_ns(), shard, _turn: turn }
-    }
-}
-
-impl Drop for RationedRead {
-    fn drop(&mut self) {
-        self.shard.deferral.end_read(self.begun_ns);
-    }
-}
-
 #[cfg(all(test, feature = "sim"))]
 mod tests {
     use super::*;
     use crate::fs::deferral_state::{ACTIVE_TIME, CREDIT_MAX, RATIONED_PIECE_BYTES};
     use crate::sim::{DiskFaults, Sim, SimConfig};
-    use crate::{DmaBuf, File, IoClass, OpenOptions, TaskClass, now, spawn};
+    use crate::{DmaBuf, File, IoClass, OpenOptions, TaskClass, now, sleep, spawn};
     use std::path::Path;
     use std::pin::pin;
     use std::time::Duration;

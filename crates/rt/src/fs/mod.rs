@@ -4,13 +4,14 @@
 //! durable only after [`sync_dir`] of its directory.
 //!
 //! [`file`](mod@file) has open files, `disk_queue` the order of their operations, `deferral` the
-//! work that gives way to commits, and `space` the limit of disk space.
+//! work that gives way to commits, `rationing` its reads, and `space` the limit of disk space.
 
 pub(crate) mod deferral;
 pub(crate) mod deferral_state;
 pub(crate) mod disk_queue;
 pub mod file;
 mod file_system;
+pub(crate) mod rationing;
 pub(crate) mod space;
 
 pub use file_system::{FileSystem, Medium, Volume};

@@ -52,7 +52,7 @@ fn answers_are_right_or_say_what_is_missing_under_random_faults() {
             machines.run_for(TICK);
         }
         recover(&mut machines);
-        // Each broker reaches each leader, and then finds the records that all brokers have written.
+        // Each broker reaches each leader, and then finds the records of all brokers.
         for (kind, broker) in (1..KINDS).flat_map(|kind| (1..=3).map(move |broker| (kind, broker))) {
             (0..3).for_each(|choice| machines.visit(broker, async move |api| visit(api, kind, choice).await));
         }

@@ -7,8 +7,8 @@
 
 pub(crate) mod options;
 
-use crate::fs::deferral::{RationedRead, has_rationed_reads};
 use crate::fs::deferral_state::RATIONED_PIECE_BYTES;
+use crate::fs::rationing::{RationedRead, has_rationed_reads};
 use crate::memory::dma::{DmaBuf, PAGE};
 use crate::memory::parts::UnwrittenParts;
 use crate::reactor::driver::Driver;

@@ -143,10 +143,11 @@ mod tests {
     async fn slowdown_of_read() -> f64 {
         const PIECES: usize = 100;
         let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };
-        let file = File::open(Path::new("/file"), options).await.unwrap();
-        file.set_len((PIECES * RATIONED_PIECE_BYTES) as u64).await.unwrap();
-        let read =
-            async |bytes| assert_eq!(file.read_at(IoClass::Fetch, 0, DmaBuf::new(bytes)).await.0.unwrap(), bytes);
+        let file = File::open(Path::new("/file"), options).await.expect("opens");
+        file.set_len((PIECES * RATIONED_PIECE_BYTES) as u64).await.expect("grows");
+        let read = async |bytes| {
+            assert_eq!(file.read_at(IoClass::Fetch, 0, DmaBuf::new(bytes)).await.0.expect("reads"), bytes)
+        };
         let begun = now();
         for _ in 0..PIECES {
             read(RATIONED_PIECE_BYTES).await;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
-use ailurus_rt::{File, IoClass, fs};
+use ailurus_rt::{File, IoClass, TaskClass, fs};
 
 use super::SegmentError;
 use super::files::SegmentFiles;
@@ -124,8 +124,7 @@ impl<'a> IndexFiles<'a> {
     }
 
     /// Rebuilds the summary and index of a closed segment from its frames, because the index file
-    /// is lost. Also returns whether all frames are undamaged. Damaged frames are left out of the
-    /// summary.
+    /// is lost. Also returns whether all frames are undamaged.
     async fn rebuild(
         &self,
         file: &File,
@@ -133,13 +132,11 @@ impl<'a> IndexFiles<'a> {
         header: FileHeader,
         bytes: u64,
     ) -> Result<(Summary, SparseIndex, bool), SegmentError> {
-        let mut summary = Summary::of_empty(&header);
-        let (mut index, mut sound) = (self.files.new_index(), true);
-        let mut walker = Walker::new(Walk {
+        let walker = Walker::new(Walk {
             file: file.clone(),
             path: path.to_owned(),
             seal: header.seal,
-            position: summary.bytes,
+            position: Summary::of_empty(&header).bytes,
             limit: bytes,
             from: Some(header.base),
             span: OffsetSpan::from(header.base.offset),
@@ -147,21 +144,12 @@ impl<'a> IndexFiles<'a> {
             class: IoClass::Fetch,
             pieces: self.files.shard().limits.read_bytes,
         });
-        while let Some(met) = walker.meet(|_| true).await? {
-            match met {
-                FrameOrDamage::Frame(walked) => {
-                    index.note(&walked.header, walked.position, summary.max_timestamp);
-                    summary.push(&walked.header);
-                }
-                // The damage is not recorded here: a reader of this range finds it again and
-                // records it.
-                FrameOrDamage::Damage(_) => sound = false,
-            }
-            summary.bytes = walker.position();
-            ailurus_rt::yield_if_needed().await;
+        let work = Box::pin(index_frames(walker, header, self.files.new_index()));
+        match ailurus_rt::is_deferring() {
+            // With rationed reads, a search would time out before it has read a whole segment.
+            true => ailurus_rt::spawn(TaskClass::Fetch, work).await,
+            false => work.await,
         }
-        summary.end = header.end.unwrap_or(summary.end);
-        Ok((summary, index, sound))
     }
 
     /// Writes the lost index file of a segment again, unless the segment or the log is being
@@ -189,4 +177,28 @@ impl<'a> IndexFiles<'a> {
             tracing::warn!(path = %path.display(), %error, "an index file could not be written; it is created again when it is needed");
         }
     }
+}
+
+/// Adds all frames of a segment to an empty `index`, and returns it with the segment's summary and
+/// whether all frames are undamaged. Damaged frames are left out of the summary.
+async fn index_frames(
+    mut walker: Walker,
+    header: FileHeader,
+    mut index: SparseIndex,
+) -> Result<(Summary, SparseIndex, bool), SegmentError> {
+    let (mut summary, mut sound) = (Summary::of_empty(&header), true);
+    while let Some(met) = walker.meet(|_| true).await? {
+        match met {
+            FrameOrDamage::Frame(walked) => {
+                index.note(&walked.header, walked.position, summary.max_timestamp);
+                summary.push(&walked.header);
+            }
+            // The damage is not recorded here: a reader of this range finds it again and records it.
+            FrameOrDamage::Damage(_) => sound = false,
+        }
+        summary.bytes = walker.position();
+        ailurus_rt::yield_if_needed().await;
+    }
+    summary.end = header.end.unwrap_or(summary.end);
+    Ok((summary, index, sound))
 }

@@ -133,7 +133,8 @@ impl SegmentReader {
             };
             let streak = self.resume(from, &mut location);
             let (least, most) = self.source.read_bytes();
-            let piece = if streak > 0 { most } else { bytes.clamp(least, most) };
+            // Rationed reads are slow, so a fetch of many partitions reads only what it returns.
+            let piece = if streak > 0 && !ailurus_rt::has_rationed_reads() { most } else { bytes.clamp(least, most) };
             let (id, end, last) = (location.id, location.end, location.last);
             let mut walker = self.source.walk(location, IoClass::Fetch, piece).await?;
             let (batches, position) = self.gather(id, &mut walker, from).await?;

@@ -3,7 +3,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
-use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -29,7 +28,7 @@ fn batch(at: LogPosition) -> SegmentFrame {
     SegmentFrame { term: Term(1), index: at.index, body: FrameBody::Batch(builder.build()) }
 }
 
-fn batches(from: LogPosition, count: i64) -> Vec<SegmentFrame> {
+pub(super) fn batches(from: LogPosition, count: i64) -> Vec<SegmentFrame> {
     let place = |n| LogPosition { index: from.index.plus(n), offset: from.offset.plus(n), term: Term(1) };
     (0..count).map(|n| batch(place(n))).collect()
 }
@@ -167,39 +166,6 @@ fn sequential_reads_are_read_ahead() {
         set.files().close().await;
     };
     sim.run(main).finished();
-}
-
-#[test]
-fn a_consumer_does_not_share_the_pauses_of_a_search() {
-    const LATENCY: Duration = Duration::from_millis(1);
-    let disk = DiskFaults { latency: LATENCY, ..DiskFaults::default() };
-    let main = async || {
-        let set = open(&Rc::new(RefCell::new(Model::new(1, tiny())))).await;
-        set.writer().append(&batches(LogPosition::START, 2000)).await.expect("appends");
-        let checkpoint = set.flusher().flush().await.expect("flushes");
-        let at = OpenAt { checkpoint: Some(&checkpoint), start: LogPosition::START };
-        let cold = SegmentShard::with(SegmentLimits { cache_bytes: 1 << 20, ..SegmentLimits::tiny() });
-        let set = SegmentSet::open(cold, dir(), REPLICA, tiny(), at).await.map(Rc::new).expect("opens");
-        let _producers = ["/one", "/two"].map(|path| ailurus_rt::spawn(TaskClass::Raft, write_without_pause(path)));
-        let read = async |from| set.reader().read(from, Offset(i64::MAX), usize::MAX, true).await.expect("readable");
-        let mut from = Offset(0);
-        while from < set.end().offset {
-            from = ailurus_rt::deferring(pin!(read(from))).await.next;
-            let begun = ailurus_rt::now();
-            from = read(from).await.next;
-            assert!(begun.elapsed() < 8 * LATENCY, "{:?} before {from}", begun.elapsed());
-        }
-        set.files().close().await;
-    };
-    Sim::new(1, SimConfig { shards: 1, disk, ..SimConfig::default() }).run(main).finished();
-}
-
-async fn write_without_pause(path: &str) {
-    let options = OpenOptions { create: true, write: true, ..OpenOptions::default() };
-    let file = File::open(path.as_ref(), options).await.expect("opens");
-    loop {
-        file.write_at(IoClass::Produce, 0, DmaBuf::from_slice(&[0; 4096])).await.0.expect("writes");
-    }
 }
 
 #[test]

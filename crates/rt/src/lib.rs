@@ -1,5 +1,5 @@
-//! The runtime: one thread per core, and the only access to the four effects: time, randomness,
-//! disk and network.
+//! The runtime: one thread per core, and the only access to the five effects: time, randomness,
+//! disk, network and object stores.
 //!
 //! A *shard* is one thread with its own executor, its own I/O driver, its own share of the memory
 //! and its own connections. Shards share no mutable state. They call each other through bounded
@@ -27,7 +27,7 @@
 //! - [`reactor`]: one shard, its main loop and its I/O driver.
 //! - [`task`]: tasks, their scheduler and their orderly end.
 //! - [`calls`]: everything that passes between shards, or between a shard and another thread.
-//! - The four effects: [`time`], [`random`], [`fs`] and [`net`].
+//! - The five effects: [`time`], [`random`], [`fs`], [`net`] and [`objects`].
 //! - [`memory`](mod@memory): permits and buffers.
 //! - [`process`]: signals, exit codes, and the resources that the kernel allows.
 //! - [`stats`](mod@stats), `limits`: metrics, and log lines about limits.
@@ -40,6 +40,7 @@ mod limits;
 pub mod marks;
 pub mod memory;
 pub mod net;
+pub mod objects;
 pub mod process;
 pub mod random;
 pub mod reactor;
@@ -66,6 +67,7 @@ pub use memory::chunk::Chunk;
 pub use memory::dma::DmaBuf;
 pub use memory::{DecompressionMemory, Memory, Permit, decompression_memory, memory};
 pub use net::{Closer, Conn, ConnRx, ConnTx, Listener, TlsError, TlsInfo, connection_count, resolve};
+pub use objects::{ObjectStore, ObjectStoreError};
 pub use process::cpus::{active_shards, cpu_time, set_active_shards, usable_cpus};
 pub use process::fatal::{Fatal, fatal};
 pub use process::signal::{Signal, catch_shutdown_signals, interrupt_signal, shutdown_signal};

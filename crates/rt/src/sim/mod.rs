@@ -19,7 +19,7 @@
 //!   only through the program.
 //!
 //! Reading order: `world` (the steps), `machine` (the state of one machine), `process`, `shared`
-//! (the state that all machines share), `network`, `file`, [`disk`], `single`.
+//! (the state that all machines share), `network`, `file`, [`disk`], `store`, `single`.
 
 mod dice;
 pub mod disk;
@@ -31,6 +31,7 @@ mod process;
 mod seeds;
 mod shared;
 mod single;
+mod store;
 mod world;
 
 use crate::reactor::shard::Shard;
@@ -48,6 +49,7 @@ pub(crate) use network::{SimListener, SimSocket, own_address, resolve};
 pub use process::{Outcome, ProcessHandle};
 pub use seeds::seeds;
 pub use single::{Sim, SimConfig};
+pub use store::{SimStore, StoreCounts, StoreFaults};
 pub use world::{World, WorldConfig};
 
 /// Runs `with` on the disk of the current simulated machine. Tests use this to cause a fault at a
@@ -68,6 +70,15 @@ pub fn with_disk<T>(with: impl FnOnce(&mut SimDisk) -> T) -> T {
 pub fn with_network<T>(with: impl FnOnce(&mut SimNetwork) -> T) -> T {
     let machine = Shard::with(|shard| shard.sim_machine().cloned()).expect("the machine is simulated");
     machine.shared.with_network(with)
+}
+
+/// Runs `with` on the simulated object store. Tests use this to cause faults and to see objects.
+///
+/// # Panics
+/// Panics on a real machine.
+pub fn with_store<T>(with: impl FnOnce(&mut SimStore) -> T) -> T {
+    let machine = Shard::with(|shard| shard.sim_machine().cloned()).expect("the machine is simulated");
+    with(&mut machine.shared.store())
 }
 
 /// Returns the machine and the shard on which the current code runs, and the time since the start

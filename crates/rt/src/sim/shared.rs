@@ -3,6 +3,7 @@
 
 use crate::calls::lane::Direction;
 use crate::random::generator::{Random, mix};
+use crate::sim::store::SimStore;
 use crate::sim::{MachineId, NetworkFaults, SimNetwork};
 use ailurus_model::ShardId;
 use crossbeam_queue::SegQueue;
@@ -47,6 +48,7 @@ pub(crate) struct SharedWorld {
     events: RefCell<BinaryHeap<Reverse<(u64, u64, TimedEvent)>>>,
     events_made: Cell<u64>,
     network: RefCell<SimNetwork>,
+    store: RefCell<SimStore>,
     hash: Cell<u64>,
     /// For each reached mark of [`crate::rare!`], how often it was reached.
     reached: RefCell<BTreeMap<&'static str, u64>>,
@@ -65,6 +67,7 @@ impl SharedWorld {
             events: RefCell::default(),
             events_made: Cell::new(0),
             network: RefCell::new(SimNetwork::new(mix(seed ^ 0x4e77), network)),
+            store: RefCell::new(SimStore::new(seed ^ 0x0b1e)),
             hash: Cell::new(seed),
             reached: RefCell::default(),
             planted: Cell::new(None),
@@ -97,6 +100,13 @@ impl SharedWorld {
         let mut network = self.network.borrow_mut();
         network.set_now(self.now_ns.get());
         network
+    }
+
+    /// Returns the object store at the current time.
+    pub(crate) fn store(&self) -> RefMut<'_, SimStore> {
+        let mut store = self.store.borrow_mut();
+        store.advance_to(self.now_ns.get());
+        store
     }
 
     /// Runs `with` on the network, and then wakes the tasks that can continue.

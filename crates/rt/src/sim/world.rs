@@ -14,6 +14,7 @@ use crate::calls::outside::LocalBoxFuture;
 use crate::process::failure::FatalPayload;
 use crate::random::generator::mix;
 use crate::reactor::shard::Shard;
+use crate::sim::store::SimStore;
 use crate::sim::disk::SimDisk;
 use crate::sim::machine::{MachineConfig, SimMachine};
 use crate::sim::machine_id::MachineId;
@@ -278,6 +279,11 @@ impl World {
     /// Returns the network, to cause faults in it.
     pub fn network(&mut self) -> RefMut<'_, SimNetwork> {
         self.shared.network()
+    }
+
+    /// Returns the object store of all machines, to cause faults in it.
+    pub fn store(&mut self) -> RefMut<'_, SimStore> {
+        self.shared.store()
     }
 
     // -- disks and clocks -------------------------------------------------------------------------

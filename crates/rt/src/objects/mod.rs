@@ -1,0 +1,123 @@
+//! Object stores, such as S3: named objects that are written once and read in ranges.
+//!
+//! A real store is a [`StoreBackend`], which works on threads of its own, so no shard waits for it.
+//! A simulated world has one store for all its machines.
+//!
+//! Callers may rely only on what every supported store guarantees:
+//! - An object is visible completely or not at all, and after a successful write it is visible to
+//!   all reads and listings.
+//! - A request that has failed or was dropped may still take effect, at any later time.
+//! - A listing has no order.
+
+pub(crate) mod messages;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+pub use messages::{ObjectListing, ObjectStoreError, StoreRequest, StoreResponse};
+
+/// A real store.
+pub trait StoreBackend: Send + Sync {
+    /// Begins a request without blocking. The backend answers every request within a time limit.
+    fn start(&self, request: StoreRequest, reply: StoreReply);
+}
+
+/// The way back from a [`StoreBackend`] to the task that waits. It may be used on any thread.
+pub struct StoreReply(oneshot::Sender<Result<StoreResponse, ObjectStoreError>>);
+
+impl StoreReply {
+    /// Completes the request.
+    pub fn send(self, result: Result<StoreResponse, ObjectStoreError>) {
+        // The task may have given up.
+        let _ = self.0.send(result);
+    }
+}
+
+/// A handle to an object store, which all shards may use.
+#[derive(Clone)]
+pub struct ObjectStore(StoreKind);
+
+#[derive(Clone)]
+enum StoreKind {
+    Real(Arc<dyn StoreBackend>),
+    #[cfg(feature = "sim")]
+    Simulated,
+}
+
+impl ObjectStore {
+    /// Returns a handle to a real store.
+    pub fn new(backend: Arc<dyn StoreBackend>) -> ObjectStore {
+        ObjectStore(StoreKind::Real(backend))
+    }
+
+    /// Returns a handle to the store of the simulated world in which it is used.
+    #[cfg(feature = "sim")]
+    pub fn simulated() -> ObjectStore {
+        ObjectStore(StoreKind::Simulated)
+    }
+
+    /// Writes an object.
+    ///
+    /// # Errors
+    /// [`ObjectStoreError`]. The object may exist nevertheless, or appear later.
+    pub async fn put(&self, name: String, parts: Vec<Bytes>) -> Result<(), ObjectStoreError> {
+        self.call(StoreRequest::Put { name, parts }).await.map(drop)
+    }
+
+    /// Reads exactly the bytes in `range`.
+    ///
+    /// # Errors
+    /// [`ObjectStoreError`], also if the store returns another number of bytes.
+    pub async fn get(&self, name: String, range: Range<u64>) -> Result<Bytes, ObjectStoreError> {
+        assert!(range.start < range.end, "stores disagree about empty ranges");
+        let wanted = range.end - range.start;
+        match self.call(StoreRequest::Get { name, range }).await? {
+            StoreResponse::Bytes(bytes) if bytes.len() as u64 == wanted => Ok(bytes),
+            StoreResponse::Bytes(bytes) => {
+                Err(ObjectStoreError::Unavailable(format!("it has sent {} of {wanted} bytes", bytes.len())))
+            }
+            other => panic!("a backend has answered a read with {other:?}"),
+        }
+    }
+
+    /// Returns a page of the objects in `folder` and its subfolders.
+    ///
+    /// # Errors
+    /// [`ObjectStoreError`].
+    pub async fn list(&self, folder: &str, page: Option<String>) -> Result<ObjectListing, ObjectStoreError> {
+        match self.call(StoreRequest::List { folder: folder.to_owned(), page }).await? {
+            StoreResponse::Listing(listing) => Ok(listing),
+            other => panic!("a backend has answered a listing with {other:?}"),
+        }
+    }
+
+    /// Deletes objects.
+    ///
+    /// # Errors
+    /// [`ObjectStoreError`]. Some of the objects may be deleted nevertheless.
+    pub async fn delete(&self, names: Vec<String>) -> Result<(), ObjectStoreError> {
+        if names.is_empty() {
+            return Ok(());
+        }
+        self.call(StoreRequest::Delete { names }).await.map(drop)
+    }
+
+    async fn call(&self, request: StoreRequest) -> Result<StoreResponse, ObjectStoreError> {
+        match &self.0 {
+            StoreKind::Real(backend) => {
+                let (sender, receiver) = oneshot::channel();
+                backend.start(request, StoreReply(sender));
+                receiver.await.unwrap_or_else(|_| Err(ObjectStoreError::Unavailable("its client has stopped".into())))
+            }
+            #[cfg(feature = "sim")]
+            StoreKind::Simulated => {
+                crate::time::sleep(crate::sim::with_store(|store| store.delay())).await;
+                let result = crate::sim::with_store(|store| store.serve(request));
+                crate::time::sleep(crate::sim::with_store(|store| store.delay())).await;
+                result
+            }
+        }
+    }
+}

@@ -227,6 +227,14 @@ settings! {
     storage_spill_max_bytes: i64 = "storage.spill.max.bytes" { unit: Bytes, default: Some("2147483648"), valid: AtLeast(0), example: "8589934592" }
     "Maximum size of unflushed appends, per shard, up to which appends to topics with `write.caching` are acknowledged from memory. Beyond it, they are acknowledged after their flush. So this value limits how much a crash can lose. When a quarter of it is reached, the appends are flushed without waiting for `flush.ms`. By default a part of `memory.bytes`, at most the value shown here."
     storage_write_caching_max_bytes: i64 = "storage.write.caching.max.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 16), example: "4194304" }
+    "The object store for tiered topics: `s3://bucket/prefix`, `gs://bucket/prefix`, `az://container/prefix` or `file:///folder`. All brokers of a cluster name the same place, and no other cluster does."
+    remote_storage_url: Option<String> = "remote.storage.url" { example: "s3://events/production" }
+    "Time after which the records of a tiered topic are uploaded although they do not fill an object. A topic's `segment.ms` applies if it is shorter."
+    remote_storage_upload_interval_ms: i64 = "remote.storage.upload.interval.ms" { unit: Milliseconds, default: Some("60000"), valid: Between(100, 86_400_000), example: "10000" }
+    "Pause between two searches for objects that are no longer needed. It is longer by 20 ms for each object in the store."
+    remote_storage_sweep_interval_ms: i64 = "remote.storage.sweep.interval.ms" { unit: Milliseconds, default: Some("60000"), valid: Between(100, 86_400_000), example: "600000" }
+    "Memory for uploads and for records that were read from the object store, per shard. An object has at most a quarter of this size. By default a part of `memory.bytes`, at most the value shown here."
+    remote_storage_memory_bytes: i64 = "remote.storage.memory.bytes" { unit: Bytes, default: Some("67108864"), valid: AtLeast(4 << 20), example: "134217728" }
     "Maximum number of open segment files, per shard."
     storage_handles_max: i32 = "storage.handles.max" { default: Some("1024"), valid: AtLeast(16), example: "4096" }
     "Interval at which the scrubber reads all segments to find damaged records. The first pass begins five minutes after the start, or after this interval if it is shorter. -1 turns the scrubber off."

@@ -159,6 +159,17 @@ def test_a_chart_shows_gaps_and_single_values(blank: Console) -> None:
     expect(blank.page.get_by_role("group", name="None")).to_contain_text("No measurements yet")
 
 
+def test_a_value_between_gaps_is_a_dot(blank: Console) -> None:
+    body = """
+      const series = [{ name: "a", points: [[0, 1], [1000, 2], [2000, null], [3000, 3], [4000, null]] }];
+      view.root.append(kit.timeChart({ label: "Latency", series }));
+    """
+    run(blank, body)
+    dots = blank.page.get_by_role("group", name="Latency").locator(".chart-dots")
+    expect(dots).to_have_attribute("d", "M75.00 0.00h0")
+    expect(dots).to_have_css("stroke-width", "6px")
+
+
 def test_the_scale_and_the_legend_of_a_chart_fit_its_values(blank: Console) -> None:
     body = """
       return given.map(([values, name]) => {

@@ -93,12 +93,14 @@ function draw({ color, values }, xs, y, isFilled) {
   /** @type {(run: number[]) => string} */
   const trace = (run) => run.map((at) => `${xs[at].toFixed(2)} ${y(values[at] ?? 0).toFixed(2)}`).join("L");
   const drawn = runs.filter((run) => run.length > 0);
-  // "h0" makes a single point visible.
-  const line = drawn.map((run) => `M${trace(run)}h0`).join("");
+  const line = drawn.map((run) => `M${trace(run)}`).join("");
+  // A point between two gaps has no line. "h0" draws a round cap there.
+  const dots = drawn.filter((run) => run.length === 1).map((run) => `M${trace(run)}h0`).join("");
   const area = drawn.map((run) => `M${trace(run)}V100H${xs[run[0]].toFixed(2)}z`).join("");
   return svg("g", { style: { color } },
     isFilled && svg("path", { class: "chart-area", d: area }),
-    svg("path", { class: "chart-line", d: line }));
+    svg("path", { class: "chart-line", d: line }),
+    svg("path", { class: "chart-dots", d: dots }));
 }
 
 /**

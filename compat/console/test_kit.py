@@ -228,3 +228,13 @@ def test_the_tip_of_a_chart_fits_a_narrow_window(blank: Console) -> None:
         blank.page.get_by_role("group", name="Lag").press(key)
     box = blank.page.locator(".chart-tip").bounding_box()
     assert box and box["x"] + box["width"] <= 400, box
+
+
+def test_only_a_lost_change_may_have_been_carried_out(blank: Console) -> None:
+    blank.page.route("**/api/v1/topics/**", lambda route: route.abort())
+    body = "return Promise.all(given.map(([method, path]) => view[method](path).catch((error) => error.message)));"
+    reads = [["get", "/topics/t"], ["post", "/topics/t/records/search"], ["post", "/topics/t/trim/preview"]]
+    assert run(blank, body, reads) == ["The broker does not answer."] * len(reads)
+    changes = [["post", "/topics/search/trim"], ["delete", "/topics/search"]]
+    doubt = "The broker does not answer. It may or may not have carried out the request."
+    assert run(blank, body, changes) == [doubt] * len(changes)

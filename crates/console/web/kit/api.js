@@ -30,6 +30,8 @@ export const TOKEN_KEY = "ailurus.session";
 const TIMEOUT_MS = 20_000;
 /** A proxy answers with these statuses if it cannot reach the broker. */
 const GATEWAY_STATUSES = [502, 503, 504];
+/** A POST to these paths changes nothing. */
+const READING_PATH = /\/(search|preview)$/;
 
 /** A refusal by the API. The status is 0 if the broker did not answer. */
 export class ApiError extends Error {
@@ -75,7 +77,7 @@ export function storedToken() {
 export async function request(method, path, options = {}) {
   const { response, text } = await exchange(method, path, options);
   const refusal = response.ok ? null : parseRefusal(response.status, text);
-  if (refusal === null && GATEWAY_STATUSES.includes(response.status)) throw unreachable(method);
+  if (refusal === null && GATEWAY_STATUSES.includes(response.status)) throw unreachable(method, path);
   setReachable(true);
   if (response.ok) return text === "" ? null : JSON.parse(text);
   if (response.status === 401 && path !== "/session") connection.dispatchEvent(new Event("unauthenticated"));
@@ -123,7 +125,7 @@ async function exchange(method, path, { query, body, signal, authorization }) {
     return { response, text: await response.text() };
   } catch {
     signal?.throwIfAborted();
-    throw unreachable(method);
+    throw unreachable(method, path);
   }
 }
 
@@ -140,10 +142,14 @@ function parseRefusal(status, text) {
   }
 }
 
-/** @param {string} method */
-function unreachable(method) {
+/**
+ * @param {string} method
+ * @param {string} path
+ */
+function unreachable(method, path) {
   setReachable(false);
-  const doubt = method === "GET" ? "" : " It may or may not have carried out the request.";
+  const isRead = method === "GET" || (method === "POST" && READING_PATH.test(path));
+  const doubt = isRead ? "" : " It may or may not have carried out the request.";
   return new ApiError(0, "unreachable", `The broker does not answer.${doubt}`);
 }
 

@@ -303,6 +303,21 @@ def test_the_audit_log_is_filtered_and_paged(cluster: Cluster, api: Api, console
     expect(page.get_by_text("No events match")).to_be_visible()
 
 
+def test_the_audit_log_keeps_a_usual_name_on_one_line(console: Console) -> None:
+    console.goto("#/security/audit")
+    lines = """async () => {
+      const { plainTable } = await import("/console/kit/index.js");
+      const { EVENT_COLUMNS: columns } = await import("/console/pages/security/events.js");
+      const rows = [{ principal: "User:ANONYMOUS", reason: "a long reason ".repeat(20) }];
+      const table = plainTable({ label: "Events", columns, rows });
+      document.querySelector("main").append(table);
+      const range = new Range();
+      range.selectNodeContents(table.querySelector("strong"));
+      return range.getClientRects().length;
+    }"""
+    assert console.page.evaluate(lines) == 1
+
+
 def test_each_tab_tells_a_user_without_rights_why(cluster: Cluster, open_console: Callable[..., Console]) -> None:
     console = open_console(cluster, user="nobody")
     reasons = dict.fromkeys(("users", "roles", "acls", "access?principal=a&operation=Read&name=t"), "right Describe on")

@@ -61,7 +61,8 @@ function when({ time }) {
 /** @param {AuditEvent} event */
 function who({ principal, user, source, address, broker }) {
   const name = principal ?? (user && `User:${user}`) ?? source ?? (address ? "Unknown user" : `Broker ${broker ?? ""}`);
-  return [h("strong", { class: "break" }, name), address && h("div", { class: "muted small" }, address)];
+  return h("div", { class: "security-who" },
+    h("strong", { class: "break" }, name), address && h("div", { class: "muted small" }, address));
 }
 
 /** @param {AuditEvent} event */

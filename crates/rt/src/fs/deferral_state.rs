@@ -20,7 +20,8 @@ const REST_MAX_NS: u64 = 100_000_000;
 
 /// The commits of a shard, as far as deferring work needs to know them.
 pub(crate) struct Deferral {
-    /// If the running code is deferring work, the time at which it was woken, before any pause.
+    /// If the running code is deferring work, the time at which its task was polled after its latest
+    /// wake-up. A pause may lie between that time and the present.
     pub(super) woken_ns: Cell<Option<u64>>,
     /// Number of operations of commits at the disk.
     operations: Cell<u32>,
@@ -78,8 +79,8 @@ impl Deferral {
         (now_ns < self.rested_ns.get()).then(|| Duration::from_nanos(self.rested_ns.get() - now_ns))
     }
 
-    /// Begins the rest after a rationed read. The read has ended when its task was woken, so a
-    /// pause after that counts towards the rest.
+    /// Begins the rest after a rationed read. The read counts as ended at `woken_ns`, so a pause
+    /// after that time counts towards the rest.
     pub(super) fn end_read(&self, begun_ns: u64) {
         let Some(ended_ns) = self.woken_ns.get() else { return };
         let rest_ns = ended_ns.saturating_sub(begun_ns) * REST_PER_READ;

@@ -193,7 +193,7 @@ async fn index_frames(
                 index.note(&walked.header, walked.position, summary.max_timestamp);
                 summary.push(&walked.header);
             }
-            // The damage is not recorded here: a reader of this range finds it again and records it.
+            // A reader of this range finds the damage again, and records it.
             FrameOrDamage::Damage(_) => sound = false,
         }
         summary.bytes = walker.position();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use ailurus_model::{Offset, Term};
 use ailurus_record::{BatchBuilder, Limits, crc_ok, records};
 use ailurus_rt::sim::{Dice, DiskFaults, Sim, SimConfig, seeds};
-use ailurus_rt::{DmaBuf, File, IoClass, OpenOptions, TaskClass, fs};
+use ailurus_rt::{TaskClass, fs};
 use bytes::Bytes;
 
 use super::model::{Model, NONE_ABORTED, REPLICA, dir, shard, tiny};

@@ -67,7 +67,7 @@ pub enum Gathered {
     Restart(Result<ProbeResult, String>),
 }
 
-const PLAIN: &str = "text/plain; charset=utf-8";
+pub(crate) const PLAIN: &str = "text/plain; charset=utf-8";
 const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
 
@@ -137,7 +137,7 @@ pub fn answer(request: HttpRequest<'_>, facts: Gathered) -> HttpResponse {
     }
 }
 
-fn unavailable(content_type: &'static str, body: String) -> HttpResponse {
+pub(crate) fn unavailable(content_type: &'static str, body: String) -> HttpResponse {
     HttpResponse { status: 503, content_type, body }
 }
 

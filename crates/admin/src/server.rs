@@ -30,7 +30,8 @@ use crate::access::{Admission, Anonymous, Credentials, FAILURE_DELAY, Visit};
 use crate::application::{self, Application, Visitor};
 use crate::connections::{HttpConnections, HttpPeer};
 use crate::http::{
-    Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, for_stranger, known_path, need, refusal,
+    Gathered, HttpRequest, HttpResponse, NeededData, PLAIN, ProbeResult, answer, for_stranger, known_path, need,
+    refusal, unavailable,
 };
 use crate::metric::Family;
 
@@ -307,6 +308,10 @@ async fn route(
         let visitor = Visitor { address: peer.address, turn: peer.turn.clone() };
         return application(request, visitor).await.map(Full::new);
     }
+    // A page that is open waits for a broker that is unavailable, and gives up on a missing route.
+    if shared.sources.get().is_none() && application::owns(request.uri().path()) {
+        return into_http(unavailable(PLAIN, "The broker is starting. /healthz says what it waits for.\n".to_owned()));
+    }
     let header = request.headers().get(AUTHORIZATION);
     let credentials = header.map_or(certificate, |value| Credentials::parse(value.as_bytes()));
     into_http(handle(shared, peer, credentials, request).await)
@@ -487,6 +492,19 @@ mod tests {
         #[allow(clippy::disallowed_methods, reason = "a test speaks to the real socket")]
         let again = TcpStream::connect(addr);
         assert!(again.is_err(), "the port is closed after stop");
+    }
+
+    #[test]
+    fn the_console_is_unavailable_during_the_start_and_missing_if_it_is_off() {
+        let starting = Admin::start(Bound::bind("127.0.0.1:0".parse().unwrap()).unwrap(), Default::default()).unwrap();
+        let without_console = start(Box::new(|| Box::pin(async { Ok(2) })));
+        for (admin, status) in [(starting, 503), (without_console, 404)] {
+            for path in ["/console/", "/api/v1/session"] {
+                let reply = get(admin.local_addr(), path);
+                assert!(reply.starts_with(&format!("HTTP/1.1 {status}")) && reply.contains("text/plain"), "{reply}");
+            }
+            admin.stop();
+        }
     }
 
     #[test]

@@ -29,10 +29,17 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for JsonBody<T> {
                 StatusCode::PAYLOAD_TOO_LARGE => {
                     ApiError::too_large(format!("a body has at most {BODY_BYTES_MAX} bytes"))
                 }
+                StatusCode::UNPROCESSABLE_ENTITY => ApiError::invalid(about_field(&rejection.body_text())),
                 _ => ApiError::invalid(rejection.body_text()),
             }),
         }
     }
+}
+
+/// Returns the part of axum's text about a wrong field that a person at a form can use.
+fn about_field(text: &str) -> &str {
+    let text = text.strip_prefix("Failed to deserialize the JSON body into the target type: ").unwrap_or(text);
+    text.rsplit_once(" at line ").map_or(text, |(reason, _)| reason)
 }
 
 impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Query<T> {

@@ -75,6 +75,11 @@ impl ClientContext {
         ClientContext { is_relayed: true, principal: RefCell::new(principal), session: None, ..connected }
     }
 
+    /// Returns whether the client is a user of the console.
+    pub(crate) fn is_relayed(&self) -> bool {
+        self.is_relayed
+    }
+
     /// Returns the name of the listener that audit records show.
     pub(crate) fn listener_name(&self) -> &str {
         if self.is_relayed { ADMIN_LISTENER } else { &self.listener.name }

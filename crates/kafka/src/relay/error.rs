@@ -18,6 +18,9 @@ pub enum RelayError {
     /// The broker would have closed a client's connection, or has no memory for the response.
     #[error("the broker has refused the request")]
     Refused,
+    /// This broker has refused the request, because it may not know the state of the cluster.
+    #[error("the broker reaches no majority of the brokers")]
+    CutOff,
     /// This broker stops.
     #[error("the broker is stopping")]
     Stopping,

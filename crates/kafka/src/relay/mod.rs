@@ -125,7 +125,8 @@ impl Relay {
         });
         // A search reads as fast as it can, and must not delay producers.
         let handled = async { if is_fetch { rt::deferring(handled.as_mut()).await } else { handled.await } };
-        self.work.run(handled).await.ok_or(RelayError::Stopping)?.ok_or(RelayError::Refused)
+        let refusal = || if self.shard.cluster().is_cut_off() { RelayError::CutOff } else { RelayError::Refused };
+        self.work.run(handled).await.ok_or(RelayError::Stopping)?.ok_or_else(refusal)
     }
 }
 

@@ -251,6 +251,11 @@ impl RequestContext {
         self.closes.get()
     }
 
+    /// Returns whether the request comes from a user of the console.
+    pub(crate) fn is_relayed(&self) -> bool {
+        self.origin.is_relayed()
+    }
+
     /// Returns whether only ApiVersions came before this request on its connection.
     pub(crate) fn is_first(&self) -> bool {
         self.is_first

@@ -101,6 +101,14 @@ impl Api {
 
     /// Like [`Api::ask`], with a header `Authorization`. Also returns the status.
     pub(super) async fn ask_as(&self, authorization: Option<&str>, path: &str, body: &Value) -> Option<(u16, Value)> {
+        let (status, answer) = self.send(authorization, path, body).await;
+        let is_complete = status != 503 && answer["notes"].as_array().is_none_or(Vec::is_empty);
+        assert!(is_complete || self.ledger.has_faults.get(), "{path} at broker {}: {answer}", self.broker);
+        (status != 503).then_some((status, answer))
+    }
+
+    /// Like [`Api::ask_as`], and accepts any answer that arrives in time.
+    pub(super) async fn send(&self, authorization: Option<&str>, path: &str, body: &Value) -> (u16, Value) {
         let mut request = Request::builder().uri(format!("/api/v1{path}")).header("host", "localhost");
         if let Some(authorization) = authorization {
             request = request.header("authorization", authorization);
@@ -119,9 +127,6 @@ impl Api {
             }
         };
         let answer = if response.body().is_empty() { Ok(Value::Null) } else { serde_json::from_slice(response.body()) };
-        let (status, answer) = (response.status().as_u16(), answer.unwrap());
-        let is_complete = status != 503 && answer["notes"].as_array().is_none_or(Vec::is_empty);
-        assert!(is_complete || self.ledger.has_faults.get(), "{path} at broker {}: {answer}", self.broker);
-        (status != 503).then_some((status, answer))
+        (response.status().as_u16(), answer.unwrap())
     }
 }

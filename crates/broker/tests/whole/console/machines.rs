@@ -10,7 +10,9 @@ use ailurus_base::sync::oneshot;
 use ailurus_client::{Client, ClientConfig};
 use ailurus_model::{FormatLevel, ShardId};
 use ailurus_rt as rt;
-use ailurus_rt::sim::{Dice, MachineConfig, MachineId, NetworkFaults, Outcome, ProcessHandle, World, WorldConfig};
+use ailurus_rt::sim::{
+    Dice, DiskFaults, MachineConfig, MachineId, NetworkFaults, Outcome, ProcessHandle, World, WorldConfig,
+};
 
 use super::api::{Api, Ledger};
 use crate::trio::peering;
@@ -132,6 +134,11 @@ impl Machines {
         let now = self.world.now();
         self.world.shift_clock(self.nodes[&id].machine, ahead_ms - self.ledger.broker(id).clock_ahead_ms);
         self.ledger.change(id, |broker| (broker.clock_ahead_ms, broker.clock_set_at) = (ahead_ms, now));
+    }
+
+    /// Makes each operation of a broker's disk take about `latency`.
+    pub(super) fn slow_disk(&mut self, id: i32, latency: Duration) {
+        self.world.disk(self.nodes[&id].machine).set_faults(DiskFaults { latency, ..DiskFaults::default() });
     }
 
     pub(super) fn cut(&mut self, one: i32, other: i32) {

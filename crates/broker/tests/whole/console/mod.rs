@@ -10,6 +10,7 @@ mod visits;
 
 use std::time::Duration;
 
+use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_model::Acks;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
@@ -186,5 +187,67 @@ fn one_hour_of_samples_is_kept_in_order_although_the_clock_is_set_back() {
         machines.run_for(121 * LAG_INTERVAL);
         assert_eq!(machines.visit(1, lag_history).unwrap(), [Some(3); 120]);
         assert_eq!(numbers(&machines.visit(1, activity).unwrap(), "brokers"), [1; 360]);
+    }
+}
+
+#[test]
+fn a_backward_search_on_a_slow_disk_reads_few_records_twice() {
+    const RECORDS: u64 = 400;
+    for seed in seeds(1) {
+        let mut machines = Machines::start(seed, 1);
+        machines.with_client(async |client| {
+            visits::create_topics(client.clone(), [1; 3]).await;
+            for _ in 0..RECORDS {
+                let mut batch = BatchBuilder::new();
+                batch.push(rt::unix_ms(), None, Some(&[7; 4000]), &[]);
+                client.produce("t", 0, batch.build(), Acks::All).await.unwrap();
+            }
+        });
+        machines.slow_disk(1, Duration::from_millis(150));
+        let (mut request, mut scanned) = (json!({ "start": "newest", "partitions": [0], "filter": "\"absent\"" }), 0);
+        loop {
+            let asked = request.clone();
+            let page = machines.visit(1, async move |api| api.ask("/topics/t/records/search", &asked).await).unwrap();
+            scanned += page["progress"]["scanned_records"].as_u64().unwrap();
+            assert!(scanned < RECORDS * 5 / 4, "{scanned} records were scanned: {page}");
+            if page["outcome"] == "end" {
+                break;
+            }
+            request["cursor"] = page["cursor"].clone();
+        }
+        assert!(scanned >= RECORDS);
+    }
+}
+
+#[test]
+fn a_broker_without_a_majority_lists_its_topics_and_names_the_cause_of_a_refusal() {
+    for seed in seeds(1) {
+        let mut machines = three_with_topics(seed);
+        machines.ledger.has_faults.set(true);
+        [2, 3].into_iter().for_each(|other| machines.cut(1, other));
+        machines.run_for(RECOVERY);
+        let topics = machines.visit(1, async |api| api.ask("/topics", &Value::Null).await).expect("an answer");
+        assert!(topics.to_string().contains("large") && topics["notes"] != json!([]), "{topics}");
+        let (status, refusal) = machines.visit(1, async |api| api.send(None, "/topics/unknown", &Value::Null).await);
+        assert!(status == 503 && refusal.to_string().contains("no majority"), "{refusal}");
+    }
+}
+
+#[test]
+fn refusals_come_before_the_change_and_in_plain_words() {
+    let mut machines = Machines::start(1, 1);
+    machines.with_client(async |client| {
+        visits::create_topics(client.clone(), [1; 3]).await;
+        let compact = ConfigUpdate::Set("cleanup.policy".into(), "compact".into());
+        client.alter_configs(&Resource::Topic("t".into()), &[compact], false).await.unwrap();
+    });
+    let long_password = json!({ "name": "u", "password": "x".repeat(1025) });
+    for (path, body, expected, start) in [
+        ("/topics/t/trim/preview", json!({ "before": { "kind": "latest" } }), 409, "records can be deleted only"),
+        ("/topics/__consumer_offsets/trim/preview", json!({ "before": { "kind": "latest" } }), 409, "an internal"),
+        ("/security/users", long_password, 400, "password: "),
+    ] {
+        let (status, refusal) = machines.visit(1, async move |api| api.send(None, path, &body).await);
+        assert!(status == expected && refusal["error"]["message"].as_str().unwrap().starts_with(start), "{refusal}");
     }
 }

@@ -17,8 +17,8 @@ use super::fetched::{FetchedBatches, ReadProgress};
 use super::matcher::RecordMatcher;
 use super::shown::{ShownExtent, ShownRecord};
 
-/// Fetches per window. The last fetch of a window reads beyond it, which is wasted.
-const WINDOW_FETCHES: usize = 4;
+/// The most fetches per window. The last fetch of a window reads beyond it, which is wasted.
+const WINDOW_FETCHES_MAX: f64 = 4.0;
 /// The largest factor between the offsets of two consecutive windows.
 const WINDOW_GROWTH_MAX: f64 = 16.0;
 
@@ -29,6 +29,9 @@ pub(super) struct Selection<'a> {
     pub(super) allowance: Allowance,
     /// The partition's share of a fetch.
     pub(super) share_bytes: usize,
+    /// Number of fetches that fit into the time of one request, judging by this fetch. A window
+    /// that a request does not complete is read again.
+    pub(super) fetches_in_time: f64,
     pub(super) deadline: rt::Instant,
 }
 
@@ -232,7 +235,8 @@ impl PartitionScan {
 
     /// Takes the matches of a window, and sizes the next one by its bytes and its matches.
     fn complete(&mut self, mut window: Window, selection: &Selection<'_>) {
-        let by_bytes = window.bytes as f64 / (selection.share_bytes * WINDOW_FETCHES) as f64;
+        let fetches = selection.fetches_in_time.clamp(1.0, WINDOW_FETCHES_MAX);
+        let by_bytes = window.bytes as f64 / (selection.share_bytes as f64 * fetches);
         let fill = by_bytes.max(window.found.fill(selection.allowance));
         let position = &mut self.position;
         let (start, reached_ms, growth) = match window.found.records.front() {

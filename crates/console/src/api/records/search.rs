@@ -216,7 +216,9 @@ impl<'a> TopicSearch<'a> {
     }
 
     async fn read(&mut self, due: &[(i32, i64)]) -> Result<(), ApiError> {
+        let begun = rt::now();
         let mut answers = self.source.fetch(due).await;
+        let fetches_in_time = SCAN_TIME.div_duration_f64(begun.elapsed());
         let (filter, extent, deadline) = (self.query.filter.as_ref(), self.query.extent, rt::now() + SCAN_TIME);
         let share = self.even_share(self.ranks().count());
         // One partition may have most of the records, so the one whose turn it is gets more.
@@ -231,7 +233,7 @@ impl<'a> TopicSearch<'a> {
                     // Records that were matched in advance are kept even after the deadline.
                     let deadline =
                         if let RecordMatcher::Offsets(_) = matcher { rt::now() + SCAN_TIME } else { deadline };
-                    let selection = Selection { matcher, extent, allowance, share_bytes, deadline };
+                    let selection = Selection { matcher, extent, allowance, share_bytes, fetches_in_time, deadline };
                     let scan = self.scans.get_mut(&partition).expect("a due partition has a scan");
                     for (offsets, why) in scan.read(fetched, &selection, &mut self.scanned).await.skipped {
                         let (first, last) = (offsets.start, offsets.end - 1);

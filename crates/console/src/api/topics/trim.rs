@@ -16,6 +16,9 @@ use crate::shard::WorkContext;
 /// Number of partitions that are trimmed at the same time. Each of them waits for a flush.
 const CONCURRENT_TRIMS: usize = 128;
 
+const WRONG_POLICY: &str = "records can be deleted only if the topic's cleanup.policy contains `delete`";
+const INTERNAL: &str = "an internal topic cannot be trimmed";
+
 /// The records to delete.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -78,6 +81,7 @@ pub(super) async fn preview(
     position.check()?;
     let work = async move |context: WorkContext| {
         let chosen = partitions_of(&context.client, &name, question.partitions).await?;
+        check_trimmable(&context, &name)?;
         let mut partitions = Vec::new();
         for ((_, partition), landmarks) in position.landmarks(&context.client, &chosen).await? {
             let (start_offset, end_offset) = (landmarks.log.start, landmarks.log.end);
@@ -120,6 +124,16 @@ pub(super) async fn trim(
     caller.run(work).await.map(Json)
 }
 
+/// Refuses a topic for which DeleteRecords would be refused, so that no preview promises a trim.
+fn check_trimmable(context: &WorkContext, name: &str) -> Result<(), ApiError> {
+    let cluster = context.shard.cluster();
+    match cluster.state().topic(name) {
+        Some(topic) if topic.is_internal() => Err(ApiError::conflict(INTERNAL)),
+        Some(topic) if !cluster.topic_config(topic).cleanup_policy.delete => Err(ApiError::conflict(WRONG_POLICY)),
+        Some(_) | None => Ok(()),
+    }
+}
+
 /// Refuses an offset after the end. It is not limited to the end, because a mistyped number would
 /// then delete all records.
 fn check_within(partition: i32, offset: i64, end: i64) -> Result<(), ApiError> {
@@ -148,10 +162,8 @@ async fn delete_before(client: &Client, goals: Vec<(TopicPartition, i64)>) -> Re
 /// Words the refusals for which DeleteRecords has only a code.
 fn explain(error: ailurus_client::ClientError) -> ApiError {
     match error.code() {
-        Some(ErrorCode::PolicyViolation) => {
-            ApiError::conflict("records can be deleted only if the topic's cleanup.policy contains `delete`")
-        }
-        Some(ErrorCode::InvalidTopicException) => ApiError::conflict("an internal topic cannot be trimmed"),
+        Some(ErrorCode::PolicyViolation) => ApiError::conflict(WRONG_POLICY),
+        Some(ErrorCode::InvalidTopicException) => ApiError::conflict(INTERNAL),
         _ => error.into(),
     }
 }

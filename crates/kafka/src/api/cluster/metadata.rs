@@ -126,7 +126,11 @@ async fn describe_topics(
         RequestedTopic::Id(id) => cluster.state().topic_by_id(*id).is_none(),
     };
     // A topic may just have been created through another broker.
-    if !is_alone && wanted.is_none_or(|wanted| wanted.iter().any(is_unknown)) && !cluster.catch_up().await {
+    if !is_alone
+        && wanted.is_none_or(|wanted| wanted.iter().any(is_unknown))
+        && !cluster.catch_up().await
+        && (wanted.is_some() || !request.is_relayed())
+    {
         request.close_if_cut_off();
     }
     let missing = auto_create(request, wanted.unwrap_or_default(), create).await;
@@ -136,7 +140,8 @@ async fn describe_topics(
         Some(wanted) => wanted.iter().map(|wanted| describe_wanted(request, wanted, &missing)).collect(),
     };
     let topics: Vec<_> = describe_all();
-    if is_alone {
+    // The console cannot ask another broker. It shows what this one knows, with a note.
+    if is_alone || (request.is_relayed() && cluster.is_cut_off()) {
         return topics;
     }
     let leaderless: Vec<_> = topics.iter().flat_map(without_leader).collect();

@@ -88,11 +88,14 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 21] = [
+const EFFECTS_ALLOWED: [&str; 23] = [
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards.
     "crates/admin/src/server.rs",
+    // The threads of the real object store, which `rt` replaces in a simulation.
+    "crates/objects/src/connector.rs",
+    "crates/objects/src/folder.rs",
     // A lock around the current certificates, which the shards share with that thread.
     "crates/security/src/tls/shared.rs",
     // Code that runs before the reactor, or uses system information that `rt` does not provide.

@@ -1,0 +1,244 @@
+//! Tests of the cloud clients against a server with prepared responses.
+
+use std::collections::VecDeque;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use ailurus_rt::ObjectStore;
+use ailurus_rt::ObjectStoreError::{Denied, NotFound, Unavailable};
+
+use super::run;
+use crate::{REQUEST_TIME_MAX, open_with};
+
+/// The text that stands for a secret, in credentials and in the server's messages.
+const SECRET: &str = "c2VjcmV0";
+
+/// A response with this end is cut short there.
+const CUT: &str = "<cut>";
+
+#[derive(Default)]
+struct MockState {
+    responses: VecDeque<String>,
+    /// The first line and the body of each request.
+    requests: Vec<String>,
+    connections: usize,
+}
+
+/// A server that sends its responses in order, and then stays silent.
+struct MockServer {
+    endpoint: String,
+    state: Arc<Mutex<MockState>>,
+}
+
+impl MockServer {
+    fn start(responses: impl IntoIterator<Item = String>) -> MockServer {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let endpoint = format!("http://{}", listener.local_addr().unwrap());
+        let state =
+            Arc::new(Mutex::new(MockState { responses: responses.into_iter().collect(), ..Default::default() }));
+        let shared = state.clone();
+        std::thread::spawn(move || {
+            for socket in listener.incoming() {
+                let state = shared.clone();
+                state.lock().unwrap().connections += 1;
+                std::thread::spawn(move || converse(&socket.unwrap(), &state));
+            }
+        });
+        MockServer { endpoint, state }
+    }
+
+    fn store(&self, scheme: &str) -> ObjectStore {
+        self.store_within(scheme, REQUEST_TIME_MAX)
+    }
+
+    fn store_within(&self, scheme: &str, time_max: Duration) -> ObjectStore {
+        open_with(&format!("{scheme}://bucket/pre?endpoint={}", self.endpoint), credentials(), time_max).unwrap()
+    }
+
+    fn requests(&self) -> Vec<String> {
+        self.state.lock().unwrap().requests.clone()
+    }
+}
+
+fn credentials() -> Vec<(String, String)> {
+    variables(&[
+        ("AWS_ACCESS_KEY_ID", "dummy"),
+        ("AWS_SECRET_ACCESS_KEY", SECRET),
+        ("GOOGLE_BEARER_TOKEN", SECRET),
+        ("AZURE_STORAGE_ACCOUNT_NAME", "dummy"),
+        ("AZURE_STORAGE_SAS_TOKEN", &format!("sig={SECRET}")),
+    ])
+}
+
+fn variables(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
+    pairs.iter().map(|&(name, value)| (name.into(), value.into())).collect()
+}
+
+fn converse(mut socket: &TcpStream, state: &Mutex<MockState>) -> Option<()> {
+    let mut reader = BufReader::new(socket);
+    loop {
+        let head: Vec<_> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+        let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        let mut request = format!("{} ", head.first()?);
+        (&mut reader).take(length.unwrap_or(0)).read_to_string(&mut request).ok()?;
+        let mut state = state.lock().unwrap();
+        state.requests.push(request);
+        let Some(response) = state.responses.pop_front() else { continue };
+        socket.write_all(response.trim_end_matches(CUT).as_bytes()).ok()?;
+        if response.ends_with(CUT) {
+            return None;
+        }
+    }
+}
+
+fn response(status: u16, headers: &str, body: &str) -> String {
+    let fixed = "ETag: \"1\"\r\nLast-Modified: Mon, 01 Jan 2024 00:00:00 GMT";
+    format!("HTTP/1.1 {status} X\r\n{fixed}\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len())
+}
+
+fn refusal(status: u16, code: &str) -> String {
+    response(status, "", &format!("<Error>\n<Code>{code}</Code><Message>{SECRET}</Message></Error>"))
+}
+
+/// Returns the response to a read of the first eight bytes.
+fn part(body: &str) -> String {
+    response(206, "Content-Range: bytes 0-7/100\r\n", body)
+}
+
+#[test]
+fn refusals_are_classified_and_have_no_secrets() {
+    run(async || {
+        let no_bucket = |code| Unavailable(format!("the bucket does not exist: 404 Not Found ({code})"));
+        for scheme in ["s3", "gs", "az"] {
+            for (status, code, expected) in [
+                (404, "NoSuchKey", NotFound),
+                (404, "NoSuchBucket", no_bucket("NoSuchBucket")),
+                (404, "ContainerNotFound", no_bucket("ContainerNotFound")),
+                (403, "AccessDenied", Denied("403 Forbidden (AccessDenied)".into())),
+                (401, "", Denied("401 Unauthorized".into())),
+                (400, "ExpiredToken", Denied("400 Bad Request (ExpiredToken)".into())),
+                (400, "InvalidArgument", Unavailable("400 Bad Request (InvalidArgument)".into())),
+                (301, "", Unavailable("it redirects the request; check the region and the endpoint".into())),
+            ] {
+                let store = MockServer::start(vec![refusal(status, code); 4]).store(scheme);
+                assert_eq!(store.get("a".into(), 0..8).await, Err(expected.clone()), "{scheme}");
+                if expected != NotFound {
+                    assert_eq!(store.put("a".into(), Vec::new()).await, Err(expected.clone()), "{scheme}");
+                    assert_eq!(store.list("a", None).await.unwrap_err(), expected, "{scheme}");
+                    assert_eq!(store.delete(vec!["a".into()]).await, Err(expected), "{scheme}");
+                }
+            }
+        }
+    });
+}
+
+#[test]
+fn throttled_requests_are_sent_three_times_on_one_connection() {
+    run(async || {
+        let server = MockServer::start([vec![refusal(503, "SlowDown"); 4], vec![response(200, "", "")]].concat());
+        let store = server.store("s3");
+        let put = async || store.put("a".into(), vec!["x".into(), "y".into()]).await;
+        assert_eq!(put().await, Err(Unavailable("503 Service Unavailable (SlowDown)".into())));
+        assert_eq!(put().await, Ok(()));
+        assert_eq!(server.requests(), ["PUT /bucket/pre/a HTTP/1.1 xy"; 5]);
+        assert_eq!(server.state.lock().unwrap().connections, 1);
+    });
+}
+
+#[test]
+fn short_bodies_are_never_returned() {
+    run(async || {
+        let cut = part(&format!("123{CUT}"));
+        let responses = [vec![cut.clone(), part("12345678")], vec![cut; 3], vec![part("123")]];
+        let store = MockServer::start(responses.concat()).store("s3");
+        assert_eq!(store.get("a".into(), 0..8).await.unwrap(), "12345678");
+        for reason in ["no complete response from 127.0.0.1:", "8 bytes"] {
+            let result = store.get("a".into(), 0..8).await;
+            assert!(matches!(&result, Err(Unavailable(text)) if text.contains(reason)), "{result:?}");
+        }
+    });
+}
+
+#[test]
+fn a_silent_server_causes_a_timeout() {
+    run(async || {
+        let store = MockServer::start([]).store_within("s3", Duration::from_millis(50));
+        assert_eq!(store.get("a".into(), 0..8).await, Err(Unavailable("no answer within 0 s".into())));
+    });
+}
+
+#[test]
+fn listings_continue_after_odd_names() {
+    run(async || {
+        let page = |keys: &[&str], end: &str| {
+            let facts = "<Size>1</Size><LastModified>2024-01-01T00:00:00Z</LastModified>";
+            let objects: String =
+                keys.iter().map(|key| format!("<Contents><Key>{key}</Key>{facts}</Contents>")).collect();
+            response(200, "", &format!("<ListBucketResult>{objects}{end}</ListBucketResult>"))
+        };
+        let keys = ["pre/t//a", "pre/t/1", "pre/t/../a", "pre/t/a&#1;", "pre/t/folder/"];
+        for scheme in ["s3", "gs"] {
+            let first = page(&keys, "<NextContinuationToken>next</NextContinuationToken>");
+            let server = MockServer::start([first, page(&["pre/t/u/2"], "")]);
+            let store = server.store(scheme);
+            let first = store.list("t", None).await.unwrap();
+            let second = store.list("t", first.next).await.unwrap();
+            assert_eq!((first.names, second.names, second.next), (vec!["t/1".into()], vec!["t/u/2".into()], None));
+            let requests = server.requests();
+            assert!(requests[0].contains("prefix=pre%2Ft%2F") && requests[1].contains("token=next"), "{requests:?}");
+        }
+    });
+}
+
+#[test]
+fn deletions_are_sent_in_bulk_and_fail_with_any_object() {
+    run(async || {
+        let result = |body: &str| response(200, "", &format!("<DeleteResult>{body}</DeleteResult>"));
+        let deleted = result("<Deleted><Key>pre/0</Key></Deleted>");
+        let denied = result("<Error><Key>pre/0</Key><Code>AccessDenied</Code><Message>No</Message></Error>");
+        let server = MockServer::start([deleted.clone(), deleted, denied]);
+        let store = server.store("s3");
+        store.delete((0..1001).map(|n| n.to_string()).collect()).await.unwrap();
+        assert_eq!(server.requests().len(), 2);
+        assert_eq!(store.delete(vec!["0".into()]).await, Err(Denied("AccessDenied".into())));
+    });
+}
+
+#[test]
+fn refused_credentials_are_denied() {
+    run(async || {
+        let server = MockServer::start([response(400, "", &format!(r#"{{"error":"invalid_client","a":"{SECRET}"}}"#))]);
+        let environment = variables(&[
+            ("AZURE_STORAGE_ACCOUNT_NAME", "dummy"),
+            ("AZURE_CLIENT_ID", "dummy"),
+            ("AZURE_TENANT_ID", "dummy"),
+            ("AZURE_CLIENT_SECRET", SECRET),
+            ("AZURE_AUTHORITY_HOST", &server.endpoint),
+        ]);
+        let store = open_with(&format!("az://bucket?endpoint={}", server.endpoint), environment, REQUEST_TIME_MAX);
+        let expected = Denied("no credentials were found: 400 Bad Request (invalid_client)".into());
+        assert_eq!(store.unwrap().get("a".into(), 0..8).await, Err(expected));
+    });
+}
+
+#[test]
+fn an_endpoint_from_the_environment_needs_permission_for_plain_http() {
+    run(async || {
+        let server = MockServer::start([part("12345678")]);
+        for (allows, is_read) in [("", false), ("true", true)] {
+            let more = variables(&[("AWS_ENDPOINT_URL", &server.endpoint), ("AWS_ALLOW_HTTP", allows)]);
+            let store = open_with("s3://bucket", [credentials(), more].concat(), REQUEST_TIME_MAX).unwrap();
+            assert_eq!(store.get("a".into(), 0..8).await.is_ok(), is_read);
+        }
+        assert_eq!(server.requests(), ["GET /bucket/a HTTP/1.1 "]);
+    });
+}
+
+#[test]
+fn malformed_credentials_are_not_repeated() {
+    let environment = variables(&[("GOOGLE_SERVICE_ACCOUNT_KEY", &format!("\"{SECRET}\""))]);
+    let error = open_with("gs://bucket?endpoint=http://127.0.0.1:1", environment, REQUEST_TIME_MAX).err().unwrap();
+    assert!(error.contains("not usable") && !error.contains(SECRET), "{error}");
+}

@@ -118,7 +118,7 @@ impl BundleArgs {
 fn known_secrets(sources: &ConnectionSources, access: &BrokerAccess) -> Vec<String> {
     let variables =
         std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    let ours = variables.filter(|(name, _)| name.starts_with("AILURUS_") || name.starts_with("KAFKA_"));
+    let ours = variables.filter(|(name, _)| redact::is_read_by_broker(name));
     let named = ours.chain(access.options.all().map(|(name, value)| (name.clone(), value.clone())));
     let secrets = named.flat_map(|(name, value)| redact::secrets_in(&name, &value));
     secrets.chain(sources.stored_secrets().cloned()).collect()

@@ -60,13 +60,19 @@ const HARMLESS_ENDS: [&str; 12] = [
     "length",
 ];
 
+/// Returns whether a broker or the client of its object store may read this environment variable.
+pub(super) fn is_read_by_broker(name: &str) -> bool {
+    ["AILURUS_", "KAFKA_", "AWS_", "AZURE_", "GOOGLE_"].iter().any(|prefix| name.starts_with(prefix))
+}
+
 /// Returns whether a setting or a variable with this name may hold a secret.
 fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let last = name.rsplit(['.', '_', '-']).next().unwrap_or_default();
     let is_of_file = name == "ailurus_tls_key";
     let has_word = SECRET_WORDS.iter().chain(&USER_LISTS).any(|word| name.contains(word))
-        || ["key", "keys", "pass"].contains(&last);
+        || ["key", "keys", "pass"].contains(&last)
+        || name.ends_with("_key_base64");
     has_word && !is_of_file && !HARMLESS_ENDS.contains(&last)
 }
 
@@ -362,6 +368,24 @@ mod tests {
         let mut value = with("admin");
         redactor.json(&mut value);
         assert_eq!(value, with(HIDDEN));
+    }
+
+    #[test]
+    fn the_credentials_of_object_stores_are_known() {
+        for (name, is_secret) in [
+            ("AWS_SECRET_ACCESS_KEY", true),
+            ("AWS_SESSION_TOKEN", true),
+            ("AWS_SSE_CUSTOMER_KEY_BASE64", true),
+            ("AZURE_STORAGE_ACCOUNT_KEY", true),
+            ("AZURE_STORAGE_SAS_TOKEN", true),
+            ("AZURE_CLIENT_SECRET", true),
+            ("GOOGLE_SERVICE_ACCOUNT_KEY", true),
+            ("AWS_REGION", false),
+            ("AWS_WEB_IDENTITY_TOKEN_FILE", false),
+        ] {
+            assert!(is_read_by_broker(name), "{name}");
+            assert_eq!(secrets_in(name, "value").len(), usize::from(is_secret), "{name}");
+        }
     }
 
     #[test]

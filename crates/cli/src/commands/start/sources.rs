@@ -155,12 +155,7 @@ impl SettingFlags {
             let set = settings.set_from(Layer::Flags, name, &value, flag);
             set.map_err(|error| StartError::settings(format!("{flag}: {error}")))?;
         }
-        for pair in &self.sets {
-            // The value may be a secret, even if the name is misspelled.
-            let name = pair.split('=').next().unwrap_or_default();
-            settings.set_pair(pair).map_err(|error| StartError::settings(format!("--set {name}: {error}")))?;
-        }
-        Ok(())
+        apply_sets(settings, &self.sets)
     }
 
     /// Checks the addresses as they were given as flags, so that errors quote that form.
@@ -195,6 +190,38 @@ impl SettingFlags {
         ];
         flags.into_iter().filter_map(|(flag, name, value)| Some((flag, name, value?))).collect()
     }
+}
+
+/// Reads the settings from a file, the environment and `--set`, for a command that needs only a few
+/// of them. It does not check that they suit each other or this machine.
+pub(crate) fn read_unchecked(
+    config: Option<&Path>,
+    environment: impl Iterator<Item = (OsString, OsString)>,
+    sets: &[String],
+) -> Result<BrokerSettings, StartError> {
+    let mut settings = BrokerSettings::new(Profile::Production);
+    if let Some(path) = config {
+        file::load(&mut settings, path, &read(path).map_err(StartError::settings)?)?;
+    }
+    let read_named = |path: &str| read(Path::new(path));
+    let others = [NOT_SETTINGS, &client_options::VARIABLES.map(|(name, _)| name)].concat();
+    let mut variables = readable(environment)?;
+    settings.load_value_files(&mut variables, &read_named).map_err(StartError::settings)?;
+    settings.load_environment(variables.clone(), &others).map_err(StartError::settings)?;
+    apply_sets(&mut settings, sets)?;
+    if !variables.iter().any(|(name, value)| name == "AILURUS_KAFKA_ENVIRONMENT" && value == "ignore") {
+        settings.load_kafka_environment(&variables, &read_named).map_err(StartError::settings)?;
+    }
+    Ok(settings)
+}
+
+fn apply_sets(settings: &mut BrokerSettings, sets: &[String]) -> Result<(), StartError> {
+    for pair in sets {
+        // The value may be a secret, even if the name is misspelled.
+        let name = pair.split('=').next().unwrap_or_default();
+        settings.set_pair(pair).map_err(|error| StartError::settings(format!("--set {name}: {error}")))?;
+    }
+    Ok(())
 }
 
 /// Returns the environment variables as text. A value that is not UTF-8 is an error for

@@ -3,6 +3,8 @@
 //! A finding has a name, a verdict and a sentence. The test file in the data directory is removed
 //! afterwards. The directory is removed too if the doctor created it and it is still empty.
 
+mod store;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -19,6 +21,7 @@ use serde_json::json;
 use crate::args::connection::ConnectionSources;
 use crate::args::flags::{Global, hidden_connection};
 use crate::args::units::{show_bytes, show_time};
+use crate::commands::start::sources::read_unchecked;
 use crate::output::error::CommandError;
 use crate::output::report::{Output, ProgressUnit, Section};
 use crate::session::{client_config, finish, on_one_shard};
@@ -41,10 +44,12 @@ const FREE_WANTED: u64 = 1 << 30;
 /// 2024-01-01 in milliseconds since 1970. An earlier time means that the clock is wrong.
 const CLOCK_EARLIEST: i64 = 1_704_067_200_000;
 
-/// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses.
+/// Test whether this machine is suitable for a broker: I/O, limits, disk, clock, addresses, and
+/// the object store.
 #[derive(Debug, Args)]
 #[command(args(hidden_connection()))]
-#[command(after_help = "Examples:\n  ailurus doctor\n  ailurus doctor --data-dir /var/lib/ailurus")]
+#[command(after_help = "Examples:\n  ailurus doctor\n  ailurus doctor --data-dir /var/lib/ailurus\n  \
+                        ailurus doctor --set remote.storage.url=s3://events/production")]
 pub(crate) struct Doctor {
     /// Data directory to test. If it does not exist, it is created for the test and removed
     /// afterwards.
@@ -57,6 +62,12 @@ pub(crate) struct Doctor {
     /// Do not test the disk.
     #[arg(long)]
     no_disk: bool,
+    /// Configuration file of the broker. Only remote.storage.url is used, to test the object store.
+    #[arg(long, value_name = "FILE", env = "AILURUS_CONFIG", value_hint = clap::ValueHint::FilePath)]
+    config: Option<PathBuf>,
+    /// A setting of the broker, as in the configuration file; can be repeated.
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    sets: Vec<String>,
 }
 
 /// The severity of a finding.
@@ -126,7 +137,21 @@ impl Doctor {
         for listener in self.advertise_kafka_addr.split(',') {
             findings.push(dial(listener.split_once("://").map_or(listener, |(_, address)| address), client).await);
         }
+        findings.extend(self.object_store(client.timeout).await);
         findings
+    }
+
+    /// Tests the object store, if the settings name one.
+    async fn object_store(&self, timeout: Duration) -> Option<DoctorFinding> {
+        let settings = match read_unchecked(self.config.as_deref(), std::env::vars_os(), &self.sets) {
+            Ok(settings) => settings,
+            Err(error) => return Some(finding("settings", Verdict::Bad, error.to_string())),
+        };
+        let url = settings.config().remote_storage_url.filter(|url| !url.is_empty())?;
+        Some(match store::test(&url, timeout).await {
+            Ok(seen) => finding("object store", Verdict::Good, seen),
+            Err(seen) => finding("object store", Verdict::Bad, seen),
+        })
     }
 
     async fn disk(&self, output: Output) -> Vec<DoctorFinding> {

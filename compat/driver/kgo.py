@@ -22,7 +22,7 @@ SKIPS_ALLOWED = {
 def build(out: typing.TextIO) -> None:
     """Compiles the tests of the version that compat/franz/go.mod names."""
     tools.need_program(out, "go", "golang")
-    tools.run(out, "go", "test", "-c", "-o", PROGRAM, PACKAGE, cwd=tools.COMPAT / "franz")
+    tools.run(out, "go", "test", "-c", "-vet=off", "-o", PROGRAM, PACKAGE, cwd=tools.COMPAT / "franz")
 
 
 def run(address: str, brokers: int, full: bool, only: list[str], out: typing.TextIO) -> int:

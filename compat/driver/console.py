@@ -1,7 +1,6 @@
 """The suite `console`: the tests in compat/console, with pytest, Playwright and Debian's Chromium."""
 
 import pathlib
-import sys
 import typing
 
 from . import tools
@@ -24,7 +23,7 @@ def prepare(out: typing.TextIO) -> None:
     tools.need_program(out, "chromium-headless-shell", "chromium-headless-shell")
     tools.need_program(out, "npm", "npm")
     tools.npm(out, TESTS, MODULES)
-    tools.once(out, VENV, "\n".join(PACKAGES), lambda: _make_venv(out))
+    tools.once(out, VENV, "\n".join(PACKAGES), lambda: tools.make_light_venv(out, VENV, PACKAGES))
 
 
 def run(program: pathlib.Path, only: str | None, out: typing.TextIO) -> None:
@@ -40,8 +39,3 @@ def run(program: pathlib.Path, only: str | None, out: typing.TextIO) -> None:
         CONSOLE_BIN=str(program),
         CONSOLE_AXE=str(MODULES / "node_modules" / "axe-core" / "axe.min.js"),
     )
-
-
-def _make_venv(out: typing.TextIO) -> None:
-    tools.run(out, sys.executable, "-m", "venv", VENV)
-    tools.run(out, VENV / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", *PACKAGES)

@@ -1,7 +1,6 @@
 """Installs the programs for the suites of the Helm chart, and runs their scripts: compat/helm."""
 
 import shutil
-import sys
 import typing
 
 from . import tools
@@ -21,12 +20,8 @@ def prepare(out: typing.TextIO) -> None:
         channel = ["--override-channels", "--channel", "conda-forge"]
         tools.run(out, "micromamba", "create", "--quiet", "--yes", "--prefix", KUBERNETES, *channel, *PROGRAMS)
 
-    def install_packages() -> None:
-        tools.run(out, sys.executable, "-m", "venv", VENV)
-        tools.run(out, VENV / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_PACKAGES)
-
     tools.once(out, KUBERNETES, " ".join(PROGRAMS), install_programs)
-    tools.once(out, VENV, " ".join(PYTHON_PACKAGES), install_packages)
+    tools.once(out, VENV, " ".join(PYTHON_PACKAGES), lambda: tools.make_light_venv(out, VENV, PYTHON_PACKAGES))
 
 
 def run(out: typing.TextIO, script: str, *words: object, timeout: float) -> None:

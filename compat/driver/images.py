@@ -34,12 +34,8 @@ def _archives(architecture: str) -> list[pathlib.Path]:
 
 
 def prepare(out: typing.TextIO) -> None:
-    def install_testcontainers() -> None:
-        tools.run(out, sys.executable, "-m", "venv", VENV)
-        tools.run(out, VENV / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_PACKAGES)
-
     _install(out, PACKAGES)
-    tools.once(out, VENV, " ".join(PYTHON_PACKAGES), install_testcontainers)
+    tools.once(out, VENV, " ".join(PYTHON_PACKAGES), lambda: tools.make_light_venv(out, VENV, PYTHON_PACKAGES))
     create = ["micromamba", "create", "--quiet", "--yes", "--prefix", COMPOSE_PREFIX, "--channel", "conda-forge"]
     tools.once(out, COMPOSE_PREFIX, COMPOSE, lambda: tools.run(out, *create, COMPOSE))
 

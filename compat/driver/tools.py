@@ -3,6 +3,7 @@ suite.
 """
 
 import hashlib
+import importlib.util
 import os
 import pathlib
 import shutil
@@ -20,6 +21,7 @@ LOGS.mkdir(parents=True, exist_ok=True)
 
 #: The JVM, with flags for a short run.
 JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+JAVAC = ["javac", *(f"-J{flag}" for flag in JAVA[1:])]
 
 PYTHON_PACKAGES = [
     "confluent-kafka==2.16.1",
@@ -110,20 +112,32 @@ def _make_venv(out: typing.TextIO, venv: pathlib.Path) -> None:
     run(out, venv / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_PACKAGES)
 
 
+def make_light_venv(out: typing.TextIO, venv: pathlib.Path, packages: list[str]) -> None:
+    """Creates a virtual environment for one suite. Its modules are compiled only when they are
+    imported, and it gets a pip of its own only if this interpreter has none.
+    """
+    interpreter = venv / "bin" / "python"
+    has_pip = importlib.util.find_spec("pip") is not None
+    run(out, sys.executable, "-m", "venv", *(["--without-pip"] if has_pip else []), venv)
+    pip = [sys.executable, "-m", "pip", "--python", interpreter] if has_pip else [interpreter, "-m", "pip"]
+    run(out, *pip, "install", "--quiet", "--disable-pip-version-check", "--no-compile", *packages)
+
+
 def maven(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None:
     """Copies the jars that a pom.xml names to one folder."""
     need_program(out, "mvn", "maven")
     pom = project / "pom.xml"
     goal = "dependency:copy-dependencies"
     options = ["-DincludeScope=runtime", f"-DoutputDirectory={into}"]
-    once(out, into, pom.read_text(), lambda: run(out, "mvn", "-q", "-B", "-f", pom, goal, *options))
+    jvm = " ".join([*JAVA[1:], os.environ.get("MAVEN_OPTS", "")])
+    once(out, into, pom.read_text(), lambda: run(out, "mvn", "-q", "-B", "-f", pom, goal, *options, MAVEN_OPTS=jvm))
 
 
 def javac(out: typing.TextIO, sources: list[pathlib.Path], jars: pathlib.Path, into: pathlib.Path, *flags: str) -> None:
     """Compiles Java files that use the jars in a folder."""
     need_program(out, "javac", "openjdk-17-jdk-headless")
     inputs = "".join(source.read_text() for source in sources)
-    once(out, into, inputs, lambda: run(out, "javac", "-proc:none", *flags, "-cp", f"{jars}/*", "-d", into, *sources))
+    once(out, into, inputs, lambda: run(out, *JAVAC, "-proc:none", *flags, "-cp", f"{jars}/*", "-d", into, *sources))
 
 
 def npm(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None:

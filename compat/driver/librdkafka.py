@@ -31,6 +31,8 @@ FOLDER = tools.CACHE / "librdkafka"
 CONFIGURE = ["--disable-gssapi", "--enable-curl"]
 #: The tests compute little, and full optimization takes longer than it saves.
 COMPILER_FLAGS = {"CFLAGS": "-Og -g0", "CXXFLAGS": "-O0 -g0"}
+#: The environment of `make`, for this build and for that of the crate rdkafka.
+QUICK_MAKE = {"MAKEFILES": str(tools.COMPAT / "librdkafka" / "quick.mk")}
 #: Number of tests that run at once. Most tests wait much and compute little.
 AT_ONCE = 7
 TEST_SECONDS = 200
@@ -95,7 +97,7 @@ def _build(out: typing.TextIO) -> None:
     shutil.rmtree(unpacked)
     (FOLDER / "configure").chmod(0o755)
     tools.run(out, "./configure", *CONFIGURE, cwd=FOLDER, **COMPILER_FLAGS)
-    tools.run(out, "make", "-j2", "libs", cwd=FOLDER)
+    tools.run(out, "make", "-j2", "libs", cwd=FOLDER, **QUICK_MAKE)
     _build_runner(out)
 
 
@@ -104,7 +106,7 @@ def _build_runner(out: typing.TextIO) -> None:
     if source.read_text().count(REPLICATION_PATCH[0]) != 1:
         raise tools.Failed(f"REPLICATION_PATCH does not apply to {source}")
     source.write_text(source.read_text().replace(*REPLICATION_PATCH))
-    tools.run(out, "make", "-j2", "-C", "tests", "test-runner", cwd=FOLDER)
+    tools.run(out, "make", "-j2", "-C", "tests", "test-runner", cwd=FOLDER, **QUICK_MAKE)
 
 
 def build_java(jars: pathlib.Path, out: typing.TextIO) -> None:
@@ -112,7 +114,7 @@ def build_java(jars: pathlib.Path, out: typing.TextIO) -> None:
     sources = FOLDER / "tests" / "java"
     (sources / "run-class.sh").chmod(0o755)
     if not any(sources.glob("*.class")):
-        tools.run(out, "javac", "-cp", f"{jars}/*", *sorted(sources.glob("*.java")))
+        tools.run(out, *tools.JAVAC, "-cp", f"{jars}/*", *sorted(sources.glob("*.java")))
 
 
 def kafka_scripts(jars: pathlib.Path) -> pathlib.Path:

@@ -127,10 +127,13 @@ class RustSuite(Suite):
     def prepare(self, out: typing.TextIO) -> None:
         tools.need_program(out, "make", "make")
         tools.need_program(out, "g++", "g++")
+        tools.need_program(out, "pkg-config", "pkg-config")
         tools.need_library(out, "zlib.h", "zlib1g-dev")
+        tools.need_library(out, "zstd.h", "libzstd-dev")
         manifest = tools.COMPAT / "rdkafka" / "Cargo.toml"
         build = ["cargo", "build", "--locked", "--manifest-path", manifest]
-        tools.run(out, *build, timeout=1200, CARGO_TARGET_DIR=str(self.target), CFLAGS="-O0 -g0", CXXFLAGS="-O0 -g0")
+        quick = {"CFLAGS": "-O0 -g0", "CXXFLAGS": "-O0 -g0", "ZSTD_SYS_USE_PKG_CONFIG": "1", **librdkafka.QUICK_MAKE}
+        tools.run(out, *build, timeout=1200, CARGO_TARGET_DIR=str(self.target), **quick)
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         tools.run(out, self.target / "debug" / "ailurus-compat-rdkafka", broker.address, timeout=SUITE_SECONDS)

@@ -20,8 +20,8 @@ const REST_MAX_NS: u64 = 100_000_000;
 
 /// The commits of a shard, as far as deferring work needs to know them.
 pub(crate) struct Deferral {
-    /// If the running code is deferring work, the time at which its task was polled after its latest
-    /// wake-up. A pause may lie between that time and the present.
+    /// If the running code is deferring work, the time at which its task was polled after its
+    /// latest wake-up. A pause may lie between that time and the present.
     pub(super) woken_ns: Cell<Option<u64>>,
     /// Number of operations of commits at the disk.
     operations: Cell<u32>,

@@ -27,11 +27,8 @@ pub(super) struct Selection<'a> {
     pub(super) matcher: RecordMatcher<'a>,
     pub(super) extent: ShownExtent,
     pub(super) allowance: Allowance,
-    /// The partition's share of a fetch.
-    pub(super) share_bytes: usize,
-    /// Number of fetches that fit into the time of one request, judging by this fetch. A window
-    /// that a request does not complete is read again.
-    pub(super) fetches_in_time: f64,
+    /// The size that a window should have, in bytes. See [`window_bytes`].
+    pub(super) window_bytes: f64,
     pub(super) deadline: rt::Instant,
 }
 
@@ -235,8 +232,7 @@ impl PartitionScan {
 
     /// Takes the matches of a window, and sizes the next one by its bytes and its matches.
     fn complete(&mut self, mut window: Window, selection: &Selection<'_>) {
-        let fetches = selection.fetches_in_time.clamp(1.0, WINDOW_FETCHES_MAX);
-        let by_bytes = window.bytes as f64 / (selection.share_bytes as f64 * fetches);
+        let by_bytes = window.bytes as f64 / selection.window_bytes;
         let fill = by_bytes.max(window.found.fill(selection.allowance));
         let position = &mut self.position;
         let (start, reached_ms, growth) = match window.found.records.front() {
@@ -248,6 +244,15 @@ impl PartitionScan {
         position.reached_ms = reached_ms.or(position.reached_ms);
         window.found.records.make_contiguous().reverse();
         self.found = window.found;
+    }
+}
+
+/// Returns the size of the next window after a fetch of `fetched_bytes`. A window that a request
+/// does not complete is read again, so it is small if only few fetches fit into a request's time.
+pub(super) fn window_bytes(share_bytes: usize, fetched_bytes: usize, fetches_in_time: f64) -> f64 {
+    match fetches_in_time < WINDOW_FETCHES_MAX {
+        true => fetched_bytes.min(share_bytes) as f64 * fetches_in_time.max(1.0),
+        false => share_bytes as f64 * WINDOW_FETCHES_MAX,
     }
 }
 

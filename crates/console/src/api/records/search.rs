@@ -14,7 +14,7 @@ use ailurus_wire::ErrorCode;
 use super::cursor::{ScanPosition, SearchCursor};
 use super::matcher::RecordMatcher;
 use super::query::{RecordSearchPage, SearchOutcome, SearchProgress, SearchQuery, StartPoint};
-use super::scan::{Allowance, PartitionScan, ScanCounts, Selection};
+use super::scan::{Allowance, PartitionScan, ScanCounts, Selection, window_bytes};
 use super::shown::ShownRecord;
 use super::source::{EARLIEST, LATEST, ReaderQueue, TopicReader};
 use crate::http::ApiError;
@@ -228,12 +228,13 @@ impl<'a> TopicSearch<'a> {
             let Some(answer) = answers.remove(&partition) else { continue };
             match answer {
                 Ok((mut fetched, share_bytes)) => {
+                    let window_bytes = window_bytes(share_bytes, fetched.bytes.len(), fetches_in_time);
                     let offsets = offset..self.scans[&partition].end();
                     let matcher = RecordMatcher::prepare(filter, partition, &mut fetched, offsets, deadline).await;
                     // Records that were matched in advance are kept even after the deadline.
                     let deadline =
                         if let RecordMatcher::Offsets(_) = matcher { rt::now() + SCAN_TIME } else { deadline };
-                    let selection = Selection { matcher, extent, allowance, share_bytes, fetches_in_time, deadline };
+                    let selection = Selection { matcher, extent, allowance, window_bytes, deadline };
                     let scan = self.scans.get_mut(&partition).expect("a due partition has a scan");
                     for (offsets, why) in scan.read(fetched, &selection, &mut self.scanned).await.skipped {
                         let (first, last) = (offsets.start, offsets.end - 1);

@@ -81,6 +81,8 @@ pub enum Format {
     TransactionRecord,
     /// The frames between brokers, with the rows and pieces of replication.
     Connection,
+    /// The objects of tiered partitions, and the roots that list them.
+    Tier,
 }
 
 impl Format {
@@ -103,6 +105,7 @@ impl Format {
             Format::ShareGroupRecord => &[(FIRST, 0)],
             Format::TransactionRecord => &[(FIRST, 1)],
             Format::Connection => &[(FIRST, 2)],
+            Format::Tier => &[(SECOND, 1)],
         }
     }
 
@@ -115,7 +118,7 @@ impl Format {
             }
             rows = earlier;
         }
-        panic!("every format has a version at the first level")
+        panic!("the format does not exist at this level")
     }
 
     /// Returns the newest version that this program reads.

@@ -70,6 +70,11 @@ impl SimStore {
         self.faults = faults;
     }
 
+    /// Returns the current faults.
+    pub fn faults(&self) -> &StoreFaults {
+        &self.faults
+    }
+
     /// Returns the objects by name. A test may remove or damage them.
     pub fn objects(&mut self) -> &mut BTreeMap<String, Bytes> {
         &mut self.objects

@@ -1,0 +1,70 @@
+//! The block: consecutive batches as they were in the log, and which of them were aborted.
+
+use ailurus_record::{BatchHeader, Batches};
+use bytes::Bytes;
+
+/// Size of the number of batches, with which a block ends.
+const COUNT_BYTES: usize = 4;
+
+/// A batch whose transaction, if it has one, is decided.
+#[derive(Clone, Debug)]
+pub struct RemoteBatch {
+    /// The header of `bytes`.
+    pub header: BatchHeader,
+    /// The whole batch.
+    pub bytes: Bytes,
+    /// Whether the batch has records of an aborted transaction.
+    pub is_aborted: bool,
+}
+
+/// A block that was read and checked.
+#[derive(Clone, Debug)]
+pub struct RemoteBlock {
+    batches: Bytes,
+    /// One byte for each batch, which is 1 if the batch was aborted.
+    flags: Bytes,
+}
+
+impl RemoteBlock {
+    /// Splits a section into its parts. Returns `None` if it is too short for them.
+    pub(crate) fn parse(mut section: Bytes) -> Option<RemoteBlock> {
+        let count = u32::from_le_bytes(*section.last_chunk::<COUNT_BYTES>()?) as usize;
+        section.truncate(section.len() - COUNT_BYTES);
+        let flags = section.split_off(section.len().checked_sub(count)?);
+        Some(RemoteBlock { batches: section, flags })
+    }
+
+    /// Iterates over the batches in order. They share the memory of the block.
+    pub fn batches(&self) -> impl Iterator<Item = RemoteBatch> {
+        Batches::new(&self.batches).map_while(Result::ok).zip(self.flags.iter()).map(|((header, bytes), flag)| {
+            RemoteBatch { header, bytes: self.batches.slice_ref(bytes), is_aborted: *flag == 1 }
+        })
+    }
+}
+
+/// A block that is being filled.
+#[derive(Default)]
+pub(crate) struct BlockBuilder {
+    batches: Vec<u8>,
+    flags: Vec<u8>,
+}
+
+impl BlockBuilder {
+    pub(crate) fn push(&mut self, batch: &RemoteBatch) {
+        self.batches.extend_from_slice(&batch.bytes);
+        self.flags.push(u8::from(batch.is_aborted));
+    }
+
+    /// Returns the size of the batches in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.batches.len()
+    }
+
+    /// Returns the section.
+    pub(crate) fn finish(mut self) -> Bytes {
+        self.batches.reserve_exact(self.flags.len() + COUNT_BYTES);
+        self.batches.extend_from_slice(&self.flags);
+        self.batches.extend((self.flags.len() as u32).to_le_bytes());
+        self.batches.into_boxed_slice().into()
+    }
+}

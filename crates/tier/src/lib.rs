@@ -1,0 +1,47 @@
+//! The remote tier of a partition: its records in an object store, and the list of their objects.
+//!
+//! The list is a tree of [`TierRow`]s. Its root is small, and is stored in the partition's own log.
+//! All other nodes are stored in the objects, so memory and start time do not depend on the number
+//! of objects.
+//!
+//! ```text
+//!  root:     [ page | page | segment | segment | shared block | shared block ]
+//!               |                |
+//!  page:     [ segment | ... ]   |        a remote segment is one object's part of the log
+//!               |                |
+//!  segment:  [ block | ... ]   [ block | ... ]         a block is read with one request
+//! ```
+//!
+//! Invariants:
+//! - The rows of a node follow each other without a gap, and an upload continues exactly where the
+//!   list ends, or where its shared blocks begin.
+//! - A name is used once. Objects name no replica.
+//! - A page is stored in the object of its last segment, so both are needed equally long.
+//! - Each row has the checksum of its section. No unchecked byte is returned.
+//!
+//! This crate knows neither replicas nor settings. `docs/formats/tier.md` has the formats.
+//!
+//! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
+//! them; `plan` decides about uploads.
+
+mod block;
+mod cache;
+mod error;
+mod names;
+mod object;
+mod plan;
+mod root;
+mod row;
+#[cfg(test)]
+mod tests;
+mod tree;
+
+pub use block::{RemoteBatch, RemoteBlock};
+pub use cache::SectionCache;
+pub use error::TierError;
+pub use names::{ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
+pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object};
+pub use plan::{UploadFacts, UploadKind, UploadRules};
+pub use root::TierRoot;
+pub use row::TierRow;
+pub use tree::TierTree;

@@ -1,0 +1,134 @@
+//! The root of a partition's list of objects. Each control entry of the tier has a whole root, and
+//! replaces the previous one.
+
+use ailurus_model::{Format, Offset, Term, TopicIdPartition};
+use bytes::{Buf, BufMut, Bytes};
+
+use crate::row::{TierRow, are_consecutive, decode_rows, encode_rows};
+
+pub(crate) const FORMAT_VERSION: u8 = Format::Tier.only_version() as u8;
+/// Leader epochs in a root. The oldest ones are forgotten beyond this number.
+const EPOCHS_MAX: usize = 256;
+
+/// The records of a partition that are in the object store.
+///
+/// Invariants: the rows are consecutive, the first one contains `start`, and the rows of shared
+/// objects come last.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TierRoot {
+    partition: TopicIdPartition,
+    start: Offset,
+    rows: Vec<TierRow>,
+    /// Each leader epoch with records, and the offset of its first one.
+    epochs: Vec<(Term, Offset)>,
+    /// When an upload last included all stable records, or the tier began.
+    pub(crate) caught_up_ms: i64,
+    /// When the first of the shared rows was uploaded.
+    pub(crate) shared_since_ms: i64,
+}
+
+impl TierRoot {
+    /// Returns a tier without records, whose first upload begins at `start`.
+    pub fn empty(partition: TopicIdPartition, start: Offset, now_ms: i64) -> TierRoot {
+        TierRoot { partition, start, rows: Vec::new(), epochs: Vec::new(), caught_up_ms: now_ms, shared_since_ms: 0 }
+    }
+
+    /// Returns the partition.
+    pub fn partition(&self) -> TopicIdPartition {
+        self.partition
+    }
+
+    /// Returns the first offset that is retained.
+    pub fn start(&self) -> Offset {
+        self.start
+    }
+
+    /// Returns the offset after the last uploaded record, or the start if there is none.
+    pub fn end(&self) -> Offset {
+        self.rows.last().map_or(self.start, |last| last.end)
+    }
+
+    /// Returns the top rows of the list.
+    pub fn rows(&self) -> &[TierRow] {
+        &self.rows
+    }
+
+    /// Returns the rows in objects of this partition alone, and those in shared objects.
+    pub fn own_and_shared(&self) -> (&[TierRow], &[TierRow]) {
+        self.rows.split_at(self.rows.partition_point(|row| !row.object().is_shared()))
+    }
+
+    /// Returns the offset from which an object of this partition alone continues the list.
+    pub fn own_end(&self) -> Offset {
+        self.own_and_shared().0.last().map_or(self.start, |last| last.end)
+    }
+
+    /// Returns when an upload last included all stable records, in milliseconds since 1970.
+    pub fn caught_up_ms(&self) -> i64 {
+        self.caught_up_ms
+    }
+
+    /// Returns the root without the records before `start`. The start never falls.
+    #[must_use]
+    pub fn trimmed(mut self, start: Offset) -> TierRoot {
+        self.start = self.start.max(start);
+        self.rows.retain(|row| row.end > self.start);
+        let begun = self.epochs.partition_point(|(_, first)| *first <= self.start);
+        self.epochs.drain(..begun.saturating_sub(1));
+        self
+    }
+
+    /// Returns the leader epoch of the record at `offset`, if it is known.
+    pub fn term_of(&self, offset: Offset) -> Option<Term> {
+        self.epochs.iter().rfind(|(_, first)| *first <= offset).map(|(term, _)| *term)
+    }
+
+    /// Returns the largest known epoch that is not above `term`, or else `term`, and the offset at
+    /// which the next epoch begins. Returns `None` if the tier has no later epoch.
+    pub fn epoch_end(&self, term: Term) -> Option<(Term, Offset)> {
+        let (known, later) = self.epochs.split_at(self.epochs.partition_point(|(known, _)| *known <= term));
+        Some((known.last().map_or(term, |(known, _)| *known), later.first()?.1.max(self.start)))
+    }
+
+    /// Returns the root with other rows, which contain records of the given `epochs`.
+    pub(crate) fn with_rows(&self, rows: Vec<TierRow>, epochs: &[(Term, Offset)]) -> TierRoot {
+        let mut root = TierRoot { rows, ..self.clone() };
+        assert!(root.is_valid() && root.end() >= self.end(), "{root:?} does not continue {self:?}");
+        let latest = self.epochs.last().map(|(term, _)| *term);
+        root.epochs.extend(epochs.iter().filter(|(term, _)| Some(*term) > latest));
+        root.epochs.drain(..root.epochs.len().saturating_sub(EPOCHS_MAX));
+        root
+    }
+
+    fn is_valid(&self) -> bool {
+        are_consecutive(&self.rows)
+            && self.rows.first().is_none_or(|first| (first.base..first.end).contains(&self.start))
+            && self.rows.is_sorted_by_key(|row| row.object().is_shared())
+    }
+
+    /// Encodes the root for a control entry.
+    pub fn encode(&self) -> Bytes {
+        let mut out = vec![FORMAT_VERSION];
+        for field in [self.start.0, self.caught_up_ms, self.shared_since_ms] {
+            out.put_i64_le(field);
+        }
+        out.put_u16_le(self.epochs.len() as u16);
+        for (term, first) in &self.epochs {
+            out.put_i32_le(term.0);
+            out.put_i64_le(first.0);
+        }
+        [out, encode_rows(&self.rows)].concat().into()
+    }
+
+    /// Decodes the result of [`TierRoot::encode`]. Returns `None` for any other bytes.
+    pub fn decode(partition: TopicIdPartition, mut bytes: &[u8]) -> Option<TierRoot> {
+        bytes.try_get_u8().ok().filter(|version| *version == FORMAT_VERSION)?;
+        let [start, caught_up_ms, shared_since_ms] = [(); 3].map(|()| bytes.try_get_i64_le().ok());
+        let count = bytes.try_get_u16_le().ok()?;
+        let epoch = |_| Some((Term(bytes.try_get_i32_le().ok()?), Offset(bytes.try_get_i64_le().ok()?)));
+        let epochs = (0..count).map(epoch).collect::<Option<_>>()?;
+        let (start, caught_up_ms, shared_since_ms) = (Offset(start?), caught_up_ms?, shared_since_ms?);
+        let rows = decode_rows(partition, bytes)?;
+        Some(TierRoot { partition, start, rows, epochs, caught_up_ms, shared_since_ms }).filter(TierRoot::is_valid)
+    }
+}

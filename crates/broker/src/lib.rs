@@ -33,6 +33,7 @@ pub mod memory;
 mod metrics;
 mod options;
 mod prepare;
+mod store;
 
 #[doc(hidden)]
 pub use self::{

@@ -63,12 +63,12 @@ impl BrokerOptions {
 
     /// Returns the options for a broker on the simulated machine of the calling shard. They depend
     /// on nothing of the real machine, so no setting is derived from its memory or its CPUs, and
-    /// there is no admin HTTP server.
+    /// there is neither an admin HTTP server nor a real object store.
     pub fn simulated(settings: BrokerSettings, adjust: impl Fn(&mut ClusterOptions) + Send + Sync + 'static) -> Self {
         let memory = MemoryPlan::new(SIMULATED_MEMORY_BYTES, rt::shard_count().into(), &Chosen::default());
         let memory = memory.expect("the memory is enough for any number of shards");
         let mut options = BrokerOptions::with_memory(settings, Mode::Production, memory);
-        options.config.admin_listener = None;
+        (options.config.admin_listener, options.config.remote_storage_url) = (None, None);
         BrokerOptions { adjust: Arc::new(adjust), ..options }
     }
 

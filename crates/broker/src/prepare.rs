@@ -23,6 +23,7 @@ use crate::listen::certificates::Certificates;
 use crate::listen::{listeners, peering};
 use crate::memory::{MemoryPlan, Part};
 use crate::options::BrokerOptions;
+use crate::store;
 
 /// Open files reserved for uses other than client connections and segments: journals, io_uring
 /// instances, checkpoints, the admin listener.
@@ -66,6 +67,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         let cluster_ip = peering.listen.ip();
         let files = ailurus_kafka::audit::files::check(config).await;
         files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
+        let tiering = store::open(config).await?;
         let data_dir = data_dir::create(config).await?;
         let mut cluster_options = ClusterOptions {
             settings: Arc::new(settings),
@@ -73,6 +75,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
             storage: storage(options, &data_dir),
             limits: limits(&options.memory),
             peering: Some(peering),
+            tiering,
             endpoints: registration(&listeners, config.shard_direct),
         };
         (options.adjust)(&mut cluster_options);
@@ -95,6 +98,7 @@ pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<Option<S
             AdminServer::check(addr, settings, &certificates).await?;
         }
         let warning = peering::check(config, &certificates).await?;
+        store::check(config)?;
         data_dir::check(config).await?;
         Ok(warning)
     })

@@ -24,6 +24,7 @@
 //! 5. [`planner`]: which replicas should move; [`balancing`]: the drivers that move them.
 //! 6. [`health`]: the judgement of the cluster for operators.
 //! 7. [`upgrade`]: the steps that raise the format level.
+//! 8. [`tiering`]: the uploads to an object store, and the deletion of objects.
 
 pub mod balancing;
 pub mod controller;
@@ -33,6 +34,7 @@ pub mod node;
 mod peers;
 pub mod planner;
 pub mod shard;
+pub mod tiering;
 pub mod upgrade;
 
 pub use ailurus_replica::ReplicationConfig;

@@ -1,4 +1,4 @@
-//! The range of offsets up to which a client may delete records.
+//! Begins deletions of records, and checks the offsets of those that clients request.
 
 use ailurus_model::Offset;
 use ailurus_replica::{ProposeError, Receipt};
@@ -15,6 +15,21 @@ pub enum DeletionRefusal {
 }
 
 impl Partition {
+    /// Begins to delete the records before `offset` on all replicas, and in the object store.
+    /// [`Partition::records_deleted`] waits until the deletion is committed. Many deletions can be
+    /// begun first, so that they share one flush.
+    ///
+    /// The caller must have checked that `offset` is not after the high watermark. If the log start
+    /// is already after `offset`, it does not change.
+    ///
+    /// # Errors
+    /// The log is offline, or the partition does not lead.
+    pub fn delete_records(&self, offset: Offset) -> Result<Receipt, ProposeError> {
+        // The tier comes first: alone, the second entry would leave the records in the store.
+        self.trim_tier(offset)?;
+        self.replica().truncate_prefix(offset)
+    }
+
     /// Begins to delete the records before `offset`, or before the high watermark if it is `None`.
     /// [`Partition::records_deleted`] waits until the deletion is committed.
     ///

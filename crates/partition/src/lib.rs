@@ -14,7 +14,7 @@
 //! requests, and the `cluster` crate decides which partitions exist and on which shards.
 //!
 //! Reading order: [`Partition`], [`append`], `acks`, [`read`], [`producers`], [`transactions`],
-//! `marker`, `deletion`, [`ProducerBudget`], `backlog`.
+//! `marker`, `deletion`, `remote`, [`ProducerBudget`], `backlog`.
 
 mod acks;
 pub mod append;
@@ -26,6 +26,7 @@ mod partition;
 mod producer_budget;
 pub mod producers;
 pub mod read;
+mod remote;
 pub mod transactions;
 
 pub use acks::{AckPolicy, NotEnoughReplicasAfterAppend};
@@ -37,4 +38,5 @@ pub use deletion::DeletionRefusal;
 pub use partition::{EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};
+pub use remote::{PartitionUpload, UploadError};
 pub use transactions::{TransactionConfirmed, TransactionMarker, TransactionOutcome, VerificationGuard};

@@ -14,10 +14,12 @@ use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
 use ailurus_storage::segment::FrameBody;
 use ailurus_storage::{Log, Lookahead, StorageError};
+use ailurus_tier::SectionCache;
 
 use crate::backlog::{AppendBacklog, BacklogSlot};
 use crate::producer_budget::{BudgetShare, ProducerBudget};
 use crate::producers::{self, ProducerView, Producers};
+use crate::remote::state::RemoteState;
 use crate::transactions::OPEN_TRANSACTIONS_MAX;
 
 /// The interval at which a leader checks whether more than a majority of the replicas has a batch.
@@ -80,6 +82,8 @@ pub struct Partition {
     stats: Cell<PartitionStats>,
     /// The markers that the last consumer of old records has found ahead of its position.
     pub(crate) lookahead: Cell<Option<Box<Lookahead>>>,
+    /// Set if the broker has an object store.
+    pub(crate) remote: OnceCell<Rc<RemoteState>>,
 }
 
 /// The producers and the traffic of a partition. They follow the log on leaders and on followers.
@@ -197,6 +201,7 @@ impl Partition {
             backlog: Rc::default(),
             stats: Cell::new(stats),
             lookahead: Cell::new(None),
+            remote: OnceCell::new(),
         })
     }
 
@@ -219,7 +224,7 @@ impl Partition {
         let last = replica.next_offset().plus(-1);
         self.is_leader()
             && !replica.log().caches()
-            && last >= self.log_start()
+            && last >= replica.log_start()
             && (replica.voters_count() / 2 + 2..=replica.in_sync_count()).contains(&wanted)
             && replica.copies_count(replica.receipt_of(last, last)) < wanted
     }
@@ -324,9 +329,9 @@ impl Partition {
         self.replica.term()
     }
 
-    /// Returns the first offset that is still retained.
+    /// Returns the first offset that is still retained, on the disk or in the object store.
     pub fn log_start(&self) -> Offset {
-        self.replica.log_start()
+        self.replica.first_offset()
     }
 
     /// Returns the high watermark: consumers may read all records before this offset. `None` if the
@@ -366,7 +371,7 @@ impl Partition {
         let mut producers = self.producers_mut();
         producers.expire(now_ms, expiration_ms);
         producers.trim(self.replica.committed_end());
-        producers.truncate_prefix(self.log_start());
+        producers.truncate_prefix(self.replica.log_start());
         drop(producers);
         self.lookahead.set(None);
         self.producers_changed();
@@ -375,6 +380,11 @@ impl Partition {
     /// Counts the producers of this partition in the shard's `budget` from now on.
     pub fn count_producers(&self, budget: &Rc<ProducerBudget>) {
         self.state.share.get_or_init(|| budget.share(&self.state.producers));
+    }
+
+    /// Reads the remote tier through the shard's `cache` from now on.
+    pub fn use_store(&self, cache: &Rc<SectionCache>) {
+        self.remote.get_or_init(|| Rc::new(RemoteState::new(cache.clone())));
     }
 
     /// Updates the budget after the number of producers may have changed.
@@ -395,19 +405,6 @@ impl Partition {
     /// Returns when the oldest open transaction began, in milliseconds since 1970.
     pub fn oldest_transaction_ms(&self) -> Option<i64> {
         self.producers().transactions().oldest().map(|open| open.since_ms)
-    }
-
-    /// Begins to delete the records before `offset` on all replicas.
-    /// [`Partition::records_deleted`] waits until the deletion is committed. Many deletions can be
-    /// begun first, so that they share one flush.
-    ///
-    /// The caller must have checked that `offset` is not after the high watermark. If the log start
-    /// is already after `offset`, it does not change.
-    ///
-    /// # Errors
-    /// The log is offline, or the partition does not lead.
-    pub fn delete_records(&self, offset: Offset) -> Result<Receipt, ProposeError> {
-        self.replica.truncate_prefix(offset)
     }
 
     /// Waits until the deletion is committed, and returns the log start.

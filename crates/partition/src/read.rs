@@ -1,5 +1,7 @@
 //! Reads a partition: batches, and offsets by timestamp.
 
+use std::ops::Range;
+
 use ailurus_model::{Offset, Term};
 use ailurus_replica::ReplicaRole;
 use ailurus_storage::{self as storage, AbortIndex, DamagedRange, SegmentError};
@@ -22,6 +24,8 @@ pub struct BatchesRead {
     pub high_watermark: Offset,
     /// The first offset that is still retained.
     pub log_start: Offset,
+    /// The offset at which the next read from the disk continues.
+    next: Offset,
 }
 
 /// The result of a read with `read_committed`.
@@ -72,8 +76,12 @@ pub enum PartitionReadError {
         /// The offset at which reading can continue.
         to: Offset,
     },
-    /// KAFKA_STORAGE_ERROR: the disk failed, or damaged records are being repaired.
+    /// KAFKA_STORAGE_ERROR: the disk or the object store failed, or damaged records are being
+    /// repaired.
     Storage,
+    /// The records are on their way from the object store. The partition's waiters are notified
+    /// when the read can be repeated.
+    Pending,
 }
 
 /// An offset with the other fields of a ListOffsets response.
@@ -101,7 +109,11 @@ impl Partition {
         max_bytes: usize,
         at_least_one: bool,
     ) -> Result<BatchesRead, PartitionReadError> {
-        self.read_below(from, Offset(i64::MAX), max_bytes, at_least_one).await
+        if from < self.local_start() {
+            return Ok(Box::pin(self.read_tiered(from, max_bytes, at_least_one, false)).await?.read);
+        }
+        let read = self.read_below(from, Offset(i64::MAX), max_bytes, at_least_one).await;
+        self.served(from, read)
     }
 
     /// Like [`Partition::read`], but only up to the last stable offset. Also returns which of the
@@ -115,11 +127,82 @@ impl Partition {
         max_bytes: usize,
         at_least_one: bool,
     ) -> Result<CommittedRead, PartitionReadError> {
+        if from < self.local_start() {
+            return Box::pin(self.read_tiered(from, max_bytes, at_least_one, true)).await;
+        }
+        match self.read_local_committed(from..Offset(i64::MAX), max_bytes, at_least_one).await {
+            Ok(committed) => Ok(CommittedRead { read: self.served(from, Ok(committed.read))?, ..committed }),
+            Err(error) => Err(self.unless_tiered(from, error)),
+        }
+    }
+
+    /// Counts a consumer's read from the disk.
+    #[inline]
+    fn served(
+        &self,
+        from: Offset,
+        read: Result<BatchesRead, PartitionReadError>,
+    ) -> Result<BatchesRead, PartitionReadError> {
+        let read = read.map_err(|error| self.unless_tiered(from, error))?;
+        self.replica().log().reader().note_consumer(from, read.next);
+        if read.bytes > 0 {
+            self.count_read(read.bytes);
+        }
+        Ok(read)
+    }
+
+    /// Lets a reader try again whose records have left the disk for the object store meanwhile.
+    #[cold]
+    fn unless_tiered(&self, from: Offset, error: PartitionReadError) -> PartitionReadError {
+        if error == PartitionReadError::OutOfRange && (self.log_start()..self.local_start()).contains(&from) {
+            self.replica().notify_readers();
+            return PartitionReadError::Pending;
+        }
+        error
+    }
+
+    /// Reads from an offset before the local start.
+    async fn read_tiered(
+        &self,
+        from: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+        is_committed: bool,
+    ) -> Result<CommittedRead, PartitionReadError> {
+        let (log_start, high_watermark) = (self.log_start(), self.readable_end()?);
+        if from < log_start {
+            return Err(PartitionReadError::OutOfRange);
+        }
+        let last_stable = self.stable_below(high_watermark);
+        let Some(remote) = self.read_remote(from, max_bytes, at_least_one)? else {
+            let local = self.local_start()..Offset(i64::MAX);
+            let read = match is_committed {
+                true => self.read_local_committed(local, max_bytes, at_least_one).await,
+                false => {
+                    let read = self.read_below(local.start, local.end, max_bytes, at_least_one).await;
+                    read.map(|read| CommittedRead { read, last_stable, aborted: Vec::new() })
+                }
+            };
+            return read.map_err(|error| self.unless_tiered(from, error));
+        };
+        let bytes = remote.batches.iter().map(Bytes::len).sum();
+        self.count_read(bytes);
+        let read = BatchesRead { batches: remote.batches, bytes, high_watermark, log_start, next: from };
+        Ok(CommittedRead { read, last_stable, aborted: remote.aborted })
+    }
+
+    /// Like [`Partition::read_committed`], for `offsets` on the disk.
+    pub(crate) async fn read_local_committed(
+        &self,
+        Range { start: from, end }: Range<Offset>,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<CommittedRead, PartitionReadError> {
         loop {
             let last_stable = self.fetchable_stable_end().ok_or(PartitionReadError::NotLeader)?;
             let index = self.producers().transactions().aborts_within(&(from..last_stable));
             let revision = (!index.is_empty()).then(|| self.replica().log().revision());
-            let read = self.read_below(from, last_stable, max_bytes, at_least_one).await?;
+            let read = self.read_below(from, last_stable.min(end), max_bytes, at_least_one).await?;
             if revision.is_none() || ailurus_rt::planted!("leave aborted transactions out of a fetch") {
                 return Ok(CommittedRead { read, last_stable, aborted: Vec::new() });
             }
@@ -156,7 +239,7 @@ impl Partition {
     /// offset is `offset`.
     #[inline]
     pub fn divergence(&self, epoch: Term, offset: Offset) -> Divergence {
-        match self.replica().epoch_end(epoch) {
+        match self.epoch_end(epoch) {
             None => Divergence::UnknownEpoch,
             Some((known, end)) if known < epoch || end < offset => Divergence::At(known, end),
             Some(_) => Divergence::None,
@@ -178,7 +261,7 @@ impl Partition {
             transactions if self.is_leader() => transactions.stable_below(high_watermark),
             transactions => transactions.known_stable_below(high_watermark),
         };
-        stable.max(self.log_start()).min(high_watermark)
+        stable.max(self.local_start()).min(high_watermark)
     }
 
     async fn read_below(
@@ -193,20 +276,17 @@ impl Partition {
         let below = below.min(high_watermark);
         // Offsets between the high watermark and the log's end are valid, but there is nothing to
         // read yet.
-        if from < log_start || from > self.replica().next_offset() {
+        if from < self.local_start() || from > self.replica().next_offset() {
             return Err(self.read_error(&storage::LogReadError::OutOfRange));
         }
-        let mut read = BatchesRead { batches: Vec::new(), bytes: 0, high_watermark, log_start };
+        let mut read = BatchesRead { batches: Vec::new(), bytes: 0, high_watermark, log_start, next: from };
         if from >= below || (max_bytes == 0 && !at_least_one) {
-            self.replica().log().reader().note_consumer(from, from);
             return Ok(read);
         }
         let found = self.replica().log().reader().read(from, below, max_bytes, at_least_one).await;
         let found = found.map_err(|error| self.read_error(&error))?;
-        self.replica().log().reader().note_consumer(from, found.next);
-        read.batches = found.batches;
+        (read.batches, read.next) = (found.batches, found.next);
         read.bytes = read.batches.iter().map(Bytes::len).sum();
-        self.count_read(read.bytes);
         Ok(read)
     }
 
@@ -236,9 +316,7 @@ impl Partition {
     /// enough to decide whether a fetch waits.
     pub fn readable_bytes(&self, from: Offset) -> u64 {
         match self.fetchable_end() {
-            Some(high_watermark) if from < high_watermark => {
-                self.replica().log().reader().bytes_between(from, high_watermark)
-            }
+            Some(high_watermark) if from < high_watermark => self.bytes_between(from, high_watermark),
             _ => 0,
         }
     }
@@ -246,8 +324,17 @@ impl Partition {
     /// Like [`Partition::readable_bytes`], for [`Partition::read_committed`].
     pub fn stable_bytes(&self, from: Offset) -> u64 {
         match self.fetchable_stable_end() {
-            Some(last_stable) if from < last_stable => self.replica().log().reader().bytes_between(from, last_stable),
+            Some(last_stable) if from < last_stable => self.bytes_between(from, last_stable),
             _ => 0,
+        }
+    }
+
+    /// Records in the object store count as enough for any fetch, unless they are being loaded.
+    fn bytes_between(&self, from: Offset, below: Offset) -> u64 {
+        match from < self.local_start() {
+            true if self.awaits_store(from) => 0,
+            true => u64::from(u32::MAX),
+            false => self.replica().log().reader().bytes_between(from, below),
         }
     }
 
@@ -257,8 +344,21 @@ impl Partition {
     /// # Errors
     /// [`PartitionReadError`].
     pub async fn offset_for_time(&self, timestamp: i64) -> Result<Option<OffsetAt>, PartitionReadError> {
-        let found = self.replica().log().reader().find_by_time(timestamp, self.readable_end()?).await;
-        Ok(found.map_err(|error| self.read_error(&error))?.map(at))
+        let mut searched = self.log_start();
+        loop {
+            let local_start = self.local_start();
+            if searched < local_start {
+                match Box::pin(self.find_remote_by_time(searched..local_start, timestamp)).await? {
+                    None => searched = local_start,
+                    found => return Ok(found),
+                }
+            }
+            let found = self.replica().log().reader().find_by_time(timestamp, self.readable_end()?).await;
+            // Otherwise records have left the disk during the search.
+            if self.local_start() <= searched.max(self.log_start()) {
+                return Ok(found.map_err(|error| self.read_error(&error))?.map(at));
+            }
+        }
     }
 
     /// Returns the record with the largest timestamp (KIP-734), or `None` if the log is empty.
@@ -267,7 +367,12 @@ impl Partition {
     /// [`PartitionReadError`].
     pub async fn offset_of_max_timestamp(&self) -> Result<Option<OffsetAt>, PartitionReadError> {
         let found = self.replica().log().reader().max_timestamp(self.readable_end()?).await;
-        Ok(found.map_err(|error| self.read_error(&error))?.map(at))
+        let (local, remote) =
+            (found.map_err(|error| self.read_error(&error))?.map(at), self.log_start()..self.local_start());
+        if remote.is_empty() {
+            return Ok(local);
+        }
+        Ok(Box::pin(self.find_remote_max_timestamp(remote, local.map_or(0, |local| local.timestamp))).await?.or(local))
     }
 
     /// Returns the offset up to which consumers may fetch from this replica. A follower that hears

@@ -57,6 +57,7 @@ mod transport;
 
 pub use config::ReplicationConfig;
 pub use consensus::ReplicaInTransit;
+pub use format::control::TierEntry;
 pub use host::{NoCopiesGuard, ReplicaHost};
 pub use inspection::Inspection;
 pub use membership::ReplicaSet;

@@ -3,8 +3,9 @@
 use std::rc::Rc;
 
 use ailurus_model::{NodeId, Term, Voter};
-use ailurus_storage::{Log, LogEntry, StorageError, StoredHardState};
+use ailurus_storage::{CopiedState, Log, LogEntry, LogPosition, StorageError, StoredHardState};
 
+use crate::consensus::stored;
 use crate::format::control::ControlEntry;
 use crate::membership::ReplicaSet;
 
@@ -34,6 +35,7 @@ pub fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> ailurus_rt::Borrowing
             return Ok(());
         }
         assert!(count <= REFOUNDINGS_MAX, "no terms are left for refounding {count}");
+        continue_after_tier(log).await?;
         let own = Voter { node, replica: log.id().replica };
         let term = Term(i32::from(count) * TERMS_PER_FOUNDING).max(log.hard_state().term);
         log.writer().append(
@@ -42,4 +44,19 @@ pub fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> ailurus_rt::Borrowing
         )?;
         log.until_durable(log.writer().save_hard_state(StoredHardState { term, vote: Some(own) })).await
     })
+}
+
+/// Lets the log begin again at the end of its tier, if that is after its own end. A replica that
+/// copies its leader has the leader's latest tier, and new records must not get those offsets.
+async fn continue_after_tier(log: &Rc<Log>) -> Result<(), StorageError> {
+    let controls = stored::controls(log);
+    let tier = controls.iter().rev().find_map(|(_, control)| match control {
+        ControlEntry::Tier(tier) => Some(tier.as_ref()),
+        _ => None,
+    });
+    let Some(offset) = tier.flatten().map(|tier| tier.end).filter(|end| *end > log.end_offset()) else { return Ok(()) };
+    let index = log.frontiers().appended.next().plus(offset.since(log.end_offset()));
+    let controls = controls.iter().map(|(index, control)| (*index, control.encode())).collect();
+    let start = LogPosition { index, offset, term: log.last_term() };
+    log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
 }

@@ -14,7 +14,9 @@ use ailurus_model::{
     TopicIdPartition, Voter,
 };
 use ailurus_record::{BatchBuilder, Limits, verify};
-use ailurus_replica::{AckOutcome, LeadError, ProposeError, Receipt, Replica, ReplicaHost, ReplicaRole, Waiter};
+use ailurus_replica::{
+    AckOutcome, LeadError, ProposeError, Receipt, Replica, ReplicaHost, ReplicaRole, TierEntry, Waiter,
+};
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_storage::{DataDir, LogConfig, LogEntry, LogId, Storage, StorageConfig, WriteCaching};
@@ -266,4 +268,24 @@ fn a_leader_never_truncates_its_log() {
         propose(&replica, 1).unwrap();
         let _never = replica.truncate_suffix(Index(1)).await;
     });
+}
+
+/// A replica that was copying its leader has the leader's latest tier, which may end after its log.
+#[test]
+fn a_refounded_log_continues_after_its_tier() {
+    for (tier_end, expected) in [(2, 3), (900, 900)] {
+        with_replica(LogConfig::default(), move |replica| async move {
+            lead(&replica).await;
+            propose(&replica, 3).unwrap();
+            let tier = TierEntry { start: Offset(0), end: Offset(tier_end), list: "list".into() };
+            assert_eq!(acked(&replica, replica.propose_tier(Some(tier.clone())).unwrap()).await, AckOutcome::Acked);
+            replica.close();
+            ailurus_replica::refound(replica.log(), NodeId(1), 1).await.unwrap();
+            let own = Voter { node: NodeId(1), replica: ReplicaId(50) };
+            let replica = ReplicaHost::isolated(NodeId(1)).open(replica.log().clone(), &[own]);
+            lead(&replica).await;
+            assert_eq!(propose(&replica, 1).unwrap().base, Offset(expected));
+            assert_eq!((replica.first_offset(), replica.tier()), (Offset(0), Some(tier)));
+        });
+    }
 }

@@ -213,6 +213,9 @@ pub struct LogConfig {
     /// Whether the log start is shared with other replicas. Retention then only reports expired
     /// records, through `LogRetention::take_expired`.
     pub shares_start: bool,
+    /// Whether records are uploaded to an object store. Retention then keeps the records from
+    /// `LogRetention::set_uploaded_end` on.
+    pub is_uploaded: bool,
 }
 
 /// Limits of a log with `write.caching` on how long flushes may be delayed.
@@ -269,6 +272,7 @@ impl Default for LogConfig {
             write_caching: None,
             internal: false,
             shares_start: false,
+            is_uploaded: false,
         }
     }
 }

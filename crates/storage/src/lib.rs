@@ -72,7 +72,7 @@ pub use log::{
 pub use offline::OfflineLog;
 pub use position::{LogPosition, LogStart};
 pub use relocation::{Arrival, Departed, Departure, FrozenSegments, LogInTransit};
-pub use segment::{DamagedRange, SegmentError, SegmentPiece};
+pub use segment::{DamagedRange, SegmentError, SegmentPiece, or_start};
 pub use shared::DrainCounts;
 pub use storage::{ScannedJournal, Storage, StorageStats};
 pub use tasks::scrubber::ScrubCounts;

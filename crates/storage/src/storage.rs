@@ -402,6 +402,11 @@ impl Storage {
         self.shared.is_full()
     }
 
+    /// Returns whether the disk is full, or has room for only a few times the entries in memory.
+    pub fn is_nearly_full(&self) -> bool {
+        self.is_full() || self.shared.spill.is_space_short()
+    }
+
     /// Sets the interval of retention and compaction, and the size of the key map of one compaction
     /// pass in bytes, which is capped at [`StorageConfig::compaction_map_bytes`].
     pub fn set_cleaning(&self, interval: Duration, map_bytes: u64) {

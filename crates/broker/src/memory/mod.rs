@@ -33,6 +33,10 @@ const TELEMETRY_PART: u64 = 64;
 /// The memory of telemetry as a multiple of `telemetry.memory.bytes`. A scrape copies the series
 /// and writes them as text, which takes up to three times their size.
 const TELEMETRY_COPIES: u64 = 4;
+/// By default, the shards share the limit divided by this number for the object store.
+const TIERING_PART: u64 = 6;
+/// The least memory of a shard for the object store, in bytes.
+const TIERING_SHARD_MIN: u64 = 4 << 20;
 /// The limit in bytes if the available memory cannot be determined.
 const UNKNOWN_LIMIT: u64 = 1 << 30;
 /// The highest default of `max.partitions` in a cluster. `bench/cluster wide-failover` shows that a
@@ -101,6 +105,9 @@ pub fn divide(
     if config.telemetry_enable {
         derive("telemetry.memory.bytes", plan.size(Part::Telemetry) / TELEMETRY_COPIES);
     }
+    if config.remote_storage_url.is_some() {
+        derive("remote.storage.memory.bytes", plan.per_shard(Part::Tiering));
+    }
     if let Some(disk) = config.storage_max_bytes {
         let journal = (disk as u64 / JOURNALS_PART / shards).clamp(4 << 20, config.journal_max_bytes as u64);
         derive("journal.max.bytes", journal);
@@ -121,6 +128,7 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
         (Part::Telemetry, telemetry_part(settings, limit)),
         (Part::Audit, audit_part(settings, shards)),
         (Part::Acls, acls_part(settings, limit, shards)),
+        (Part::Tiering, tiering_part(settings, limit, shards)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::ExtraTails, each("storage.tail.extra.bytes").or(has_fixed_limit.then_some(0))),
         (Part::Cache, each("storage.cache.bytes")),
@@ -158,6 +166,16 @@ fn audit_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
 fn acls_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> {
     let config = settings.config();
     (!config.authorizer_class_name.is_empty()).then(|| ailurus_cluster::acl_bytes(&config, limit, shards))
+}
+
+/// Returns the memory for the object store if the broker has one.
+fn tiering_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> {
+    let config = settings.config();
+    let each = match settings.chosen("remote.storage.memory.bytes") {
+        Some(_) => config.remote_storage_memory_bytes as u64,
+        None => (limit / TIERING_PART / shards).clamp(TIERING_SHARD_MIN, config.remote_storage_memory_bytes as u64),
+    };
+    config.remote_storage_url.map(|_| each.saturating_mul(shards))
 }
 
 /// Returns the memory for the metrics of clients if telemetry is enabled.

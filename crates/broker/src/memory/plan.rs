@@ -104,11 +104,14 @@ pub enum Part {
     /// More such entries as in [`Part::Tails`], while thousands of partitions get records quickly:
     /// `storage.tail.extra.bytes`. Only a broker with much memory has it.
     ExtraTails,
+    /// Uploads, and what was read from the object store: `remote.storage.memory.bytes`. Only a
+    /// broker with `remote.storage.url` has it.
+    Tiering,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub const ALL: [Part; 18] = [
+    pub const ALL: [Part; 19] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -127,6 +130,7 @@ impl Part {
         Part::Audit,
         Part::Acls,
         Part::ExtraTails,
+        Part::Tiering,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -149,6 +153,7 @@ impl Part {
             Part::Telemetry => "telemetry",
             Part::Audit => "audit",
             Part::Acls => "acls",
+            Part::Tiering => "tiering",
             Part::Partitions => "partitions",
         }
     }
@@ -175,7 +180,7 @@ impl Part {
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
             Part::Transactions => whole(1, 1, 32, 128),
-            Part::Replication | Part::Telemetry | Part::Audit | Part::Acls | Part::ExtraTails => [0; 4],
+            Part::Replication | Part::Telemetry | Part::Audit | Part::Acls | Part::ExtraTails | Part::Tiering => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }

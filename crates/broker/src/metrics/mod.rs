@@ -17,6 +17,7 @@ mod security;
 mod shard;
 #[cfg(test)]
 mod tests;
+mod tiering;
 
 use ailurus_admin::{Family, Source, Sources};
 use ailurus_cluster::ClusterShard;
@@ -65,6 +66,7 @@ pub(crate) fn sources(
             ("listeners", Box::new(move || listeners::gather_all(handshakes.clone(), kafka))),
             ("quotas", Box::new(move || quotas::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
+            ("tiering", tiering::source(cluster)),
             ("audit", audit::source(kafka)),
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),
         ],

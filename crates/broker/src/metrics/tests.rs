@@ -42,6 +42,8 @@ fn all_families() -> Vec<Family> {
     families.extend(acls::families(Vec::new()));
     let audited = audit::ShardAuditMetrics { outputs: vec![("topic", Default::default())], refused: 0 };
     families.extend(audit::families(vec![Some(audited)]));
+    let topics = [("t".to_owned(), Default::default())].into();
+    families.extend(tiering::families(vec![Some(tiering::ShardTierMetrics { topics, ..Default::default() })]));
     let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
     families.extend(listeners::families(vec![listeners::Handshakes { in_progress: 0, ended }]));
     let authentication = Counted::Authentication { mechanism: None, is_repeated: false, succeeded: false };

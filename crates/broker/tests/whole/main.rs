@@ -41,6 +41,7 @@ mod share_failover;
 mod share_member;
 mod sockets;
 mod telemetry;
+mod tiering;
 mod transactions;
 mod trio;
 mod user;
@@ -52,6 +53,7 @@ use ailurus_broker::{BrokerOptions, StartError};
 use ailurus_client::ClientError;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::NewTopic;
+use ailurus_cluster::tiering::{ObjectSizes, TieringOptions};
 use ailurus_cluster::{ClusterShard, Peering};
 use ailurus_kafka::{KafkaServices, KafkaShard};
 use ailurus_model::{FormatLevel, PartitionId, TopicIdPartition};
@@ -114,6 +116,9 @@ fn options(host: &str, settings: &[(&str, &str)], peering: Option<Peering>, leve
     BrokerOptions::simulated(layers, move |options| {
         options.storage = StorageConfig::tiny(DATA_DIR);
         options.limits = Default::default();
+        let tiering =
+            TieringOptions { store: rt::ObjectStore::simulated(), sizes: ObjectSizes::tiny(), cache_bytes: 256 << 10 };
+        options.tiering = options.settings.get("remote.storage.url").map(|_| tiering);
         options.peering = peering.clone();
         options.release.levels = FormatLevel::FIRST..=level_max;
     })

@@ -45,7 +45,7 @@ pub(crate) async fn own(cluster: &ClusterShard, age_max: Duration) -> Arc<LoadRe
 async fn read_meters(local: Rc<ClusterShard>) -> (ShardLoad, Vec<ReplicaLoad>) {
     let mut counts = Vec::new();
     for partition in local.partitions() {
-        let has_records = partition.replica().next_offset() > partition.log_start();
+        let has_records = partition.replica().next_offset() > partition.local_start();
         let bytes = partition.replica().staged_bytes() + if has_records { partition.size_bytes() } else { 0 };
         counts.push((partition.id(), partition.take_traffic(), bytes));
         rt::yield_if_needed().await;

@@ -11,11 +11,12 @@ use crate::controller::orders::{self, Order};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{audit_topic, membership};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
-use crate::metadata::change::Change;
+use crate::metadata::change::{Change, StoreOwner};
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::resource_configs::{NamedConfig, NamedKind};
 use crate::metadata::state::{ClusterState, FACTOR_SETTING, Topic};
 use crate::shard::limits::security_capacity;
+use crate::tiering::rules;
 
 /// Maximum number of producer ids that another broker may reserve at a time, so they never run out.
 const PRODUCER_IDS_MAX: i64 = 1 << 16;
@@ -57,6 +58,11 @@ pub enum Command {
     Security(Vec<security::SecurityCommand>),
     /// Change the levels of features: all of them, or none.
     UpdateFeatures(Vec<FeatureUpdate>),
+    /// Give the cluster its name as the owner of an object store, unless it has one.
+    ClaimStore {
+        /// Whether the store is known to have no other owner.
+        is_confirmed: bool,
+    },
 }
 
 impl Command {
@@ -76,7 +82,7 @@ impl Command {
             | Command::KeepOnly(_)
             | Command::CatchUp
             | Command::Security(_) => FormatLevel::FIRST,
-            Command::Found(..) | Command::UpdateFeatures(_) => FormatLevel::SECOND,
+            Command::Found(..) | Command::UpdateFeatures(_) | Command::ClaimStore { .. } => FormatLevel::SECOND,
         }
     }
 
@@ -259,6 +265,7 @@ impl Decision<'_> {
                 Reply::ProducerIds(first)
             }
             Command::CatchUp => Reply::Done,
+            Command::ClaimStore { is_confirmed } => self.take(|head, _| claim_store(head, is_confirmed, new_id().0)),
             Command::Found(founders, level) => self.take(|head, _| membership::found(head, founders, level)),
             Command::Admit(candidate) => {
                 let broker = membership::id_for(self.head, &candidate);
@@ -316,6 +323,16 @@ impl Decision<'_> {
     }
 }
 
+/// Returns the change of the cluster's claim to its object store. A claim is never withdrawn.
+fn claim_store(state: &ClusterState, is_confirmed: bool, new_id: u128) -> Vec<Change> {
+    let owner = match state.store_owner() {
+        None if state.format_level() >= FormatLevel::SECOND => StoreOwner { id: new_id, is_confirmed: false },
+        Some(owner) if is_confirmed && !owner.is_confirmed => StoreOwner { is_confirmed, ..owner },
+        None | Some(_) => return Vec::new(),
+    };
+    vec![Change::StoreOwnerSet(owner)]
+}
+
 fn each_topic<T>(items: Vec<T>, decide: impl FnMut(T) -> Result<TopicId, TopicRefusal>) -> Reply {
     Reply::Topics(items.into_iter().map(decide).collect())
 }
@@ -360,7 +377,11 @@ fn changes_of_configs(
             audit_topic::check_settings(topic, differences(&topic.configs, altered.texts()), settings)
                 .map_err(ConfigRefusal::Refused)?;
             let change = |(name, value)| Change::TopicConfigSet { topic: topic.id.0, name, value };
-            let released = release_for_factor(state, topic, &altered.config(settings))?;
+            let (config, was_tiered) =
+                (altered.config(settings), topic.overrides().config(settings).remote_storage_enable);
+            rules::check(&name, was_tiered, &config, &settings.config(), state.format_level())
+                .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
+            let released = release_for_factor(state, topic, &config)?;
             Ok(differences(&topic.configs, altered.texts()).map(change).chain(released).collect())
         }
         ConfigResource::Broker(node) => {

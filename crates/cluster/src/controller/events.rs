@@ -146,6 +146,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::ProducerIdsReserved { .. }
             | Change::Plan(_)
             | Change::Security(_)
+            | Change::StoreOwnerSet(_)
             | Change::BrokerRemoved(_)
             | Change::Snapshot(_) => {}
         }

@@ -13,6 +13,7 @@ use crate::metadata::moves::PlanChange;
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::state::{ClusterState, FACTOR_SETTING, PartitionState, Topic, is_internal};
 use crate::planner::replica_assignment::{self, Spread};
+use crate::tiering::rules;
 
 /// Kafka's limit of partitions that one request may create. Kafka refuses more with
 /// POLICY_VIOLATION.
@@ -228,6 +229,11 @@ pub fn create_topic(
     check_new_name(state, &topic.name)?;
     let invalid = |invalid: Invalid| TopicRefusal::InvalidConfig(invalid.to_string());
     let overrides = defaults.checked(&topic.configs).map_err(invalid)?;
+    if overrides.texts().contains_key("remote.storage.enable") {
+        let config = overrides.config(defaults.settings);
+        rules::check(&topic.name, false, &config, &defaults.broker, state.format_level())
+            .map_err(TopicRefusal::InvalidConfig)?;
+    }
     let (replicas, factor) = if topic.assignments.is_empty() {
         let partitions = topic.partitions.unwrap_or(defaults.broker.num_partitions);
         let setting = overrides.texts().get(FACTOR_SETTING).and_then(|text| text.parse().ok());

@@ -22,7 +22,7 @@ use ailurus_settings::TopicOverrides;
 
 use crate::metadata::brokers::{BrokerRegistration, KnownBroker};
 use crate::metadata::change::{
-    Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot,
+    Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoreOwner, StoredReplica, TopicSnapshot,
 };
 use crate::metadata::features::FeatureLevels;
 use crate::metadata::moves::Plan;
@@ -118,6 +118,7 @@ pub struct ClusterState {
     named_configs: [NamedConfigs; 2],
     security: SecurityState,
     features: FeatureLevels,
+    store_owner: Option<StoreOwner>,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
@@ -351,6 +352,11 @@ impl ClusterState {
         &self.security
     }
 
+    /// Returns the cluster's claim to an object store.
+    pub fn store_owner(&self) -> Option<StoreOwner> {
+        self.store_owner
+    }
+
     /// Returns the levels of features.
     pub fn features(&self) -> &FeatureLevels {
         &self.features
@@ -403,6 +409,7 @@ impl ClusterState {
             named_configs: named(NamedKind::Group).chain(named(NamedKind::Subscription)).collect(),
             security: self.security.snapshot(),
             features: self.features.snapshot(),
+            store_owner: self.store_owner,
         }
     }
 
@@ -417,6 +424,7 @@ impl ClusterState {
             last_replica: ReplicaId(snapshot.last_replica_id),
             next_producer_id: snapshot.next_producer_id,
             plan: snapshot.plan.clone(),
+            store_owner: snapshot.store_owner,
             ..ClusterState::default()
         };
         snapshot.named_configs.iter().for_each(|named| state.named_configs[named.kind as usize].set(named));
@@ -520,6 +528,7 @@ impl ClusterState {
             Change::NamedConfigSet(named) => self.named_configs[named.kind as usize].set(named),
             Change::Security(change) => self.security.apply(change),
             Change::FeatureSet { name, level } => self.features.set(name, *level),
+            Change::StoreOwnerSet(owner) => self.store_owner = Some(*owner),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
             Change::Plan(change) => self.plan.apply(change),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),

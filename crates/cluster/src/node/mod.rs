@@ -47,7 +47,7 @@ use crate::shard::leading;
 use crate::shard::status::Presence;
 use crate::shard::view::View;
 use crate::shard::{ClusterShard, Parts};
-use crate::upgrade;
+use crate::{tiering, upgrade};
 use bootstrap::{Bootstrap, Bootstrapped};
 
 /// Limit for the time that a start waits for partitions. A partition that cannot be opened is
@@ -145,6 +145,9 @@ async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Conten
             Some(encode(&bytes_per_second))
         }
         PeerRequest::PrepareLevel(level) => Some(encode(&upgrade::prepare(&cluster, level).await)),
+        PeerRequest::NeededObjects { partitions, names } => {
+            Some(encode(&tiering::sweep::answer(&cluster, partitions, names).await))
+        }
         _ => None,
     }
 }

@@ -11,6 +11,7 @@ use ailurus_storage::StorageConfig;
 use crate::metadata::brokers::{Address, RegisteredEndpoint};
 use crate::metadata::release::Release;
 use crate::shard::limits::ClientLimits;
+use crate::tiering::shard::TieringOptions;
 
 /// The usual value of [`Peering::retry_pause`].
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -31,6 +32,8 @@ pub struct ClusterOptions {
     /// How the broker meets other brokers. Without this, it is a cluster of one that no broker can
     /// join.
     pub peering: Option<Peering>,
+    /// The object store for tiered topics, if the broker has one.
+    pub tiering: Option<TieringOptions>,
 }
 
 /// How a broker meets the other brokers of its cluster.

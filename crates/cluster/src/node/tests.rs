@@ -22,6 +22,7 @@ fn tasks_that_background_tasks_have_spawned_end_before_the_services_stop() {
     let test = || async {
         let (settings, storage) = (Arc::default(), StorageConfig::tiny("/data"));
         let options = ClusterOptions {
+            tiering: None,
             release: Default::default(),
             settings,
             storage,

@@ -175,7 +175,8 @@ impl Gateway {
             request @ (PeerRequest::Positions(_)
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_)
-            | PeerRequest::PrepareLevel(_)) => {
+            | PeerRequest::PrepareLevel(_)
+            | PeerRequest::NeededObjects { .. }) => {
                 let (_, service) = self.services()?.running.clone()?;
                 service(request).await?
             }

@@ -47,6 +47,9 @@ pub(crate) enum PeerRequest {
     /// Asks the broker to give its data directory the version of a format level that is about to
     /// be decided. The response is a `Result<(), String>`.
     PrepareLevel(FormatLevel),
+    /// Asks which of these objects the broker's leaders of `partitions` need. The response has one
+    /// `bool` for each name.
+    NeededObjects { partitions: Vec<TopicIdPartition>, names: Vec<String> },
 }
 
 impl PeerRequest {
@@ -61,7 +64,7 @@ impl PeerRequest {
             | PeerRequest::Invite { .. }
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_) => FormatLevel::FIRST,
-            PeerRequest::PrepareLevel(_) => FormatLevel::SECOND,
+            PeerRequest::PrepareLevel(_) | PeerRequest::NeededObjects { .. } => FormatLevel::SECOND,
         }
     }
 
@@ -76,7 +79,8 @@ impl PeerRequest {
             | PeerRequest::StatusOf(..)
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_)
-            | PeerRequest::PrepareLevel(_) => is_member,
+            | PeerRequest::PrepareLevel(_)
+            | PeerRequest::NeededObjects { .. } => is_member,
         }
     }
 }

@@ -40,7 +40,8 @@ impl Locality {
     /// Returns the broker to which the leader of `partition` sends a reader of `offset`.
     pub fn closer_replica(&self, cluster: &ClusterShard, partition: &Partition, offset: Offset) -> Option<NodeId> {
         let Locality::Near(brokers) = self else { return None };
-        let status = cluster.status(partition.id())?;
+        // Only the leader reads from the object store.
+        let status = cluster.status(partition.id()).filter(|_| offset >= partition.local_start())?;
         status.in_sync().iter().copied().find(|broker| brokers.contains(broker) && !status.has_deleted(*broker, offset))
     }
 

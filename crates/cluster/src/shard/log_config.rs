@@ -6,18 +6,21 @@ use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{LogConfig, WriteCaching};
 
 use crate::metadata::state::Topic;
+use crate::tiering::rules;
 
 /// Returns the storage configuration for the logs of `topic`, whose settings are `config`.
 pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerConfig) -> LogConfig {
+    let (is_uploaded, (retention_ms, retention_bytes)) = (rules::copies(config), rules::local_retention(config));
     LogConfig {
         segment_bytes: config.segment_bytes as u64,
         segment_ms: config.segment_ms,
-        retention_bytes: u64::try_from(config.retention_bytes).ok(),
-        retention_ms: (config.retention_ms >= 0).then_some(config.retention_ms),
+        retention_bytes,
+        retention_ms,
         erase_within: Duration::from_millis(config.file_delete_delay_ms.unsigned_abs()),
         index_interval_bytes: config.index_interval_bytes as u64,
-        compact: config.cleanup_policy.compact && broker.log_cleaner_enable,
-        delete: config.cleanup_policy.delete,
+        // The default policy of brokers can change after a tiered topic was created.
+        compact: config.cleanup_policy.compact && broker.log_cleaner_enable && !config.remote_storage_enable,
+        delete: config.cleanup_policy.delete || is_uploaded,
         delete_retention_ms: config.delete_retention_ms,
         min_compaction_lag_ms: config.min_compaction_lag_ms,
         max_compaction_lag_ms: config.max_compaction_lag_ms,
@@ -29,6 +32,7 @@ pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerCon
         // Clients cause audit records, so these must not use the reserve of a full disk.
         internal: topic.is_internal() && *topic.name != *ailurus_security::audit::TOPIC,
         shares_start: true,
+        is_uploaded,
     }
 }
 

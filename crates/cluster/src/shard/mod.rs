@@ -60,6 +60,7 @@ use crate::shard::limits::ClientLimits;
 use crate::shard::reconciler::Reconciler;
 use crate::shard::status::{BrokerStatus, PartitionStatus, Presence};
 use crate::shard::view::View;
+use crate::tiering::shard::{Tiering, TieringStats};
 use crate::upgrade::directory::DirectoryLevel;
 
 /// Time within which other brokers must tell the positions of their replicas.
@@ -83,6 +84,7 @@ pub struct ClusterShard {
     storage: Rc<Storage>,
     reconciler: Rc<Reconciler>,
     balancing: Balancing,
+    tiering: Option<Rc<Tiering>>,
     authorizer: Option<Authorizer>,
     /// Held by the append that waits for memory, so that appends keep their order.
     append_turn: Rc<Semaphore>,
@@ -113,9 +115,19 @@ impl ClusterShard {
         let found = storage.logs().into_iter().filter(|log| log.id().replica != identity.controller_replica).collect();
         let settings = views.local().settings();
         let authorizer = || Authorizer::new(&settings.super_users, settings.allow_everyone_if_no_acl_found);
+        let tiering = options.tiering.as_ref().map(Tiering::new);
+        let sections = tiering.as_ref().map(|tiering| tiering.cache.clone());
         ClusterShard {
+            tiering,
             authorizer: (!settings.authorizer_class_name.is_empty()).then(authorizer),
-            reconciler: Reconciler::new(views, hosts.local(), storage.clone(), found, options.limits.producer_bytes),
+            reconciler: Reconciler::new(
+                views,
+                hosts.local(),
+                storage.clone(),
+                found,
+                options.limits.producer_bytes,
+                sections,
+            ),
             identity,
             options,
             handle: OnceCell::new(),
@@ -512,6 +524,15 @@ impl ClusterShard {
         self.storage.set_format_level(self.state().format_level());
         self.reconciler.reconfigure(delta);
         self.balancing.share_pace(&self.view, &self.host);
+    }
+
+    /// Returns this shard's counters of tiered storage, if the broker has an object store.
+    pub fn tiering_stats(&self) -> Option<TieringStats> {
+        self.tiering.as_deref().map(Tiering::stats)
+    }
+
+    pub(crate) fn tiering(&self) -> Option<&Rc<Tiering>> {
+        self.tiering.as_ref()
     }
 
     pub(crate) fn balancing(&self) -> &Balancing {

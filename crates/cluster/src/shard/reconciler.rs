@@ -20,6 +20,7 @@ use ailurus_replica::{ReplicaHost, ReplicaRole, StatusChanges};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
+use ailurus_tier::SectionCache;
 
 use crate::metadata::change::{Change, Delta};
 use crate::shard::log_config::log_config;
@@ -84,6 +85,10 @@ pub(crate) struct Reconciler {
     /// Limits how many partitions are opened at the same time.
     opening: Rc<Semaphore>,
     producer_budget: Rc<ProducerBudget>,
+    /// The shard's access to the object store, if the broker has one.
+    sections: Option<Rc<SectionCache>>,
+    /// Whether it was logged that a tiered topic lacks the store.
+    has_missed_store: Cell<bool>,
     /// The settings for cleaning that the storage has: the interval, and the size of the key map.
     cleaning: Cell<(Duration, u64)>,
     /// Entered by each step that is in progress.
@@ -100,6 +105,7 @@ impl Reconciler {
         storage: Rc<Storage>,
         found: Vec<Rc<Log>>,
         producer_bytes: u64,
+        sections: Option<Rc<SectionCache>>,
     ) -> Rc<Self> {
         let view = views.local();
         let cleaning = Cell::new(cleaning(&view.settings()));
@@ -116,6 +122,8 @@ impl Reconciler {
             incomplete: RefCell::default(),
             opening: Semaphore::new(OPENING_MAX),
             producer_budget: ProducerBudget::new(producer_bytes),
+            sections,
+            has_missed_store: Cell::new(false),
             cleaning,
             gate: rt::Gate::new(),
             closing: Cell::new(false),
@@ -274,6 +282,11 @@ impl Reconciler {
     /// Applies the current settings of the topic to `partition`.
     fn configure(&self, partition: &Partition) {
         if let Some((config, log_config)) = self.configs(partition.id().topic) {
+            if config.remote_storage_enable && self.sections.is_none() && !self.has_missed_store.replace(true) {
+                tracing::error!(
+                    "a topic is tiered, but remote.storage.url is not set: this broker can neither upload records nor read uploaded ones"
+                );
+            }
             partition.replica().log().set_config(log_config);
             partition.set_config(config);
         }
@@ -389,6 +402,9 @@ impl Reconciler {
         // Settings may have been altered since the desired state was read.
         self.configure(&partition);
         partition.count_producers(&self.producer_budget);
+        if let Some(sections) = &self.sections {
+            partition.use_store(sections);
+        }
         partition.replica().notify_of_status(self.roles_changed.clone());
         let at = partition.id();
         let mut open = Local::Open(OpenReplica {

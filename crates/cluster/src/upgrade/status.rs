@@ -7,7 +7,7 @@ use crate::metadata::release::Release;
 use crate::metadata::state::ClusterState;
 
 /// What each format level allows beyond the level before it.
-const GAINS: [(FormatLevel, &str); 8] = [
+const GAINS: [(FormatLevel, &str); 9] = [
     (FormatLevel::SECOND, "busy partitions write their records to the disk once instead of twice"),
     (FormatLevel::SECOND, "thousands of slow partitions share files for their recent records"),
     (FormatLevel::SECOND, "`kafka-features` can change group.version, share.version and transaction.version"),
@@ -16,6 +16,7 @@ const GAINS: [(FormatLevel, &str); 8] = [
     (FormatLevel::SECOND, "log.message.timestamp.difference.max.ms can be set while brokers run"),
     (FormatLevel::SECOND, "max.name.bytes and max.listener.configs can exceed their defaults"),
     (FormatLevel::SECOND, "the patterns of groups and telemetry can be larger, and use all syntax of RE2/J"),
+    (FormatLevel::SECOND, "topics can keep their records in an object store"),
 ];
 
 /// The state of an upgrade.

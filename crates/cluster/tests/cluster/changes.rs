@@ -33,6 +33,7 @@ async fn started(settings: &[(&str, &str)]) -> Result<Sharded<ClusterShard>, nod
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let storage = StorageConfig::tiny("/data");
     node::start(ClusterOptions {
+        tiering: None,
         release: Default::default(),
         settings: Arc::new(layers),
         storage,

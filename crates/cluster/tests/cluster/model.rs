@@ -214,6 +214,7 @@ async fn boot() -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let settings = Arc::new(BrokerSettings::default());
     node::start(ClusterOptions {
+        tiering: None,
         release: Default::default(),
         settings,
         storage: StorageConfig::tiny("/data"),

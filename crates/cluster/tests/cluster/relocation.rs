@@ -34,6 +34,7 @@ struct Known {
 async fn live(known: Rc<RefCell<Known>>) {
     let storage = StorageConfig::tiny("/data");
     let options = ClusterOptions {
+        tiering: None,
         release: Default::default(),
         settings: Arc::default(),
         storage,

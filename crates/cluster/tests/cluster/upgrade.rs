@@ -35,6 +35,7 @@ async fn boot() -> Sharded<ClusterShard> {
     rt::fs::create_dir_all("/data".as_ref()).await.unwrap();
     let (settings, storage) = (Arc::new(BrokerSettings::default()), StorageConfig::tiny("/data"));
     node::start(ClusterOptions {
+        tiering: None,
         release: Default::default(),
         settings,
         storage,

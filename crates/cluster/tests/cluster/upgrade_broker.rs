@@ -42,6 +42,7 @@ async fn unpack(version: u32) {
 
 async fn boot() -> Sharded<ClusterShard> {
     let options = ClusterOptions {
+        tiering: None,
         release: Default::default(),
         settings: Arc::new(BrokerSettings::default()),
         storage: StorageConfig::new("/data"),

@@ -87,8 +87,9 @@ impl SharePartition {
         let stretch =
             match read(&*self.partition()?, self.config().share_isolation_level, wanted.start, bytes_max).await {
                 Ok(stretch) => stretch,
-                // The start of the log has moved during the read. The next fetch follows it.
-                Err(PartitionReadError::OutOfRange) => return Ok(false),
+                // The start of the log has moved during the read, or the records are still in the
+                // object store. The next attempt finds them.
+                Err(PartitionReadError::OutOfRange | PartitionReadError::Pending) => return Ok(false),
                 Err(PartitionReadError::NotLeader) => return Err(ShareError::NotLeader),
                 Err(error) => return Err(ShareError::Read(error)),
             };

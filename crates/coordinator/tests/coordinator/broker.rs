@@ -54,6 +54,7 @@ impl Broker {
             layers.set(Layer::Flags, name, value).unwrap();
         }
         let options = ClusterOptions {
+            tiering: None,
             release: Default::default(),
             settings: Arc::new(layers),
             storage,

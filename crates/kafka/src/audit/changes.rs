@@ -49,6 +49,7 @@ impl CommandItems {
             | Command::Admit(_)
             | Command::RenewReplicas(_)
             | Command::KeepOnly(_)
+            | Command::ClaimStore { .. }
             | Command::CatchUp => 0,
         }
     }

@@ -151,6 +151,7 @@ impl Consensus {
             ControlEntry::TermStart(_) => {}
             ControlEntry::Members(members) => self.add_routes(members),
             ControlEntry::LogStart(offset) => self.starts.borrow_mut().on_entry(index, *offset),
+            ControlEntry::Tier(entry) => self.tier.borrow_mut().on_entry(index, entry.clone()),
         }
     }
 
@@ -170,6 +171,7 @@ impl Consensus {
     fn truncate(&self, last: Index) -> Result<(), StorageError> {
         self.log.writer().begin_truncation(last.next())?;
         self.starts.borrow_mut().on_truncated(last);
+        self.tier.borrow_mut().on_truncated(last);
         if let Some(observer) = self.observer.get().filter(|_| !rt::planted!("keep the producers of truncated batches"))
         {
             observer.on_truncated(self.log.end_offset());

@@ -9,7 +9,6 @@
 //! and such a leader appends the entry before it serves clients.
 
 use ailurus_model::{Index, Offset, ReplicaId, Term};
-use ailurus_raft::RaftEvent;
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
@@ -27,9 +26,7 @@ impl Consensus {
     pub(crate) fn propose_start(&self, offset: Offset) -> Result<Index, StorageError> {
         // A checkpoint keeps only the last of these entries, so they must never go back.
         let offset = offset.max(self.logged_start()).max(self.log.log_start().offset);
-        let last = self.append_control(&ControlEntry::LogStart(offset))?;
-        self.take(RaftEvent::Proposed { last });
-        Ok(last)
+        self.propose_control(&ControlEntry::LogStart(offset))
     }
 
     /// Takes over the log start of another replica, once this log has reached it.
@@ -102,6 +99,28 @@ impl Consensus {
         }
     }
 
+    /// Asks a follower without disk space to take the entries up to that of an upload, if a
+    /// majority is full. Only the commit of that entry allows the deletion that frees their disks.
+    pub(super) fn tell_urgent_entries(&self, now: u64, follower: ReplicaId, term: Term) {
+        let Some(index) = self.tier().first_pending().filter(|_| self.is_elected()) else { return };
+        let (core, routes) = (self.core(), self.routes.borrow());
+        let voters = &core.members().voters;
+        let can_take = |voter: &&ReplicaId| {
+            self.is_in_sync(**voter) && routes.get(**voter).is_none_or(|route| now >= route.busy_until.get())
+        };
+        if term == core.term() && 2 * voters.iter().filter(can_take).count() <= voters.len() {
+            self.send(follower, term, RowBody::Urgent(index));
+        }
+    }
+
+    /// Returns whether this follower takes the batches of the leader of `term` from the reserve of
+    /// its full disk.
+    #[cold]
+    pub(super) fn takes_urgent_entries(&self, term: Term) -> bool {
+        let is_urgent = |(told_in, index)| told_in == term && self.log.frontiers().appended < index;
+        self.tier().urgent.is_some_and(is_urgent) && self.log.has_reserve_for_replicated()
+    }
+
     /// Tells a leader that this follower accepts no batches.
     pub(super) fn report_busy(&self, now: u64, leader: ReplicaId, term: Term) {
         self.busy_until.set(now + self.links.config.options().election_timeout);
@@ -140,7 +159,8 @@ impl Consensus {
         }
     }
 
-    fn logged_start(&self) -> Offset {
+    /// Returns the highest start in an entry of the log, whether it is committed or not.
+    pub(crate) fn logged_start(&self) -> Offset {
         self.starts.borrow().logged()
     }
 }

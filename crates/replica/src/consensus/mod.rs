@@ -11,8 +11,8 @@
 //!
 //! `stored` reads the core's state from the log, `routes` finds the other replicas, this file has
 //! the events, `actions` performs what the core decides, and `quiescence` lets idle logs rest.
-//! `deletion` keeps one log start on all replicas, with the state in `starts`. `relocation` carries
-//! the core to another shard.
+//! `deletion` keeps one log start on all replicas, with the state in `starts`. `tier` has the
+//! entries about an object store. `relocation` carries the core to another shard.
 
 mod actions;
 mod deletion;
@@ -20,20 +20,21 @@ mod quiescence;
 mod relocation;
 mod routes;
 mod starts;
-mod stored;
+pub(crate) mod stored;
+mod tier;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
-use ailurus_model::{Index, NodeId, ReplicaId, Term, Voter};
+use ailurus_model::{Index, NodeId, Offset, ReplicaId, Term, Voter};
 use ailurus_raft::{
     AppendEntries, EntryId, LogMatch, MessageBody, Raft, RaftAction, RaftEvent, RaftHardState, RaftMessage,
 };
 use ailurus_rt as rt;
 use ailurus_storage::segment::{FrameBody as Content, SegmentFrame};
-use ailurus_storage::{JournalTicket, Log};
+use ailurus_storage::{JournalTicket, Log, StorageError};
 
 use crate::format::control::ControlEntry;
 use crate::format::fields::entry_before;
@@ -45,6 +46,7 @@ use crate::transport::network::ShardAddress;
 pub use relocation::ReplicaInTransit;
 use routes::{Routes, SendableEntries};
 use starts::{LeaderRetention, LogStarts};
+use tier::TierEntries;
 
 /// The leader of [`Consensus::follow_rival`]. No replica has this id.
 const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
@@ -85,6 +87,7 @@ pub(crate) struct Consensus {
     /// The latest term and vote, if they are not durable yet.
     saving: Cell<Option<(JournalTicket, RaftHardState)>>,
     starts: RefCell<LogStarts>,
+    tier: RefCell<TierEntries>,
     /// Known only on a follower that has had expired records in this term.
     leader_retention: Cell<Option<(Term, LeaderRetention)>>,
     /// Until this time, a leader's row "deleted" may answer "busy", as it does in every release.
@@ -116,6 +119,7 @@ impl Consensus {
             term_start: Cell::new(Index::ZERO),
             saving: Cell::new(None),
             starts: RefCell::default(),
+            tier: RefCell::default(),
             leader_retention: Cell::new(None),
             busy_until: Cell::new(0),
             reads: RefCell::default(),
@@ -134,9 +138,33 @@ impl Consensus {
     fn note_stored_controls(&self) {
         self.add_routes(&self.founders);
         self.starts.borrow_mut().forget_entries();
+        self.tier.take();
         for (index, control) in stored::controls(&self.log) {
             self.note_control(index, &control);
         }
+        self.commit_tier(self.log.last_committed());
+    }
+
+    /// Returns the entries about an object store.
+    #[inline]
+    pub(crate) fn tier(&self) -> Ref<'_, TierEntries> {
+        self.tier.borrow()
+    }
+
+    /// Takes the entries about an object store up to `committed` as committed.
+    #[inline]
+    pub(crate) fn commit_tier(&self, committed: Index) {
+        let mut tier = self.tier.borrow_mut();
+        if tier.commit(committed) {
+            self.log.retention().set_uploaded_end(tier.committed().map_or(Offset::ZERO, |tier| tier.end));
+        }
+    }
+
+    /// Appends a control entry, and returns its index. This replica must lead.
+    pub(crate) fn propose_control(&self, control: &ControlEntry) -> Result<Index, StorageError> {
+        let last = self.append_control(control)?;
+        self.take(RaftEvent::Proposed { last });
+        Ok(last)
     }
 
     /// Returns the core, to read its state.
@@ -367,7 +395,7 @@ impl Consensus {
                 self.step(now, received(body), &[])
             }
             RowBody::Core(MessageBody::AppendEntries(append), frames)
-                if !self.log.has_space_for_replicated() || self.disk_hangs() =>
+                if !(self.log.has_space_for_replicated() || self.takes_urgent_entries(term)) || self.disk_hangs() =>
             {
                 rt::rare!("replica: a follower has no space for batches");
                 self.report_busy(now, from, term);
@@ -378,6 +406,7 @@ impl Consensus {
             RowBody::Busy => {
                 self.note_lag(from, now, BUSY_ROUNDS);
                 self.tell_start(from, term);
+                self.tell_urgent_entries(now, from, term);
                 false
             }
             RowBody::Quiesce => {
@@ -385,6 +414,10 @@ impl Consensus {
                 false
             }
             RowBody::Deleted(start) => self.on_deleted(from, term, start),
+            RowBody::Urgent(index) => {
+                self.tier.borrow_mut().urgent = Some((term, index));
+                false
+            }
             RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
         }
     }

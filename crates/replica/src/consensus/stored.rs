@@ -14,7 +14,7 @@ use crate::membership::ReplicaSet;
 
 /// Returns the control entries that still matter: those that the checkpoint keeps, and those of the
 /// tail.
-pub(super) fn controls(log: &Log) -> Vec<(Index, ControlEntry)> {
+pub(crate) fn controls(log: &Log) -> Vec<(Index, ControlEntry)> {
     let mut payloads = log.copy_source().kept_controls();
     log.visit_tail(Index(-1), |frame, _| {
         if let FrameBody::Control { payload, .. } = &frame.body {

@@ -9,6 +9,19 @@ use crate::membership::ReplicaSet;
 const TERM_START: u8 = 1;
 const MEMBERS: u8 = 2;
 const LOG_START: u8 = 3;
+/// Only clusters from the second format level on have entries of this kind.
+const TIER: u8 = 4;
+
+/// The records of a log that are in an object store.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TierEntry {
+    /// The first offset that is retained there.
+    pub start: Offset,
+    /// The offset after the last record there, or `start` if there is none.
+    pub end: Offset,
+    /// The list of the objects. The replica does not read it.
+    pub list: Bytes,
+}
 
 /// The content of a control entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -19,6 +32,8 @@ pub(crate) enum ControlEntry {
     Members(ReplicaSet),
     /// Deletes the records before this offset, once the entry is committed.
     LogStart(Offset),
+    /// Replaces the tier or ends it, once the entry is committed.
+    Tier(Option<TierEntry>),
 }
 
 impl ControlEntry {
@@ -30,6 +45,10 @@ impl ControlEntry {
                 put_members(put_members(out.u8(MEMBERS), &members.voters), &members.learners)
             }
             ControlEntry::LogStart(offset) => out.u8(LOG_START).i64(offset.0),
+            ControlEntry::Tier(None) => out.u8(TIER).flag(false),
+            ControlEntry::Tier(Some(tier)) => {
+                out.u8(TIER).flag(true).i64(tier.start.0).i64(tier.end.0).blob(&tier.list)
+            }
         };
         out.finish().head
     }
@@ -44,6 +63,12 @@ impl ControlEntry {
                 ControlEntry::Members(ReplicaSet { voters: reader.list(member)?, learners: reader.list(member)? })
             }
             LOG_START => ControlEntry::LogStart(reader.offset()?),
+            TIER if reader.flag()? => ControlEntry::Tier(Some(TierEntry {
+                start: reader.offset()?,
+                end: reader.offset()?,
+                list: reader.blob()?,
+            })),
+            TIER => ControlEntry::Tier(None),
             _ => return Err(Malformed("a control entry is of an unknown kind")),
         })
     }

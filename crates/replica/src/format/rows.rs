@@ -26,6 +26,7 @@ const QUIESCE: u8 = 14;
 const RESUME: u8 = 15;
 const PULSE: u8 = 16;
 const DELETED: u8 = 17;
+const URGENT: u8 = 18;
 
 /// A message of one replica to another one.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,6 +54,9 @@ pub(crate) enum RowBody {
     Pulse(Pulse),
     /// Answers [`RowBody::Busy`]: the leader has deleted the records before this offset.
     Deleted(Offset),
+    /// Answers [`RowBody::Busy`]: the entry at this index lets the replicas delete uploaded
+    /// records, so the follower is to accept the entries up to it. Only tiered logs have this row.
+    Urgent(Index),
 }
 
 impl MessageRow {
@@ -69,6 +73,7 @@ impl MessageRow {
             RowBody::Quiesce => out.u8(QUIESCE),
             RowBody::Resume => out.u8(RESUME),
             RowBody::Deleted(start) => out.u8(DELETED).i64(start.0),
+            RowBody::Urgent(index) => out.u8(URGENT).i64(index.0),
             RowBody::Pulse(Pulse { shard, checksum, sent_at, confirmed }) => {
                 out.u8(PULSE).u32(shard.0.into()).u64(*checksum).u64(*sent_at).u64(*confirmed)
             }
@@ -83,6 +88,7 @@ impl MessageRow {
             QUIESCE => RowBody::Quiesce,
             RESUME => RowBody::Resume,
             DELETED => RowBody::Deleted(reader.offset()?),
+            URGENT => RowBody::Urgent(reader.index()?),
             PULSE => RowBody::Pulse(read_pulse(reader)?),
             APPEND => read_append(reader, term)?,
             kind => RowBody::Core(read_core(reader, kind)?, Vec::new()),

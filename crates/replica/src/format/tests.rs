@@ -77,9 +77,16 @@ fn rows_and_pieces_are_read_as_they_were_written() {
     ];
     let rows = bodies.into_iter().map(|body| row(RowBody::Core(body, Vec::new())));
     let pulse = RowBody::Pulse(Pulse { shard: ShardId(1), checksum: 2, sent_at: 3, confirmed: 4 });
-    let others =
-        [RowBody::Busy, RowBody::Behind, RowBody::Quiesce, RowBody::Resume, RowBody::Deleted(Offset(5)), pulse]
-            .map(row);
+    let others = [
+        RowBody::Busy,
+        RowBody::Behind,
+        RowBody::Quiesce,
+        RowBody::Resume,
+        RowBody::Deleted(Offset(5)),
+        RowBody::Urgent(Index(6)),
+        pulse,
+    ]
+    .map(row);
     for row in rows.chain(others).chain([append(frames())]) {
         assert_eq!(MessageRow::read(&mut FieldReader::new(&arrived(&encode(&row)))), Ok(row));
     }

@@ -2,7 +2,7 @@
 //!
 //! This file keeps the role and the `positions` current, and tells `waiters` and `status_changes`
 //! of their changes. The operations for the layer above are in `proposals` (appends and
-//! acknowledgements), `leadership`, `members` and `repairs`.
+//! acknowledgements), `leadership`, `members`, `repairs` and `tier`.
 
 mod leadership;
 mod members;
@@ -10,6 +10,7 @@ mod positions;
 mod proposals;
 mod repairs;
 mod status_changes;
+mod tier;
 mod waiters;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -173,7 +174,7 @@ impl Replica {
         self.positions.get().committed().next
     }
 
-    /// Returns the first offset that is still retained.
+    /// Returns the first offset that this replica still has on its disk.
     pub fn log_start(&self) -> Offset {
         self.log.log_start().offset
     }
@@ -349,6 +350,7 @@ impl Replica {
         if committed > positions.committed().last {
             positions.on_committed(self.end_at(committed));
             self.log.committed(committed);
+            self.consensus.commit_tier(committed);
         }
         if let Some(start) = self.consensus.take_start(committed, positions.committed().next) {
             // This fails only if the log is offline, which ends the replica.

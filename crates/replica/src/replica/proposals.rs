@@ -9,6 +9,7 @@ use ailurus_rt as rt;
 use ailurus_storage::{LogEntry, StorageError};
 
 use super::{Replica, ReplicaRole};
+use crate::format::control::{ControlEntry, TierEntry};
 
 /// A batch to append. Its header has the offset [`Replica::next_offset`] and the term
 /// [`Replica::term`].
@@ -87,6 +88,16 @@ impl Replica {
         assert!(offset <= self.next_offset(), "the log start never passes the end of the log");
         let index = self.consensus.propose_start(offset)?;
         Ok(Receipt { base: offset, last: offset, index, term: Some(term) })
+    }
+
+    /// Appends the entry that replaces the tier, or ends it.
+    ///
+    /// # Errors
+    /// [`ProposeError`]. The log is unchanged then.
+    pub fn propose_tier(&self, tier: Option<TierEntry>) -> Result<Receipt, ProposeError> {
+        let (term, end) = (self.leads_in()?, self.next_offset());
+        let index = self.consensus.propose_control(&ControlEntry::Tier(tier))?;
+        Ok(Receipt { base: end, last: end, index, term: Some(term) })
     }
 
     /// Returns whether this replica leads and does not hand the leadership over.

@@ -95,7 +95,7 @@ fn refusal(form: SettingSyntax, name: &str, value: &str) -> Option<&'static str>
             "brokers find each other through cluster.listener and cluster.seeds; set them, and remove this setting",
         ),
         "remote.log.storage.system.enable" if value.eq_ignore_ascii_case("true") => {
-            Some("Ailurus has no tiered storage yet; remove the setting to keep all data on the disk")
+            Some("Ailurus loads no plug-ins for tiered storage; set remote.storage.url, and remove this setting")
         }
         _ => None,
     }

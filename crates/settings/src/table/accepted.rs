@@ -14,8 +14,6 @@ const INTERNAL_ROW: Setting = Setting { unlisted: true, ..GROUP_ROW };
 const LIVE_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::BrokerDynamic) };
 const FIXED_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::BrokerStatic) };
 
-const NOT_TIERED: &str = "Tiered storage is not supported yet; the value is stored and has no effect.";
-const TIERED_OFF: &str = "Tiered storage is not supported yet: only false is accepted.";
 const NO_DEAD_LETTERS: &str = "Dead-letter queues are not supported yet: only the default is accepted.";
 const THROTTLE: &str = "Limits the bandwidth of replication in Kafka; the value is stored and has no effect.";
 
@@ -75,75 +73,6 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
         default: Some(""),
         example: "0:1,1:2",
         doc: THROTTLE,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "remote.storage.enable",
-        kind: Boolean,
-        default: Some("false"),
-        valid: OneOf(&["false"]),
-        example: "false",
-        doc: TIERED_OFF,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "remote.log.copy.disable",
-        kind: Boolean,
-        default: Some("false"),
-        example: "false",
-        doc: NOT_TIERED,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "remote.log.delete.on.disable",
-        kind: Boolean,
-        default: Some("false"),
-        example: "false",
-        doc: NOT_TIERED,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "local.retention.ms",
-        kind: Long,
-        unit: Milliseconds,
-        default: Some("-2"),
-        valid: AtLeast(-2),
-        broker: &[("log.local.retention.ms", 1)],
-        example: "-2",
-        doc: NOT_TIERED,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "local.retention.bytes",
-        kind: Long,
-        unit: Bytes,
-        default: Some("-2"),
-        valid: AtLeast(-2),
-        broker: &[("log.local.retention.bytes", 1)],
-        example: "-2",
-        doc: NOT_TIERED,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "remote.copy.lag.ms",
-        kind: Long,
-        unit: Milliseconds,
-        default: Some("0"),
-        valid: AtLeast(-1),
-        broker: &[("log.remote.copy.lag.ms", 1)],
-        example: "0",
-        doc: NOT_TIERED,
-        ..TOPIC_ROW
-    },
-    Setting {
-        name: "remote.copy.lag.bytes",
-        kind: Long,
-        unit: Bytes,
-        default: Some("-1"),
-        valid: AtLeast(-1),
-        broker: &[("log.remote.copy.lag.bytes", 1)],
-        example: "-1",
-        doc: NOT_TIERED,
         ..TOPIC_ROW
     },
     Setting {

@@ -119,6 +119,28 @@ settings! {
     flush_messages: i64 = "flush.messages" {
         default: Some("9223372036854775807"), valid: AtLeast(1), broker: &[("log.flush.interval.messages", 1)], example: "10000",
     }
+    "Whether records are uploaded to the object store of `remote.storage.url`. `retention.ms` and `retention.bytes` then cover both tiers. Compacted topics cannot be tiered."
+    remote_storage_enable: bool = "remote.storage.enable" { default: Some("false"), example: "true" }
+    "Whether the uploads of a tiered topic are paused. Its objects stay readable, and the disk keeps all further records for the whole retention."
+    remote_log_copy_disable: bool = "remote.log.copy.disable" { default: Some("false"), example: "true" }
+    "Must be true to turn `remote.storage.enable` off, which deletes the records that are only in the object store."
+    remote_log_delete_on_disable: bool = "remote.log.delete.on.disable" { default: Some("false"), example: "true" }
+    "Time for which uploaded records of a tiered topic also stay on the disk. -2 stands for `retention.ms`. They leave sooner if the disk is nearly full, or after about a thousand further uploads."
+    local_retention_ms: i64 = "local.retention.ms" {
+        unit: Milliseconds, default: Some("-2"), valid: AtLeast(-2), broker: &[("log.local.retention.ms", 1)], example: "3600000",
+    }
+    "Size of a tiered partition on the disk above which its oldest uploaded segments are deleted there. -2 stands for `retention.bytes`."
+    local_retention_bytes: i64 = "local.retention.bytes" {
+        unit: Bytes, default: Some("-2"), valid: AtLeast(-2), broker: &[("log.local.retention.bytes", 1)], example: "1073741824",
+    }
+    "Time for which a tiered partition collects records before it uploads them, unless `remote.copy.lag.bytes` is reached first. -1 stands for the local retention."
+    remote_copy_lag_ms: i64 = "remote.copy.lag.ms" {
+        unit: Milliseconds, default: Some("0"), valid: AtLeast(-1), broker: &[("log.remote.copy.lag.ms", 1)], example: "600000",
+    }
+    "Size of the records that a tiered partition collects before it uploads them, unless `remote.copy.lag.ms` is reached first. -1 stands for the local retention."
+    remote_copy_lag_bytes: i64 = "remote.copy.lag.bytes" {
+        unit: Bytes, default: Some("-1"), valid: AtLeast(-1), broker: &[("log.remote.copy.lag.bytes", 1)], example: "104857600",
+    }
     "Number of replicas of each partition. If it is set, replicas are added or removed accordingly. If unset, partitions keep at least the number with which the topic was created."
     replication_factor: Option<i32> = "replication.factor" { valid: Between(1, 32767), example: "3" }
     "Racks in which the leaders should be. A partition without a replica in one of them may have its leader anywhere."

@@ -70,7 +70,7 @@ fn refused_topic_changes_have_kafkas_errors_and_no_effect() {
         ("cleanup.policy+=shred", 40, "cleanup.policy must be compact or delete, not `delete,shred`"),
         ("compression.gzip.level=0", 40, "compression.gzip.level must be -1, or from 1 to 9, not `0`"),
         ("min.cleanable.dirty.ratio=NaN", 40, "min.cleanable.dirty.ratio must be from 0 to 1, not `NaN`"),
-        ("remote.storage.enable=true", 40, "remote.storage.enable must be false, not `true`"),
+        ("remote.storage.enable=yes", 40, "remote.storage.enable must be true or false, not `yes`"),
         ("retenton.ms=1", 40, "retenton.ms is not a setting of topics; did you mean retention.ms?"),
         ("-retenton.ms", 40, "retenton.ms is not a setting of topics; did you mean retention.ms?"),
         ("retention.ms+=1", 40, "retention.ms is not a list: only its whole value can be set"),

@@ -175,12 +175,24 @@ impl EpochTable {
     /// conclude that the log was truncated. Returns `None` for a term that this log has not
     /// reached.
     pub fn end_offset_for(&self, term: Term, start: Offset, end: Offset) -> Option<(Term, Offset)> {
+        self.end_offset_since(Index(i64::MIN), term, start, end)
+    }
+
+    /// Like [`EpochTable::end_offset_for`], without the rows that end before `index`.
+    pub(crate) fn end_offset_since(
+        &self,
+        index: Index,
+        term: Term,
+        start: Offset,
+        end: Offset,
+    ) -> Option<(Term, Offset)> {
         if self.latest()? == term {
             return Some((term, end));
         }
-        let later = self.rows.partition_point(|row| row.term <= term);
-        let next = self.rows.get(later)?;
-        match self.rows[..later].last() {
+        let rows = &self.rows[self.rows.partition_point(|row| row.index <= index).saturating_sub(1)..];
+        let later = rows.partition_point(|row| row.term <= term);
+        let next = rows.get(later)?;
+        match rows[..later].last() {
             Some(known) => Some((known.term, next.offset)),
             None => Some((term, next.offset.max(start))),
         }

@@ -233,6 +233,14 @@ impl Log {
         self.state.borrow().start()
     }
 
+    /// Returns the log start that would leave half of `count_max` control entries and terms, if the
+    /// log has more than `count_max`.
+    pub fn offset_halving_controls(&self, count_max: usize) -> Option<Offset> {
+        let state = self.state.borrow();
+        let rows = state.epochs.rows();
+        (rows.len() > count_max).then(|| rows[rows.len() - count_max / 2].offset)
+    }
+
     /// Returns the first position from which all entries are stored and their terms are known. It
     /// lies between two entries, at or before the log start and the end of the drained entries. The
     /// log start itself may lie inside a batch whose first records were deleted.
@@ -327,9 +335,7 @@ impl Log {
     pub fn epoch_end(&self, term: Term) -> Option<(Term, Offset)> {
         let state = self.state.borrow();
         // Terms that ended before the log start are not reported to clients.
-        let mut epochs = state.epochs.clone();
-        epochs.truncate_prefix(state.start().index);
-        epochs.end_offset_for(term, state.start().offset, state.end_offset)
+        state.epochs.end_offset_since(state.start().index, term, state.start().offset, state.end_offset)
     }
 
     /// Calls `visit` with each entry of the tail after the index `after`, and with the position
@@ -395,9 +401,15 @@ impl Log {
     /// The uncommitted bytes of stalled logs do not count. Such a log may need further entries
     /// before it can commit, so waiting would never free its memory.
     pub fn has_space_for_replicated(&self) -> bool {
-        if self.check_space().is_err() {
-            return false;
-        }
+        self.check_space().is_ok() && self.has_memory_for_replicated()
+    }
+
+    /// Like [`Log::has_space_for_replicated`], but the entries may take the reserve of a full disk.
+    pub fn has_reserve_for_replicated(&self) -> bool {
+        !self.shared.journal.out_of_space() && self.has_memory_for_replicated()
+    }
+
+    fn has_memory_for_replicated(&self) -> bool {
         let has_memory = self.config.borrow().internal || self.shared.has_space_without_stalled();
         if !has_memory {
             // Only flushed entries can be drained, so the flush must not be delayed.

@@ -63,7 +63,7 @@ pub use open::OpenAt;
 pub use read::cache::{BatchCache, CacheStats, CachedBatch};
 pub use read::reader::{SegmentRead, SegmentReader};
 pub use read::time::TimeFound;
-pub(crate) use read::time::or_start;
+pub use read::time::or_start;
 pub(crate) use scrub::ListedSegment;
 pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};

@@ -113,6 +113,11 @@ impl SpillFiles {
         self.is_space_short.set(is_short);
     }
 
+    /// Returns the value of [`SpillFiles::set_space_short`].
+    pub(crate) fn is_space_short(&self) -> bool {
+        self.is_space_short.get()
+    }
+
     /// Requests that the files are emptied that may have entries of the journal's commits before
     /// `commit`.
     pub(crate) fn erase_commits(&self, commit: u64) {

@@ -17,7 +17,9 @@ use ailurus_model::{Format, PartitionId, ReplicaId, TopicId, TopicIdPartition};
 
 use crate::metadata::brokers::RegisteredListener;
 
-pub use types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
+pub use types::{
+    Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoreOwner, StoredReplica, TopicSnapshot,
+};
 
 /// The latest version of the encoding.
 const FORMAT_VERSION: u8 = Format::ControllerLog.newest() as u8;
@@ -67,6 +69,8 @@ fn version_needed(change: &Change) -> u8 {
         broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
     };
     match change {
+        Change::StoreOwnerSet(_) => 7,
+        Change::Snapshot(snapshot) if snapshot.store_owner.is_some() => 7,
         Change::FeatureSet { .. } => 6,
         Change::Snapshot(snapshot) if !snapshot.features.is_empty() => 6,
         Change::BrokerRegistered(broker) if has_named_listener(broker) => 5,
@@ -91,9 +95,9 @@ fn version_needed(change: &Change) -> u8 {
 }
 
 /// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
-/// 4, 5 and 6 have each added one list.
+/// 4, 5 and 6 have each added one list, and version 7 an option.
 fn lists_lacking(version: u8) -> &'static [u8] {
-    &[0; 3][..usize::from(FORMAT_VERSION - version)]
+    &[0; 4][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -169,6 +173,7 @@ mod tests {
             named_configs: Vec::new(),
             security: Vec::new(),
             features: Vec::new(),
+            store_owner: None,
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -247,6 +252,20 @@ mod tests {
         for (change, bytes) in [
             (Change::FeatureSet { name: "f".into(), level: 2 }, vec![6, 1, 14, 1, b'f', 4]),
             (Change::Snapshot(Box::new(snapshot)), [&[6, 1, 7][..], &[0; 15], &[1, 1, b'f', 4]].concat()),
+        ] {
+            let delta = Delta { changes: vec![change] };
+            assert_eq!(delta.encode(), bytes);
+            assert_eq!(Delta::decode(&bytes), Ok(delta));
+        }
+    }
+
+    #[test]
+    fn the_owner_of_a_store_needs_version_7() {
+        let owner = StoreOwner { id: 9, is_confirmed: true };
+        let snapshot = Snapshot { store_owner: Some(owner), ..Snapshot::default() };
+        for (change, bytes) in [
+            (Change::StoreOwnerSet(owner), vec![7, 1, 15, 9, 1]),
+            (Change::Snapshot(Box::new(snapshot)), [&[7, 1, 7][..], &[0; 16], &[1, 9, 1]].concat()),
         ] {
             let delta = Delta { changes: vec![change] };
             assert_eq!(delta.encode(), bytes);

@@ -108,6 +108,17 @@ pub enum Change {
         /// Its level.
         level: i16,
     },
+    /// The cluster has begun or completed its claim to an object store.
+    StoreOwnerSet(StoreOwner),
+}
+
+/// The name under which a cluster owns its place in an object store.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct StoreOwner {
+    /// A random number.
+    pub id: u128,
+    /// Whether a broker has seen that the place has no other owner.
+    pub is_confirmed: bool,
 }
 
 /// A broker as it registered last.
@@ -182,6 +193,8 @@ pub struct Snapshot {
     pub security: Vec<security::SecurityChange>,
     /// The levels of features that were set, ordered by name.
     pub features: Vec<(String, i16)>,
+    /// The cluster's claim to an object store.
+    pub store_owner: Option<StoreOwner>,
 }
 
 /// A topic in a [`Snapshot`].

@@ -100,6 +100,7 @@ impl From<SnapshotV1> for Snapshot {
             named_configs: Vec::new(),
             security: Vec::new(),
             features: Vec::new(),
+            store_owner: None,
         }
     }
 }

@@ -74,6 +74,7 @@ async fn boot() -> Sharded<ClusterShard> {
     settings.set(Layer::Flags, "log.retention.ms", "-1").unwrap();
     let storage = StorageConfig::tiny("/data");
     let cluster = node::start(ClusterOptions {
+        tiering: None,
         release: Default::default(),
         settings: Arc::new(settings),
         storage,

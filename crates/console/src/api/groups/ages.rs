@@ -57,9 +57,10 @@ async fn ages_here(cluster: Rc<ClusterShard>, wanted: Vec<(usize, TopicIdPartiti
 }
 
 /// Returns the age of the first record from `from` on, or 0 if only transaction markers follow.
-/// Returns `None` if the record cannot be read or has no timestamp.
+/// Returns `None` if the record is not on the disk, cannot be read or has no timestamp.
 async fn age_ms(partition: &Partition, from: Offset) -> Option<i64> {
-    let mut from = from.max(partition.log_start());
+    // A read from the object store would cost a whole block for each partition.
+    let mut from = Some(from.max(partition.log_start())).filter(|from| *from >= partition.local_start())?;
     for _ in 0..=SKIPPED_MAX {
         let read = partition.read(from, 1, true).await.ok()?;
         let Some(batch) = read.batches.first() else { return Some(0) };

@@ -7,7 +7,8 @@ use ailurus_cluster::ClusterShard;
 use ailurus_cluster::shard::locality::Locality;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
 use ailurus_partition::{
-    AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, Waiter, WaiterRegistration,
+    AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, PartitionReadError, Waiter,
+    WaiterRegistration,
 };
 use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
@@ -144,13 +145,13 @@ impl PartitionRead {
         }
     }
 
-    fn advising(partition: &Partition, advice: Advice) -> Self {
+    fn without_batches(partition: &Partition, advice: Option<Advice>) -> Self {
         PartitionRead {
             error: ErrorCode::None,
             high_watermark: partition.high_watermark().map_or(-1, |offset| offset.0),
             last_stable: partition.last_stable_offset().map_or(-1, |offset| offset.0),
             log_start: partition.log_start().0,
-            advice: Some(advice),
+            advice,
             batches: Vec::new(),
             aborted: Vec::new(),
         }
@@ -330,7 +331,10 @@ async fn read_one(
             PartitionRead::of(read, last_stable, Vec::new())
         })
     };
-    read.unwrap_or_else(|error| PartitionRead::failed(errors::of_read(error)))
+    read.unwrap_or_else(|error| match error {
+        PartitionReadError::Pending => PartitionRead::without_batches(&partition, None),
+        error => PartitionRead::failed(errors::of_read(error)),
+    })
 }
 
 /// Checks whether this replica serves the wanted offset. If not, returns the response for the
@@ -357,7 +361,8 @@ fn check_by_locality(
     if partition.is_leader() {
         check_position(partition, partition_fetch)?;
         let closer = locality.closer_replica(cluster, partition, Offset(partition_fetch.offset));
-        return closer.map_or(Ok(()), |broker| Err(PartitionRead::advising(partition, Advice::ReadFrom(broker))));
+        return closer
+            .map_or(Ok(()), |broker| Err(PartitionRead::without_batches(partition, Some(Advice::ReadFrom(broker)))));
     }
     // Only the leader can tell that a position is wrong. A follower may merely lack the records.
     match locality.may_read_from(cluster, partition) && check_position(partition, partition_fetch).is_ok() {
@@ -383,7 +388,7 @@ fn check_position(partition: &Partition, partition_fetch: &PartitionFetch) -> Re
         match partition.divergence(Term(partition_fetch.last_fetched_epoch), offset) {
             Divergence::None => {}
             Divergence::At(epoch, end) => {
-                return Err(PartitionRead::advising(partition, Advice::Diverging(epoch.0, end.0)));
+                return Err(PartitionRead::without_batches(partition, Some(Advice::Diverging(epoch.0, end.0))));
             }
             // As in Kafka.
             Divergence::UnknownEpoch => return failed(ErrorCode::OffsetOutOfRange),

@@ -29,13 +29,11 @@ const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 /// The record with the largest timestamp (KIP-734).
 const MAX_TIMESTAMP: i64 = -3;
-/// The first offset on this broker's disk (KIP-405). The whole log is there, so this is the same as
-/// [`EARLIEST`].
+/// The first offset on this broker's disk (KIP-405).
 const EARLIEST_LOCAL: i64 = -4;
-/// The last offset that was moved to remote storage. There is none, because this broker has no
-/// remote storage.
+/// The last offset in the object store.
 const LATEST_TIERED: i64 = -5;
-/// The first offset that is still to be moved to remote storage (KIP-1023). There is none either.
+/// The first offset that awaits its upload (KIP-1023).
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 /// The part of a request that concerns one partition.
@@ -123,14 +121,22 @@ fn confirm_and_locate(
     partition: Rc<Partition>,
     query: OffsetQuery,
 ) -> impl Future<Output = Result<Option<OffsetAt>, ErrorCode>> {
-    let replica = partition.replica().clone();
+    let (replica, has_remote_part) = (partition.replica().clone(), partition.log_start() < partition.local_start());
     let barrier = (replica.voters_count() > 1)
         .then(|| rt::spawn(rt::TaskClass::Kafka, async move { replica.read_barrier().await }));
-    async move {
+    let located = async move {
         if let Some(barrier) = barrier {
             barrier.await.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
         }
         locate(partition, query).await
+    };
+    // Searches in the object store run side by side, so that their waits do not add up.
+    let begun = if has_remote_part { Ok(rt::spawn(rt::TaskClass::Kafka, located)) } else { Err(located) };
+    async move {
+        match begun {
+            Ok(task) => task.await,
+            Err(located) => located.await,
+        }
     }
 }
 
@@ -139,14 +145,23 @@ fn confirm_and_locate(
 async fn locate(partition: Rc<Partition>, query: OffsetQuery) -> Result<Option<OffsetAt>, ErrorCode> {
     partition.check_epoch(query.epoch).map_err(errors::of_epoch)?;
     let readable_end = || partition.consumer_end(query.read_committed).ok_or(ErrorCode::NotLeaderOrFollower);
-    let end = |offset, epoch| Ok(Some(OffsetAt { offset, timestamp: -1, epoch: Some(epoch) }));
+    let at = |offset| OffsetAt { offset, timestamp: -1, epoch: partition.epoch_of(offset) };
+    let uploaded = || {
+        let none_yet = partition.log_start()..partition.log_start();
+        partition.config().remote_storage_enable.then(|| partition.remote_offsets().unwrap_or(none_yet))
+    };
     let found = match query.timestamp {
-        LATEST => return end(readable_end()?, partition.leader_epoch()),
-        EARLIEST | EARLIEST_LOCAL => {
-            let start = partition.log_start();
-            return end(start, partition.replica().log().term_of(start));
+        LATEST => {
+            return Ok(Some(OffsetAt {
+                offset: readable_end()?,
+                timestamp: -1,
+                epoch: Some(partition.leader_epoch()),
+            }));
         }
-        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return Ok(None),
+        EARLIEST => return Ok(Some(at(partition.log_start()))),
+        EARLIEST_LOCAL => return Ok(Some(at(partition.local_start().max(partition.log_start())))),
+        LATEST_TIERED => return Ok(uploaded().filter(|it| !it.is_empty()).map(|it| at(it.end.plus(-1)))),
+        EARLIEST_PENDING_UPLOAD => return Ok(uploaded().map(|it| at(it.end.max(partition.local_start())))),
         MAX_TIMESTAMP => partition.offset_of_max_timestamp().await,
         timestamp => partition.offset_for_time(timestamp).await,
     };
@@ -196,5 +211,5 @@ async fn epoch_end(
 ) -> Result<Option<(Term, Offset)>, ErrorCode> {
     partition.check_epoch(current).map_err(errors::of_epoch)?;
     // -1 means "no epoch" in Kafka, and has no end offset.
-    Ok((asked != -1).then(|| partition.replica().epoch_end(Term(asked))).flatten())
+    Ok((asked != -1).then(|| partition.epoch_end(Term(asked))).flatten())
 }

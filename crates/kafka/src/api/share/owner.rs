@@ -124,6 +124,7 @@ pub(super) async fn wait_here(
 fn available_bytes(share: &SharePartition, holder: LockHolder, min_bytes: u64) -> Result<u64, ShareError> {
     Ok(match share.available(holder, Offset::ZERO)? {
         None => 0,
+        Some(offsets) if share.partition()?.awaits_store(offsets.start) => 0,
         Some(_) if min_bytes <= 1 => 1,
         Some(offsets) => share.partition()?.readable_bytes(offsets.start),
     })

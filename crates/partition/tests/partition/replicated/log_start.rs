@@ -1,6 +1,7 @@
 //! All replicas have one log start, which only rises (S21).
 
 use ailurus_model::Offset;
+use ailurus_replica::TierEntry;
 use ailurus_rt::sim::DiskFaults;
 use ailurus_storage::LogConfig;
 
@@ -146,4 +147,25 @@ fn files_are_removed_without_waiting_for_the_next_round_of_retention() {
     let before = [0, 1, 2].map(|node| cluster.segments(node).len());
     cluster.delete_records(0, 85);
     cluster.until(|cluster| (0..3).all(|node| cluster.segments(node).len() < before[node]));
+}
+
+#[test]
+fn a_majority_that_is_full_commits_the_entry_of_an_upload() {
+    let mut setup = Setup::new(Net::Rpc);
+    setup.storage.min_free_bytes = 8 << 20;
+    let mut cluster = filled(setup);
+    for node in [1, 2] {
+        let full = DiskFaults { space: Some(4 << 20), ..DiskFaults::default() };
+        cluster.world.disk(cluster.machine(node)).set_faults(full);
+    }
+    cluster.run_for(SECOND);
+    // The entry follows this batch, which no follower accepts. Only its commit can free the disks.
+    cluster.append(0, 0, &Batch::plain(30));
+    cluster.run_for(SECOND);
+    let entry = TierEntry { start: Offset(0), end: Offset(30), list: Default::default() };
+    cluster.on(0, 0, |partition| partition.replica().propose_tier(Some(entry)).unwrap()).unwrap();
+    cluster.until(|cluster| cluster.replica(0, 0).tier().is_some());
+    cluster.append(0, 0, &Batch::plain(31));
+    cluster.run_for(5 * SECOND);
+    assert_eq!(cluster.replica(0, 0).committed_end(), Offset(31), "later batches are refused again");
 }

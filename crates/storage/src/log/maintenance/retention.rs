@@ -41,7 +41,7 @@ impl LogRetention<'_> {
         if self.log.failed() {
             return Ok(false);
         }
-        let high_watermark = self.log.offset_after(self.log.state().committed());
+        let high_watermark = self.log.offset_after(self.log.state().committed()).min(self.kept_from());
         let in_segments =
             self.log.segments().retention().new_start(now_ms, high_watermark, &|| self.undrained_bytes()).await;
         let in_segments = in_segments.map_err(|error| self.log.failed_with_segments(error))?;
@@ -52,7 +52,10 @@ impl LogRetention<'_> {
             None => self.log.segments().start_offset() == end.offset,
         };
         let expired = if reaches_tail { self.expired_in_tail(now_ms) } else { None };
-        let Some(start) = expired.or(in_segments).filter(|start| start.offset > self.log.log_start().offset) else {
+        // Uploads may have been turned on during the await.
+        let is_allowed =
+            |start: &LogStart| (self.log.log_start().offset.next()..=self.kept_from()).contains(&start.offset);
+        let Some(start) = expired.filter(is_allowed).or(in_segments.filter(is_allowed)) else {
             return Ok(false);
         };
         if self.log.borrow_config().shares_start {
@@ -69,6 +72,19 @@ impl LogRetention<'_> {
     /// retention repeats it unless the log start has moved.
     pub fn take_expired(self) -> Option<Offset> {
         self.log.maintenance().take_expired()
+    }
+
+    /// Records that an object store has all records before `end`; see [`LogConfig::is_uploaded`].
+    pub fn set_uploaded_end(self, end: Offset) {
+        self.log.maintenance().uploaded_end.set(end);
+    }
+
+    /// Returns the offset from which retention deletes nothing.
+    fn kept_from(self) -> Offset {
+        match self.log.borrow_config().is_uploaded && !ailurus_rt::planted!("delete records before they are uploaded") {
+            true => self.log.maintenance().uploaded_end.get(),
+            false => Offset(i64::MAX),
+        }
     }
 
     /// Returns the number of bytes that the extents and the tail will add to the segments. Entries
@@ -90,8 +106,9 @@ impl LogRetention<'_> {
         if spilled.is_some_and(|youngest_ms| !is_expired(&config, youngest_ms, now_ms)) {
             return None;
         }
-        let upto = state.committed();
-        let committed = state.tail.entries().iter().take_while(|entry| entry.last <= upto);
+        let (upto, kept_from) = (state.committed(), self.kept_from());
+        let committed =
+            state.tail.entries().iter().take_while(|entry| entry.last <= upto && entry.end_offset <= kept_from);
         // Control entries hold no records. They are deleted together with the next batch.
         let batches = committed.filter(|entry| entry.batch().is_some());
         // For a batch without timestamps the time of the append counts.

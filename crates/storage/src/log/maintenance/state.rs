@@ -12,6 +12,8 @@ pub(crate) struct MaintenanceState {
     is_frozen: Cell<bool>,
     to_compact: Cell<bool>,
     expired: Cell<Option<Offset>>,
+    /// The offset before which an object store has all records.
+    pub(super) uploaded_end: Cell<Offset>,
 }
 
 impl MaintenanceState {
@@ -21,6 +23,7 @@ impl MaintenanceState {
             is_frozen: Cell::new(false),
             to_compact: Cell::new(false),
             expired: Cell::new(None),
+            uploaded_end: Cell::new(Offset::ZERO),
         }
     }
 

@@ -183,7 +183,7 @@ impl<'a> TimeSearch<'a> {
 
 /// Returns the result of a search in `batch`. If reading the batch takes too much memory, returns
 /// its first record, or `from` if that is later: a consumer that starts there misses nothing.
-pub(crate) fn or_start(
+pub fn or_start(
     batch: &Bytes,
     from: Offset,
     found: Result<Option<RecordTime>, RecordError>,

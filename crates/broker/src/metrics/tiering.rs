@@ -1,0 +1,115 @@
+//! The metrics of tiered storage. A broker without `remote.storage.url` has none.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use ailurus_admin::{Family, Source};
+use ailurus_cluster::ClusterShard;
+use ailurus_cluster::tiering::TieringStats;
+use ailurus_rt::{self as rt, Outside, Sharded};
+
+use crate::admin::gather::gather;
+
+/// The numbers of one shard.
+#[derive(Default)]
+pub(crate) struct ShardTierMetrics {
+    pub(crate) stats: TieringStats,
+    /// The tiered topics of which the shard leads partitions.
+    pub(crate) topics: BTreeMap<String, TopicTier>,
+}
+
+/// The remote tier of the partitions of one topic.
+#[derive(Default)]
+pub(crate) struct TopicTier {
+    bytes: u64,
+    pending_offsets: u64,
+    pending_ms: i64,
+}
+
+impl TopicTier {
+    fn add(&mut self, other: &TopicTier) {
+        self.bytes += other.bytes;
+        self.pending_offsets += other.pending_offsets;
+        self.pending_ms = self.pending_ms.max(other.pending_ms);
+    }
+}
+
+/// Returns the source of these metrics. Must be called on a shard.
+pub(crate) fn source(cluster: Sharded<ClusterShard>) -> Source {
+    let outside = Outside::get();
+    Box::new(move || gather(outside.clone(), cluster, ask, families))
+}
+
+async fn ask(cluster: Rc<ClusterShard>) -> Option<ShardTierMetrics> {
+    let mut metrics = ShardTierMetrics { stats: cluster.tiering_stats()?, topics: BTreeMap::new() };
+    for partition in cluster.partitions() {
+        rt::yield_if_needed().await;
+        let Some((end, root)) = partition.high_watermark().zip(partition.remote_root()) else { continue };
+        let Some(name) = cluster.state().topic_by_id(partition.id().topic).map(|it| it.name.to_string()) else {
+            continue;
+        };
+        let tier = TopicTier {
+            bytes: partition.remote_bytes(),
+            pending_offsets: end.since(root.end().max(partition.local_start())).max(0).unsigned_abs(),
+            pending_ms: partition.pending_upload_age().as_millis() as i64,
+        };
+        metrics.topics.entry(name).or_default().add(&tier);
+    }
+    Some(metrics)
+}
+
+/// Sums up the numbers of the shards.
+pub(crate) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
+    let shards: Vec<ShardTierMetrics> = shards.into_iter().flatten().collect();
+    if shards.is_empty() {
+        return Vec::new();
+    }
+    let mut topics = BTreeMap::<&String, TopicTier>::new();
+    shards.iter().flat_map(|shard| &shard.topics).for_each(|(name, tier)| topics.entry(name).or_default().add(tier));
+    let by_topic = |family: Family, value: fn(&TopicTier) -> f64| {
+        topics.iter().fold(family, |family, (name, tier)| family.level(&[("topic", name)], value(tier)))
+    };
+    let total = |family: Family, value: fn(&TieringStats) -> u64| {
+        family.count(&[], shards.iter().map(|shard| value(&shard.stats)).sum())
+    };
+    vec![
+        by_topic(
+            Family::gauge(
+                "ailurus_remote_size_bytes",
+                "Size of the records in the object store, of the partitions that this broker leads.",
+            ),
+            |tier| tier.bytes as f64,
+        ),
+        by_topic(
+            Family::gauge(
+                "ailurus_remote_pending_offsets",
+                "Offsets that are not in the object store, of the tiered partitions that this broker leads.",
+            ),
+            |tier| tier.pending_offsets as f64,
+        ),
+        by_topic(
+            Family::gauge(
+                "ailurus_remote_pending_seconds",
+                "The longest time for which this broker has seen a tiered partition with records that await their upload.",
+            ),
+            |tier| tier.pending_ms as f64 / 1000.0,
+        ),
+        total(Family::counter("ailurus_remote_uploads_total", "Objects written to the object store."), |it| it.uploads),
+        total(Family::counter("ailurus_remote_uploaded_bytes_total", "Bytes written to the object store."), |it| {
+            it.uploaded_bytes
+        }),
+        total(Family::counter("ailurus_remote_read_bytes_total", "Bytes read from the object store."), |it| {
+            it.read_bytes
+        }),
+        total(Family::counter("ailurus_remote_deletions_total", "Objects deleted from the object store."), |it| {
+            it.deletions
+        }),
+        total(
+            Family::counter(
+                "ailurus_remote_failures_total",
+                "Uploads, sweeps and other background work on the object store that failed, and is repeated.",
+            ),
+            |it| it.failures,
+        ),
+    ]
+}

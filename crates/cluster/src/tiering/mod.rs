@@ -1,0 +1,40 @@
+//! Tiered storage: the tasks that upload the records of partitions, and delete objects again.
+//!
+//! Invariants:
+//! - Nothing is written to the store or deleted from it before `claim` has shown that the place
+//!   belongs to this cluster.
+//! - No task holds anything that a producer or a reader of local records waits for.
+//!
+//! `rules` checks and translates the settings of topics. `shard` is one shard's state. `upkeep`,
+//! `uploads` and `retention` run on each shard, and `sweep` on the controller.
+
+mod claim;
+mod retention;
+pub(crate) mod rules;
+pub(crate) mod shard;
+pub(crate) mod sweep;
+mod upkeep;
+mod uploads;
+
+use std::rc::Rc;
+
+use ailurus_rt as rt;
+
+use crate::shard::ClusterShard;
+
+pub use ailurus_tier::ObjectSizes;
+pub use shard::{TieringOptions, TieringStats};
+
+/// Starts the tasks of this shard, if the broker has a store.
+pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
+    let Some(tiering) = cluster.tiering() else { return Vec::new() };
+    let mut tasks = vec![
+        rt::spawn(rt::TaskClass::Compaction, upkeep::run(cluster.clone())),
+        rt::spawn(rt::TaskClass::Compaction, uploads::run(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Compaction, retention::run(cluster.clone())),
+    ];
+    if cluster.gateway().is_some() {
+        tasks.push(rt::spawn(rt::TaskClass::Compaction, sweep::run(cluster.clone(), tiering.clone())));
+    }
+    tasks
+}

@@ -1,0 +1,175 @@
+//! The uploads of a shard. One task looks at the tiered partitions that the shard leads, and starts
+//! a task for each object that is due.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_partition::{Partition, PartitionUpload, UploadError};
+use ailurus_rt as rt;
+use ailurus_tier::{ObjectName, SharedObject, UploadFacts, UploadKind, own_object};
+use bytes::Bytes;
+
+use super::shard::Tiering;
+use super::{claim, rules};
+use crate::shard::ClusterShard;
+
+/// The longest time between two looks at the partitions.
+const TICK_MAX: Duration = Duration::from_secs(1);
+/// The pause after a failure. It doubles with each further one.
+const RETRY_MIN: Duration = Duration::from_millis(200);
+/// The longest pause after failures.
+const RETRY_MAX: Duration = Duration::from_secs(10);
+
+/// The state that the upload tasks of a shard share.
+struct Uploader {
+    tiering: Rc<Tiering>,
+    /// The pause after the next failure.
+    retry_after: Cell<Duration>,
+}
+
+/// Uploads the records of this shard's tiered partitions, until it is dropped.
+pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
+    let uploader = Rc::new(Uploader { tiering, retry_after: Cell::new(RETRY_MIN) });
+    let (mut tasks, mut round_at) = (Vec::<rt::Task<()>>::new(), rt::now());
+    loop {
+        let interval = Duration::from_millis(cluster.settings().remote_storage_upload_interval_ms.unsigned_abs());
+        rt::sleep(TICK_MAX.min(interval / 2)).await;
+        tasks.retain(|task| !task.is_finished());
+        let mut partitions = cluster.partitions();
+        partitions.retain(|partition| partition.is_leader() && partition.config().remote_storage_enable);
+        if partitions.is_empty() {
+            continue;
+        }
+        if !claim::holds(&cluster, &uploader.tiering).await {
+            uploader.pause().await;
+            continue;
+        }
+        let is_round = round_at.elapsed() >= interval;
+        if is_round {
+            round_at = rt::now();
+        }
+        let mut slow = Vec::new();
+        for partition in partitions {
+            match uploader.due(&partition, is_round) {
+                Some((upload, UploadKind::Shared)) => slow.push(upload),
+                Some((upload, kind)) => {
+                    tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_own(upload, kind)));
+                }
+                None => {}
+            }
+            rt::yield_if_needed().await;
+        }
+        if !slow.is_empty() {
+            tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_shared(slow)));
+        }
+    }
+}
+
+impl Uploader {
+    /// Begins the upload that is due for `partition`, unless it has one.
+    fn due(&self, partition: &Rc<Partition>, is_round: bool) -> Option<(PartitionUpload, UploadKind)> {
+        let facts = UploadFacts { pending_bytes: partition.pending_upload_bytes(), is_round, now_ms: rt::unix_ms() };
+        // An idle partition looks at its list only once in a round.
+        let upload = (facts.pending_bytes > 0 || is_round).then(|| partition.begin_upload())??;
+        let kind = rules::upload_rules(&partition.config(), self.tiering.sizes).decide(upload.root(), facts)?;
+        Some((upload, kind))
+    }
+
+    /// Writes objects of one partition for as long as it fills them.
+    async fn upload_own(self: Rc<Self>, mut upload: PartitionUpload, mut kind: UploadKind) {
+        loop {
+            match self.write_own(&upload, kind).await {
+                Ok(()) => {}
+                Err(UploadError::Outdated) => return,
+                Err(error) => {
+                    self.note_unreadable(&upload, &error);
+                    return rt::sleep(RETRY_MAX).await;
+                }
+            }
+            let partition = upload.partition().clone();
+            drop(upload);
+            let Some(next) = self.due(&partition, false).filter(|(_, kind)| *kind != UploadKind::Shared) else {
+                return;
+            };
+            (upload, kind) = next;
+        }
+    }
+
+    async fn write_own(&self, upload: &PartitionUpload, kind: UploadKind) -> Result<(), UploadError> {
+        let turn = self.tiering.upload_turns.acquire(1).await;
+        let segment = upload.collect(kind, self.tiering.sizes).await?;
+        if segment.is_empty() {
+            return Err(UploadError::Outdated);
+        }
+        let (name, parts, root) = own_object(upload.root(), segment, upload.new_object_id(), self.tiering.sizes);
+        upload.announce(name);
+        self.put(name, parts, || upload.partition().is_leader()).await?;
+        drop(turn);
+        upload.until_listed(upload.list(root)?).await
+    }
+
+    /// Writes the recent records of slow partitions into as few objects as possible.
+    async fn upload_shared(self: Rc<Self>, mut waiting: Vec<PartitionUpload>) {
+        while !waiting.is_empty() {
+            let turn = self.tiering.upload_turns.acquire(1).await;
+            let (mut object, mut added) = (SharedObject::new(rt::random_u128()), Vec::new());
+            while object.bytes() < self.tiering.sizes.object_bytes
+                && let Some(upload) = waiting.pop()
+            {
+                match upload.collect(UploadKind::Shared, self.tiering.sizes).await {
+                    Ok(segment) if !segment.is_empty() => {
+                        upload.announce(object.name());
+                        added.push((object.add(upload.root(), segment), upload));
+                    }
+                    Ok(_) | Err(UploadError::Outdated) => {}
+                    Err(error) => self.note_unreadable(&upload, &error),
+                }
+            }
+            let is_wanted = || added.iter().any(|(_, upload)| upload.partition().is_leader());
+            if self.put(object.name(), object.finish(), is_wanted).await.is_err() {
+                continue;
+            }
+            drop(turn);
+            // All entries are appended first, so that they share a flush. The next upload of a
+            // partition begins only after its entry is committed.
+            for (root, upload) in added {
+                let _outdated_or_appended = upload.list(root);
+                rt::yield_if_needed().await;
+            }
+        }
+    }
+
+    /// Writes an object, and repeats this with growing pauses for as long as it `is_wanted`. The
+    /// caller keeps its turn meanwhile, so a store that fails gets few requests.
+    async fn put(&self, name: ObjectName, parts: Vec<Bytes>, is_wanted: impl Fn() -> bool) -> Result<(), UploadError> {
+        while is_wanted() {
+            match self.tiering.store().put(name.to_string(), parts.clone()).await {
+                Ok(()) => {
+                    self.retry_after.set(RETRY_MIN);
+                    self.tiering.count(|stats| {
+                        stats.uploads += 1;
+                        stats.uploaded_bytes += parts.iter().map(|part| part.len() as u64).sum::<u64>();
+                    });
+                    return Ok(());
+                }
+                Err(error) => {
+                    rt::rare!("tiering: a write to the store fails");
+                    self.tiering.note_failure("a write to the object store", &error);
+                    self.pause().await;
+                }
+            }
+        }
+        Err(UploadError::Outdated)
+    }
+
+    fn note_unreadable(&self, upload: &PartitionUpload, error: &UploadError) {
+        self.tiering.note_failure("an upload", &format_args!("partition {}: {error}", upload.partition().id()));
+    }
+
+    /// Waits after a failure. The time is spread, so that shards do not return all at once.
+    async fn pause(&self) {
+        let pause = self.retry_after.replace((2 * self.retry_after.get()).min(RETRY_MAX));
+        rt::sleep(pause / 2 + Duration::from_millis(rt::random_below(pause.as_millis() as u64 / 2))).await;
+    }
+}

@@ -1,0 +1,164 @@
+//! Reads batches from the remote tier. A fetch never waits for the store here: it begins to load a
+//! block, and the partition's waiters are notified when the block has arrived. So the partitions of
+//! a fetch load in parallel, and a slow store delays no records that are on the disk.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::Offset;
+use ailurus_rt as rt;
+use ailurus_tier::{RemoteBatch, TierError, TierRoot, TierTree};
+use bytes::Bytes;
+
+use super::state::RemoteState;
+use crate::{AbortedTransaction, Partition, PartitionReadError};
+
+/// Offsets of one partition that are loaded at the same time. Further readers wait for their turn.
+const LOADS_MAX: usize = 16;
+/// Time for which a failed load answers the reads of its offset, instead of being repeated.
+const FAILURE_TIME: Duration = Duration::from_secs(2);
+/// The least time between two log lines about failed reads of a partition.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The batches of one read, and the transactions among them that were aborted.
+#[derive(Default)]
+pub(crate) struct RemoteRead {
+    pub(crate) batches: Vec<Bytes>,
+    pub(crate) aborted: Vec<AbortedTransaction>,
+    bytes: usize,
+    /// The producers whose entry in `aborted` has not been ended by a marker.
+    aborting: ailurus_base::HashSet<i64>,
+}
+
+impl RemoteRead {
+    fn push(&mut self, RemoteBatch { header, bytes, is_aborted }: RemoteBatch) {
+        if header.is_control() {
+            self.aborting.remove(&header.producer_id);
+        } else if is_aborted && self.aborting.insert(header.producer_id) {
+            let first_offset = Offset(header.base_offset);
+            self.aborted.push(AbortedTransaction { producer_id: header.producer_id, first_offset });
+        }
+        self.bytes += bytes.len();
+        self.batches.push(bytes);
+    }
+}
+
+impl Partition {
+    /// Returns whether a read from `from` waits for the store.
+    pub fn awaits_store(&self, from: Offset) -> bool {
+        self.remote.get().filter(|_| from < self.local_start()).is_some_and(|remote| {
+            let loading = remote.loading.borrow();
+            !loading.is_empty() && (loading.contains(&from) || loading.len() >= LOADS_MAX || self.is_in_gap(from))
+        })
+    }
+
+    /// Returns whether a read from `from` skips offsets without records, and loads a later block.
+    fn is_in_gap(&self, from: Offset) -> bool {
+        let Some((remote, root)) = self.remote.get().zip(self.remote_root()) else { return false };
+        let next = TierTree::new(&root, &remote.cache).cached_block(from, remote.loaded_row(from)).ok().flatten();
+        next.is_some_and(|(_, block)| block.batches().all(|batch| batch.header.next_offset() <= from))
+    }
+
+    /// Reads batches from `from` on, which is before the local start. Returns `None` if the store
+    /// has no record from there on, so that the read continues on the disk.
+    pub(crate) fn read_remote(
+        &self,
+        mut from: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<Option<RemoteRead>, PartitionReadError> {
+        let (remote, root) = self.remote_tier()?;
+        let (tree, mut read) = (TierTree::new(&root, &remote.cache), RemoteRead::default());
+        if max_bytes == 0 && !at_least_one {
+            return Ok(Some(read));
+        }
+        let mut pinned_bytes = 0;
+        while from < root.end().min(self.local_start()) {
+            let cached = tree.cached_block(from, remote.loaded_row(from));
+            let Some((row, block)) = cached.map_err(|error| self.remote_error(&error))? else {
+                if read.batches.is_empty() {
+                    return Err(self.begin_load(remote, root, from));
+                }
+                break;
+            };
+            let fits = |read: &RemoteRead, batch: &RemoteBatch| {
+                read.bytes + batch.bytes.len() <= max_bytes || (at_least_one && read.batches.is_empty())
+            };
+            let mut wanted = block.batches().filter(|batch| batch.header.next_offset() > from).peekable();
+            while let Some(batch) = wanted.next_if(|batch| fits(&read, batch)) {
+                read.push(batch);
+            }
+            pinned_bytes += row.bytes as usize;
+            if wanted.peek().is_some() {
+                return Ok(Some(detached(read, pinned_bytes)));
+            }
+            drop(wanted);
+            from = row.end;
+            // A reader that has reached the end of a block is likely to continue.
+            tree.read_ahead(from, self.local_start());
+        }
+        Ok((!read.batches.is_empty()).then(|| detached(read, pinned_bytes)))
+    }
+
+    /// Returns the state and the committed list of a partition that may read from the store.
+    pub(super) fn remote_tier(&self) -> Result<(&Rc<RemoteState>, TierRoot), PartitionReadError> {
+        let root = self.remote_root().filter(|_| self.is_leader()).ok_or(PartitionReadError::NotLeader)?;
+        // The cluster service logs once that this broker has no `remote.storage.url`.
+        Ok((self.remote.get().ok_or(PartitionReadError::Storage)?, root))
+    }
+
+    /// Begins to load the block of `offset`, unless that has just failed. Returns the answer for
+    /// the reader.
+    fn begin_load(&self, remote: &Rc<RemoteState>, root: TierRoot, offset: Offset) -> PartitionReadError {
+        remote.failed.borrow_mut().retain(|(_, at, _)| at.elapsed() < FAILURE_TIME);
+        if let Some((_, _, error)) = remote.failed.borrow().iter().find(|(failed, ..)| *failed == offset) {
+            return self.remote_error(error);
+        }
+        let mut loading = remote.loading.borrow_mut();
+        if !loading.contains(&offset) && loading.len() < LOADS_MAX {
+            loading.push(offset);
+            let (remote, replica) = (remote.clone(), self.replica().clone());
+            let entry = replica.tier();
+            let load = async move {
+                let loaded = TierTree::new(&root, &remote.cache).load(offset).await;
+                remote.loading.borrow_mut().retain(|other| *other != offset);
+                match loaded {
+                    Ok(row) => {
+                        let mut loaded = remote.loaded.borrow_mut();
+                        loaded.extend(row);
+                        if loaded.len() > LOADS_MAX {
+                            loaded.remove(0);
+                        }
+                    }
+                    // The object may have left the list, and was deleted then.
+                    Err(TierError::Damaged { .. }) if replica.tier() != entry => {}
+                    Err(error) => remote.failed.borrow_mut().push((offset, rt::now(), error)),
+                }
+                replica.notify_readers();
+            };
+            rt::spawn(rt::TaskClass::Fetch, load).detach();
+        }
+        PartitionReadError::Pending
+    }
+
+    /// Logs a failed read from time to time, and returns the answer for the reader.
+    pub(super) fn remote_error(&self, error: &TierError) -> PartitionReadError {
+        let logged_at = self.remote.get().map(|remote| &remote.logged_at);
+        if let Some(logged_at) = logged_at.filter(|at| at.get().is_none_or(|at| at.elapsed() >= LOG_INTERVAL)) {
+            logged_at.set(Some(rt::now()));
+            tracing::error!(partition = %self.id(), %error, "a read from the object store failed");
+        }
+        match error {
+            TierError::Damaged { offsets, .. } => PartitionReadError::Damaged { from: offsets.start, to: offsets.end },
+            TierError::Store(_) => PartitionReadError::Storage,
+        }
+    }
+}
+
+/// Copies the batches of a read that would keep far larger blocks in memory.
+fn detached(mut read: RemoteRead, pinned_bytes: usize) -> RemoteRead {
+    if 2 * read.bytes < pinned_bytes {
+        read.batches.iter_mut().for_each(|batch| *batch = Bytes::copy_from_slice(batch));
+    }
+    read
+}

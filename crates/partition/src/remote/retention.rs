@@ -1,0 +1,92 @@
+//! Retention of the remote tier, and the objects that a partition no longer needs.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use ailurus_model::Offset;
+use ailurus_tier::{ObjectName, TierError, TierRoot, TierRow, TierTree};
+
+use crate::Partition;
+
+impl Partition {
+    /// Deletes the records that `retention.ms` and `retention.bytes` no longer keep. Records that
+    /// await their upload do not count towards the size.
+    ///
+    /// # Errors
+    /// [`TierError`].
+    pub async fn retain_remote(&self, now_ms: i64) -> Result<(), TierError> {
+        let (config, Ok((remote, root))) = (self.config(), self.remote_tier()) else { return Ok(()) };
+        let Some(last) = root.rows().last().filter(|_| config.cleanup_policy.delete) else { return Ok(()) };
+        let tree = TierTree::new(&root, &remote.cache);
+        // While uploads are paused, local retention may have passed the end of the list.
+        let is_passed = config.remote_log_copy_disable && self.local_start() > root.end();
+        let unlisted = if is_passed { self.size_bytes() } else { 0 };
+        let limit_bytes = u64::try_from(config.retention_bytes).unwrap_or(u64::MAX);
+        let excess = (last.bytes_through() + unlisted).saturating_sub(limit_bytes);
+        let oldest_ms = if config.retention_ms < 0 { i64::MIN } else { now_ms.saturating_sub(config.retention_ms) };
+        let mut start = root.start();
+        // A row is kept for its size if the records after it would fall below the limit.
+        let is_kept = |row: &TierRow| row.bytes_through() > excess && row.youngest_ms >= oldest_ms;
+        if root.rows().first().is_some_and(|first| first.bytes_before < excess || first.oldest_ms < oldest_ms) {
+            let kept = tree.find_segment(start, &is_kept).await?;
+            start = kept.map_or(root.end(), |row| row.base);
+            remote.deleted_bytes.set(kept.map_or((start, 0), |row| (row.base, row.bytes_before)));
+        }
+        if start > self.log_start() && Rc::ptr_eq(&config, &self.config()) {
+            // The next leader repeats a deletion that this one cannot propose.
+            let _ = self.delete_records(start);
+        }
+        Ok(())
+    }
+
+    /// Returns the size of the records in the store. After DeleteRecords it may be too high,
+    /// because the exact place of the start is in the store.
+    pub fn remote_bytes(&self) -> u64 {
+        let Some((remote, root)) = self.remote.get().zip(self.remote_root()) else { return 0 };
+        let Some((first, last)) = root.rows().first().zip(root.rows().last()) else { return 0 };
+        let (offset, deleted) = remote.deleted_bytes.get();
+        let is_within = (first.base..=root.start()).contains(&offset);
+        last.bytes_through().saturating_sub(if is_within {
+            deleted.max(first.bytes_before)
+        } else {
+            first.bytes_before
+        })
+    }
+
+    /// Deletes local records that are in the store: all of them if space `is_short`, and otherwise
+    /// enough to leave at most `controls_max` control entries.
+    pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
+        let (log, Some(remote)) = (self.replica().log(), self.remote_offsets()) else { return };
+        let wanted = match is_short {
+            true => remote.end,
+            false => log.offset_halving_controls(controls_max).unwrap_or(Offset::ZERO).min(remote.end),
+        };
+        // The next leader repeats a deletion that this one cannot propose.
+        let _ = self.align_starts();
+        if wanted > self.replica().proposed_start() && wanted <= self.replica().next_offset() {
+            let _ = self.replica().truncate_prefix(wanted);
+        }
+    }
+
+    /// Returns those of `names` that this partition may ever read, or `None` if that is not known.
+    /// The names must have been in the store before the call.
+    pub async fn needed_objects(&self, names: &BTreeSet<ObjectName>) -> Option<Vec<ObjectName>> {
+        // No earlier leader can list an object after this, and later ones use other names.
+        self.replica().read_barrier().await.ok()?;
+        let remote = self.remote.get().filter(|_| self.is_leader())?;
+        let writing = remote.writing.get().filter(|_| !ailurus_rt::planted!("sweep objects that are being written"));
+        let roots: Vec<TierRoot> = self.replica().possible_tiers().iter().map(|tier| self.decode_root(tier)).collect();
+        let shared = roots.iter().flat_map(|root| root.own_and_shared().1).map(TierRow::object);
+        let mut needed: Vec<ObjectName> = shared.chain(writing).filter(|name| names.contains(name)).collect();
+        let (refoundings, start) = (ailurus_replica::refoundings(self.replica().log()), self.log_start());
+        for name in names.range(ObjectName::all_of(self.id())) {
+            let mut is_needed = name.may_have_lost_records(refoundings, start) && self.config().remote_storage_enable;
+            for root in &roots {
+                is_needed = is_needed || TierTree::new(root, &remote.cache).needs(*name).await.ok()?;
+            }
+            needed.extend(is_needed.then_some(*name));
+            ailurus_rt::yield_if_needed().await;
+        }
+        Some(needed)
+    }
+}

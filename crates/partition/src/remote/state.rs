@@ -1,0 +1,41 @@
+//! What a partition keeps in memory for its remote tier.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use ailurus_model::Offset;
+use ailurus_rt as rt;
+use ailurus_tier::{ObjectName, SectionCache, TierError, TierRow};
+
+/// The reads and the upload of a partition that are under way.
+pub(crate) struct RemoteState {
+    pub(super) cache: Rc<SectionCache>,
+    /// The offsets whose blocks are being loaded for fetches.
+    pub(super) loading: RefCell<Vec<Offset>>,
+    /// The rows of the blocks that were loaded last, the latest one at the end.
+    pub(super) loaded: RefCell<Vec<TierRow>>,
+    /// The offsets whose blocks could not be loaded recently, with the time and the reason.
+    pub(super) failed: RefCell<Vec<(Offset, rt::Instant, TierError)>>,
+    /// When a failed read was last logged.
+    pub(super) logged_at: Cell<Option<rt::Instant>>,
+    /// The first segment that retention last kept: its offset, and the bytes uploaded before it.
+    pub(super) deleted_bytes: Cell<(Offset, u64)>,
+    /// An offset before which some records are not uploaded, and since when this is known.
+    pub(super) pending_since: Cell<Option<(Offset, rt::Instant)>>,
+    pub(super) is_uploading: Cell<bool>,
+    /// The object that the upload has begun to write.
+    pub(super) writing: Cell<Option<ObjectName>>,
+}
+
+impl RemoteState {
+    pub(crate) fn new(cache: Rc<SectionCache>) -> RemoteState {
+        let (loading, loaded, failed, logged_at, deleted_bytes, pending_since, is_uploading, writing) =
+            Default::default();
+        RemoteState { cache, loading, loaded, failed, logged_at, deleted_bytes, pending_since, is_uploading, writing }
+    }
+
+    /// Returns the row of a recently loaded block that contains `offset`.
+    pub(super) fn loaded_row(&self, offset: Offset) -> Option<TierRow> {
+        self.loaded.borrow().iter().rfind(|row| (row.base..row.end).contains(&offset)).copied()
+    }
+}

@@ -7,10 +7,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_broker::{Broker, BrokerOptions, StartError};
+use ailurus_cluster::tiering::{ObjectSizes, TieringOptions};
 use ailurus_cluster::{ClientLimits, ClusterShard, ReplicationConfig};
 use ailurus_model::FormatLevel;
 use ailurus_record::{Batches, Limits, records};
-use ailurus_rt::{self as rt, Lane, Sharded};
+use ailurus_rt::{self as rt, Lane, ObjectStore, Sharded};
 use ailurus_settings::{BrokerSettings, Layer};
 use ailurus_storage::{Log, StorageConfig};
 
@@ -28,6 +29,14 @@ const BACKGROUND_INTERVAL: Duration = Duration::from_millis(200);
 const EXTRA_TAIL_BYTES: u64 = 32 << 10;
 /// Interval at which a broker looks whether it is to stop.
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The settings of a broker with an object store.
+const STORE_SETTINGS: [(&str, &str); 4] = [
+    ("remote.storage.url", "file:///simulated"),
+    ("remote.storage.upload.interval.ms", "600"),
+    ("remote.storage.sweep.interval.ms", "300"),
+    ("log.retention.check.interval.ms", "500"),
+];
 
 /// The state of a broker's process, as the run sees it.
 #[derive(Default)]
@@ -52,6 +61,8 @@ pub struct Arguments {
     pub seeds: Option<Vec<IpAddr>>,
     /// The highest format level of the program.
     pub level_max: FormatLevel,
+    /// Whether the broker has an object store.
+    pub has_store: bool,
 }
 
 /// Runs a broker until [`Control::stop`] is set.
@@ -66,8 +77,8 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), Start
         rt::sleep(STOP_INTERVAL).await;
         let audit = control.audit.borrow().clone();
         if let Some(history) = audit {
-            for (partition, content) in cluster.map_async(Lane::Admin, read_replicas).await.concat() {
-                history.replica(partition, cluster.local().node().0, content);
+            for (partition, content, local_start) in cluster.map_async(Lane::Admin, read_replicas).await.concat() {
+                history.replica(partition, cluster.local().node().0, content, local_start);
             }
             control.audit.take();
         }
@@ -77,13 +88,15 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), Start
     Ok(())
 }
 
-/// Returns the content of all replicas of this shard.
-async fn read_replicas(cluster: Rc<ClusterShard>) -> Vec<(TopicPartition, Content)> {
+/// Returns the content of all replicas of this shard, and the local starts of the tiered ones.
+async fn read_replicas(cluster: Rc<ClusterShard>) -> Vec<(TopicPartition, Content, Option<i64>)> {
     let mut contents = Vec::new();
     for partition in cluster.partitions() {
         let name = cluster.state().topic_by_id(partition.id().topic).map(|topic| topic.name.to_string());
-        let content = read_log(partition.replica().log()).await;
-        contents.extend(name.map(|name| ((name, partition.id().partition.0), content)));
+        let mut content = read_log(partition.replica().log()).await;
+        let local_start = partition.remote_offsets().map(|_| content.start);
+        content.start = content.start.min(partition.log_start().0);
+        contents.extend(name.map(|name| ((name, partition.id().partition.0), content, local_start)));
     }
     contents
 }
@@ -114,7 +127,11 @@ fn options(arguments: &Arguments) -> BrokerOptions {
     let (is_member, level_max) = (arguments.seeds.is_some(), arguments.level_max);
     // The other brokers spill all small tails when their memory is short.
     let tail_extra_bytes_max = if arguments.direct { EXTRA_TAIL_BYTES } else { 0 };
+    let tiering =
+        TieringOptions { store: ObjectStore::simulated(), sizes: ObjectSizes::tiny(), cache_bytes: 256 << 10 };
+    let tiering = arguments.has_store.then_some(tiering);
     BrokerOptions::simulated(settings(arguments), move |options| {
+        options.tiering = tiering.clone();
         options.storage = StorageConfig { tail_extra_bytes_max, ..StorageConfig::tiny(DATA_DIR) };
         options.release.levels = FormatLevel::FIRST..=level_max;
         options.limits = ClientLimits::default();
@@ -129,7 +146,7 @@ fn options(arguments: &Arguments) -> BrokerOptions {
 }
 
 /// Returns settings for a small broker whose groups rebalance quickly.
-fn settings(Arguments { addr, direct, seeds, .. }: &Arguments) -> BrokerSettings {
+fn settings(Arguments { addr, direct, seeds, has_store, .. }: &Arguments) -> BrokerSettings {
     let mut settings = BrokerSettings::default();
     let mut set = |name: &str, value: &str| settings.set(Layer::Flags, name, value).expect("a valid setting");
     set("log.dirs", DATA_DIR);
@@ -140,6 +157,7 @@ fn settings(Arguments { addr, direct, seeds, .. }: &Arguments) -> BrokerSettings
         set("cluster.listener", &cluster_addr(&addr.ip()));
         set("cluster.seeds", &seeds.iter().map(cluster_addr).collect::<Vec<_>>().join(","));
     }
+    STORE_SETTINGS.iter().filter(|_| *has_store).for_each(|(name, value)| set(name, value));
     set("group.initial.rebalance.delay.ms", "100");
     set("group.consumer.min.session.timeout.ms", "6000");
     set("group.consumer.session.timeout.ms", "6000");

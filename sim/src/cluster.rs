@@ -12,7 +12,7 @@ use ailurus_model::{Acks, FormatLevel, ShardId};
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, ProcessHandle, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
 
-use crate::actor::{Context, admin, member, operator, processor, producer, reader, trimmer};
+use crate::actor::{Context, admin, member, operator, processor, producer, reader, tierer, trimmer};
 use crate::broker::{self, Arguments, Control};
 use crate::history::History;
 use crate::monitor::Monitor;
@@ -269,6 +269,7 @@ impl Cluster {
                 direct: plan.direct,
                 seeds: None,
                 level_max: plan.level_max,
+                has_store: self.plan.store.is_some(),
             },
             control: Rc::default(),
             process: None,
@@ -413,6 +414,9 @@ impl Cluster {
             self.start_actor(world, OPERATOR, move |context| {
                 operator::run(Context { stop, ..context }, may_decommission)
             });
+        }
+        if self.plan.store.is_some() {
+            self.start_actor(world, "tierer", tierer::run);
         }
         if self.plan.is_upgraded {
             let finalizing = self.finalizing.clone();

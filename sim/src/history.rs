@@ -194,6 +194,8 @@ pub struct Facts {
     pub contents: BTreeMap<TopicPartition, Content>,
     /// The content of each replica after the run, by partition and broker id.
     pub replicas: BTreeMap<(TopicPartition, i32), Content>,
+    /// The first offset on the disk of each tiered replica after the run.
+    pub local_starts: BTreeMap<(TopicPartition, i32), i64>,
     /// All transactions, by their numbers.
     pub transactions: Vec<Transaction>,
     /// The records that were sent in transactions.
@@ -349,7 +351,8 @@ impl History {
     }
 
     /// Records the content of a replica after the run.
-    pub fn replica(&self, partition: TopicPartition, broker: i32, content: Content) {
+    pub fn replica(&self, partition: TopicPartition, broker: i32, content: Content, local_start: Option<i64>) {
+        self.0.borrow_mut().local_starts.extend(local_start.map(|start| ((partition.clone(), broker), start)));
         self.0.borrow_mut().replicas.insert((partition, broker), content);
     }
 

@@ -11,7 +11,7 @@
 //! transactions. Their requests arrive late, twice or never, and faults are aimed at their commits.
 //!
 //! In a quarter of the runs, the cluster begins with the previous release, and is
-//! [upgraded](upgrade).
+//! [upgraded](upgrade). In a quarter of the others, topics are [tiered](tiering).
 //!
 //! Separate runs [overload] the CPUs of the brokers, and count the traffic of a [large] cluster.
 //!
@@ -34,6 +34,7 @@ pub mod overload;
 pub mod planted;
 pub mod run;
 pub mod scenario;
+pub mod tiering;
 pub mod timeline;
 pub mod upgrade;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ailurus_client::ClientError;
-use ailurus_rt::sim::{DiskFaults, MachineId, NetworkFaults, Outcome, ProcessHandle, World, WorldConfig};
+use ailurus_rt::sim::{DiskFaults, MachineId, NetworkFaults, Outcome, ProcessHandle, StoreFaults, World, WorldConfig};
 
 use crate::actor::auditor;
 use crate::check::{self, Subject};
@@ -12,7 +12,7 @@ use crate::draw::Draw;
 use crate::faults::{Break, Fault, Faults, Kind, Others};
 use crate::history::{Answer, End};
 use crate::scenario::Scenario;
-use crate::{convergence, timeline};
+use crate::{convergence, tiering, timeline};
 
 /// The longest virtual time for a step without faults: a start, a stop, or the audit.
 const STEP_MAX: Duration = Duration::from_secs(120);
@@ -171,6 +171,7 @@ impl Stage {
         self.until(STEP_MAX, "the actors have ended", ended)?;
         self.until_converged()?;
         self.audit("wait for the transactions", auditor::await_transactions)?;
+        self.until_uploaded()?;
         self.audit("read everything", auditor::read_everything)?;
         self.clusters.iter().for_each(Cluster::audit_replicas);
         self.until(STEP_MAX, "the replicas are read", |clusters| !clusters.iter().any(Cluster::is_auditing))?;
@@ -224,6 +225,20 @@ impl Stage {
         }
     }
 
+    /// Waits until the object store has all records of tiered topics, and nothing else.
+    fn until_uploaded(&mut self) -> Result<(), String> {
+        let deadline = self.world.now() + RECOVERY_MAX;
+        while self.clusters[0].plan.store.is_some()
+            && let Err(problem) = tiering::check(&mut self.world, &self.clusters[0])
+        {
+            if self.world.now() >= deadline {
+                return Err(format!("violated: the store has all records and nothing else: {problem}"));
+            }
+            self.run_until(self.world.now() + 50 * LOOK)?;
+        }
+        Ok(())
+    }
+
     /// Lets the auditor of each cluster perform a step.
     pub(crate) fn audit<F: Future<Output = Result<(), ClientError>> + 'static>(
         &mut self,
@@ -246,6 +261,7 @@ impl Stage {
     fn begin_faults(&mut self, scenario: &Scenario) {
         self.world.network().set_faults(scenario.network.clone());
         for cluster in &self.clusters {
+            self.world.store().set_faults(cluster.plan.store.clone().unwrap_or_default());
             for (broker, plan) in cluster.brokers.iter().zip(&cluster.plan.brokers) {
                 self.world.disk(broker.machine).set_faults(plan.disk.clone());
             }
@@ -363,6 +379,7 @@ impl Stage {
         timeline::set_time(self.world.now());
         tracing::info!("the faults end");
         self.world.network().heal();
+        self.world.store().set_faults(StoreFaults::default());
         // Without this latency, connections that were opened as slow ones are slow no longer.
         self.world.network().set_faults(NetworkFaults { latency_slow: Duration::ZERO, ..NetworkFaults::default() });
         for cluster in &mut self.clusters {

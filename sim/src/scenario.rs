@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_client::TransactionProtocol;
 use ailurus_model::FormatLevel;
-use ailurus_rt::sim::{DiskFaults, NetworkFaults};
+use ailurus_rt::sim::{DiskFaults, NetworkFaults, StoreFaults};
 
 use crate::draw::Draw;
 
@@ -133,6 +133,8 @@ pub struct ClusterPlan {
     pub loses_disks: bool,
     /// Whether brokers change their release, and an operator finalizes.
     pub is_upgraded: bool,
+    /// The faults of the object store until the run heals, if topics are tiered.
+    pub store: Option<StoreFaults>,
 }
 
 impl ClusterPlan {
@@ -202,8 +204,19 @@ impl Scenario {
         let protocols = [&[Classic][..], &[Classic], &[Consumer], &[Classic, Consumer]];
         let choice = Draw::new(seed, "group protocols").below(protocols.len() as u64);
         scenario.clusters[0].group_protocols = protocols[choice as usize];
-        let scenario = if Draw::new(seed, "upgrade").chance(4) { scenario.with_upgrade() } else { scenario };
+        let scenario = match (Draw::new(seed, "upgrade").chance(4), Draw::new(seed, "tiering").chance(4)) {
+            (true, _) => scenario.with_upgrade(),
+            (false, true) => scenario.with_tiering(),
+            (false, false) => scenario,
+        };
         if Draw::new(seed, "transactions").chance(2) { scenario.with_transactions() } else { scenario }
+    }
+
+    /// Keeps only the first cluster, and gives it an object store.
+    pub fn with_tiering(mut self) -> Scenario {
+        self.clusters.truncate(1);
+        self.clusters[0].store = Some(store_faults(&Draw::new(self.seed, "store")));
+        self
     }
 
     /// Keeps only the first cluster, and lets it begin with the previous release. In a quarter of
@@ -346,6 +359,20 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
         is_operated: false,
         loses_disks: false,
         is_upgraded: false,
+        store: None,
+    }
+}
+
+fn store_faults(draw: &Draw) -> StoreFaults {
+    StoreFaults {
+        latency: Duration::from_millis(draw.below(100)),
+        throttled_ppm: draw.rate(200_000),
+        lost_reply_ppm: draw.rate(200_000),
+        late_ppm: draw.rate(200_000),
+        lateness: Duration::from_millis(draw.below(5000)),
+        short_ppm: draw.rate(100_000),
+        flipped_ppm: draw.rate(5_000),
+        outage: None,
     }
 }
 
@@ -417,6 +444,7 @@ impl fmt::Display for Scenario {
                 "  {producers} idempotent and {plain_producers} plain producers, {readers} readers, {members} group \
                  members {protocols:?}, {admins} admins, an operator: {is_operated}"
             )?;
+            cluster.store.iter().try_for_each(|store| writeln!(f, "  tiered; {store:?}"))?;
             cluster.processors.iter().try_for_each(|processors| writeln!(f, "  {processors:?}"))?;
         }
         let FaultPlan {

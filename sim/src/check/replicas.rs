@@ -12,6 +12,8 @@ pub(super) fn check(subject: Subject<'_>) -> Result<(), String> {
         let Some(read) = subject.facts.contents.get(partition) else { continue };
         let kind = subject.topics[&partition.0];
         let start = if kind == TopicKind::Retained { own.start.max(read.start) } else { 0 };
+        let start =
+            subject.facts.local_starts.get(&(partition.clone(), *broker)).map_or(start, |local| start.max(*local));
         let [found, expected] = [own, read].map(|content| match kind {
             TopicKind::Compacted => {
                 latest_of_each_key(subject, content, &subject.facts.committed_contents()[partition])

@@ -1,0 +1,62 @@
+//! The state in which a run with tiered topics must leave the object store.
+//!
+//! Local retention is short, so the actors and the auditor read most records from the store, and
+//! all other checks apply to them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ailurus_cluster::ClusterShard;
+use ailurus_model::{Offset, ShardId, TopicIdPartition};
+use ailurus_rt as rt;
+use ailurus_rt::sim::World;
+use ailurus_tier::{ObjectName, TierRoot};
+
+use crate::cluster::Cluster;
+
+/// Checks that all records are uploaded, that all replicas have the same list, and that the store
+/// has no object that no list needs.
+pub fn check(world: &mut World, cluster: &Cluster) -> Result<(), String> {
+    let mut roots = BTreeMap::new();
+    for broker in &cluster.brokers {
+        let service = broker.service().ok_or("a broker does not serve")?;
+        let shards = world.enter(broker.machine, ShardId(0), rt::shard_count).ok_or("a broker has ended")?;
+        for shard in (0..shards).map(ShardId) {
+            let found = world.enter(broker.machine, shard, || roots_of(&service.local())).ok_or("a shard has ended")?;
+            for root in found? {
+                if roots.insert(root.partition(), root.clone()).is_some_and(|other| other != root) {
+                    return Err(format!("the replicas of {} have different lists", root.partition()));
+                }
+            }
+        }
+    }
+    let names: Vec<ObjectName> = world.store().objects().keys().filter_map(|name| ObjectName::parse(name)).collect();
+    no_garbage(&roots, &names)
+}
+
+/// Returns the lists of a shard's tiered replicas, if each of them has all records.
+fn roots_of(cluster: &ClusterShard) -> Result<Vec<TierRoot>, String> {
+    let tiered = cluster.partitions().into_iter().filter(|partition| partition.config().remote_storage_enable);
+    let complete = tiered.map(|partition| {
+        let end = partition.replica().next_offset();
+        partition.remote_root().filter(|root| root.end() == end).ok_or_else(|| {
+            format!("{} ends at {end}, and has uploaded {:?}", partition.id(), partition.remote_offsets())
+        })
+    });
+    complete.collect()
+}
+
+/// An orphan begins where another object of its partition begins, or where the list ends. Of the
+/// objects that begin at or before the start, only one has retained records.
+fn no_garbage(roots: &BTreeMap<TopicIdPartition, TierRoot>, names: &[ObjectName]) -> Result<(), String> {
+    let shared: BTreeSet<ObjectName> = roots.values().flat_map(TierRoot::rows).map(|row| row.object()).collect();
+    let mut bases = BTreeSet::<(TopicIdPartition, Offset)>::new();
+    let is_needed = |name: &&ObjectName| match **name {
+        ObjectName::Shared(_) => shared.contains(name),
+        ObjectName::Own { partition, base, .. } => roots.get(&partition).is_some_and(|root| {
+            let base = base.max(root.start());
+            base < root.own_end() && bases.insert((partition, base))
+        }),
+    };
+    let needed = names.iter().filter(is_needed).count();
+    if needed < names.len() { Err(format!("{} objects are not needed", names.len() - needed)) } else { Ok(()) }
+}

@@ -28,8 +28,7 @@ pub const UPGRADE_BUGS: [(&str, u64); 3] = [
 ];
 
 /// Like [`BUGS`], for a single broker with an object store.
-pub const TIERING_BUGS: [(&str, u64); 2] =
-    [("delete records before they are uploaded", 10), ("sweep objects that are being written", 20)];
+pub const TIERING_BUGS: [(&str, u64); 1] = [("delete records before they are uploaded", 10)];
 
 /// Like [`BUGS`], for a single broker with processors.
 pub const TRANSACTION_BUGS: [(&str, u64); 6] = [

@@ -1,15 +1,18 @@
 //! Tiered storage on one broker: what clients see, and what happens in the store. The simulator has
 //! the clusters and the random faults.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_client::{Client, ClientConfig, TransactionProtocol, TransactionalConfig, TransactionalProducer};
+use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::Command;
 use ailurus_model::{Acks, FormatLevel, Term};
 use ailurus_record::{BatchBuilder, Batches};
 use ailurus_rt::sim::{Dice, DiskFaults, Sim, SimConfig, StoreFaults, with_disk, with_store};
 use ailurus_rt::{self as rt, Lane, ObjectStoreError};
+use ailurus_tier::ObjectName;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::fetch::{FetchRequest, PartitionData};
 use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -194,7 +197,7 @@ fn leader_epochs_end_where_they_did_on_the_disk() {
     with_broker(async |broker| {
         broker.create("t", 1, TIERED).await;
         let target = broker.target("t", 0);
-        let elect = async move |cluster: std::rc::Rc<ailurus_cluster::ClusterShard>| {
+        let elect = async move |cluster: Rc<ClusterShard>| {
             let partition = cluster.partition(target).unwrap();
             let ended = partition.leader_epoch();
             partition.resign();
@@ -489,5 +492,44 @@ fn a_refounded_partition_keeps_the_objects_that_it_has_lost() {
         cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
         rt::sleep(Duration::from_secs(20)).await;
         assert_eq!((offsets(broker).await, own()), ([0, 0, -1, 0], before));
+    });
+}
+
+#[test]
+fn retention_that_passes_a_paused_tier_leaves_no_gap() {
+    with_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(10).await;
+        until_only_remote(broker, 20).await;
+        let paused = [("remote.log.copy.disable", "true"), ("local.retention.bytes", "-2"), ("segment.bytes", "1000")];
+        alter("t", &paused).await.unwrap();
+        fill(100).await;
+        alter("t", &[("retention.bytes", "10000")]).await.unwrap();
+        until("retention has passed the tier", async || {
+            let local_start = find(broker, "t", EARLIEST_LOCAL).await.0;
+            assert!(local_start == 20 || find(broker, "t", EARLIEST).await.0 >= local_start);
+            local_start > 20
+        })
+        .await;
+        until("the objects are deleted", async || objects().is_empty()).await;
+    });
+}
+
+#[test]
+fn an_object_is_needed_while_it_is_written() {
+    with_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(1).await;
+        until_only_remote(broker, 2).await;
+        let (target, name) = (broker.target("t", 0), ObjectName::Shared(1));
+        let check = async move |cluster: Rc<ClusterShard>| {
+            let (partition, names) = (cluster.partition(target).unwrap(), [name].into());
+            let upload = partition.begin_upload().unwrap();
+            upload.announce(name);
+            assert_eq!(partition.needed_objects(&names).await, Some(vec![name]));
+            drop(upload);
+            assert_eq!(partition.needed_objects(&names).await, Some(Vec::new()));
+        };
+        broker.cluster.on_async(broker.cluster.local().shard_of(target).unwrap(), Lane::Cluster, check).await;
     });
 }

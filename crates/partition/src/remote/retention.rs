@@ -18,11 +18,8 @@ impl Partition {
         let (config, Ok((remote, root))) = (self.config(), self.remote_tier()) else { return Ok(()) };
         let Some(last) = root.rows().last().filter(|_| config.cleanup_policy.delete) else { return Ok(()) };
         let tree = TierTree::new(&root, &remote.cache);
-        // While uploads are paused, local retention may have passed the end of the list.
-        let is_passed = config.remote_log_copy_disable && self.local_start() > root.end();
-        let unlisted = if is_passed { self.size_bytes() } else { 0 };
         let limit_bytes = u64::try_from(config.retention_bytes).unwrap_or(u64::MAX);
-        let excess = (last.bytes_through() + unlisted).saturating_sub(limit_bytes);
+        let excess = last.bytes_through().saturating_sub(limit_bytes);
         let oldest_ms = if config.retention_ms < 0 { i64::MIN } else { now_ms.saturating_sub(config.retention_ms) };
         let mut start = root.start();
         // A row is kept for its size if the records after it would fall below the limit.
@@ -74,7 +71,7 @@ impl Partition {
         // No earlier leader can list an object after this, and later ones use other names.
         self.replica().read_barrier().await.ok()?;
         let remote = self.remote.get().filter(|_| self.is_leader())?;
-        let writing = remote.writing.get().filter(|_| !ailurus_rt::planted!("sweep objects that are being written"));
+        let writing = remote.writing.get();
         let roots: Vec<TierRoot> = self.replica().possible_tiers().iter().map(|tier| self.decode_root(tier)).collect();
         let shared = roots.iter().flat_map(|root| root.own_and_shared().1).map(TierRow::object);
         let mut needed: Vec<ObjectName> = shared.chain(writing).filter(|name| names.contains(name)).collect();

@@ -105,7 +105,7 @@ impl PartitionUpload {
                     self.add_local(&mut segment, end.max(listed_end), sizes.block_bytes).await?;
                 }
                 from if from < listed_end => self.add_remote(&mut segment).await?,
-                // DeleteRecords has removed these records, or retention while uploads were paused.
+                // These records were deleted meanwhile, or were lost with a majority.
                 _ => segment.skip_to(self.partition.local_start()),
             }
             rt::yield_if_needed().await;

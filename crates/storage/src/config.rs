@@ -213,8 +213,8 @@ pub struct LogConfig {
     /// Whether the log start is shared with other replicas. Retention then only reports expired
     /// records, through `LogRetention::take_expired`.
     pub shares_start: bool,
-    /// Whether records are uploaded to an object store. Retention then keeps the records from
-    /// `LogRetention::set_uploaded_end` on.
+    /// Whether records are uploaded to an object store. Retention then keeps the records after
+    /// those of `LogRetention::set_uploaded`.
     pub is_uploaded: bool,
 }
 

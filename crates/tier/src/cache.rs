@@ -18,6 +18,7 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use bytes::Bytes;
 
 use crate::error::TierError;
+use crate::names::OWNER_FOLDER;
 use crate::row::{ObjectSection, TierRow};
 
 /// Time for which a section that nobody has read is not evicted.
@@ -189,7 +190,7 @@ impl SectionCache {
         let range = u64::from(position)..u64::from(position) + u64::from(length);
         for _ in 0..ATTEMPTS_MAX {
             let bytes = match self.store.get(object.to_string(), range.clone()).await {
-                Err(ObjectStoreError::NotFound) => return Err(TierError::damaged(row, "is missing")),
+                Err(ObjectStoreError::NotFound) => return Err(self.explain_absence(row).await),
                 bytes => bytes?,
             };
             self.read_bytes.update(|sum| sum + u64::from(length));
@@ -200,5 +201,17 @@ impl SectionCache {
             }
         }
         Err(TierError::damaged(row, "does not match its checksum"))
+    }
+
+    /// An object counts as lost only in a place that has an owner. Any other is the wrong place.
+    async fn explain_absence(&self, row: &TierRow) -> TierError {
+        match self.store.list(OWNER_FOLDER, None).await {
+            Ok(owners) if owners.names.is_empty() && owners.next.is_none() => {
+                let why = format!("it has neither {} nor an owner; check remote.storage.url", row.object());
+                ObjectStoreError::Unavailable(why).into()
+            }
+            Ok(_) => TierError::damaged(row, "is missing"),
+            Err(error) => error.into(),
+        }
     }
 }

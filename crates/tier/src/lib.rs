@@ -39,7 +39,7 @@ mod tree;
 pub use block::{RemoteBatch, RemoteBlock};
 pub use cache::SectionCache;
 pub use error::TierError;
-pub use names::{ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
+pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object};
 pub use plan::{UploadFacts, UploadKind, UploadRules};
 pub use root::TierRoot;

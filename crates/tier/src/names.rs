@@ -9,6 +9,8 @@ use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 pub const TOPICS_FOLDER: &str = "topics";
 /// The folder of the objects that slow partitions share.
 pub const SHARED_FOLDER: &str = "shared";
+/// The folder of the object that names the cluster that owns the place.
+pub const OWNER_FOLDER: &str = "owner";
 
 /// The random bits in the id of a partition's own object.
 const RANDOM_BITS: u32 = 112;
@@ -57,7 +59,7 @@ impl ObjectName {
         u128::from(refoundings) << RANDOM_BITS | random >> (128 - RANDOM_BITS)
     }
 
-    /// Returns whether the object has offsets from `start` on, and was written before the latest of
+    /// Returns whether the object begins at or after `start`, and was written before the latest of
     /// `refoundings`. It may then be the last copy of records that a lost replica had listed.
     pub fn may_have_lost_records(self, refoundings: u16, start: Offset) -> bool {
         matches!(self, ObjectName::Own { base, id, .. } if base >= start && id >> RANDOM_BITS < refoundings.into())

@@ -189,7 +189,7 @@ fn shards_use_consecutive_ports_and_the_error_names_a_used_one() {
         assert_eq!((&*nodes[&1000], &*nodes[&1001]), ("localhost:1", "localhost:2"));
     }
     let words = ["doctor", "--no-disk", "--advertise-kafka-addr", broker.address()];
-    let looked = std::process::Command::new(BINARY).args(words).output().unwrap();
+    let looked = std::process::Command::new(BINARY).env_clear().args(words).output().unwrap();
     let seen = String::from_utf8(looked.stdout).unwrap();
     assert!(
         !looked.status.success() && seen.contains("broker 1000 at localhost:1, to which this machine cannot connect"),

@@ -441,6 +441,7 @@ fn a_lost_shared_object_stops_no_upload() {
             });
         }
         fill(100).await;
+        rt::sleep(Duration::from_secs(60)).await;
         until_only_remote(broker, 204).await;
         assert_eq!(base_offsets(&fetch_one(broker, &fetch(&[(0, 0)], 1)).await), [0]);
         assert_eq!(fetch_one(broker, &fetch(&[(0, 2)], 1)).await.error_code, ErrorCode::CorruptMessage);
@@ -532,4 +533,41 @@ fn an_object_is_needed_while_it_is_written() {
         };
         broker.cluster.on_async(broker.cluster.local().shard_of(target).unwrap(), Lane::Cluster, check).await;
     });
+}
+
+#[test]
+fn an_old_timestamp_does_not_expire_a_paused_tier() {
+    with_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(10).await;
+        until_only_remote(broker, 20).await;
+        let paused = [("remote.log.copy.disable", "true"), ("local.retention.bytes", "-2"), ("retention.ms", "30000")];
+        alter("t", &paused).await.unwrap();
+        client().produce("t", 0, batch(&[1, 1]).build(), Acks::All).await.unwrap();
+        rt::sleep(Duration::from_secs(5)).await;
+        assert_eq!(offsets(broker).await, [0, 20, 19, 20]);
+        until("both tiers have expired", async || find(broker, "t", EARLIEST).await.0 == 22).await;
+    });
+}
+
+/// An empty store is what a wrong URL shows, or a file system that is not mounted.
+#[test]
+fn objects_that_are_away_for_a_while_are_not_given_up() {
+    for keeps_owner in [false, true] {
+        with_broker(async move |broker| {
+            broker.create("t", 1, TIERED).await;
+            fill(1).await;
+            until_only_remote(broker, 2).await;
+            let is_away = |name: &String, _: &mut Bytes| !(keeps_owner && name.starts_with("owner/"));
+            let away: Vec<_> = with_store(|store| store.objects().extract_if(.., is_away).collect());
+            let error = if keeps_owner { ErrorCode::CorruptMessage } else { ErrorCode::KafkaStorageError };
+            assert_eq!(fetch_one(broker, &fetch(&[(0, 0)], 1)).await.error_code, error);
+            fill(100).await;
+            rt::sleep(Duration::from_secs(if keeps_owner { 20 } else { 200 })).await;
+            with_store(|store| store.objects().extend(away));
+            until_only_remote(broker, 202).await;
+            rt::sleep(Duration::from_secs(5)).await;
+            check_readable(broker, 0..202).await;
+        });
+    }
 }

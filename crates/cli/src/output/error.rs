@@ -234,7 +234,8 @@ fn hint(error: &ClientError) -> Option<&'static str> {
             ErrorCode::GroupSubscribedToTopic => "a member of the group still reads this topic; stop it first",
             ErrorCode::OffsetOutOfRange => "`ailurus topic describe` shows the first and the last offset",
             ErrorCode::CorruptMessage => {
-                "`ailurus topic skip-damage` shows and removes the damaged records; -o starts at a later offset"
+                "`ailurus topic skip-damage` shows and removes the damaged records; -o starts at a later offset; \
+                 the broker's log names a damaged object of a tiered topic"
             }
             ErrorCode::MessageTooLarge => {
                 "the limit is the topic's max.message.bytes; `ailurus topic alter` changes it"
@@ -244,7 +245,7 @@ fn hint(error: &ClientError) -> Option<&'static str> {
             }
             ErrorCode::InvalidConfig => "`ailurus config reference` explains every setting",
             ErrorCode::KafkaStorageError => {
-                "the broker's log describes the problem with its disk; `ailurus doctor` tests the disk"
+                "the broker's log describes the problem with its disk or object store; `ailurus doctor` tests both"
             }
             _ => return None,
         },

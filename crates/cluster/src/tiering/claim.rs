@@ -10,6 +10,7 @@
 use std::time::Duration;
 
 use ailurus_rt::{self as rt, ObjectStoreError};
+use ailurus_tier::OWNER_FOLDER;
 use bytes::Bytes;
 
 use super::shard::Tiering;
@@ -17,8 +18,6 @@ use crate::controller::Unavailable;
 use crate::controller::command::Command;
 use crate::shard::ClusterShard;
 
-/// The folder of the object that names the owner.
-const OWNER_FOLDER: &str = "owner";
 /// Time after which a shard checks the owner again.
 const CLAIM_TIME: Duration = Duration::from_secs(600);
 
@@ -49,7 +48,7 @@ pub(super) async fn holds(cluster: &ClusterShard, tiering: &Tiering) -> bool {
     let claimed = claim(cluster, tiering).await;
     match &claimed {
         Ok(()) => tiering.claimed_at.set(Some(rt::now())),
-        Err(error) => tiering.note_failure("the check of the object store's owner", error),
+        Err(error) => tiering.note_failure("the check of the store's owner, which all uploads await,", error),
     }
     claimed.is_ok()
 }

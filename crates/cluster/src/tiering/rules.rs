@@ -54,7 +54,8 @@ pub(crate) fn check(
     if !config.remote_storage_enable {
         return match was_tiered && !config.remote_log_delete_on_disable {
             true => Err("turning remote.storage.enable off deletes the records in the object store: also set \
-                         remote.log.delete.on.disable=true, or set remote.log.copy.disable=true to keep them"
+                         remote.log.delete.on.disable=true, or keep them with remote.log.copy.disable=true and \
+                         a local retention of -2"
                 .to_owned()),
             false => Ok(()),
         };

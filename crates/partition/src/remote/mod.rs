@@ -100,24 +100,19 @@ impl Partition {
         Ok(())
     }
 
-    /// Completes a deletion that has reached only one of the two tiers.
+    /// Completes a deletion whose leader failed between the entries for the two tiers.
     fn align_starts(&self) -> Result<(), ProposeError> {
-        let (Some(tier), local_start) = (self.replica().logged_tier(), self.replica().proposed_start()) else {
-            return Ok(());
-        };
-        if tier.start > local_start {
+        if let Some(tier) = self.replica().logged_tier().filter(|tier| tier.start > self.replica().proposed_start()) {
             self.replica().truncate_prefix(tier.start.min(self.replica().next_offset()))?;
-        } else if tier.start < tier.end && !self.replica().retains(&tier, local_start) {
-            self.propose_root(&self.decode_root(&tier).trimmed(local_start))?;
         }
         Ok(())
     }
 
     /// Returns the list from which the next one must be derived.
     fn logged_root(&self) -> Option<TierRoot> {
-        let (tier, local_start) = (self.replica().logged_tier()?, self.replica().proposed_start());
-        let root = self.decode_root(&tier);
-        Some(if self.replica().retains(&tier, local_start) { root } else { root.trimmed(local_start) })
+        let root = self.decode_root(&self.replica().logged_tier()?);
+        // While uploads are paused, retention may delete records that follow an empty list.
+        Some(if root.rows().is_empty() { root.trimmed(self.replica().proposed_start()) } else { root })
     }
 
     fn propose_root(&self, root: &TierRoot) -> Result<Receipt, ProposeError> {

@@ -10,7 +10,7 @@ use crate::Partition;
 
 impl Partition {
     /// Deletes the records that `retention.ms` and `retention.bytes` no longer keep. Records that
-    /// await their upload do not count towards the size.
+    /// await their upload count towards the size only while uploads are paused.
     ///
     /// # Errors
     /// [`TierError`].
@@ -19,7 +19,14 @@ impl Partition {
         let Some(last) = root.rows().last().filter(|_| config.cleanup_policy.delete) else { return Ok(()) };
         let tree = TierTree::new(&root, &remote.cache);
         let limit_bytes = u64::try_from(config.retention_bytes).unwrap_or(u64::MAX);
-        let excess = last.bytes_through().saturating_sub(limit_bytes);
+        let mut total_bytes = last.bytes_through();
+        if config.remote_log_copy_disable && config.retention_bytes >= 0 {
+            let on_both = tree.find_block(self.local_start(), &|_| true).await?;
+            // The first segment may still have records from before the local start.
+            let local_bytes = self.size_bytes().saturating_sub(config.segment_bytes as u64);
+            total_bytes = total_bytes.max(on_both.map_or(total_bytes, |row| row.bytes_before) + local_bytes);
+        }
+        let excess = total_bytes.saturating_sub(limit_bytes);
         let oldest_ms = if config.retention_ms < 0 { i64::MIN } else { now_ms.saturating_sub(config.retention_ms) };
         let mut start = root.start();
         // A row is kept for its size if the records after it would fall below the limit.

@@ -42,14 +42,16 @@ impl Partition {
         search: impl AsyncFn(TierTree<'_>) -> Result<Option<OffsetAt>, TierError>,
     ) -> Result<Option<OffsetAt>, PartitionReadError> {
         let late = || TierError::Store(ObjectStoreError::Unavailable("a search by time takes too long".to_owned()));
-        loop {
-            let (remote, root) = self.remote_tier()?;
-            let found = rt::timeout(SEARCH_TIME_MAX, search(TierTree::new(&root, &remote.cache))).await;
-            match found.unwrap_or_else(|_| Err(late())) {
-                Err(TierError::Damaged { .. }) if self.remote_root().as_ref() != Some(&root) => {}
-                found => return found.map_err(|error| self.remote_error(&error)),
+        let attempts = async {
+            loop {
+                let (remote, root) = self.remote_tier()?;
+                match search(TierTree::new(&root, &remote.cache)).await {
+                    Err(TierError::Damaged { .. }) if self.remote_root().as_ref() != Some(&root) => {}
+                    found => return found.map_err(|error| self.remote_error(&error)),
+                }
             }
-        }
+        };
+        rt::timeout(SEARCH_TIME_MAX, attempts).await.unwrap_or_else(|_| Err(self.remote_error(&late())))
     }
 }
 

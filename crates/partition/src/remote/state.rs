@@ -22,6 +22,8 @@ pub(crate) struct RemoteState {
     pub(super) deleted_bytes: Cell<(Offset, u64)>,
     /// An offset before which some records are not uploaded, and since when this is known.
     pub(super) pending_since: Cell<Option<(Offset, rt::Instant)>>,
+    /// Since when each rewrite has met a damaged shared object.
+    pub(super) damaged_since: Cell<Option<rt::Instant>>,
     pub(super) is_uploading: Cell<bool>,
     /// The object that the upload has begun to write.
     pub(super) writing: Cell<Option<ObjectName>>,
@@ -29,9 +31,18 @@ pub(crate) struct RemoteState {
 
 impl RemoteState {
     pub(crate) fn new(cache: Rc<SectionCache>) -> RemoteState {
-        let (loading, loaded, failed, logged_at, deleted_bytes, pending_since, is_uploading, writing) =
-            Default::default();
-        RemoteState { cache, loading, loaded, failed, logged_at, deleted_bytes, pending_since, is_uploading, writing }
+        RemoteState {
+            cache,
+            loading: RefCell::default(),
+            loaded: RefCell::default(),
+            failed: RefCell::default(),
+            logged_at: Cell::default(),
+            deleted_bytes: Cell::default(),
+            pending_since: Cell::default(),
+            damaged_since: Cell::default(),
+            is_uploading: Cell::default(),
+            writing: Cell::default(),
+        }
     }
 
     /// Returns the row of a recently loaded block that contains `offset`.

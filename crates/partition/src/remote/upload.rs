@@ -16,6 +16,9 @@ use ailurus_tier::{
 use super::state::RemoteState;
 use crate::{CommittedRead, Partition, PartitionReadError};
 
+/// Time for which a shared object must stay damaged before uploads continue without its records.
+const DAMAGE_TIME: Duration = Duration::from_secs(60);
+
 /// The reason why an upload has ended without a new entry. It is tried again.
 #[derive(Debug, thiserror::Error)]
 pub enum UploadError {
@@ -110,6 +113,9 @@ impl PartitionUpload {
             }
             rt::yield_if_needed().await;
         }
+        if base < listed_end {
+            self.remote.damaged_since.set(None);
+        }
         if segment.end() >= stable_end {
             segment.note_caught_up();
         }
@@ -159,6 +165,11 @@ impl PartitionUpload {
         tree.read_ahead(row.end, self.partition.local_start());
         let block = match tree.block(&row).await {
             Err(error @ TierError::Damaged { .. }) => {
+                let since = self.remote.damaged_since.get().unwrap_or_else(rt::now);
+                self.remote.damaged_since.set(Some(since));
+                if since.elapsed() < DAMAGE_TIME {
+                    return Err(error.into());
+                }
                 tracing::error!(partition = %self.partition.id(), %error, "records in a shared object are lost");
                 segment.push_lost(&row);
                 return Ok(());

@@ -156,7 +156,8 @@ impl Consensus {
     pub(crate) fn commit_tier(&self, committed: Index) {
         let mut tier = self.tier.borrow_mut();
         if tier.commit(committed) {
-            self.log.retention().set_uploaded_end(tier.committed().map_or(Offset::ZERO, |tier| tier.end));
+            let offsets = tier.committed().map_or(Offset::ZERO..Offset::ZERO, |tier| tier.start..tier.end);
+            self.log.retention().set_uploaded(offsets);
         }
     }
 

@@ -1,32 +1,23 @@
 //! The part of a log that is in an object store. The replica knows its offsets, and keeps its list
 //! of objects for the layer above.
 //!
-//! Invariant: while a log is uploaded, local retention deletes no record before a committed entry
-//! lists it (S22).
+//! Invariant: while a log is uploaded, or has records in the store, local retention deletes no
+//! record before a committed entry lists it (S22).
 
 use ailurus_model::Offset;
 
 use super::Replica;
 use crate::format::control::TierEntry;
-use crate::refound::refoundings;
 
 impl Replica {
     /// Returns the first offset that is retained, on the disk or in the object store.
     #[inline]
     pub fn first_offset(&self) -> Offset {
         match self.consensus.tier().committed() {
-            Some(tier) if self.retains(tier, self.log_start()) => tier.start,
+            Some(tier) if tier.start < tier.end => tier.start,
             Some(tier) => tier.start.max(self.log_start()),
             None => self.log_start(),
         }
-    }
-
-    /// Returns whether `tier` has records that are retained if the disk begins at `local_start`.
-    ///
-    /// While uploads are paused, retention may pass the end of the tier, whose older records have
-    /// then expired too. In a refounded log, the missing records may have been lost instead.
-    pub fn retains(&self, tier: &TierEntry, local_start: Offset) -> bool {
-        tier.start < tier.end && (tier.end >= local_start || refoundings(&self.log) > 0)
     }
 
     /// Returns the tier according to the committed entries.

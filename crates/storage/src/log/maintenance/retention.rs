@@ -4,6 +4,7 @@
 //! not be drained for its retention. This costs entries in the shared journal, but no file and no
 //! flush of its own.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_model::{Index, Offset};
@@ -74,17 +75,17 @@ impl LogRetention<'_> {
         self.log.maintenance().take_expired()
     }
 
-    /// Records that an object store has all records before `end`; see [`LogConfig::is_uploaded`].
-    pub fn set_uploaded_end(self, end: Offset) {
-        self.log.maintenance().uploaded_end.set(end);
+    /// Records the offsets that an object store has; see [`LogConfig::is_uploaded`].
+    pub fn set_uploaded(self, offsets: Range<Offset>) {
+        self.log.maintenance().uploaded.set((offsets.start, offsets.end));
     }
 
-    /// Returns the offset from which retention deletes nothing.
+    /// Returns the offset from which retention deletes nothing. While uploads are paused, the older
+    /// records in the store must expire first, or the log would have a gap.
     fn kept_from(self) -> Offset {
-        match self.log.borrow_config().is_uploaded && !ailurus_rt::planted!("delete records before they are uploaded") {
-            true => self.log.maintenance().uploaded_end.get(),
-            false => Offset(i64::MAX),
-        }
+        let (start, end) = self.log.maintenance().uploaded.get();
+        let waits = self.log.borrow_config().is_uploaded || start < end;
+        if waits && !ailurus_rt::planted!("delete records before they are uploaded") { end } else { Offset(i64::MAX) }
     }
 
     /// Returns the number of bytes that the extents and the tail will add to the segments. Entries

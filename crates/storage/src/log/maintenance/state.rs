@@ -12,8 +12,8 @@ pub(crate) struct MaintenanceState {
     is_frozen: Cell<bool>,
     to_compact: Cell<bool>,
     expired: Cell<Option<Offset>>,
-    /// The offset before which an object store has all records.
-    pub(super) uploaded_end: Cell<Offset>,
+    /// The first offset in an object store, and the one after the last.
+    pub(super) uploaded: Cell<(Offset, Offset)>,
 }
 
 impl MaintenanceState {
@@ -23,7 +23,7 @@ impl MaintenanceState {
             is_frozen: Cell::new(false),
             to_compact: Cell::new(false),
             expired: Cell::new(None),
-            uploaded_end: Cell::new(Offset::ZERO),
+            uploaded: Cell::new((Offset::ZERO, Offset::ZERO)),
         }
     }
 

@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import admin, brokers, console, embedded, helm, images, installations, kafka_python, kgo, librdkafka, releases, sarama, small, tools
+from . import admin, brokers, console, embedded, helm, images, installations, kafka_python, kgo, librdkafka, releases, sarama, small, stores, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -348,6 +348,26 @@ class FeaturesSuite(Suite):
         return _results(self.name)
 
 
+class TieredSuite(Suite):
+    """A tiered topic in a cluster: compat/tiered."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.python(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        names = options.only.split(",") if options.only else ["file", *(["minio", "seaweedfs", "azurite"] if options.full else [])]
+        if names != ["file"]:
+            stores.install(out)
+        words = [*names, "--bin", broker.program, "--shards", options.shards]
+        words += ["--seed", options.seed] if options.seed is not None else []
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "tiered" / "both_tiers.py", *words, timeout=SUITE_SECONDS * len(names))
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
 class SaramaSuite(Suite):
     """sarama's own test of UpdateFeatures."""
 
@@ -644,6 +664,7 @@ def _all() -> list[Suite]:
         TornSuite("torn", "transactions stay whole while brokers and clients are killed and requests arrive late"),
         UpgradeSuite("upgrade", "the previous release is upgraded, restored and finalized under transactions, also with kill -9"),
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
+        TieredSuite("tiered", "a tiered topic while leaders are killed and replicas move; --full: MinIO, SeaweedFS and Azurite too"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
         ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),
         ScenarioSuite("copier", "TransactionalMessageCopier while copiers and brokers are killed", script="transactions/copier.py", project="java"),

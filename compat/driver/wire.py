@@ -14,7 +14,8 @@ from . import tools
 
 METADATA, PRODUCE, FETCH, LIST_OFFSETS, CREATE_TOPICS = (3, 4), (0, 7), (1, 4), (2, 1), (19, 2)
 SASL_HANDSHAKE, SASL_AUTHENTICATE = (17, 1), (36, 1)
-LATEST = -1
+#: The special timestamps of ListOffsets.
+LATEST, EARLIEST, EARLIEST_LOCAL, LATEST_TIERED, EARLIEST_PENDING = -1, -2, -4, -5, -6
 
 
 class Broken(tools.Failed):
@@ -128,6 +129,19 @@ class Client:
                     return None
                 found[index] = offset
         return [found[index] for index in sorted(found)] if len(found) == partitions else None
+
+    def list_offsets(self, topic: str, partitions: int, timestamp: int) -> dict[int, int]:
+        """Returns the offset for a timestamp in each partition that this broker serves. Uses version
+        11, which knows all special timestamps. Each length must fit one byte.
+        """
+        assert len(topic) < 127 and partitions < 127
+        entries = b"".join(struct.pack(">iiqx", partition, -1, timestamp) for partition in range(partitions))
+        topics = bytes([2, len(topic) + 1]) + topic.encode() + bytes([partitions + 1]) + entries + b"\0"
+        # Each `x` is an empty list of tagged fields. The first one ends the header.
+        answer = self._call((LIST_OFFSETS[0], 11), struct.pack(">xib", -1, 0) + topics + struct.pack(">ix", 30_000))
+        answer.skip(7 + len(topic))
+        rows = [struct.unpack_from(">ihqqix", answer.data, answer.at + 1 + 27 * row) for row in range(partitions)]
+        return {partition: offset for partition, code, _, offset, _ in rows if not code}
 
     def _call(self, api: tuple[int, int], body: bytes) -> "Answer":
         self.sent += 1

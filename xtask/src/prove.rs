@@ -221,6 +221,13 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "tiered",
+        about: "a tiered topic with a folder, MinIO, SeaweedFS and Azurite, while brokers and the store fail",
+        command: "compat/run --full tiered",
+        minutes_max: 30,
+        summary: last_suite,
+    },
+    Step {
         name: "admin",
         about: "100 seeds of administrative requests and regular expressions, compared with Apache Kafka",
         command: "compat/run --full admin",

@@ -1,0 +1,322 @@
+"""Tests a tiered topic in a cluster with real clients. compat/README.md describes the steps."""
+
+import argparse
+import contextlib
+import pathlib
+import random
+import signal
+import subprocess
+import sys
+import time
+import typing
+import urllib.request
+from collections.abc import Callable
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+
+from confluent_kafka import (  # type: ignore[import-not-found]
+    OFFSET_END,
+    Consumer,
+    TopicPartition,
+)
+from driver import brokers, observe, stores, tools, wire
+from driver import cluster as clusters
+from ledger import COMMITTED, DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
+
+BROKER_SETTINGS = {
+    "remote.storage.upload.interval.ms": "300",
+    "remote.storage.sweep.interval.ms": "300",
+    "log.retention.check.interval.ms": "100",
+    "transaction.state.log.num.partitions": "1",
+    "offsets.topic.num.partitions": "1",
+    "auto.create.topics.enable": "false",
+    "balance.enable": "false",
+}
+TOPIC_SETTINGS = {"remote.storage.enable": "true", "retention.ms": "-1", "local.retention.bytes": "1", "segment.bytes": "16384"}
+#: Longer than the broker waits for a silent store, so that requests fail and may complete late.
+OUTAGE_SECONDS = 25
+WRONG_SECRET = "wrongsecret456"
+SEARCHES = 10
+
+
+class Scenario:
+    """A cluster with one tiered topic. Each step leaves all brokers running, and no producer."""
+
+    def __init__(self, cluster: clusters.Cluster, store: stores.Store, program: pathlib.Path, chance: random.Random) -> None:
+        self.cluster, self.store, self.program, self.chance = cluster, store, program, chance
+        observe.create(cluster, TOPIC, len(PARTITIONS), TOPIC_SETTINGS)
+        self.admin = observe.admin(cluster.bootstrap)
+        self.ledger = Ledger(cluster.bootstrap)
+        #: The expected log start of each partition.
+        self.starts = dict.fromkeys(PARTITIONS, 0)
+        #: For each partition, an early offset at which an object ends.
+        self.borders: dict[int, int] = {}
+        self.changes = 0
+
+    def kill_leader(self) -> None:
+        """Kills a leader that uploads, and starts it again when the others have deleted what it lacks."""
+        with self.ledger.writing():
+            self._wait_until_only_remote(self._offsets(wire.LATEST))
+            self.borders = self._offsets(wire.EARLIEST_PENDING)
+            victim = self._leader(self.chance.choice(PARTITIONS))
+            self.cluster.members[victim].kill()
+            self.ledger.wait_for_progress()
+            self._wait_until_only_remote(self._offsets(wire.LATEST))
+            self.cluster.start([victim])
+            self._wait_until_in_sync()
+        self._check_uploaded()
+        self._lead(victim)
+        self._check()
+
+    def kill_all(self) -> None:
+        """Kills all brokers at once under the producers."""
+        with self.ledger.writing():
+            for member in self.cluster.members.values():
+                member.kill()
+            self.cluster.start(self.cluster.members)
+            self._wait_until_in_sync()
+        self._check_uploaded()
+
+    def pause_uploads(self) -> None:
+        """Reads across the border between the tiers, which stands still while uploads are paused."""
+        self._configure("remote.log.copy.disable=true", "local.retention.bytes=-2")
+        with self.ledger.writing():
+            pass
+        self._check_not_uploaded()
+        self._check()
+        self.search_by_time()
+        self._configure("remote.log.copy.disable=false", "local.retention.bytes=1")
+        self._wait_until_uploaded()
+
+    def search_by_time(self) -> None:
+        """Compares searches for the timestamps of records, and for times between them, with the ledger."""
+        records = {partition: self.ledger.records(partition, start) for partition, start in self.starts.items()}
+        times = [0, *(record.timestamp + self.chance.randrange(2) for record in self.chance.sample(records[0], SEARCHES))]
+        # A transaction marker has a timestamp too, so a search may find one before the first record.
+        offsets = {partition: {record.offset for record in records[partition]} for partition in PARTITIONS}
+        with contextlib.closing(Consumer(self.ledger.settings | {"group.id": "unused"})) as consumer:
+            for timestamp in times:
+                for found in consumer.offsets_for_times([TopicPartition(TOPIC, it, timestamp) for it in PARTITIONS], DEADLINE_SECONDS):
+                    first = next((record.offset for record in records[found.partition] if record.timestamp >= timestamp), OFFSET_END)
+                    is_marker = found.offset >= self.starts[found.partition] and found.offset not in offsets[found.partition]
+                    is_right = found.offset == first or (is_marker and (found.offset < first or first == OFFSET_END))
+                    _require(is_right and not found.error, f"the search for {timestamp} found {found} instead of offset {first}")
+
+    def delete_records(self) -> None:
+        """Moves the log start into an aborted transaction in the store, behind at least one object."""
+        for partition, border in self.borders.items():
+            aborted = [record for record in self.ledger.records(partition, border) if record.key in self.ledger.aborted]
+            self.starts[partition] = self.chance.choice(aborted[: len(aborted) // 2]).offset
+        self.ledger.check(self.starts, (COMMITTED,))
+        before = self._objects()
+        for deletion in self.admin.delete_records([TopicPartition(TOPIC, *start) for start in self.starts.items()]).values():
+            deletion.result(DEADLINE_SECONDS)
+        self._check()
+        self.search_by_time()
+        observe.until("objects of deleted records disappear", lambda: before - self._objects())
+        self._check()
+
+    def add_replica(self) -> None:
+        """Moves a replica of each partition to a new broker, which then leads."""
+        new = clusters.add_ailurus(self.cluster, "tiered", sys.stdout)
+        self.cluster.start([new])
+        self.cluster.wait_formed()
+        with self.ledger.writing():
+            self._ailurus("partition", "move", TOPIC, "--to", f"{new},1,2")
+            observe.until("the move ends", lambda: all(set(it.replicas) == set(it.isrs) == {new, 1, 2} for it in self._partitions().values()))
+            self._lead(new)
+        self._check_uploaded()
+        self.search_by_time()
+
+    def expire(self) -> None:
+        """Lets retention delete a part of the records by size, and then all by age."""
+        size = sum(len(self.ledger.records(partition, start)) for partition, start in self.starts.items()) * 100 // len(PARTITIONS)
+        self._configure(f"retention.bytes={size}")
+        observe.until("retention moves the start", lambda: all(start > self.starts[it] for it, start in self._offsets(wire.EARLIEST).items()))
+        self._configure("retention.bytes=-1")
+        self.starts = self._offsets(wire.EARLIEST)
+        _require(all(self.ledger.records(*start) for start in self.starts.items()), f"retention.bytes={size} has deleted all records")
+        self._check()
+
+        self._configure("retention.ms=1")
+        self.starts = self._offsets(wire.LATEST)
+        observe.until("retention deletes all records", lambda: self._offsets(wire.EARLIEST) == self.starts)
+        observe.until("retention empties the store", lambda: not self._objects())
+        self._check()
+        self._configure("retention.ms=-1")
+        with self.ledger.writing():
+            pass
+        self._check_uploaded()
+
+    def stop_store(self) -> None:
+        """Pauses the store's process. Producers and readers of local records must go on."""
+        assert isinstance(self.store, stores.Server)
+        with self.ledger.writing():
+            self.store.child.send_signal(signal.SIGSTOP)
+            end = time.monotonic() + OUTAGE_SECONDS
+            while time.monotonic() < end:
+                self.ledger.wait_for_progress()
+        self._check_not_uploaded()
+        self.store.child.send_signal(signal.SIGCONT)
+        self._check_uploaded()
+
+    def use_wrong_secret(self) -> None:
+        """Runs all brokers with a wrong secret, which must stop only the uploads."""
+        wrong = ["env", f"AWS_SECRET_ACCESS_KEY={WRONG_SECRET}"]
+        doctor = [*wrong, str(self.program), "doctor", "--no-disk", "--set", f"remote.storage.url={self.store.url}"]
+        findings = subprocess.run(doctor, check=False, capture_output=True, text=True, timeout=DEADLINE_SECONDS).stdout
+        _require("SignatureDoesNotMatch" in findings, f"the doctor does not name the wrong secret:\n{findings}")
+        self._restart(wrong)
+        with self.ledger.writing():
+            observe.until("failures are counted", lambda: self._metric("ailurus_remote_failures_total"))
+        self._check_not_uploaded()
+        _require(self._metric("ailurus_remote_pending_offsets") > 0, "the metrics show no records that await their upload")
+        logs = "".join(member.log.read_text() for member in self.cluster.members.values())
+        _require("SignatureDoesNotMatch" in logs, "no broker logs why its uploads fail")
+        _require(WRONG_SECRET not in logs + findings and stores.SECRET not in logs, "a secret is in the output")
+        self._restart([])
+        self._check_uploaded()
+
+    def delete_topic(self) -> None:
+        """Deletes the topic, which must empty the store."""
+        _require(bool(self._objects()), "the store has no objects before the topic is deleted")
+        self.ledger.writers.clear()
+        self.admin.delete_topics([TOPIC])[TOPIC].result(DEADLINE_SECONDS)
+        observe.until("the store is empty", lambda: not self._objects())
+
+    def _check(self) -> None:
+        """Checks the log start, and all records after it."""
+        found = self._offsets(wire.EARLIEST)
+        _require(found == self.starts, f"the logs start at {found} instead of {self.starts}")
+        self.ledger.check(self.starts)
+
+    def _check_uploaded(self) -> None:
+        self._wait_until_uploaded()
+        self._check()
+
+    def _check_not_uploaded(self) -> None:
+        """Checks that some records await their upload, and that all of them are read from the disk."""
+        local, pending, ends = (self._offsets(it) for it in (wire.EARLIEST_LOCAL, wire.EARLIEST_PENDING, wire.LATEST))
+        _require(all(local[it] <= pending[it] < ends[it] for it in PARTITIONS), f"local from {local}, pending from {pending}, ends at {ends}")
+        self.ledger.check(pending)
+
+    def _wait_until_uploaded(self) -> None:
+        """Waits until the store has the whole log, and the disks have lost its beginning."""
+
+        def is_uploaded() -> bool:
+            last, pending, ends = (self._offsets(it) for it in (wire.LATEST_TIERED, wire.EARLIEST_PENDING, wire.LATEST))
+            return all(last[it] + 1 == pending[it] == ends[it] for it in PARTITIONS)
+
+        observe.until("all records are uploaded", is_uploaded)
+        self._wait_until_only_remote(self.starts)
+
+    def _wait_until_only_remote(self, offsets: dict[int, int]) -> None:
+        observe.until(f"the local logs start after {offsets}", lambda: all(start > offsets[it] for it, start in self._offsets(wire.EARLIEST_LOCAL).items()))
+
+    def _wait_until_in_sync(self) -> None:
+        observe.until("all replicas are in sync", lambda: observe.is_whole(self.cluster, TOPIC), interval=0.2)
+
+    def _offsets(self, timestamp: int) -> dict[int, int]:
+        """Returns the answer of each partition's leader to ListOffsets."""
+
+        def ask() -> dict[int, int] | None:
+            found: dict[int, int] = {}
+            for member in self.cluster.members.values():
+                with contextlib.suppress(OSError, wire.Broken), contextlib.closing(wire.Client(member.address)) as client:
+                    found |= client.list_offsets(TOPIC, len(PARTITIONS), timestamp)
+            return found if len(found) == len(PARTITIONS) else None
+
+        return observe.until(f"all leaders answer ListOffsets for {timestamp}", ask) or {}
+
+    def _partitions(self) -> dict[int, typing.Any]:
+        return dict(self.admin.list_topics(TOPIC, timeout=5).topics[TOPIC].partitions)
+
+    def _leader(self, partition: int) -> int:
+        return int(observe.until("a leader", lambda: max(0, self._partitions()[partition].leader)))
+
+    def _lead(self, broker: int) -> None:
+        self._ailurus("partition", "transfer-leadership", TOPIC, "--to", broker)
+        observe.until(f"broker {broker} leads", lambda: all(it.leader == broker for it in self._partitions().values()))
+
+    def _restart(self, prefix: list[str]) -> None:
+        for broker, member in self.cluster.members.items():
+            member.stop()
+            member.prefix = prefix
+            self.cluster.start([broker])
+            self._wait_until_in_sync()
+
+    def _configure(self, *settings: str) -> None:
+        """Changes the topic's settings on all brokers. A broker that knows a later topic has the change."""
+        self._ailurus("config", "alter", "topic", TOPIC, *(f"--set={setting}" for setting in settings))
+        self.changes += 1
+        observe.create(self.cluster, f"after-change-{self.changes}", 1, replicas=1)
+
+    def _ailurus(self, *words: object) -> None:
+        tools.output(self.program, *words, "--bootstrap", self.cluster.bootstrap)
+
+    def _objects(self) -> set[str]:
+        """Returns the names of all objects but the one that says which cluster owns the store."""
+        return {name for name in self.store.names() if not name.startswith("owner/")}
+
+    def _metric(self, name: str) -> float:
+        """Returns the sum of a metric over all brokers."""
+        lines = []
+        for member in self.cluster.members.values():
+            assert isinstance(member, brokers.Ailurus)
+            with urllib.request.urlopen(f"http://{member.host}:{member.admin_port}/metrics", timeout=DEADLINE_SECONDS) as answer:
+                lines += answer.read().decode().splitlines()
+        return sum(float(line.split()[-1]) for line in lines if line.startswith(name))
+
+
+Step = Callable[[Scenario], None]
+SHORT: list[Step] = [Scenario.kill_leader, Scenario.search_by_time, Scenario.delete_records]
+USUAL: list[Step] = [Scenario.kill_leader, Scenario.pause_uploads, Scenario.delete_records, Scenario.add_replica, Scenario.expire]
+#: The steps with each store. The deletion of the topic follows them.
+ROUNDS: dict[str, tuple[type[stores.Store], list[Step]]] = {
+    "file": (stores.Folder, USUAL),
+    "minio": (stores.Minio, [*USUAL, Scenario.stop_store, Scenario.use_wrong_secret, Scenario.kill_all, *[Scenario.kill_leader] * 3]),
+    "seaweedfs": (stores.Seaweed, SHORT),
+    "azurite": (stores.Azurite, SHORT),
+}
+
+
+def _require(condition: bool, failure: str) -> None:
+    if not condition:
+        raise tools.Failed(failure)
+
+
+def run_round(name: str, options: argparse.Namespace) -> None:
+    """Runs the steps for one store with a new cluster."""
+    kind, steps = ROUNDS[name]
+    store = kind()
+    wish = clusters.Wish("tiered", BROKER_SETTINGS | {"remote.storage.url": store.url})
+    cluster = clusters.of_ailurus(options.bin, wish, ["127.0.0.1"] * 3, options.shards, sys.stdout)
+    with stores.started(store), clusters.started(cluster):
+        scenario = Scenario(cluster, store, options.bin, random.Random(options.seed))
+        for step in [*steps, Scenario.delete_topic]:
+            begun = time.monotonic()
+            step(scenario)
+            cluster.check_running()
+            print(f"{name}: {step.__name__} passed in {time.monotonic() - begun:.1f} s")
+    records = sum(map(len, scenario.ledger.acknowledged.values()))
+    print(f"result: {name}: {records} records, {len(scenario.ledger.aborted)} of them aborted")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("stores", nargs="+", choices=ROUNDS)
+    parser.add_argument("--bin", type=pathlib.Path, required=True)
+    parser.add_argument("--shards", type=int, default=2)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    options = parser.parse_args()
+    print(f"seed {options.seed}")
+    stores.use_test_credentials()
+    for name in options.stores:
+        run_round(name, options)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except tools.Failed as failure:
+        sys.exit(str(failure))

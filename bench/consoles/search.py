@@ -19,7 +19,7 @@ from driver import brokers, observe, tools
 from driver import cluster as clusters
 
 from . import api
-from .plan import MEBIBYTE, Plan, Sizes, middle, row
+from .plan import MEBIBYTE, Plan, Sizes, middle, row, take_turns
 
 CLIENT = tools.CACHE / "franz-security"
 SETUP = subjects.ONE_AND_ONE
@@ -35,8 +35,6 @@ FILTERS = {"a text": '"customer-unknown"', "a JSON field": "value.customer.id = 
 STARTS = ("oldest", "newest")
 SPEED_SHARE_MIN = 0.5
 P99_RATIO_MAX = 1.2
-
-T = typing.TypeVar("T")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -119,7 +117,7 @@ def _speed(readers: Readers) -> Iterator[summaries.Row]:
     turns: dict[str, Callable[[], float]] = {consumer: readers.consume}
     for name, condition in FILTERS.items():
         turns |= {f"search for {name} from the {start} record": functools.partial(readers.search, condition, start) for start in STARTS}
-    rates = _take_turns(turns, readers.sizes.repeats)
+    rates = take_turns(turns, readers.sizes.repeats)
     speeds = {name: middle([rate * RECORD_BYTES / 1e6 for rate in values], "MB/s", 0) for name, values in rates.items()}
     yield row(consumer, speeds.pop(consumer))
     for name, speed in speeds.items():
@@ -132,7 +130,7 @@ def _latency(readers: Readers) -> Iterator[summaries.Row]:
     alone = "a producer's p99 alone"
     conditions = {alone: None, **{f"a producer's p99 during a search for {name}": condition for name, condition in FILTERS.items()}}
     turns = {name: functools.partial(readers.window, condition) for name, condition in conditions.items()}
-    windows = _take_turns(dict(turns), readers.sizes.windows)
+    windows = take_turns(dict(turns), readers.sizes.windows)
     tails = {name: [window.p99_ms for window in of_kind] for name, of_kind in windows.items()}
     calm = tails.pop(alone)
     yield row(alone, middle(calm, "ms", 2))
@@ -140,15 +138,6 @@ def _latency(readers: Readers) -> Iterator[summaries.Row]:
         ratio = statistics.median(values) / statistics.median(calm)
         yield row(name, f"{middle(values, 'ms', 2)}; {ratio:.2f} x", f"<= {P99_RATIO_MAX} x", ratio <= P99_RATIO_MAX)
         yield row("the speed of that search", middle([window.searched_megabytes_per_second for window in windows[name]], "MB/s", 0))
-
-
-def _take_turns(turns: dict[str, Callable[[], T]], repeats: int) -> dict[str, list[T]]:
-    """Takes each measurement once per repeat, in the opposite order in every second repeat."""
-    found: dict[str, list[T]] = {name: [] for name in turns}
-    for repeat in range(repeats):
-        for name in reversed(turns) if repeat % 2 else turns:
-            found[name].append(turns[name]())
-    return found
 
 
 def _fill(broker: brokers.Ailurus, records: int) -> None:

@@ -1,4 +1,4 @@
-"""The tables of `cluster`, `transactions`, `security` and `console` in docs/benchmarks.md.
+"""The tables of `cluster`, `transactions`, `security`, `console` and `tiered` in docs/benchmarks.md.
 
 These benchmarks summarize their samples themselves. Their raw data has one entry for each figure
 that the command line can name: its rows as text, and their origin. A run replaces the entries of its
@@ -13,9 +13,9 @@ import typing
 
 import parts
 
-BENCHMARKS = ("cluster", "transactions", "security", "console")
+BENCHMARKS = ("cluster", "transactions", "security", "console", "tiered")
 #: Figures that the text of the page describes. The page says so if one has no recorded run.
-DESCRIBED = {"cluster": ["wide-failover"], "console": ["pages", "search", "idle"]}
+DESCRIBED = {"cluster": ["wide-failover"], "console": ["pages", "search", "idle"], "tiered": ["producers", "cold", "writes", "join"]}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -37,7 +37,7 @@ enum Program {
 const COMPARISON: Program = Program::Script("bench/compare/run");
 
 /// All benchmarks except the workloads of the comparison.
-const BENCHMARKS: [Benchmark; 16] = [
+const BENCHMARKS: [Benchmark; 17] = [
     Benchmark {
         name: "broker",
         minutes: 10,
@@ -67,6 +67,12 @@ const BENCHMARKS: [Benchmark; 16] = [
         minutes: 4,
         about: "the console: pages with 10,000 topics and groups, searches, its cost while idle",
         program: Program::Script("bench/console"),
+    },
+    Benchmark {
+        name: "tiered",
+        minutes: 4,
+        about: "tiered storage: producers, reads from a slow store, writes to it, a new broker",
+        program: Program::Script("bench/tiered"),
     },
     Benchmark {
         name: "startup",

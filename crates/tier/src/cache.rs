@@ -31,14 +31,28 @@ const ATTEMPTS_MAX: u32 = 3;
 const CHARGE_MIN: u64 = 16 << 10;
 
 enum CachedSection {
-    /// A request is under way.
-    Loading,
+    /// A request is under way. Each reader that waits for it holds a clone of `waiters`.
+    Loading { waiters: Rc<()> },
     Ready {
         bytes: Bytes,
         /// The key in `SectionCache::order`.
         used: u64,
         keep_until: rt::Instant,
+        waiters: Rc<()>,
     },
+}
+
+impl CachedSection {
+    fn waiters(&self) -> &Rc<()> {
+        let (CachedSection::Loading { waiters } | CachedSection::Ready { waiters, .. }) = self;
+        waiters
+    }
+
+    /// Returns whether the section may be evicted. Readers that waited for it must see it first.
+    fn is_spare(&self, now: rt::Instant) -> bool {
+        matches!(self, CachedSection::Ready { keep_until, .. } if *keep_until <= now)
+            && Rc::strong_count(self.waiters()) == 1
+    }
 }
 
 /// A shard's access to the objects, with the sections that it has read recently.
@@ -68,7 +82,7 @@ struct SectionClaim<'a> {
 impl Drop for SectionClaim<'_> {
     fn drop(&mut self) {
         let mut sections = self.cache.sections.borrow_mut();
-        if let Some(CachedSection::Loading) = sections.get(&self.section) {
+        if let Some(CachedSection::Loading { .. }) = sections.get(&self.section) {
             sections.remove(&self.section);
             self.cache.charged.update(|charged| charged - self.charge);
         }
@@ -97,7 +111,7 @@ impl SectionCache {
     /// Returns the section of `row` if it is in the cache, and notes that it was read.
     pub(crate) fn cached(&self, row: &TierRow) -> Option<Bytes> {
         let mut sections = self.sections.borrow_mut();
-        let CachedSection::Ready { bytes, used, keep_until } = sections.get_mut(&row.section)? else { return None };
+        let CachedSection::Ready { bytes, used, keep_until, .. } = sections.get_mut(&row.section)? else { return None };
         self.order.borrow_mut().remove(used);
         (*used, *keep_until) = (self.note_use(row.section), rt::Instant::ZERO);
         self.changed.notify_all();
@@ -113,9 +127,10 @@ impl SectionCache {
     /// Waits until the section of `row` is in the cache.
     pub(crate) async fn load(&self, row: &TierRow) -> Result<(), TierError> {
         let is_ready = || match self.sections.borrow().get(&row.section) {
-            Some(CachedSection::Loading) => None,
+            Some(CachedSection::Loading { .. }) => None,
             known => Some(known.is_some()),
         };
+        let _waiter = self.sections.borrow().get(&row.section).map(|known| known.waiters().clone());
         if self.changed.until(is_ready).await {
             return Ok(());
         }
@@ -151,10 +166,8 @@ impl SectionCache {
     }
 
     fn claim(&self, row: &TierRow) -> SectionClaim<'_> {
-        assert!(
-            self.sections.borrow_mut().insert(row.section, CachedSection::Loading).is_none(),
-            "one claim at a time"
-        );
+        let loading = CachedSection::Loading { waiters: Rc::default() };
+        assert!(self.sections.borrow_mut().insert(row.section, loading).is_none(), "one claim at a time");
         SectionClaim { cache: self, section: row.section, charge: 0 }
     }
 
@@ -163,9 +176,8 @@ impl SectionCache {
         let (mut sections, mut order) = (self.sections.borrow_mut(), self.order.borrow_mut());
         let (charge, now) = (self.charge_of(&claim.section), rt::now());
         while self.charged.get() + charge > self.capacity {
-            let is_spare =
-                |section| matches!(sections[section], CachedSection::Ready { keep_until, .. } if keep_until <= now);
-            let Some((&used, &section)) = order.iter().find(|(_, section)| is_spare(*section)) else { return false };
+            let spare = order.iter().find(|(_, section)| sections[*section].is_spare(now));
+            let Some((&used, &section)) = spare else { return false };
             order.remove(&used);
             sections.remove(&section);
             self.charged.update(|charged| charged - self.charge_of(&section));
@@ -196,7 +208,9 @@ impl SectionCache {
             self.read_bytes.update(|sum| sum + u64::from(length));
             if crc32c(&bytes) == crc {
                 let (used, keep_until) = (self.note_use(row.section), rt::now() + KEEP_TIME);
-                self.sections.borrow_mut().insert(claim.section, CachedSection::Ready { bytes, used, keep_until });
+                let mut sections = self.sections.borrow_mut();
+                let waiters = sections[&claim.section].waiters().clone();
+                sections.insert(claim.section, CachedSection::Ready { bytes, used, keep_until, waiters });
                 return Ok(());
             }
         }

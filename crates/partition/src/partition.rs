@@ -330,6 +330,7 @@ impl Partition {
     }
 
     /// Returns the first offset that is still retained, on the disk or in the object store.
+    #[inline]
     pub fn log_start(&self) -> Offset {
         self.replica.first_offset()
     }

@@ -30,6 +30,7 @@ pub use upload::{PartitionUpload, UploadError};
 
 impl Partition {
     /// Returns the first offset on this broker's disk.
+    #[inline]
     pub fn local_start(&self) -> Offset {
         self.replica().log_start()
     }

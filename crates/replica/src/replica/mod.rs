@@ -175,6 +175,7 @@ impl Replica {
     }
 
     /// Returns the first offset that this replica still has on its disk.
+    #[inline]
     pub fn log_start(&self) -> Offset {
         self.log.log_start().offset
     }

@@ -229,6 +229,7 @@ impl Log {
     }
 
     /// Returns the log start.
+    #[inline]
     pub fn log_start(&self) -> LogStart {
         self.state.borrow().start()
     }

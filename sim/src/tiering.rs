@@ -16,29 +16,40 @@ use crate::cluster::Cluster;
 /// Checks that all records are uploaded, that all replicas have the same list, and that the store
 /// has no object that no list needs.
 pub fn check(world: &mut World, cluster: &Cluster) -> Result<(), String> {
-    let mut roots = BTreeMap::new();
+    let (mut roots, mut refounded) = (BTreeMap::new(), BTreeMap::new());
     for broker in &cluster.brokers {
         let service = broker.service().ok_or("a broker does not serve")?;
         let shards = world.enter(broker.machine, ShardId(0), rt::shard_count).ok_or("a broker has ended")?;
         for shard in (0..shards).map(ShardId) {
             let found = world.enter(broker.machine, shard, || roots_of(&service.local())).ok_or("a shard has ended")?;
-            for root in found? {
+            for (root, refoundings) in found? {
+                refounded.insert(root.partition(), (refoundings, root.start()));
                 if roots.insert(root.partition(), root.clone()).is_some_and(|other| other != root) {
                     return Err(format!("the replicas of {} have different lists", root.partition()));
                 }
             }
         }
     }
-    let names: Vec<ObjectName> = world.store().objects().keys().filter_map(|name| ObjectName::parse(name)).collect();
+    // A partition that has lost a majority keeps the objects that only its lost replicas may list.
+    let is_last_copy = |name: &ObjectName| match name {
+        ObjectName::Own { partition, .. } => {
+            refounded.get(partition).is_some_and(|(count, start)| name.may_have_lost_records(*count, *start))
+        }
+        ObjectName::Shared(_) => false,
+    };
+    let mut names: Vec<_> = world.store().objects().keys().filter_map(|name| ObjectName::parse(name)).collect();
+    names.retain(|name| !is_last_copy(name));
     no_garbage(&roots, &names)
 }
 
-/// Returns the lists of a shard's tiered replicas, if each of them has all records.
-fn roots_of(cluster: &ClusterShard) -> Result<Vec<TierRoot>, String> {
+/// Returns the list and the number of refoundings of each of a shard's tiered replicas, if each of
+/// them has all records.
+fn roots_of(cluster: &ClusterShard) -> Result<Vec<(TierRoot, u16)>, String> {
     let tiered = cluster.partitions().into_iter().filter(|partition| partition.config().remote_storage_enable);
     let complete = tiered.map(|partition| {
         let end = partition.replica().next_offset();
-        partition.remote_root().filter(|root| root.end() == end).ok_or_else(|| {
+        let refoundings = ailurus_replica::refoundings(partition.replica().log());
+        partition.remote_root().filter(|root| root.end() == end).map(|root| (root, refoundings)).ok_or_else(|| {
             format!("{} ends at {end}, and has uploaded {:?}", partition.id(), partition.remote_offsets())
         })
     });

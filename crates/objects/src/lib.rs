@@ -46,7 +46,7 @@ const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
 /// Checks the URL of a store, without I/O.
 ///
 /// # Errors
-/// What is wrong with the URL. The text does not repeat it, because it may contain a secret.
+/// The URL is invalid. The message does not quote the URL, which may contain a secret.
 pub fn check_url(url: &str) -> Result<(), String> {
     StoreLocation::parse(url).map(drop)
 }

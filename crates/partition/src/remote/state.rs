@@ -1,4 +1,4 @@
-//! What a partition keeps in memory for its remote tier.
+//! The in-memory state of a partition's remote tier.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -22,7 +22,7 @@ pub(crate) struct RemoteState {
     pub(super) deleted_bytes: Cell<(Offset, u64)>,
     /// An offset before which some records are not uploaded, and since when this is known.
     pub(super) pending_since: Cell<Option<(Offset, rt::Instant)>>,
-    /// Since when each rewrite has met a damaged shared object.
+    /// When a rewrite first met a damaged shared object. A complete rewrite resets this time.
     pub(super) damaged_since: Cell<Option<rt::Instant>>,
     pub(super) is_uploading: Cell<bool>,
     /// The object that the upload has begun to write.

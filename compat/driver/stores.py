@@ -1,7 +1,7 @@
-"""Object stores for tests: a folder, and real servers on 127.0.0.1.
+"""Object stores for tests: a folder, and real servers on 127.0.0.1 or in a test's network namespace.
 
 A client without credentials asks the metadata service of the machine's cloud. So each URL names its
-loopback endpoint, and `use_test_credentials` must be called before a broker starts.
+endpoint, and `use_test_credentials` must be called before a broker starts.
 """
 
 import base64
@@ -89,9 +89,9 @@ class Server(Store):
 
     child: subprocess.Popen[bytes]
 
-    def __init__(self) -> None:
+    def __init__(self, host: str = HOST) -> None:
         super().__init__()
-        self.address = f"{HOST}:{brokers.free_port()}"
+        self.address = f"{host}:{brokers.free_port()}"
         self.port = self.address.rpartition(":")[2]
         self.log = tools.LOGS / f"{type(self).__name__.lower()}.store.log"
 

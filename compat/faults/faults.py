@@ -6,12 +6,14 @@ in namespaces of its own.
 """
 
 import argparse
+import contextlib
 import pathlib
 import random
 import shutil
 import signal
 import sys
 import time
+import typing
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
@@ -20,7 +22,7 @@ from confluent_kafka import Producer  # noqa: E402
 
 import clients  # noqa: E402
 import machines  # noqa: E402
-from driver import cluster as clusters, observe  # noqa: E402
+from driver import cluster as clusters, observe, stores, tiering  # noqa: E402
 
 TOPIC, PARTITIONS = "faults", 6
 #: A topic whose records get the time of their leader.
@@ -136,7 +138,7 @@ class Rounds:
     def until_written(self) -> None:
         self.load.until_written(PARTITIONS)
 
-    def play(self, count: int) -> None:
+    def play(self, count: int, after_round: typing.Callable[[], None]) -> None:
         """Plays `count` rounds. Each fault occurs once before any occurs again."""
         order = [fault for _ in range(count) for fault in random.sample(self.ALL, len(self.ALL))][:count]
         self.until_written()
@@ -147,6 +149,7 @@ class Rounds:
             fault(self, id)
             self.until_whole()
             self.until_written()
+            after_round()
         self.load.until_read(PARTITIONS)
 
 
@@ -156,19 +159,23 @@ def main() -> None:
     parser.add_argument("--brokers", type=int, required=True)
     parser.add_argument("--rounds", type=int, required=True)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--tiered", action="store_true", help="the topic keeps its records in MinIO")
     options = parser.parse_args()
     print("seed", options.seed)
     random.seed(options.seed)
     machines.create_bridge()
     addresses = [machines.host(id) for id in range(1, options.brokers + 1)]
-    cluster = clusters.of_ailurus(options.program, clusters.Wish("faults", SETTINGS), addresses, 2, sys.stdout)
+    # A broker that is cut off still reaches the clients' address, so a former leader can use the store.
+    store = tiering.create_store(machines.host(254)) if options.tiered else None
+    wish = clusters.Wish("tiered-faults", SETTINGS | tiering.broker_settings(store)) if store else clusters.Wish("faults", SETTINGS)
+    cluster = clusters.of_ailurus(options.program, wish, addresses, 2, sys.stdout)
     hosts = {id: machines.Machine(id, broker) for id, broker in cluster.members.items()}
     try:
-        with clusters.started(cluster):
-            observe.create(cluster, TOPIC, PARTITIONS)
+        with stores.started(store) if store else contextlib.nullcontext(), clusters.started(cluster):
+            observe.create(cluster, TOPIC, PARTITIONS, tiering.TOPIC_SETTINGS if store else {})
             observe.create(cluster, CLOCKS, options.brokers, {"message.timestamp.type": "LogAppendTime"})
-            with clients.running(clients.Load("faults", cluster.bootstrap, TOPIC), clients.KINDS) as load:
-                Rounds(cluster, hosts, load).play(options.rounds)
+            with clients.running(clients.Load(wish.name, cluster.bootstrap, TOPIC), clients.KINDS) as load:
+                Rounds(cluster, hosts, load).play(options.rounds, lambda: tiering.until_only_remote(cluster, TOPIC, PARTITIONS) if store else None)
             print(f"{load.judge(PARTITIONS)} records, no violation")
     finally:
         for machine in hosts.values():

@@ -368,6 +368,24 @@ class TieredSuite(Suite):
         return _results(self.name)
 
 
+class TieredOracleSuite(Suite):
+    """The same steps with tiered topics in Apache Kafka and Ailurus: compat/tiered/beside_kafka.py."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
+        tools.maven(out, tools.COMPAT / "tiered" / "kafka", tools.CACHE / "tiered-oracle")
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        words = ["--bin", brokers.binary(options, out), "--shards", options.shards]
+        words += ["--only", *options.only.split(",")] if options.only else []
+        tools.run(out, sys.executable, "-u", tools.COMPAT / "tiered" / "beside_kafka.py", *words, timeout=2 * SUITE_SECONDS)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
 class SaramaSuite(Suite):
     """sarama's own test of UpdateFeatures."""
 
@@ -413,6 +431,7 @@ class FaultsSuite(Suite):
 
     owns_broker = True
     rounds, rounds_full = 20, 500
+    flags: tuple[str, ...] = ()
 
     def prepare(self, out: typing.TextIO) -> None:
         for program, package in [("ip", "iproute2"), ("nft", "nftables"), ("faketime", "faketime")]:
@@ -422,9 +441,20 @@ class FaultsSuite(Suite):
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         folder, rounds = tools.COMPAT / "faults", options.rounds or (self.rounds_full if options.full else self.rounds)
         tools.run(out, sys.executable, "-m", "unittest", "discover", folder)
-        words = [broker.program, "--brokers", max(3, options.brokers), "--rounds", rounds]
+        words = [broker.program, "--brokers", max(3, options.brokers), "--rounds", rounds, *self.flags]
         words += ["--seed", options.seed] if options.seed is not None else []
         tools.run(out, "unshare", "--net", "--mount", tools.python(out), "-u", folder / "faults.py", *words, timeout=30 * rounds)
+
+
+class TieredFaultsSuite(FaultsSuite):
+    """The faults of `FaultsSuite` with a topic whose records are in MinIO."""
+
+    rounds, rounds_full = 12, 120
+    flags = ("--tiered",)
+
+    def prepare(self, out: typing.TextIO) -> None:
+        super().prepare(out)
+        stores.install(out)
 
 
 class TornSuite(Suite):
@@ -665,6 +695,8 @@ def _all() -> list[Suite]:
         UpgradeSuite("upgrade", "the previous release is upgraded, restored and finalized under transactions, also with kill -9"),
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
         TieredSuite("tiered", "a tiered topic while leaders are killed and replicas move; --full: MinIO, SeaweedFS and Azurite too"),
+        TieredOracleSuite("tiered-oracle", "tiered topics have the same offsets and error codes as in Apache Kafka"),
+        TieredFaultsSuite("tiered-faults", "the suite `faults` with a tiered topic in MinIO (Linux, as root)"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
         ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),
         ScenarioSuite("copier", "TransactionalMessageCopier while copiers and brokers are killed", script="transactions/copier.py", project="java"),

@@ -25,7 +25,7 @@ PROMPT = {"remote.storage.upload.interval.ms": "1000", "log.retention.check.inte
 
 @dataclasses.dataclass(frozen=True)
 class Sizes:
-    """The sizes of a run. All figures together must end within four minutes."""
+    """The sizes of a run. All figures but `objects` together must end within four minutes."""
 
     repeats: int = 3
     #: `producers`, `cold`: the records of one measurement, twice the memory of the broker in `cold`.
@@ -39,9 +39,12 @@ class Sizes:
     interval_seconds: int = 60
     #: `join`: the records of each topic.
     moved_records: int = 2_000_000
+    #: `objects`: the objects of the two brokers, and the starts of each.
+    objects: tuple[int, int] = (10_000, 100_000)
+    starts: int = 7
 
 
-QUICK = Sizes(repeats=1, records=30_000, windows=1, window_seconds=0.3, partitions=20, interval_seconds=4, moved_records=60_000)
+QUICK = Sizes(repeats=1, records=30_000, windows=1, window_seconds=0.3, partitions=20, interval_seconds=4, moved_records=60_000, objects=(200, 400), starts=1)
 
 
 @dataclasses.dataclass(frozen=True)

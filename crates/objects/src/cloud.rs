@@ -80,6 +80,11 @@ impl CloudStore {
                 let read = async { objects.get_opts(&self.path(&name), options).await?.bytes().await };
                 read.await.map(StoreResponse::Bytes).map_err(|error| failure::of_request(&error, true))
             }
+            StoreRequest::Size { name } => {
+                let found =
+                    objects.get_opts(&self.path(&name), GetOptions { head: true, ..GetOptions::default() }).await;
+                found.map(|it| StoreResponse::Size(it.meta.size)).map_err(|error| failure::of_request(&error, true))
+            }
             StoreRequest::List { folder, page } => self.list(&folder, page).await.map(StoreResponse::Listing),
             StoreRequest::Delete { names } => self.delete(&names).await.map(|()| StoreResponse::Done),
         }

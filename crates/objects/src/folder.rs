@@ -49,10 +49,13 @@ impl FolderStore {
     }
 
     pub(crate) fn serve(&self, request: StoreRequest) -> Result<StoreResponse, ObjectStoreError> {
-        let is_read = matches!(request, StoreRequest::Get { .. });
+        let is_read = matches!(request, StoreRequest::Get { .. } | StoreRequest::Size { .. });
         let served = match request {
             StoreRequest::Put { name, parts } => self.put(&name, &parts).map(|()| StoreResponse::Done),
             StoreRequest::Get { name, range } => self.get(&name, range).map(StoreResponse::Bytes),
+            StoreRequest::Size { name } => {
+                self.path(&name).and_then(fs::metadata).map(|metadata| StoreResponse::Size(metadata.len()))
+            }
             StoreRequest::List { folder, page } => self.list(&folder, page).map(StoreResponse::Listing),
             StoreRequest::Delete { names } => {
                 names.iter().try_for_each(|name| self.delete(name)).map(|()| StoreResponse::Done)

@@ -162,6 +162,19 @@ fn short_bodies_are_never_returned() {
 }
 
 #[test]
+fn a_size_is_asked_for_without_the_content() {
+    run(async || {
+        for scheme in ["s3", "gs", "az"] {
+            let found = response(200, "", "").replace("Content-Length: 0", "Content-Length: 42");
+            let server = MockServer::start([found, response(404, "", "")]);
+            let store = server.store(scheme);
+            assert_eq!((store.size("a".into()).await, store.size("b".into()).await), (Ok(42), Err(NotFound)));
+            assert!(server.requests()[0].starts_with("HEAD "), "{scheme}");
+        }
+    });
+}
+
+#[test]
 fn a_silent_server_causes_a_timeout() {
     run(async || {
         let store = MockServer::start([]).store_within("s3", Duration::from_millis(50));

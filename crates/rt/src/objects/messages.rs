@@ -22,6 +22,11 @@ pub enum StoreRequest {
         /// The bytes to read. The range is not empty.
         range: Range<u64>,
     },
+    /// Asks for the size of an object.
+    Size {
+        /// The name of the object.
+        name: String,
+    },
     /// Lists up to 1,000 of the objects in a folder and its subfolders.
     List {
         /// The folder without a final `/`.
@@ -43,6 +48,8 @@ pub enum StoreResponse {
     Done,
     /// The response to a read.
     Bytes(Bytes),
+    /// The size of an object in bytes.
+    Size(u64),
     /// The response to a listing.
     Listing(ObjectListing),
 }

@@ -82,6 +82,31 @@ impl ObjectStore {
         }
     }
 
+    /// Returns the size of an object in bytes.
+    ///
+    /// # Errors
+    /// [`ObjectStoreError`].
+    pub async fn size(&self, name: String) -> Result<u64, ObjectStoreError> {
+        match self.call(StoreRequest::Size { name }).await? {
+            StoreResponse::Size(bytes) => Ok(bytes),
+            other => panic!("a backend has answered a request for a size with {other:?}"),
+        }
+    }
+
+    /// Returns the names of all objects in a `folder` that has few.
+    ///
+    /// # Errors
+    /// [`ObjectStoreError`].
+    pub async fn list_all(&self, folder: &str) -> Result<Vec<String>, ObjectStoreError> {
+        let ObjectListing { mut names, mut next } = self.list(folder, None).await?;
+        while next.is_some() {
+            let listing = self.list(folder, next).await?;
+            names.extend(listing.names);
+            next = listing.next;
+        }
+        Ok(names)
+    }
+
     /// Returns a page of the objects in `folder` and its subfolders.
     ///
     /// # Errors

@@ -134,6 +134,10 @@ impl SimStore {
                 let within = |position: u64| content.len().min(position as usize);
                 return Ok(StoreResponse::Bytes(content.slice(within(range.start)..within(range.end))));
             }
+            StoreRequest::Size { name } => {
+                let content = self.objects.get(&name).ok_or(ObjectStoreError::NotFound)?;
+                return Ok(StoreResponse::Size(content.len() as u64));
+            }
             StoreRequest::List { folder, page } => return Ok(StoreResponse::Listing(self.list(&folder, page))),
             StoreRequest::Delete { names } => names.iter().for_each(|name| _ = self.objects.remove(name)),
         }
@@ -207,13 +211,9 @@ mod tests {
             for name in inside.iter().cloned().chain(["a".into(), "a-b/c".into(), "ab/c".into()]) {
                 store.put(name, Vec::new()).await.unwrap();
             }
-            let mut listing = store.list("a", None).await.unwrap();
-            while listing.next.is_some() {
-                let page = store.list("a", listing.next).await.unwrap();
-                listing = ObjectListing { names: [listing.names, page.names].concat(), next: page.next };
-            }
-            listing.names.sort();
-            assert_eq!(listing.names, inside);
+            let mut names = store.list_all("a").await.unwrap();
+            names.sort();
+            assert_eq!(names, inside);
         });
     }
 

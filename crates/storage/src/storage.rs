@@ -415,6 +415,12 @@ impl Storage {
         self.shared.set_clean_interval(interval);
     }
 
+    /// Returns the turn that the compaction of users' topics takes on this shard, and the size in
+    /// bytes of the key map that its holder may allocate.
+    pub fn compaction_lane(&self) -> (Rc<ailurus_base::sync::Semaphore>, u64) {
+        self.shared.segments.compaction_lane(false)
+    }
+
     /// Allows the formats of `level`, which the data directory has durably. Until then, this
     /// storage writes those of the first level.
     pub fn set_format_level(&self, level: FormatLevel) {

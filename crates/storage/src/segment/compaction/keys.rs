@@ -9,7 +9,11 @@ use std::hash::Hasher;
 
 use ailurus_base::HashMap;
 use ailurus_model::Offset;
+use ailurus_record::{Limits, RecordError, RecordStream};
+use bytes::Bytes;
 use siphasher::sip128::{Hasher128, SipHasher24};
+
+use crate::Background;
 
 /// The digest of a key.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -63,6 +67,23 @@ impl KeyMap {
             self.newest.insert(key, offset);
         }
         has_space
+    }
+
+    /// Adds the keys of a batch of records from offset `from` on. Returns the offset of the first
+    /// record for which the map is full.
+    ///
+    /// # Errors
+    /// The records cannot be read.
+    pub async fn note_batch(&mut self, batch: &Bytes, from: Offset) -> Result<Option<Offset>, RecordError> {
+        let mut records = RecordStream::open(batch, &Limits::STORED, &Background).await?;
+        let mut digester = self.digester();
+        while let Some(record) = records.next(&mut |piece| digester.write(piece)).await? {
+            let key = digester.finish();
+            if record.has_key && record.offset >= from && !self.note(key, record.offset) {
+                return Ok(Some(record.offset));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns whether a newer record than the one at `offset` has the same key.

@@ -5,14 +5,12 @@ use std::path::Path;
 use std::rc::Rc;
 
 use ailurus_model::Offset;
-use ailurus_record::{Limits, RecordError, RecordStream};
 use ailurus_rt::IoClass;
 
 use super::keys::KeyMap;
 use super::plan;
 use super::plan::{CompactionFacts, CompactionPlan};
 use super::sieve::{Sieve, Sieved, TransactionOutcomes, Unread};
-use crate::Background;
 use crate::config::LogConfig;
 use crate::segment::dir::remove_file;
 use crate::segment::files::SegmentFiles;
@@ -245,7 +243,10 @@ impl<'a> SegmentCompactor<'a> {
                 {
                     continue;
                 }
-                match note_keys(&mut newest, &walked, plan.dirty_from).await {
+                if walked.header.batch.is_none_or(|batch| batch.is_control()) {
+                    continue;
+                }
+                match newest.note_batch(&walked.payload, plan.dirty_from).await {
                     Ok(None) => {}
                     Ok(Some(full_at)) => return Ok((newest, full_at)),
                     // The sieve cannot read this batch either. It copies the batch unchanged and
@@ -402,24 +403,6 @@ impl<'a> SegmentCompactor<'a> {
         };
         Ok((header, end))
     }
-}
-
-/// Adds the keys of a batch from offset `from` on. Returns the offset of the first record for which
-/// the map is full.
-async fn note_keys(newest: &mut KeyMap, walked: &StoredFrame, from: Offset) -> Result<Option<Offset>, RecordError> {
-    let Some(batch) = walked.header.batch.filter(|batch| !batch.is_control()) else {
-        return Ok(None);
-    };
-    debug_assert!(batch.records_count >= 0);
-    let mut records = RecordStream::open(&walked.payload, &Limits::STORED, &Background).await?;
-    let mut digester = newest.digester();
-    while let Some(record) = records.next(&mut |piece| digester.write(piece)).await? {
-        let key = digester.finish();
-        if record.has_key && record.offset >= from && !newest.note(key, record.offset) {
-            return Ok(Some(record.offset));
-        }
-    }
-    Ok(None)
 }
 
 async fn sift(sieve: &Sieve<'_>, walked: &StoredFrame) -> Result<Sieved, SegmentError> {

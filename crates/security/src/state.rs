@@ -1,6 +1,8 @@
 //! All rules that the cluster stores. Commands are decided against the state, and only the
 //! resulting changes alter it.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::acl::{self, Acls};
@@ -76,6 +78,33 @@ impl SecurityState {
                 self.quotas.decide(command, capacity.quota_entities)?.into_iter().map(SecurityChange::Quota).collect()
             }
         })
+    }
+
+    /// Returns the commands that add the [`SecurityState::snapshot`] of another cluster to this
+    /// state. Users and entities of quotas that exist here are left as they are.
+    pub fn commands_to_add(&self, snapshot: Vec<SecurityChange>) -> Vec<SecurityCommand> {
+        let mut key = None;
+        let quotas: BTreeSet<_> = self.quotas.iter().map(|(entity, _)| entity).collect();
+        let command = |change| match change {
+            SecurityChange::Acl(acl::AclChange::Added(acl)) => {
+                Some(SecurityCommand::Acl(acl::AclAlteration::Create(acl)))
+            }
+            SecurityChange::Acl(acl::AclChange::Joined(it)) => Some(SecurityCommand::Acl(acl::AclAlteration::Join(it))),
+            SecurityChange::Acl(acl::AclChange::Removed(_) | acl::AclChange::Left(_)) => None,
+            SecurityChange::User(users::UserChange::DecoyKey(decoy_key)) => {
+                key = Some(decoy_key);
+                None
+            }
+            SecurityChange::User(users::UserChange::Credentials(user, set)) => {
+                let decoy_key = key.filter(|_| self.users.credentials(&user).is_empty())?;
+                let alteration =
+                    users::UserAlteration { user, set, remove: Vec::new(), only_as_first: false, decoy_key };
+                Some(SecurityCommand::User(alteration))
+            }
+            SecurityChange::Quota(change) if quotas.contains(&change.entity) => None,
+            SecurityChange::Quota(change) => Some(SecurityCommand::Quota(quota::QuotaAlteration::setting(change))),
+        };
+        snapshot.into_iter().filter_map(command).collect()
     }
 
     /// Applies one change.

@@ -82,6 +82,11 @@ pub struct QuotaAlteration {
 }
 
 impl QuotaAlteration {
+    /// Returns the command that gives an entity the quotas of `change`.
+    pub(crate) fn setting(QuotaChange { entity, values }: QuotaChange) -> QuotaAlteration {
+        QuotaAlteration { entity, values: values.into_iter().map(|(key, rate)| (key, Some(rate))).collect() }
+    }
+
     /// Returns the command with these pairs of a key and a value. A missing value removes the
     /// quota. As in Kafka, the removal of an unknown key has no effect.
     ///

@@ -62,7 +62,7 @@ pub use host::{NoCopiesGuard, ReplicaHost};
 pub use inspection::Inspection;
 pub use membership::ReplicaSet;
 pub use observer::ReplicaObserver;
-pub use refound::{REFOUNDINGS_MAX, refound, refoundings};
+pub use refound::{REFOUNDINGS_MAX, begin_after_tier, refound, refoundings, refoundings_before};
 pub use replica::{
     AckOutcome, LeadError, ProposeError, ProposedBatch, Receipt, Replica, ReplicaRole, StatusChanges, Waiter,
     WaiterRegistration,

@@ -6,7 +6,7 @@ use ailurus_model::{NodeId, Term, Voter};
 use ailurus_storage::{CopiedState, Log, LogEntry, LogPosition, StorageError, StoredHardState};
 
 use crate::consensus::stored;
-use crate::format::control::ControlEntry;
+use crate::format::control::{ControlEntry, TierEntry};
 use crate::membership::ReplicaSet;
 
 /// Terms between two refoundings of a log. A refounded log begins in a term that the lost replicas
@@ -18,7 +18,27 @@ pub const REFOUNDINGS_MAX: u16 = (i32::MAX / TERMS_PER_FOUNDING - 1) as u16;
 
 /// Returns how often `log` was refounded, according to its terms.
 pub fn refoundings(log: &Log) -> u16 {
-    (log.last_term().0 / TERMS_PER_FOUNDING) as u16
+    refoundings_before(log.last_term())
+}
+
+/// Returns how often a log was refounded before `term`.
+pub fn refoundings_before(term: Term) -> u16 {
+    (term.0 / TERMS_PER_FOUNDING) as u16
+}
+
+/// Lets an empty log begin at the end of a restored `tier`, whose last record has the epoch `term`.
+/// Does nothing if this was done before. [`refound`] must follow.
+///
+/// # Errors
+/// The log is offline.
+pub async fn begin_after_tier(log: &Rc<Log>, tier: TierEntry, term: Term) -> Result<(), StorageError> {
+    if log.end_offset() >= tier.end {
+        return Ok(());
+    }
+    let entry = log.frontiers().appended.next();
+    let start = LogPosition { index: entry.next().plus(tier.end.0), offset: tier.end, term };
+    let controls = vec![(entry, ControlEntry::Tier(Some(tier)).encode())];
+    log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
 }
 
 /// Makes the replica of `log` on the broker `node` the only member, as refounding number `count`.

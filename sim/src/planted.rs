@@ -28,7 +28,14 @@ pub const UPGRADE_BUGS: [(&str, u64); 3] = [
 ];
 
 /// Like [`BUGS`], for a single broker with an object store.
-pub const TIERING_BUGS: [(&str, u64); 1] = [("delete records before they are uploaded", 10)];
+pub const TIERING_BUGS: [(&str, u64); 6] = [
+    ("delete records before they are uploaded", 10),
+    ("use the name of an object again", 40),
+    ("keep objects that no list has", 40),
+    ("list an upload with the start at its beginning", 40),
+    ("upload aborted batches like committed ones", 40),
+    ("delete objects that a manifest lists", 40),
+];
 
 /// Like [`BUGS`], for a single broker with processors.
 pub const TRANSACTION_BUGS: [(&str, u64); 6] = [

@@ -228,6 +228,20 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "tiered-faults",
+        about: "120 faults of a cluster under real clients, with a tiered topic in MinIO",
+        command: "compat/run --full tiered-faults",
+        minutes_max: 60,
+        summary: last_suite,
+    },
+    Step {
+        name: "tiered-oracle",
+        about: "offsets and error codes of tiered topics, compared with Apache Kafka",
+        command: "compat/run tiered-oracle",
+        minutes_max: 10,
+        summary: last_suite,
+    },
+    Step {
         name: "admin",
         about: "100 seeds of administrative requests and regular expressions, compared with Apache Kafka",
         command: "compat/run --full admin",

@@ -7,7 +7,7 @@ use crate::args::flags::Global;
 use crate::commands::cluster::balance;
 use crate::commands::{
     acl, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, pages, partition, probe, produce,
-    profile, quota, role, security, start, topic, transaction, user,
+    profile, quota, role, security, start, storage, topic, transaction, user,
 };
 use crate::version::RELEASE;
 
@@ -78,6 +78,9 @@ pub(crate) enum CliCommand {
     /// Check the health of a cluster, show its moves, and drain or remove its brokers.
     #[command(subcommand, arg_required_else_help = true)]
     Cluster(cluster::Cluster),
+    /// Show and verify the object store of tiered topics, and restore a cluster from it.
+    #[command(subcommand, arg_required_else_help = true)]
+    Storage(storage::StorageCommand),
     /// Explain why a partition moves or stays.
     #[command(subcommand, arg_required_else_help = true)]
     Explain(balance::Explain),

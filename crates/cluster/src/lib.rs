@@ -24,7 +24,7 @@
 //! 5. [`planner`]: which replicas should move; [`balancing`]: the drivers that move them.
 //! 6. [`health`]: the judgement of the cluster for operators.
 //! 7. [`upgrade`]: the steps that raise the format level.
-//! 8. [`tiering`]: the uploads to an object store, and the deletion of objects.
+//! 8. [`tiering`]: the uploads to an object store, the deletion of objects, and restores.
 
 pub mod balancing;
 pub mod controller;

@@ -83,6 +83,8 @@ pub enum Format {
     Connection,
     /// The objects of tiered partitions, and the roots that list them.
     Tier,
+    /// The objects from which a cluster is restored.
+    Manifest,
 }
 
 impl Format {
@@ -100,12 +102,12 @@ impl Format {
             Format::SegmentCheckpoint => &[(FIRST, 1)],
             Format::IndexFile => &[(FIRST, 1)],
             Format::ProducerState => &[(FIRST, 4)],
-            Format::ControllerLog => &[(FIRST, 5), (SECOND, 7)],
+            Format::ControllerLog => &[(FIRST, 5), (SECOND, 8)],
             Format::GroupRecord => &[(FIRST, 4)],
             Format::ShareGroupRecord => &[(FIRST, 0)],
             Format::TransactionRecord => &[(FIRST, 1)],
             Format::Connection => &[(FIRST, 2)],
-            Format::Tier => &[(SECOND, 1)],
+            Format::Tier | Format::Manifest => &[(SECOND, 1)],
         }
     }
 
@@ -168,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_version_holds_until_the_next_row() {
-        assert_eq!([1, 2, 3].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 7, 7]);
+        assert_eq!([1, 2, 3].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 8, 8]);
         assert_eq!(Format::Segment.newest(), Format::Segment.only_version());
     }
 

@@ -38,5 +38,5 @@ pub use deletion::DeletionRefusal;
 pub use partition::{EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};
-pub use remote::{PartitionUpload, UploadError};
+pub use remote::{CompactedSegment, PartitionUpload, RemoteCompaction, UploadError};
 pub use transactions::{TransactionConfirmed, TransactionMarker, TransactionOutcome, VerificationGuard};

@@ -1,6 +1,9 @@
 //! The block: consecutive batches as they were in the log, and which of them were aborted.
 
-use ailurus_record::{BatchHeader, Batches};
+use std::ops::Range;
+
+use ailurus_model::Offset;
+use ailurus_record::{BatchHeader, Batches, crc_ok};
 use bytes::Bytes;
 
 /// Size of the number of batches, with which a block ends.
@@ -39,6 +42,19 @@ impl RemoteBlock {
         Batches::new(&self.batches).map_while(Result::ok).zip(self.flags.iter()).map(|((header, bytes), flag)| {
             RemoteBatch { header, bytes: self.batches.slice_ref(bytes), is_aborted: *flag == 1 }
         })
+    }
+
+    /// Returns whether the block consists of batches with right checksums, in the order of their
+    /// offsets, which end within `offsets`.
+    pub(crate) fn is_sound(&self, offsets: Range<Offset>) -> bool {
+        let (mut next, mut bytes, mut count) = (Offset::ZERO, 0, 0);
+        for RemoteBatch { header, bytes: batch, .. } in self.batches() {
+            if Offset(header.base_offset) < next || !offsets.contains(&header.last_offset()) || !crc_ok(&batch) {
+                return false;
+            }
+            (next, bytes, count) = (header.next_offset(), bytes + batch.len(), count + 1);
+        }
+        (bytes, count) == (self.batches.len(), self.flags.len())
     }
 }
 

@@ -4,7 +4,7 @@
 //! - Sections in the cache and on their way to it stay within the capacity, except for a single
 //!   larger one.
 //! - A section is requested once, however many readers wait for it.
-//! - A new section stays until it is read, or for [`KEEP_TIME`]. So more readers than the cache has
+//! - A new block stays until it is read, or for [`KEEP_TIME`]. So more readers than the cache has
 //!   room for take turns, instead of evicting each other's sections.
 
 use std::cell::{Cell, RefCell};
@@ -19,7 +19,7 @@ use bytes::Bytes;
 
 use crate::error::TierError;
 use crate::names::OWNER_FOLDER;
-use crate::row::{ObjectSection, TierRow};
+use crate::row::{BLOCK_HEIGHT, ObjectSection, TierRow};
 
 /// Time for which a section that nobody has read is not evicted.
 const KEEP_TIME: Duration = Duration::from_secs(2);
@@ -140,7 +140,7 @@ impl SectionCache {
             let _changed_or_expired = rt::timeout(KEEP_TIME / 4, self.changed.notified()).await;
         }
         drop(turn);
-        self.request(row, claim).await
+        self.request(row, claim, KEEP_TIME).await
     }
 
     /// Begins to load the section of `row`, unless that would delay another reader.
@@ -148,12 +148,13 @@ impl SectionCache {
         if self.sections.borrow().contains_key(&row.section) {
             return;
         }
-        let cache = self.clone();
+        // A list of rows is small, and would hold a reader of large blocks up.
+        let (cache, keep_time) = (self.clone(), if row.height == BLOCK_HEIGHT { KEEP_TIME } else { Duration::ZERO });
         let load = async move {
             let mut claim = cache.claim(&row);
             if cache.admission.free() > 0 && cache.charge(&mut claim) {
                 // The reader that needs the section gets the same error, and reports it.
-                let _ = cache.request(&row, claim).await;
+                let _ = cache.request(&row, claim, keep_time).await;
             }
         };
         // The claim is made in this step, so that no other reader requests the section.
@@ -162,7 +163,7 @@ impl SectionCache {
 
     /// Returns the bytes that one reader may read ahead.
     pub(crate) fn ahead_bytes_max(&self) -> u64 {
-        self.capacity / 2
+        self.capacity / 3 * 2
     }
 
     fn claim(&self, row: &TierRow) -> SectionClaim<'_> {
@@ -187,7 +188,8 @@ impl SectionCache {
         true
     }
 
-    fn charge_of(&self, section: &ObjectSection) -> u64 {
+    /// Returns the memory that a section takes in the cache.
+    pub(crate) fn charge_of(&self, section: &ObjectSection) -> u64 {
         u64::from(section.length).max(CHARGE_MIN).min(self.capacity)
     }
 
@@ -197,7 +199,7 @@ impl SectionCache {
         self.uses.get()
     }
 
-    async fn request(&self, row: &TierRow, claim: SectionClaim<'_>) -> Result<(), TierError> {
+    async fn request(&self, row: &TierRow, claim: SectionClaim<'_>, keep_time: Duration) -> Result<(), TierError> {
         let ObjectSection { object, position, length, crc } = row.section;
         let range = u64::from(position)..u64::from(position) + u64::from(length);
         for _ in 0..ATTEMPTS_MAX {
@@ -207,7 +209,7 @@ impl SectionCache {
             };
             self.read_bytes.update(|sum| sum + u64::from(length));
             if crc32c(&bytes) == crc {
-                let (used, keep_until) = (self.note_use(row.section), rt::now() + KEEP_TIME);
+                let (used, keep_until) = (self.note_use(row.section), rt::now() + keep_time);
                 let mut sections = self.sections.borrow_mut();
                 let waiters = sections[&claim.section].waiters().clone();
                 sections.insert(claim.section, CachedSection::Ready { bytes, used, keep_until, waiters });

@@ -14,7 +14,7 @@
 //!
 //! Invariants:
 //! - The rows of a node follow each other without a gap, and an upload continues exactly where the
-//!   list ends, or where its shared blocks begin.
+//!   list ends, or where its shared blocks begin. Compaction replaces whole segments.
 //! - A name is used once. Objects name no replica.
 //! - A page is stored in the object of its last segment, so both are needed equally long.
 //! - Each row has the checksum of its section. No unchecked byte is returned.
@@ -22,10 +22,13 @@
 //! This crate knows neither replicas nor settings. `docs/formats/tier.md` has the formats.
 //!
 //! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
-//! them; `plan` decides about uploads.
+//! them; `plan` decides about uploads, and `compaction` about passes; `cut` ends a list at a time;
+//! `verify` checks it.
 
 mod block;
 mod cache;
+mod compaction;
+mod cut;
 mod error;
 mod names;
 mod object;
@@ -35,13 +38,17 @@ mod row;
 #[cfg(test)]
 mod tests;
 mod tree;
+mod verify;
 
 pub use block::{RemoteBatch, RemoteBlock};
 pub use cache::SectionCache;
+pub use compaction::CompactionRules;
+pub use cut::TierCut;
 pub use error::TierError;
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
-pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object};
-pub use plan::{UploadFacts, UploadKind, UploadRules};
-pub use root::TierRoot;
+pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
+pub use plan::{SHARED_TIME_MAX_MS, UploadFacts, UploadKind, UploadRules};
+pub use root::{TierCompaction, TierRoot};
 pub use row::TierRow;
 pub use tree::TierTree;
+pub use verify::{TierVerification, has_sound_end, verify};

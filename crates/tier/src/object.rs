@@ -9,10 +9,10 @@ use bytes::{BufMut, Bytes};
 use crate::block::{BlockBuilder, RemoteBatch};
 use crate::names::ObjectName;
 use crate::root::{FORMAT_VERSION, TierRoot};
-use crate::row::{BLOCK_HEIGHT, ObjectSection, SEGMENT_HEIGHT, TierRow, encode_rows};
+use crate::row::{BLOCK_HEIGHT, ObjectSection, SEGMENT_HEIGHT, TierRow, encode_rows, recount};
 
 /// The last bytes of every object.
-const MAGIC: &[u8; 7] = b"AILTIER";
+pub(crate) const MAGIC: &[u8; 7] = b"AILTIER";
 /// The largest size at which an object is full. Larger objects would save few requests.
 const OBJECT_BYTES_MAX: usize = 16 << 20;
 /// The largest size at which a block is full. It is the default size of a fetch from a partition.
@@ -76,7 +76,7 @@ pub struct RemoteSegmentBuilder {
     open_max_timestamp: i64,
     epochs: Vec<(Term, Offset)>,
     bytes: usize,
-    /// When the segment was begun, in milliseconds since 1970.
+    /// When the records were first uploaded, in milliseconds since 1970.
     now_ms: i64,
     /// Whether the segment includes all records that were stable at `now_ms`.
     is_caught_up: bool,
@@ -98,6 +98,16 @@ impl RemoteSegmentBuilder {
             now_ms,
             is_caught_up: false,
         }
+    }
+
+    /// Returns the first offset.
+    pub fn base(&self) -> Offset {
+        self.base
+    }
+
+    /// Lets records without a timestamp keep the age that they have in `row`.
+    pub fn inherit_age(&mut self, row: &TierRow) {
+        self.now_ms = self.now_ms.max(row.youngest_ms);
     }
 
     /// Returns the offset from which the segment continues.
@@ -202,17 +212,29 @@ impl ObjectWriter {
         TierRow::above(rows, height, self.add(encode_rows(rows).into()))
     }
 
-    /// Adds the blocks of a segment that follows the rows `before`, and returns its row.
+    /// Appends the `row` of a segment to `rows`, and adds the pages that it completes.
+    fn add_pages(&mut self, rows: &mut Vec<TierRow>, row: TierRow, sizes: ObjectSizes) {
+        rows.push(row);
+        let level = |row: &TierRow| row.height.max(SEGMENT_HEIGHT);
+        // Like a carry in a counter: enough rows of one level become one row of the next level.
+        while let Some(first) = rows.len().checked_sub(sizes.page_rows)
+            && rows[first..].iter().all(|row| level(row) == level(&rows[first]))
+        {
+            let page = self.add_node(&rows[first..], level(&rows[first]) + 1);
+            rows.splice(first.., [page]);
+        }
+    }
+
+    /// Adds the blocks of a segment, and returns its row.
     fn add_segment(
         &mut self,
         partition: TopicIdPartition,
-        before: &[TierRow],
+        mut bytes_before: u64,
         segment: &mut RemoteSegmentBuilder,
     ) -> TierRow {
         assert!(!segment.is_empty(), "a row covers at least one offset");
         segment.close_block();
-        let (mut base, mut bytes_before) = (segment.base, before.last().map_or(0, TierRow::bytes_through));
-        let mut rows = Vec::new();
+        let (mut base, mut rows) = (segment.base, Vec::new());
         for FilledBlock { content, end, max_timestamp, bytes } in segment.filled.drain(..) {
             let section = match content {
                 BlockContent::New(bytes) => self.add(bytes),
@@ -266,16 +288,34 @@ pub fn own_object(
     assert_eq!(segment.base, root.own_end(), "an object begins exactly where the list ends");
     let name = ObjectName::Own { partition: root.partition(), base: segment.base, id };
     let (mut object, mut rows) = (ObjectWriter::new(name), root.own_and_shared().0.to_vec());
-    rows.push(object.add_segment(root.partition(), &rows, &mut segment));
-    let level = |row: &TierRow| row.height.max(SEGMENT_HEIGHT);
-    // Like a carry in a counter: enough rows of one level become one row of the next level.
-    while let Some(first) = rows.len().checked_sub(sizes.page_rows)
-        && rows[first..].iter().all(|row| level(row) == level(&rows[first]))
-    {
-        let page = object.add_node(&rows[first..], level(&rows[first]) + 1);
-        rows.splice(first.., [page]);
-    }
+    let row = object.add_segment(root.partition(), bytes_through(&rows), &mut segment);
+    object.add_pages(&mut rows, row, sizes);
     (name, object.finish(), segment.continued(root, rows))
+}
+
+/// Like [`own_object`], for a segment that replaces whole segments of the partition's own objects.
+/// `root` must be [unfolded](crate::TierTree::unfolded) at both ends of the segment, and may
+/// start within it.
+pub fn replacing_object(
+    root: &TierRoot,
+    mut segment: RemoteSegmentBuilder,
+    id: u128,
+    sizes: ObjectSizes,
+) -> (ObjectName, Vec<Bytes>, TierRoot) {
+    let (before, rest) = root.rows().split_at(root.rows().partition_point(|row| row.end <= segment.base));
+    let (replaced, after) = rest.split_at(rest.partition_point(|row| row.base < segment.end));
+    let is_whole = replaced.last().is_some_and(|last| last.end == segment.end && !last.object().is_shared());
+    assert!(is_whole, "{root:?} has no own segment that ends at {}", segment.end);
+    let name = ObjectName::Own { partition: root.partition(), base: segment.base, id };
+    let (mut object, mut rows, mut after) = (ObjectWriter::new(name), before.to_vec(), after.to_vec());
+    let row = object.add_segment(root.partition(), replaced[0].bytes_before, &mut segment);
+    object.add_pages(&mut rows, row, sizes);
+    recount(&mut after, row.bytes_through());
+    (name, object.finish(), root.with_rows([rows, after].concat(), &[]))
+}
+
+fn bytes_through(rows: &[TierRow]) -> u64 {
+    rows.last().map_or(0, TierRow::bytes_through)
 }
 
 /// An object that collects the recent records of several partitions.
@@ -300,7 +340,7 @@ impl SharedObject {
     /// Adds a segment that begins at [`TierRoot::end`], and returns the root that lists it.
     pub fn add(&mut self, root: &TierRoot, mut segment: RemoteSegmentBuilder) -> TierRoot {
         assert_eq!(segment.base, root.end(), "an object begins exactly where the list ends");
-        let row = self.0.add_segment(root.partition(), root.rows(), &mut segment);
+        let row = self.0.add_segment(root.partition(), bytes_through(root.rows()), &mut segment);
         segment.continued(root, [root.rows(), &[row]].concat())
     }
 

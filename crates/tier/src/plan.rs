@@ -9,7 +9,7 @@ use crate::root::TierRoot;
 
 /// Time after which records leave shared objects, in milliseconds. Until then they keep the deleted
 /// records of other partitions in the store.
-const SHARED_TIME_MAX_MS: i64 = 3_600_000;
+pub const SHARED_TIME_MAX_MS: i64 = 3_600_000;
 
 /// The settings that decide about the uploads of a partition.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +22,8 @@ pub struct UploadRules {
     pub segment_bytes: u64,
     /// `segment.ms`.
     pub segment_ms: i64,
+    /// Time after which records leave shared objects. It is at most [`SHARED_TIME_MAX_MS`].
+    pub shared_ms: i64,
     /// Records wait until they are this old, or have `lag_bytes`.
     pub lag_ms: i64,
     /// See `lag_ms`.
@@ -55,7 +57,7 @@ impl UploadRules {
     pub fn decide(&self, root: &TierRoot, facts: UploadFacts) -> Option<UploadKind> {
         let UploadFacts { pending_bytes, is_round, now_ms } = facts;
         let (shared, waited_ms) = (root.own_and_shared().1, now_ms.saturating_sub(root.caught_up_ms).max(0));
-        let is_stale = !shared.is_empty() && now_ms.saturating_sub(root.shared_since_ms) >= SHARED_TIME_MAX_MS;
+        let is_stale = !shared.is_empty() && now_ms.saturating_sub(root.shared_since_ms) >= self.shared_ms;
         if !self.copies || pending_bytes == 0 || (waited_ms < self.lag_ms && pending_bytes < self.lag_bytes) {
             return is_stale.then_some(UploadKind::Rewrite);
         }

@@ -1,7 +1,7 @@
 //! The root of a partition's list of objects. Each control entry of the tier has a whole root, and
 //! replaces the previous one.
 
-use ailurus_model::{Format, Offset, Term, TopicIdPartition};
+use ailurus_model::{Format, Offset, ReplicaId, Term, TopicIdPartition};
 use bytes::{Buf, BufMut, Bytes};
 
 use crate::row::{TierRow, are_consecutive, decode_rows, encode_rows};
@@ -9,6 +9,41 @@ use crate::row::{TierRow, are_consecutive, decode_rows, encode_rows};
 pub(crate) const FORMAT_VERSION: u8 = Format::Tier.only_version() as u8;
 /// Leader epochs in a root. The oldest ones are forgotten beyond this number.
 const EPOCHS_MAX: usize = 256;
+/// The bit in the number of epochs which says that the root has a [`TierCompaction`].
+const HAS_COMPACTION: u16 = 1 << 15;
+
+/// The state of compaction in a tier. It has its default value for other topics.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct TierCompaction {
+    /// Each record before this offset was compared with all older ones.
+    pub clean_below: Offset,
+    /// When all tombstones that the last pass has kept may expire, or 0 if there are none.
+    pub expiry_ms: i64,
+    /// The number of objects that compaction has written. Rows are valid only for one such number.
+    pub steps: u64,
+    /// The end of the log when the tier began. Each replica has compacted the earlier records by
+    /// itself, so a value on one replica may lack its tombstone on another.
+    pub diverse_below: Offset,
+    /// The only replica that may upload the records before `diverse_below`.
+    pub source: ReplicaId,
+}
+
+impl TierCompaction {
+    fn encode(&self, out: &mut Vec<u8>) {
+        for field in [self.clean_below.0, self.expiry_ms, self.diverse_below.0] {
+            out.put_i64_le(field);
+        }
+        out.put_u64_le(self.steps);
+        out.put_u64_le(self.source.0);
+    }
+
+    fn decode(bytes: &mut &[u8]) -> Option<TierCompaction> {
+        let [clean_below, expiry_ms, diverse_below] = [(); 3].map(|()| bytes.try_get_i64_le().ok());
+        let (clean_below, expiry_ms, diverse_below) = (Offset(clean_below?), expiry_ms?, Offset(diverse_below?));
+        let (steps, source) = (bytes.try_get_u64_le().ok()?, ReplicaId(bytes.try_get_u64_le().ok()?));
+        Some(TierCompaction { clean_below, expiry_ms, steps, diverse_below, source })
+    }
+}
 
 /// The records of a partition that are in the object store.
 ///
@@ -25,12 +60,14 @@ pub struct TierRoot {
     pub(crate) caught_up_ms: i64,
     /// When the first of the shared rows was uploaded.
     pub(crate) shared_since_ms: i64,
+    compaction: TierCompaction,
 }
 
 impl TierRoot {
     /// Returns a tier without records, whose first upload begins at `start`.
     pub fn empty(partition: TopicIdPartition, start: Offset, now_ms: i64) -> TierRoot {
-        TierRoot { partition, start, rows: Vec::new(), epochs: Vec::new(), caught_up_ms: now_ms, shared_since_ms: 0 }
+        let (rows, epochs, compaction) = Default::default();
+        TierRoot { partition, start, rows, epochs, caught_up_ms: now_ms, shared_since_ms: 0, compaction }
     }
 
     /// Returns the partition.
@@ -66,6 +103,31 @@ impl TierRoot {
     /// Returns when an upload last included all stable records, in milliseconds since 1970.
     pub fn caught_up_ms(&self) -> i64 {
         self.caught_up_ms
+    }
+
+    /// Returns the state of compaction.
+    pub fn compaction(&self) -> TierCompaction {
+        self.compaction
+    }
+
+    /// Returns the root with another state of compaction.
+    #[must_use]
+    pub fn with_compaction(self, compaction: TierCompaction) -> TierRoot {
+        TierRoot { compaction, ..self }
+    }
+
+    /// Returns whether only [`TierCompaction::source`] may continue the list. Another leader begins
+    /// it again, so no replica may delete a record because of this list.
+    pub fn is_tentative(&self) -> bool {
+        self.end() < self.compaction.diverse_below
+    }
+
+    /// Returns the root with only the given first `rows`, which end at `end`.
+    pub(crate) fn shortened(&self, rows: Vec<TierRow>, end: Offset) -> TierRoot {
+        let mut root = TierRoot { rows, ..self.clone() };
+        assert!(root.is_valid() && root.end() == end, "{root:?} does not end at {end}");
+        root.epochs.retain(|(_, first)| *first < end);
+        root
     }
 
     /// Returns the root without the records before `start`. The start never falls.
@@ -112,10 +174,14 @@ impl TierRoot {
         for field in [self.start.0, self.caught_up_ms, self.shared_since_ms] {
             out.put_i64_le(field);
         }
-        out.put_u16_le(self.epochs.len() as u16);
+        let has_compaction = self.compaction != TierCompaction::default();
+        out.put_u16_le(self.epochs.len() as u16 | if has_compaction { HAS_COMPACTION } else { 0 });
         for (term, first) in &self.epochs {
             out.put_i32_le(term.0);
             out.put_i64_le(first.0);
+        }
+        if has_compaction {
+            self.compaction.encode(&mut out);
         }
         [out, encode_rows(&self.rows)].concat().into()
     }
@@ -126,9 +192,12 @@ impl TierRoot {
         let [start, caught_up_ms, shared_since_ms] = [(); 3].map(|()| bytes.try_get_i64_le().ok());
         let count = bytes.try_get_u16_le().ok()?;
         let epoch = |_| Some((Term(bytes.try_get_i32_le().ok()?), Offset(bytes.try_get_i64_le().ok()?)));
-        let epochs = (0..count).map(epoch).collect::<Option<_>>()?;
+        let epochs = (0..count & !HAS_COMPACTION).map(epoch).collect::<Option<_>>()?;
+        let compaction =
+            if count & HAS_COMPACTION == 0 { Default::default() } else { TierCompaction::decode(&mut bytes)? };
         let (start, caught_up_ms, shared_since_ms) = (Offset(start?), caught_up_ms?, shared_since_ms?);
         let rows = decode_rows(partition, bytes)?;
-        Some(TierRoot { partition, start, rows, epochs, caught_up_ms, shared_since_ms }).filter(TierRoot::is_valid)
+        Some(TierRoot { partition, start, rows, epochs, caught_up_ms, shared_since_ms, compaction })
+            .filter(TierRoot::is_valid)
     }
 }

@@ -35,7 +35,8 @@ pub struct TierRow {
     pub youngest_ms: i64,
     /// The lowest `youngest_ms` of the blocks. Retention reads no node without an old block.
     pub oldest_ms: i64,
-    /// The bytes of all batches that the partition has uploaded before `base`.
+    /// The bytes of all batches of the list before `base`, including deleted ones. Compaction
+    /// changes this number only in the root, so a node's rows count from the row of their parent.
     pub bytes_before: u64,
     /// The bytes of the batches from `base` to `end`.
     pub bytes: u64,
@@ -61,7 +62,7 @@ impl TierRow {
         }
     }
 
-    /// Returns the bytes of all batches that the partition has uploaded before `end`.
+    /// Like [`TierRow::bytes_before`], for the batches before `end`.
     pub fn bytes_through(&self) -> u64 {
         self.bytes_before + self.bytes
     }
@@ -103,6 +104,14 @@ impl TierRow {
         let (base, end) = (Offset(base), Offset(end));
         let row = TierRow { base, end, max_timestamp, youngest_ms, oldest_ms, bytes_before, bytes, height, section };
         (base < end && length > 0 && bytes_before.checked_add(bytes).is_some()).then_some(row)
+    }
+}
+
+/// Lets consecutive `rows` count their bytes from `bytes_before` on.
+pub(crate) fn recount(rows: &mut [TierRow], mut bytes_before: u64) {
+    for row in rows {
+        row.bytes_before = bytes_before;
+        bytes_before = row.bytes_through();
     }
 }
 

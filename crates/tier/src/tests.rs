@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::{Offset, PartitionId, Term, TopicId, TopicIdPartition};
+use ailurus_model::{Offset, PartitionId, ReplicaId, Term, TopicId, TopicIdPartition};
 use ailurus_record::{BatchBuilder, BatchHeader};
 use ailurus_rt::sim::{Dice, Sim, SimConfig, StoreFaults, seeds, with_store};
 use ailurus_rt::{self as rt, ObjectStore};
@@ -55,6 +55,23 @@ impl Model {
         ObjectStore::simulated().put(name.to_string(), parts).await.unwrap();
         self.root = TierRoot::decode(PARTITION, &root.encode()).filter(|decoded| *decoded == root).unwrap();
         self.names.push(name);
+    }
+
+    /// Replaces the segments from `from` on by one with some of their batches, and returns its end.
+    async fn replace(&mut self, from: Offset, cache: &Rc<SectionCache>, dice: &mut Dice) -> Offset {
+        let (tree, sizes) = (TierTree::new(&self.root, cache), ObjectSizes::tiny());
+        let within = from.plus(dice.below(20) as i64).min(self.root.end().plus(-1));
+        let end = tree.find_segment(within, &|_| true).await.unwrap().unwrap().end;
+        let mut segment = RemoteSegmentBuilder::new(from, sizes.block_bytes, 5);
+        let kept = self.batches.iter().filter(|it| (from..end).contains(&it.header.last_offset()) && dice.below(3) > 0);
+        kept.for_each(|batch| segment.push(batch));
+        segment.skip_to(end);
+        let (name, parts, root) =
+            replacing_object(&tree.unfolded(&[from, end]).await.unwrap(), segment, rt::random_u128(), sizes);
+        cache.store().put(name.to_string(), parts).await.unwrap();
+        self.root = TierRoot::decode(PARTITION, &root.encode()).unwrap();
+        self.names.push(name);
+        end
     }
 
     async fn sweep(&mut self, cache: &Rc<SectionCache>) {
@@ -158,6 +175,50 @@ fn more_readers_than_the_cache_has_room_for_read_each_block_once() {
     });
 }
 
+/// Eight blocks of an object are read at once, and the rows of the next objects beside them.
+#[test]
+fn a_sequential_reader_waits_for_no_list_of_rows() {
+    run(1, async |_| {
+        let mut model = Model::new();
+        for _ in 0..2 * 3 * 3 {
+            model.upload(24, false, &mut Dice::new(1)).await;
+        }
+        let latency = Duration::from_millis(100);
+        with_store(|store| store.set_faults(StoreFaults { latency, ..Default::default() }));
+        let cache = SectionCache::new(ObjectStore::simulated(), 1 << 20);
+        let (begun, mut next) = (rt::now(), Offset(0));
+        while next < model.root.end() {
+            next = TierTree::new(&model.root, &cache).next_block(next, model.root.end()).await.unwrap().0.end;
+        }
+        assert!(begun.elapsed() < 24 * latency, "18 objects take {:?} of simulated time", begun.elapsed());
+    });
+}
+
+#[test]
+fn replaced_segments_leave_a_small_root_and_the_right_objects() {
+    for seed in seeds(3) {
+        run(seed, async move |cache| {
+            let (mut model, mut dice) = (Model::new(), Dice::new(seed));
+            for _ in 0..8 {
+                for _ in 0..dice.below(25) {
+                    model.upload(1 + dice.below(6), false, &mut dice).await;
+                }
+                // A pass ends early if its leader fails.
+                let (mut from, last) =
+                    (model.root.start(), Offset(dice.below(1 + 2 * model.root.end().0 as u64) as i64));
+                while from < last.min(model.root.end()) {
+                    from = model.replace(from, &cache, &mut dice).await;
+                    model.sweep(&cache).await;
+                }
+                assert!(model.root.rows().len() <= 30, "{:?}", model.root);
+                let found = verify(cache.store(), &model.root, Offset(0), 1 << 20).await.unwrap();
+                assert_eq!((found.problems, found.segments as usize), (vec![], model.names.len()));
+                assert_eq!(found.bytes, model.root.rows().last().map_or(0, TierRow::bytes_through));
+            }
+        });
+    }
+}
+
 #[test]
 fn only_the_names_that_brokers_write_are_recognized() {
     let own = ObjectName::Own { partition: PARTITION, base: Offset(12), id: 0xc };
@@ -182,6 +243,7 @@ fn uploads_follow_the_rules() {
             copies: true,
             segment_bytes: 1 << 30,
             segment_ms: 9 * HOUR,
+            shared_ms: HOUR,
             lag_ms: 0,
             lag_bytes: 1 << 30,
         };
@@ -218,6 +280,16 @@ fn the_first_version_is_read_and_written_unchanged() {
     let (name, parts, root) = own_object(&TierRoot::empty(PARTITION, Offset(5), 1500), segment, 9, ObjectSizes::tiny());
     assert_eq!((&root.encode()[..], &parts.concat()[..]), (ROOT, OBJECT));
     assert_eq!(TierRoot::decode(PARTITION, ROOT).as_ref(), Some(&root));
+    let state = TierCompaction {
+        clean_below: Offset(1),
+        expiry_ms: 2,
+        diverse_below: Offset(3),
+        steps: 4,
+        source: ReplicaId(5),
+    };
+    let (compacted, fields) = (root.clone().with_compaction(state), [1u64, 2, 3, 4, 5].map(u64::to_le_bytes).concat());
+    assert_eq!(compacted.encode(), [&ROOT[..26], &[0x80], &ROOT[27..51], &fields, &ROOT[51..]].concat());
+    assert_eq!(TierRoot::decode(PARTITION, &compacted.encode()), Some(compacted));
     assert_eq!(TierRoot::decode(PARTITION, &[&[2], &ROOT[1..]].concat()), None);
     run(1, async move |cache| {
         cache.store().put(name.to_string(), vec![OBJECT.into()]).await.unwrap();

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_model::Offset;
+use ailurus_rt as rt;
 use bytes::Bytes;
 
 use crate::block::RemoteBlock;
@@ -11,10 +12,13 @@ use crate::cache::SectionCache;
 use crate::error::TierError;
 use crate::names::ObjectName;
 use crate::root::TierRoot;
-use crate::row::{BLOCK_HEIGHT, SEGMENT_HEIGHT, TierRow, decode_rows};
+use crate::row::{BLOCK_HEIGHT, SEGMENT_HEIGHT, TierRow, decode_rows, recount};
 
 /// Blocks that are read ahead of a sequential reader.
-const AHEAD_BLOCKS_MAX: usize = 8;
+const AHEAD_BLOCKS_MAX: usize = 16;
+/// Segments after those blocks whose rows are read ahead. Otherwise the reader would wait for two
+/// requests in a row at each object.
+const AHEAD_SEGMENTS: usize = 2;
 
 /// One root with the nodes below it. All methods that wait may fail with [`TierError`].
 #[derive(Clone, Copy)]
@@ -27,6 +31,11 @@ impl<'a> TierTree<'a> {
     /// Returns the tree of `root`, whose nodes are read through `cache`.
     pub fn new(root: &'a TierRoot, cache: &'a Rc<SectionCache>) -> TierTree<'a> {
         TierTree { root, cache }
+    }
+
+    /// Returns the root.
+    pub fn root(self) -> &'a TierRoot {
+        self.root
     }
 
     /// Returns the row of the first block that ends after `from` and `is_wanted`. That function
@@ -83,6 +92,16 @@ impl<'a> TierTree<'a> {
         Ok(largest)
     }
 
+    /// Reads the block that contains `offset`, and reads ahead up to `below`.
+    ///
+    /// # Panics
+    /// If the list ends before `offset`.
+    pub async fn next_block(self, offset: Offset, below: Offset) -> Result<(TierRow, RemoteBlock), TierError> {
+        let row = self.find_block(offset, &|_| true).await?.expect("the list has each offset before its end");
+        self.read_ahead(row.base, below);
+        Ok((row, self.block(&row).await?))
+    }
+
     /// Reads the block of a row from [`TierTree::find_block`].
     pub async fn block(self, row: &TierRow) -> Result<RemoteBlock, TierError> {
         parse_block(row, self.cache.get(row).await?)
@@ -102,7 +121,7 @@ impl<'a> TierTree<'a> {
         known: Option<TierRow>,
     ) -> Result<Option<(TierRow, RemoteBlock)>, TierError> {
         let row = match known.filter(|row| self.cache.cached(row).is_some()) {
-            None => self.descend(offset)?.filter(|row| row.height == BLOCK_HEIGHT),
+            None => self.descend(offset, BLOCK_HEIGHT)?.filter(|row| row.height == BLOCK_HEIGHT),
             known => known,
         };
         let Some((row, section)) = row.and_then(|row| Some((row, self.cache.cached(&row)?))) else { return Ok(None) };
@@ -111,18 +130,36 @@ impl<'a> TierTree<'a> {
 
     /// Begins to load the next blocks from `from` on that begin before `below`.
     pub fn read_ahead(self, mut from: Offset, below: Offset) {
+        let next = |from, height| self.descend(from, height).ok().flatten().filter(|row| row.base < below);
         let mut bytes_left = self.cache.ahead_bytes_max();
         for _ in 0..AHEAD_BLOCKS_MAX {
-            let Ok(Some(row)) = self.descend(from) else { return };
-            let Some(left) = bytes_left.checked_sub(row.section.length.into()).filter(|_| row.base < below) else {
-                return;
-            };
+            let Some(row) = next(from, BLOCK_HEIGHT) else { return };
+            let Some(left) = bytes_left.checked_sub(self.cache.charge_of(&row.section)) else { break };
             self.cache.read_ahead(row);
             if row.height > BLOCK_HEIGHT {
-                return;
+                break;
             }
             (from, bytes_left) = (row.end, left);
         }
+        for _ in 0..=AHEAD_SEGMENTS {
+            let Some(row) = next(from, SEGMENT_HEIGHT).filter(|row| row.height > BLOCK_HEIGHT) else { return };
+            self.cache.read_ahead(row);
+            if row.height > SEGMENT_HEIGHT {
+                return;
+            }
+            from = row.end;
+        }
+    }
+
+    /// Returns the same list with a root in which no page continues across one of `offsets`.
+    pub async fn unfolded(self, offsets: &[Offset]) -> Result<TierRoot, TierError> {
+        let mut rows = self.root.rows().to_vec();
+        let is_across = |row: &TierRow| offsets.iter().any(|offset| row.base < *offset && *offset < row.end);
+        while let Some(place) = rows.iter().position(|row| row.height > SEGMENT_HEIGHT && is_across(row)) {
+            let children = self.children(&rows[place], &self.cache.get(&rows[place]).await?)?;
+            rows.splice(place..=place, children.into_iter().filter(|child| child.end > self.root.start()));
+        }
+        Ok(self.root.with_rows(rows, &[]))
     }
 
     /// Returns whether the list needs the object `name`.
@@ -130,14 +167,17 @@ impl<'a> TierTree<'a> {
         let ObjectName::Own { base, .. } = name else {
             return Ok(self.root.own_and_shared().1.iter().any(|row| row.object() == name));
         };
+        if rt::planted!("keep objects that no list has") && base >= self.root.start() {
+            return Ok(true);
+        }
         Ok(self.find_segment(base.max(self.root.start()), &|_| true).await?.is_some_and(|row| row.object() == name))
     }
 
-    /// Returns the lowest row for `offset` that can be found without the store.
-    fn descend(self, offset: Offset) -> Result<Option<TierRow>, TierError> {
+    /// Returns the lowest row for `offset` down to `height` that can be found without the store.
+    fn descend(self, offset: Offset, height: u8) -> Result<Option<TierRow>, TierError> {
         let within = |rows: &[TierRow]| rows.iter().find(|row| row.end > offset).copied();
         let mut found = within(self.root.rows());
-        while let Some(row) = found.filter(|row| row.height > BLOCK_HEIGHT)
+        while let Some(row) = found.filter(|row| row.height > height)
             && let Some(section) = self.cache.cached(&row)
         {
             found = within(&self.children(&row, &section)?);
@@ -150,9 +190,10 @@ impl<'a> TierTree<'a> {
             rows.first().zip(rows.last()).is_some_and(|(first, last)| (first.base, last.end) == (row.base, row.end))
                 && rows.iter().all(|child| child.height < row.height)
         };
-        decode_rows(self.root.partition(), section)
-            .filter(fits)
-            .ok_or_else(|| TierError::damaged(row, "has an invalid index"))
+        let rows = decode_rows(self.root.partition(), section).filter(fits);
+        let mut rows = rows.ok_or_else(|| TierError::damaged(row, "has an invalid index"))?;
+        recount(&mut rows, row.bytes_before);
+        Ok(rows)
     }
 }
 

@@ -5,7 +5,6 @@ use ailurus_rt::sim::StoreFaults;
 use ailurus_rt::{self as rt, ObjectStoreError};
 
 use super::{Context, any, pause};
-use crate::scenario::TopicKind;
 
 /// The settings with which a topic uploads, and keeps records on the disk only for a moment.
 const UPLOADING: [(&str, &str); 3] =
@@ -18,8 +17,7 @@ const PAUSED: [(&str, &str); 3] =
 /// time, until the run stops the actor. It leaves all topics uploading.
 pub async fn run(context: Context) {
     let client = context.client();
-    let topics: Vec<&str> =
-        context.topics.iter().filter(|it| it.kind != TopicKind::Compacted).map(|it| it.name.as_str()).collect();
+    let topics: Vec<&str> = context.topics.iter().map(|it| it.name.as_str()).collect();
     let alter = async |topic: &str, settings: [(&str, &str); 3]| {
         let changes = settings.map(|(name, value)| ConfigUpdate::Set(name.to_owned(), value.to_owned()));
         let altered = client.alter_configs(&Resource::Topic(topic.to_owned()), &changes, false).await;
@@ -37,6 +35,9 @@ pub async fn run(context: Context) {
         }
         context.progress.update(|count| count + u64::from(topics.is_empty()));
         pause(1000).await;
+        if let Err(problem) = rt::sim::with_store(crate::tiering::check_restorable) {
+            panic!("violated: the store can be restored at any moment: {problem}");
+        }
     }
     for topic in topics {
         while let Err(error) = alter(topic, UPLOADING).await {

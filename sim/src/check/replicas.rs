@@ -16,7 +16,9 @@ pub(super) fn check(subject: Subject<'_>) -> Result<(), String> {
             subject.facts.local_starts.get(&(partition.clone(), *broker)).map_or(start, |local| start.max(*local));
         let [found, expected] = [own, read].map(|content| match kind {
             TopicKind::Compacted => {
-                latest_of_each_key(subject, content, &subject.facts.committed_contents()[partition])
+                let mut latest = latest_of_each_key(subject, content, &subject.facts.committed_contents()[partition]);
+                latest.retain(|(offset, _)| *offset >= start);
+                latest
             }
             _ => content.records.iter().copied().filter(|(offset, _)| *offset >= start).collect(),
         });

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use ailurus_admin::{Family, Source};
 use ailurus_cluster::ClusterShard;
-use ailurus_cluster::tiering::TieringStats;
+use ailurus_cluster::tiering::{TieringStats, status};
 use ailurus_rt::{self as rt, Outside, Sharded};
 
 use crate::admin::gather::gather;
@@ -24,12 +24,14 @@ pub(crate) struct TopicTier {
     bytes: u64,
     pending_offsets: u64,
     pending_ms: i64,
+    late_partitions: u64,
 }
 
 impl TopicTier {
     fn add(&mut self, other: &TopicTier) {
         self.bytes += other.bytes;
         self.pending_offsets += other.pending_offsets;
+        self.late_partitions += other.late_partitions;
         self.pending_ms = self.pending_ms.max(other.pending_ms);
     }
 }
@@ -44,14 +46,15 @@ async fn ask(cluster: Rc<ClusterShard>) -> Option<ShardTierMetrics> {
     let mut metrics = ShardTierMetrics { stats: cluster.tiering_stats()?, topics: BTreeMap::new() };
     for partition in cluster.partitions() {
         rt::yield_if_needed().await;
-        let Some((end, root)) = partition.high_watermark().zip(partition.remote_root()) else { continue };
+        let Some(status) = status::of_partition(&cluster, &partition) else { continue };
         let Some(name) = cluster.state().topic_by_id(partition.id().topic).map(|it| it.name.to_string()) else {
             continue;
         };
         let tier = TopicTier {
-            bytes: partition.remote_bytes(),
-            pending_offsets: end.since(root.end().max(partition.local_start())).max(0).unsigned_abs(),
-            pending_ms: partition.pending_upload_age().as_millis() as i64,
+            bytes: status.remote_bytes,
+            pending_offsets: status.pending_offsets,
+            pending_ms: status.pending_ms as i64,
+            late_partitions: status.is_late.into(),
         };
         metrics.topics.entry(name).or_default().add(&tier);
     }
@@ -93,6 +96,13 @@ pub(crate) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
                 "The longest time for which this broker has seen a tiered partition with records that await their upload.",
             ),
             |tier| tier.pending_ms as f64 / 1000.0,
+        ),
+        by_topic(
+            Family::gauge(
+                "ailurus_remote_late_partitions",
+                "Tiered partitions that this broker leads, and whose records await their upload for longer than the settings explain.",
+            ),
+            |tier| tier.late_partitions as f64,
         ),
         total(Family::counter("ailurus_remote_uploads_total", "Objects written to the object store."), |it| it.uploads),
         total(Family::counter("ailurus_remote_uploaded_bytes_total", "Bytes written to the object store."), |it| {

@@ -4,7 +4,7 @@
 //! - The broker: [`start`]; [`doctor`] checks a machine for it.
 //! - Containers: [`probe`] for health checks and hooks, [`kubernetes`] for init containers.
 //! - Records: [`topic`], [`partition`], [`produce`], [`consume`], [`group`], [`transaction`].
-//! - The cluster: [`cluster`], [`config`], [`quota`], [`log_level`].
+//! - The cluster: [`cluster`], [`config`], [`quota`], [`log_level`], [`storage`].
 //! - [`profile`] stores the options for a cluster, and [`bundle`] collects facts for support.
 //! - Security: [`user`], [`acl`], [`role`], and [`security`] for certificates.
 //! - [`pages`] writes the manual and the completions. [`dry_run`] has the checks that `--dry-run`
@@ -29,6 +29,7 @@ pub(crate) mod quota;
 pub(crate) mod role;
 pub(crate) mod security;
 pub(crate) mod start;
+pub(crate) mod storage;
 pub(crate) mod topic;
 pub(crate) mod transaction;
 pub(crate) mod user;

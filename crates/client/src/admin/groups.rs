@@ -253,11 +253,26 @@ impl Client {
         committer: &Committer<'_>,
         offsets: &BTreeMap<TopicPartition, i64>,
     ) -> Result<(), ClientError> {
-        let request = commit_request(group, committer, offsets);
+        let entries = offsets.iter().map(|(partition, offset)| (partition, *offset, ""));
+        self.send_commit(&commit_request(group, committer, entries)).await
+    }
+
+    /// Like [`Client::commit`], with a text beside each offset.
+    pub(crate) async fn commit_with_texts(
+        &self,
+        group: &str,
+        offsets: &BTreeMap<TopicPartition, (i64, String)>,
+    ) -> Result<(), ClientError> {
+        let entries = offsets.iter().map(|(partition, (offset, text))| (partition, *offset, &**text));
+        self.send_commit(&commit_request(group, &OUTSIDER, entries)).await
+    }
+
+    async fn send_commit(&self, request: &OffsetCommitRequest) -> Result<(), ClientError> {
+        let group = &*request.group_id;
         let what = format!("committing offsets of group {group}");
         self.retry(&what, async || {
             // Up to version 9, topics are identified by name.
-            let response = self.call_in(Target::Coordinator(group), 2..=9, &request).await?;
+            let response = self.call_in(Target::Coordinator(group), 2..=9, request).await?;
             for topic in &response.topics {
                 for answer in &topic.partitions {
                     let what = || format!("{what}: {} partition {}", topic.name, answer.partition_index);
@@ -330,17 +345,17 @@ fn member(member: &DescribedGroupMember) -> GroupMember {
     }
 }
 
-fn commit_request(
+fn commit_request<'a>(
     group: &str,
     committer: &Committer<'_>,
-    offsets: &BTreeMap<TopicPartition, i64>,
+    offsets: impl Iterator<Item = (&'a TopicPartition, i64, &'a str)>,
 ) -> OffsetCommitRequest {
     let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
-    for ((topic, partition), offset) in offsets {
+    for ((topic, partition), offset, text) in offsets {
         topics.entry(topic).or_default().push(OffsetCommitRequestPartition {
             partition_index: *partition,
-            committed_offset: *offset,
-            committed_metadata: Some("".into()),
+            committed_offset: offset,
+            committed_metadata: Some(text.into()),
             ..Default::default()
         });
     }

@@ -13,6 +13,7 @@ pub mod groups;
 pub mod quotas;
 pub(crate) mod replicas;
 pub mod share_groups;
+mod store;
 mod totals;
 pub mod transactions;
 mod upgrade;

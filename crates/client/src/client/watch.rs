@@ -44,6 +44,7 @@ fn time_without_majority(api: ApiKey) -> Option<Duration> {
         CreateTopics | DeleteTopics | CreatePartitions | IncrementalAlterConfigs => Some(Duration::ZERO),
         CreateAcls | DeleteAcls | AlterRoles | AlterUserScramCredentials | AlterClientQuotas => Some(Duration::ZERO),
         AlterPartitionReassignments | AlterBalance | RecoverPartition | ApiKey::UpdateFeatures => Some(Duration::ZERO),
+        ApiKey::RestoreStore => Some(Duration::ZERO),
         // A broker that coordinates nothing would answer with an empty list.
         ListGroups | ListTransactions => Some(Duration::ZERO),
         // The broker answers at once, unless it needs the controller for this.

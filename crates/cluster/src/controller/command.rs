@@ -1,5 +1,7 @@
 //! Commands to the controller, and its replies.
 
+use std::fmt;
+
 use ailurus_model::{FormatLevel, Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
 use ailurus_rt::Limit;
 use ailurus_security as security;
@@ -8,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
 use crate::controller::orders::{self, Order};
+use crate::controller::restore::{self, RestoreOrder};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{audit_topic, membership};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
@@ -63,6 +66,8 @@ pub enum Command {
         /// Whether the store is known to have no other owner.
         is_confirmed: bool,
     },
+    /// Advance the restore from the object store.
+    Restore(RestoreOrder),
 }
 
 impl Command {
@@ -82,7 +87,9 @@ impl Command {
             | Command::KeepOnly(_)
             | Command::CatchUp
             | Command::Security(_) => FormatLevel::FIRST,
-            Command::Found(..) | Command::UpdateFeatures(_) | Command::ClaimStore { .. } => FormatLevel::SECOND,
+            Command::Found(..) | Command::UpdateFeatures(_) | Command::ClaimStore { .. } | Command::Restore(_) => {
+                FormatLevel::SECOND
+            }
         }
     }
 
@@ -194,6 +201,17 @@ pub enum ConfigRefusal {
     Full(String),
 }
 
+impl fmt::Display for ConfigRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ConfigRefusal::UnknownTopic => f.write_str("the topic does not exist"),
+            ConfigRefusal::Unavailable => f.write_str("the controller has not answered"),
+            ConfigRefusal::Refused(error) => error.fmt(f),
+            ConfigRefusal::Factor(why) | ConfigRefusal::Full(why) => f.write_str(why),
+        }
+    }
+}
+
 /// Decides `command` against `head` and applies the resulting changes to it. The changes are
 /// written to the controller's log at `index`. New replicas avoid the `unreachable` brokers.
 ///
@@ -266,6 +284,9 @@ impl Decision<'_> {
             }
             Command::CatchUp => Reply::Done,
             Command::ClaimStore { is_confirmed } => self.take(|head, _| claim_store(head, is_confirmed, new_id().0)),
+            Command::Restore(order) => each_topic(vec![order], |order| {
+                self.attempt(|head, ids| restore::decide(head, &order, ids, defaults)).map(|()| TopicId::NONE)
+            }),
             Command::Found(founders, level) => self.take(|head, _| membership::found(head, founders, level)),
             Command::Admit(candidate) => {
                 let broker = membership::id_for(self.head, &candidate);

@@ -14,6 +14,7 @@ use crate::metadata::brokers::KnownBroker;
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::moves::{BrokerMode, PlanChange};
 use crate::metadata::resource_configs::NamedKind;
+use crate::metadata::restore::RestoreChange;
 use crate::metadata::state::{ClusterState, is_internal};
 
 /// A log line about one change.
@@ -27,6 +28,8 @@ pub(crate) enum Event {
     NamedSettings { kind: &'static str, name: String, settings: String },
     WithoutEffect { kind: &'static str, name: String, warning: NoEffect },
     FeatureLevel { feature: String, level: i16 },
+    RestoreBegun,
+    RestoreEnded,
     BrokerJoined { broker: NodeId },
     DirectoryReplaced { broker: NodeId },
     BrokerRemoved { broker: NodeId },
@@ -40,6 +43,8 @@ impl Event {
         match self {
             Event::WithoutEffect { kind, name, warning } => tracing::warn!(kind, ?name, "{warning}"),
             Event::FeatureLevel { feature, level } => tracing::info!(%feature, level, "level of a feature finalized"),
+            Event::RestoreBegun => tracing::warn!("a restore takes over the object store of another cluster"),
+            Event::RestoreEnded => tracing::info!("the restore is finished, so unneeded objects are deleted"),
             Event::BrokerJoined { broker } => tracing::info!(%broker, "broker has joined the cluster"),
             Event::BrokerRemoved { broker } => tracing::info!(%broker, "broker has left the cluster"),
             Event::BrokerMode { broker, mode: Some(mode) } => {
@@ -140,6 +145,8 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             Change::FeatureSet { name, level } => {
                 events.push(Event::FeatureLevel { feature: name.clone(), level: *level })
             }
+            Change::Restore(RestoreChange::Begun(_)) => events.push(Event::RestoreBegun),
+            Change::Restore(RestoreChange::Ended) => events.push(Event::RestoreEnded),
             Change::BrokerRegistered(_)
             | Change::PartitionRefounded { .. }
             | Change::ReplicasChanged { .. }
@@ -147,6 +154,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::Plan(_)
             | Change::Security(_)
             | Change::StoreOwnerSet(_)
+            | Change::Restore(RestoreChange::Partition(..))
             | Change::BrokerRemoved(_)
             | Change::Snapshot(_) => {}
         }

@@ -13,6 +13,7 @@ use ailurus_model::{NodeId, TopicIdPartition};
 use crate::metadata::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
 use crate::shard::status::Presence;
+use crate::tiering::status::ClusterTiers;
 use crate::upgrade::status::UpgradeStatus;
 
 /// Maximum number of partitions that one finding names. Further partitions are only counted.
@@ -148,6 +149,36 @@ impl Health {
             let next = "the decommission continues when the cause is gone; `ailurus cluster resume` stops it";
             Some(Diagnosis::risk(&format!("the decommission of broker {broker} is blocked"), why, next))
         })
+    }
+
+    /// Returns the findings about the object store. `is_restoring` says that a restore is open.
+    pub fn of_tiers(&self, tiers: &ClusterTiers, is_restoring: bool) -> Vec<Finding> {
+        let late = |partition: &PartitionHealth| tiers.partitions.get(&partition.id).filter(|tier| tier.is_late);
+        let of_partition = |partition: &PartitionHealth| {
+            let (what, broker) = ("records are not uploaded in time", late(partition)?.leader);
+            Some(match tiers.failures.get(&broker) {
+                Some(failure) => {
+                    let next = "the disks keep the records until they are full; `ailurus doctor` tests the store";
+                    Diagnosis::problem(what, format!("on broker {broker}, {failure}"), next)
+                }
+                None => {
+                    Diagnosis::risk(what, "the uploads have a backlog", "`ailurus storage status` shows the progress")
+                }
+            })
+        };
+        let age = self.partitions.iter().filter_map(late).map(|tier| Duration::from_millis(tier.pending_ms)).max();
+        let mut findings: Vec<_> = self.group(of_partition).into_iter().map(|it| Finding { age, ..it }).collect();
+        for (broker, failure) in &tiers.failures {
+            if !tiers.partitions.values().any(|tier| tier.is_late && tier.leader == *broker) {
+                let what = format!("broker {broker} has recently failed to use the object store");
+                findings.push(Diagnosis::risk(&what, failure, "the broker tries again").finding(None));
+            }
+        }
+        if is_restoring {
+            let next = "`ailurus storage restore --finish` gives up what was not restored";
+            findings.push(Diagnosis::risk("no object is deleted", "a restore is not finished", next).finding(None));
+        }
+        findings
     }
 
     fn diagnose_upgrade(&self) -> Option<Diagnosis> {

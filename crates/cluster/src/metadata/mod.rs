@@ -1,8 +1,8 @@
 //! The desired state of the cluster, and the changes that the controller's log has for it. Pure.
 //!
 //! [`state`] is the whole, and [`change`] the stored form of a change. The parts of the state are
-//! topics, [`brokers`] with their [`release`], [`features`], [`moves`] and [`resource_configs`].
-//! `replica_ids` numbers new replicas.
+//! topics, [`brokers`] with their [`release`], [`features`], [`moves`], [`resource_configs`] and
+//! the [`restore`]. `replica_ids` numbers new replicas.
 
 pub mod brokers;
 pub mod change;
@@ -11,4 +11,5 @@ pub mod moves;
 pub mod release;
 pub(crate) mod replica_ids;
 pub mod resource_configs;
+pub mod restore;
 pub mod state;

@@ -6,7 +6,8 @@
 //! - A name belongs to one topic. No two names become equal when `.` is replaced by `_`, as in
 //!   Kafka's metrics.
 //! - The partitions of a topic are numbered from 0 without gaps.
-//! - Replica ids, topic ids and producer ids are never reused.
+//! - Replica ids, topic ids and producer ids are never reused. Only a restore gives a topic its id
+//!   again.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ use crate::metadata::change::{
 use crate::metadata::features::FeatureLevels;
 use crate::metadata::moves::Plan;
 use crate::metadata::resource_configs::{NamedConfig, NamedConfigs, NamedKind};
+use crate::metadata::restore::{PartitionOrigin, Restore, RestoreChange};
 
 /// The name of the setting that changes the replication factor of a topic.
 pub(crate) const FACTOR_SETTING: &str = "replication.factor";
@@ -119,6 +121,7 @@ pub struct ClusterState {
     security: SecurityState,
     features: FeatureLevels,
     store_owner: Option<StoreOwner>,
+    restore: Option<Restore>,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
@@ -357,6 +360,21 @@ impl ClusterState {
         self.store_owner
     }
 
+    /// Returns the restore from the object store, if the cluster has begun one.
+    pub fn restore(&self) -> Option<&Restore> {
+        self.restore.as_ref()
+    }
+
+    /// Returns whether a restore has begun, and is not finished.
+    pub fn is_restoring(&self) -> bool {
+        self.restore().is_some_and(|restore| restore.is_open)
+    }
+
+    /// Returns where a restored partition has begun.
+    pub fn origin(&self, partition: TopicIdPartition) -> Option<PartitionOrigin> {
+        self.restore()?.origins.get(&partition).copied()
+    }
+
     /// Returns the levels of features.
     pub fn features(&self) -> &FeatureLevels {
         &self.features
@@ -382,7 +400,7 @@ impl ClusterState {
     /// Applies all changes of `delta`. A snapshot replaces the whole state.
     pub fn apply(&mut self, delta: &Delta) {
         if let Some(snapshot) = delta.snapshot() {
-            *self = ClusterState::restore(snapshot);
+            *self = ClusterState::from_snapshot(snapshot);
             return;
         }
         self.stage(&delta.changes);
@@ -410,10 +428,11 @@ impl ClusterState {
             security: self.security.snapshot(),
             features: self.features.snapshot(),
             store_owner: self.store_owner,
+            restore: self.restore.clone(),
         }
     }
 
-    fn restore(snapshot: &Snapshot) -> ClusterState {
+    fn from_snapshot(snapshot: &Snapshot) -> ClusterState {
         let configs = snapshot.broker_configs.iter();
         let mut state = ClusterState {
             revision: Revision(snapshot.revision),
@@ -425,6 +444,7 @@ impl ClusterState {
             next_producer_id: snapshot.next_producer_id,
             plan: snapshot.plan.clone(),
             store_owner: snapshot.store_owner,
+            restore: snapshot.restore.clone(),
             ..ClusterState::default()
         };
         snapshot.named_configs.iter().for_each(|named| state.named_configs[named.kind as usize].set(named));
@@ -468,6 +488,7 @@ impl ClusterState {
             named_configs: Default::default(),
             security: SecurityState::default(),
             features: self.features.clone(),
+            restore: None,
             ..*self
         }
     }
@@ -509,16 +530,7 @@ impl ClusterState {
                 placed.founders = replicas(&[*founder]);
                 placed.refoundings += 1;
             }
-            Change::TopicDeleted { id } => {
-                let name = self.names.remove(&TopicId(*id)).expect("only a topic that exists is deleted");
-                let topic = self.topics.remove(&name).expect("every id has its topic");
-                self.partitions_count -= topic.partitions.len();
-                topic.iter().for_each(|(partition, _)| self.plan.forget_partition(partition));
-                topic.partitions.iter().for_each(|partition| self.count_replicas(&partition.replicas, &[]));
-                if let Some(folded) = folded(&name) {
-                    self.folded.remove(&folded);
-                }
-            }
+            Change::TopicDeleted { id } => self.delete_topic(TopicId(*id)),
             Change::TopicConfigSet { topic, name, value } => {
                 set(&mut self.topic_mut(TopicId(*topic)).configs, name.clone(), value.clone());
             }
@@ -529,11 +541,43 @@ impl ClusterState {
             Change::Security(change) => self.security.apply(change),
             Change::FeatureSet { name, level } => self.features.set(name, *level),
             Change::StoreOwnerSet(owner) => self.store_owner = Some(*owner),
+            Change::Restore(change) => self.apply_restore(*change),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
             Change::Plan(change) => self.plan.apply(change),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),
             Change::Snapshot(_) => unreachable!("a snapshot stands alone in its delta, and is no decision"),
         }
+    }
+
+    fn delete_topic(&mut self, id: TopicId) {
+        let name = self.names.remove(&id).expect("only a topic that exists is deleted");
+        let topic = self.topics.remove(&name).expect("every id has its topic");
+        self.partitions_count -= topic.partitions.len();
+        for (partition, placed) in topic.iter() {
+            self.plan.forget_partition(partition);
+            self.restore.iter_mut().for_each(|restore| restore.forget(partition, placed.refoundings));
+            self.count_replicas(&placed.replicas, &[]);
+        }
+        if let Some(folded) = folded(&name) {
+            self.folded.remove(&folded);
+        }
+    }
+
+    fn apply_restore(&mut self, change: RestoreChange) {
+        let mut restore = self.restore.take().unwrap_or_default();
+        match change {
+            RestoreChange::Begun(generation) => (restore.generation, restore.is_open) = (generation, true),
+            RestoreChange::Partition(partition, origin) => {
+                let placed = &mut self.topic_mut(partition.topic).partitions[partition.partition.0 as usize];
+                (placed.founders, placed.refoundings) = (vec![placed.replicas[0]], origin.refoundings);
+                restore.origins.insert(partition, origin);
+            }
+            RestoreChange::Ended => {
+                restore.is_open = false;
+                restore.origins.retain(|partition, _| self.partition(*partition).is_some());
+            }
+        }
+        self.restore = Some(restore);
     }
 
     fn remove_broker(&mut self, broker: NodeId) {

@@ -176,7 +176,8 @@ impl Gateway {
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_)
             | PeerRequest::PrepareLevel(_)
-            | PeerRequest::NeededObjects { .. }) => {
+            | PeerRequest::NeededObjects { .. }
+            | PeerRequest::Tiers(_)) => {
                 let (_, service) = self.services()?.running.clone()?;
                 service(request).await?
             }

@@ -50,6 +50,9 @@ pub(crate) enum PeerRequest {
     /// Asks which of these objects the broker's leaders of `partitions` need. The response has one
     /// `bool` for each name.
     NeededObjects { partitions: Vec<TopicIdPartition>, names: Vec<String> },
+    /// Asks for the tiers of those partitions that the broker leads. The response is a
+    /// `TierReport`.
+    Tiers(Vec<TopicIdPartition>),
 }
 
 impl PeerRequest {
@@ -64,7 +67,9 @@ impl PeerRequest {
             | PeerRequest::Invite { .. }
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_) => FormatLevel::FIRST,
-            PeerRequest::PrepareLevel(_) | PeerRequest::NeededObjects { .. } => FormatLevel::SECOND,
+            PeerRequest::PrepareLevel(_) | PeerRequest::NeededObjects { .. } | PeerRequest::Tiers(_) => {
+                FormatLevel::SECOND
+            }
         }
     }
 
@@ -80,7 +85,8 @@ impl PeerRequest {
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_)
             | PeerRequest::PrepareLevel(_)
-            | PeerRequest::NeededObjects { .. } => is_member,
+            | PeerRequest::NeededObjects { .. }
+            | PeerRequest::Tiers(_) => is_member,
         }
     }
 }
@@ -161,7 +167,7 @@ pub struct ReplicaPosition {
     pub broker: NodeId,
     /// The term of the last entry. The most complete replica has the greatest term and end.
     pub last_term: Term,
-    /// The log start offset.
+    /// The log start offset, which may be in the object store.
     pub start: Offset,
     /// The offset after the last record that the replica knows to be committed.
     pub committed: Offset,

@@ -18,7 +18,7 @@ pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerCon
         retention_ms,
         erase_within: Duration::from_millis(config.file_delete_delay_ms.unsigned_abs()),
         index_interval_bytes: config.index_interval_bytes as u64,
-        // The default policy of brokers can change after a tiered topic was created.
+        // A tiered topic is compacted in the object store.
         compact: config.cleanup_policy.compact && broker.log_cleaner_enable && !config.remote_storage_enable,
         delete: config.cleanup_policy.delete || is_uploaded,
         delete_retention_ms: config.delete_retention_ms,

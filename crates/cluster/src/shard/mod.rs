@@ -620,7 +620,7 @@ fn position(state: &ClusterState, replica: &Replica) -> ReplicaPosition {
         partition: log.id().topic,
         broker: replica.node(),
         last_term: log.last_term(),
-        start: replica.log_start(),
+        start: replica.first_offset(),
         committed: replica.committed_end(),
         end: log.end_offset(),
         is_voter: replica.members().voters.iter().any(|voter| voter.replica == log.id().replica),

@@ -23,9 +23,11 @@ use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
 use ailurus_tier::SectionCache;
 
 use crate::metadata::change::{Change, Delta};
+use crate::metadata::restore::PartitionOrigin;
 use crate::shard::log_config::log_config;
 use crate::shard::status::{Leadership, OwnerReport};
 use crate::shard::view::View;
+use crate::tiering::origin;
 
 /// Delay before the first retry after a partition could not be opened. Doubles with each retry.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
@@ -354,7 +356,9 @@ impl Reconciler {
         let state = self.view.state();
         let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
         let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
-        Some(DesiredReplica { replica, topic, founders, refoundings: placed.refoundings, config, log_config })
+        let refoundings = placed.refoundings;
+        let origin = state.origin(partition).filter(|origin| origin.refoundings == refoundings);
+        Some(DesiredReplica { replica, topic, founders, refoundings, origin, config, log_config })
     }
 
     async fn try_open(&self, partition: TopicIdPartition, desired: &DesiredReplica) -> Result<Rc<Partition>, String> {
@@ -372,6 +376,9 @@ impl Reconciler {
         desired: &DesiredReplica,
     ) -> Result<Rc<Partition>, Box<dyn std::error::Error>> {
         if desired.founders == [Voter { node: self.node, replica: desired.replica }] {
+            if let Some(origin) = desired.origin {
+                origin::begin_log(log, origin, self.sections.as_deref().map(SectionCache::store)).await?;
+            }
             ailurus_replica::refound(log, self.node, desired.refoundings).await?;
         }
         let partition = Partition::open(log.clone(), &self.host, &desired.founders, desired.config.clone()).await?;
@@ -533,6 +540,8 @@ struct DesiredReplica {
     topic: Rc<str>,
     founders: Vec<Voter>,
     refoundings: u16,
+    /// Set if the latest refounding is a restore.
+    origin: Option<PartitionOrigin>,
     config: Rc<TopicConfig>,
     log_config: LogConfig,
 }

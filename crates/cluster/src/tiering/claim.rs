@@ -6,6 +6,9 @@
 //! object, the claim is confirmed in the controller's log. Of two clusters that do this at the same
 //! time, at least one sees the other. From then on the object must exist, which shows that a broker
 //! has the right URL.
+//!
+//! A restore takes a place over: it deletes the object of the former owner, and waits until that
+//! cluster must have noticed, if it still runs.
 
 use std::time::Duration;
 
@@ -18,18 +21,22 @@ use crate::controller::Unavailable;
 use crate::controller::command::Command;
 use crate::shard::ClusterShard;
 
-/// Time after which a shard checks the owner again.
-const CLAIM_TIME: Duration = Duration::from_secs(600);
+/// Time after a check of the owner within which a shard may begin writes.
+const CLAIM_TIME: Duration = Duration::from_secs(5);
 
 /// The reason why the store cannot be used.
 #[derive(Debug, thiserror::Error)]
-enum ClaimError {
+pub(super) enum ClaimError {
     #[error(transparent)]
     Store(#[from] ObjectStoreError),
     #[error("there is no controller")]
     NoController,
-    #[error("remote.storage.url belongs to another cluster, as the object {0} shows; choose another prefix")]
+    #[error(
+        "remote.storage.url belongs to another cluster, as the object {0} shows; choose another prefix, or see `ailurus storage restore`"
+    )]
     Taken(String),
+    #[error("a restore of another cluster has taken over remote.storage.url, as the object {0} shows")]
+    Lost(String),
     #[error("the object {0} is missing: remote.storage.url must name the place that this cluster has used so far")]
     OtherPlace(String),
 }
@@ -40,46 +47,112 @@ impl From<Unavailable> for ClaimError {
     }
 }
 
-/// Returns whether this shard may write to the store and delete from it.
+/// Writes an object, and repeats this with growing pauses for as long as it `is_wanted`. Returns
+/// whether the store has it. The caller keeps its turn meanwhile, so a store that fails gets few
+/// requests.
+pub(super) async fn put(
+    cluster: &ClusterShard,
+    tiering: &Tiering,
+    name: &str,
+    parts: Vec<Bytes>,
+    is_wanted: &dyn Fn() -> bool,
+) -> bool {
+    while is_wanted() {
+        if holds(cluster, tiering).await {
+            match tiering.store().put(name.to_owned(), parts.clone()).await {
+                Ok(()) => {
+                    tiering.note_write(parts.iter().map(|part| part.len() as u64).sum());
+                    return true;
+                }
+                Err(error) => {
+                    rt::rare!("tiering: a write to the store fails");
+                    tiering.note_failure("a write to the object store", &error);
+                }
+            }
+        }
+        tiering.pause().await;
+    }
+    false
+}
+
+/// Deletes objects, if the place has belonged to this cluster until this call. So a restore never
+/// needs an object that the former owner has found unneeded before.
+pub(super) async fn delete(cluster: &ClusterShard, tiering: &Tiering, names: Vec<String>) -> Result<(), ClaimError> {
+    if !names.is_empty() {
+        let count = names.len() as u64;
+        check(cluster, tiering).await?;
+        tiering.store().delete(names).await?;
+        tiering.count(|stats| stats.deletions += count);
+    }
+    Ok(())
+}
+
+/// Returns whether this shard may write to the store.
 pub(super) async fn holds(cluster: &ClusterShard, tiering: &Tiering) -> bool {
+    let _turn = tiering.claim_turn.acquire(1).await;
     if tiering.claimed_at.get().is_some_and(|at| at.elapsed() < CLAIM_TIME) {
         return true;
     }
-    let claimed = claim(cluster, tiering).await;
-    match &claimed {
-        Ok(()) => tiering.claimed_at.set(Some(rt::now())),
-        Err(error) => tiering.note_failure("the check of the store's owner, which all uploads await,", error),
-    }
-    claimed.is_ok()
+    let activity = "the check of the store's owner, which all uploads await,";
+    check(cluster, tiering).await.inspect_err(|error| tiering.note_failure(activity, error)).is_ok()
 }
 
-async fn claim(cluster: &ClusterShard, tiering: &Tiering) -> Result<(), ClaimError> {
+/// Makes this cluster the owner instead of the `former` ones. The restore must be open.
+pub(super) async fn take_over(
+    cluster: &ClusterShard,
+    tiering: &Tiering,
+    mut former: Vec<String>,
+) -> Result<(), ClaimError> {
+    let (name, _) = own_name(cluster).await?;
+    write_name(cluster, tiering, &name).await?;
+    former.retain(|other| *other != name);
+    tiering.store().delete(former).await?;
+    check(cluster, tiering).await
+}
+
+/// Checks that the place belongs to this cluster, and claims it if it has no owner.
+pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<(), ClaimError> {
+    let ((name, is_confirmed), asked_at) = (own_name(cluster).await?, rt::now());
+    let mut names = tiering.store().list_all(OWNER_FOLDER).await?;
+    if is_confirmed && !names.contains(&name) {
+        return Err(other_than(&name, &names).map_or(ClaimError::OtherPlace(name), ClaimError::Lost));
+    }
+    if !is_confirmed {
+        if names.is_empty() {
+            write_name(cluster, tiering, &name).await?;
+            names = tiering.store().list_all(OWNER_FOLDER).await?;
+        }
+        if names == [name.clone()] && cluster.state().is_restoring() {
+            rt::sleep(CLAIM_TIME).await;
+            names = tiering.store().list_all(OWNER_FOLDER).await?;
+        }
+        if names != [name.clone()] {
+            return Err(other_than(&name, &names).map_or(ClaimError::OtherPlace(name), ClaimError::Taken));
+        }
+        cluster.submit(Command::ClaimStore { is_confirmed: true }).await?;
+    }
+    tiering.claimed_at.set(Some(asked_at));
+    Ok(())
+}
+
+/// Returns the name of the object for an owner.
+pub(super) fn name_of(owner: u128) -> String {
+    format!("{OWNER_FOLDER}/{owner:032x}")
+}
+
+/// Returns the name of this cluster's object, and whether its claim is confirmed.
+async fn own_name(cluster: &ClusterShard) -> Result<(String, bool), ClaimError> {
     if cluster.state().store_owner().is_none() {
         cluster.submit(Command::ClaimStore { is_confirmed: false }).await?;
     }
     let owner = cluster.state().store_owner().ok_or(ClaimError::NoController)?;
-    let name = format!("{OWNER_FOLDER}/{:032x}", owner.id);
-    let mut names = owners(tiering).await?;
-    if owner.is_confirmed {
-        return if names.contains(&name) { Ok(()) } else { Err(ClaimError::OtherPlace(name)) };
-    }
-    if names.is_empty() {
-        tiering.store().put(name.clone(), vec![Bytes::from(cluster.cluster_id().to_owned())]).await?;
-        names = owners(tiering).await?;
-    }
-    match names.iter().find(|other| **other != name) {
-        Some(other) => Err(ClaimError::Taken(rt::log_excerpt(other).escape_debug().to_string())),
-        None if names.is_empty() => Err(ClaimError::OtherPlace(name)),
-        None => Ok(cluster.submit(Command::ClaimStore { is_confirmed: true }).await.map(drop)?),
-    }
+    Ok((name_of(owner.id), owner.is_confirmed))
 }
 
-async fn owners(tiering: &Tiering) -> Result<Vec<String>, ObjectStoreError> {
-    let mut listing = tiering.store().list(OWNER_FOLDER, None).await?;
-    let mut names = std::mem::take(&mut listing.names);
-    while listing.next.is_some() {
-        listing = tiering.store().list(OWNER_FOLDER, listing.next).await?;
-        names.append(&mut listing.names);
-    }
-    Ok(names)
+async fn write_name(cluster: &ClusterShard, tiering: &Tiering, name: &str) -> Result<(), ObjectStoreError> {
+    tiering.store().put(name.to_owned(), vec![Bytes::from(cluster.cluster_id().to_owned())]).await
+}
+
+fn other_than(name: &str, names: &[String]) -> Option<String> {
+    names.iter().find(|other| *other != name).map(|other| rt::log_excerpt(other).escape_debug().to_string())
 }

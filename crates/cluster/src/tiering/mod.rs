@@ -6,15 +6,23 @@
 //! - No task holds anything that a producer or a reader of local records waits for.
 //!
 //! `rules` checks and translates the settings of topics. `shard` is one shard's state. `upkeep`,
-//! `uploads` and `retention` run on each shard, and `sweep` on the controller.
+//! `uploads`, `retention` and `compaction` run on each shard, and `sweep` on the controller.
+//! [`manifests`] keeps the cluster's state in the store, from which [`restore`] and `origin` bring
+//! it back. [`status`] and [`verify`] answer operators.
 
 mod claim;
+mod compaction;
+pub mod manifests;
+pub(crate) mod origin;
+pub mod restore;
 mod retention;
 pub(crate) mod rules;
 pub(crate) mod shard;
+pub mod status;
 pub(crate) mod sweep;
 mod upkeep;
 mod uploads;
+pub mod verify;
 
 use std::rc::Rc;
 
@@ -32,9 +40,15 @@ pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
         rt::spawn(rt::TaskClass::Compaction, upkeep::run(cluster.clone())),
         rt::spawn(rt::TaskClass::Compaction, uploads::run(cluster.clone(), tiering.clone())),
         rt::spawn(rt::TaskClass::Compaction, retention::run(cluster.clone())),
+        rt::spawn(rt::TaskClass::Compaction, compaction::run(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Compaction, manifests::saving::save_roots(cluster.clone())),
     ];
     if cluster.gateway().is_some() {
         tasks.push(rt::spawn(rt::TaskClass::Compaction, sweep::run(cluster.clone(), tiering.clone())));
+        tasks.push(rt::spawn(
+            rt::TaskClass::Compaction,
+            manifests::saving::save_cluster(cluster.clone(), tiering.clone()),
+        ));
     }
     tasks
 }

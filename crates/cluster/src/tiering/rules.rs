@@ -1,8 +1,10 @@
 //! The settings of tiered topics: which combinations are accepted, and what they mean.
 
+use std::time::Duration;
+
 use ailurus_model::FormatLevel;
 use ailurus_settings::{BrokerConfig, TopicConfig};
-use ailurus_tier::{ObjectSizes, UploadRules};
+use ailurus_tier::{CompactionRules, ObjectSizes, SHARED_TIME_MAX_MS, UploadRules};
 
 use crate::metadata::state::is_internal;
 
@@ -30,14 +32,34 @@ pub(super) fn upload_rules(config: &TopicConfig, sizes: ObjectSizes) -> UploadRu
     let (local_ms, local_bytes) = local_retention(config);
     let lag_ms = if config.remote_copy_lag_ms < 0 { local_ms } else { Some(config.remote_copy_lag_ms) };
     let lag_bytes = u64::try_from(config.remote_copy_lag_bytes).ok().or(local_bytes);
+    // Only a partition's own objects are compacted, like only closed segments on the disk.
+    let closed_ms =
+        if config.cleanup_policy.compact { config.segment_ms.min(config.max_compaction_lag_ms) } else { i64::MAX };
     UploadRules {
         sizes,
+        shared_ms: closed_ms.min(SHARED_TIME_MAX_MS),
         copies: copies(config),
         segment_bytes: config.segment_bytes as u64,
         segment_ms: config.segment_ms,
         lag_ms: lag_ms.unwrap_or(i64::MAX),
         lag_bytes: lag_bytes.unwrap_or(u64::MAX),
     }
+}
+
+/// Returns the rules for the compaction of a topic's objects, if they are compacted.
+pub(super) fn compaction_rules(config: &TopicConfig, broker: &BrokerConfig) -> Option<CompactionRules> {
+    (config.remote_storage_enable && config.cleanup_policy.compact && broker.log_cleaner_enable).then_some(
+        CompactionRules {
+            dirty_ratio_min: config.min_cleanable_dirty_ratio,
+            lag_ms_min: config.min_compaction_lag_ms,
+            lag_ms_max: config.max_compaction_lag_ms,
+        },
+    )
+}
+
+/// Returns the longest time for which records usually await their upload.
+pub(super) fn upload_interval(broker: &BrokerConfig) -> Duration {
+    Duration::from_millis(broker.remote_storage_upload_interval_ms.unsigned_abs())
 }
 
 /// Checks the settings that a topic is about to get. `was_tiered` is false for a new topic.
@@ -66,9 +88,6 @@ pub(crate) fn check(
     level.allows(FormatLevel::SECOND, "remote.storage.enable")?;
     if is_internal(topic) {
         return Err(format!("remote.storage.enable must be false for the internal topic {topic}"));
-    }
-    if config.cleanup_policy.compact {
-        return Err("remote.storage.enable must be false if cleanup.policy includes compact".to_owned());
     }
     check_local("retention.ms", config.local_retention_ms, config.retention_ms, config)?;
     check_local("retention.bytes", config.local_retention_bytes, config.retention_bytes, config)?;

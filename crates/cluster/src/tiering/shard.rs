@@ -7,13 +7,20 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Semaphore;
+use ailurus_model::Revision;
 use ailurus_rt::{self as rt, ObjectStore};
 use ailurus_tier::{ObjectSizes, SectionCache};
 
 /// Objects that a shard builds or writes at the same time. They share half of its memory.
 const UPLOADS_MAX: u64 = 2;
+/// The pause after a failed write. It doubles with each further one.
+const RETRY_MIN: Duration = Duration::from_millis(200);
+/// The longest pause after failures.
+pub(super) const RETRY_MAX: Duration = Duration::from_secs(10);
 /// The least time between two log lines about the failures of one activity.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// Time for which health shows a failure. A request that hangs fails again within this time.
+const FAILURE_TIME: Duration = Duration::from_secs(150);
 
 /// The object store of a broker, and each shard's limits for it.
 #[derive(Clone)]
@@ -57,6 +64,14 @@ pub(crate) struct Tiering {
     pub(super) upload_turns: Rc<Semaphore>,
     /// When the store last showed that it belongs to this cluster.
     pub(super) claimed_at: Cell<Option<rt::Instant>>,
+    /// Held while the owner of the store is checked, so that all writers share one check.
+    pub(super) claim_turn: Rc<Semaphore>,
+    /// The store has the cluster's state of this revision, as far as the controller has saved it.
+    pub(super) saved_revision: Cell<Revision>,
+    /// The pause after the next failed write.
+    retry_after: Cell<Duration>,
+    /// The latest failure, with its time.
+    failure: RefCell<Option<(rt::Instant, String)>>,
     stats: Cell<TieringStats>,
     /// The activities whose failures were logged in the window that began at this time.
     logged: RefCell<(rt::Instant, BTreeSet<&'static str>)>,
@@ -69,6 +84,10 @@ impl Tiering {
             sizes: options.sizes,
             upload_turns: Semaphore::new(UPLOADS_MAX),
             claimed_at: Cell::new(None),
+            claim_turn: Semaphore::new(1),
+            saved_revision: Cell::default(),
+            retry_after: Cell::new(RETRY_MIN),
+            failure: RefCell::default(),
             stats: Cell::default(),
             logged: RefCell::new((rt::now(), BTreeSet::new())),
         })
@@ -88,9 +107,30 @@ impl Tiering {
         self.stats.set(stats);
     }
 
+    /// Counts an object of this size that the store has confirmed.
+    pub(super) fn note_write(&self, bytes: u64) {
+        self.retry_after.set(RETRY_MIN);
+        self.count(|stats| {
+            stats.uploads += 1;
+            stats.uploaded_bytes += bytes;
+        });
+    }
+
+    /// Waits after a failure. The time is spread, so that shards do not return all at once.
+    pub(super) async fn pause(&self) {
+        let pause = self.retry_after.replace((2 * self.retry_after.get()).min(RETRY_MAX));
+        rt::sleep(pause / 2 + Duration::from_millis(rt::random_below(pause.as_millis() as u64 / 2))).await;
+    }
+
+    /// Returns the latest failure as a sentence, if it was recent.
+    pub(super) fn recent_failure(&self) -> Option<String> {
+        self.failure.borrow().as_ref().filter(|(at, _)| at.elapsed() < FAILURE_TIME).map(|(_, text)| text.clone())
+    }
+
     /// Counts a failure of `activity`, and logs it unless one was logged recently.
     pub(super) fn note_failure(&self, activity: &'static str, error: &dyn Display) {
         self.count(|stats| stats.failures += 1);
+        self.failure.replace(Some((rt::now(), format!("{activity} has failed: {error}"))));
         let mut logged = self.logged.borrow_mut();
         if logged.0.elapsed() >= LOG_INTERVAL {
             *logged = (rt::now(), BTreeSet::new());

@@ -3,7 +3,8 @@
 //!
 //! The controller lists the store first, and then asks the leaders. A leader answers after a
 //! majority has confirmed it. So an object that it neither lists nor writes can never be listed,
-//! and no clock is involved. An object about which no answer arrives is kept.
+//! and no clock is involved. An object about which no answer arrives is kept, and so is one that
+//! the latest manifests list.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -11,10 +12,12 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_partition::Partition;
-use ailurus_rt::{self as rt, Lane, ObjectStoreError};
+use ailurus_rt::{self as rt, Lane};
 use ailurus_tier::{ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 
-use super::claim;
+use super::claim::{self, ClaimError};
+use super::manifests::saving;
+use super::manifests::sweeper::ManifestSweeper;
 use super::shard::Tiering;
 use crate::metadata::state::Topic;
 use crate::peers::messages::{ITEMS_MAX, PeerRequest, call};
@@ -31,7 +34,7 @@ const TIER_SETTINGS: [&str; 2] = ["remote.storage.enable", "remote.log.delete.on
 
 /// Sweeps the store from time to time while this broker is the controller.
 pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
-    let mut listed = 0;
+    let (mut listed, mut manifests) = (0, ManifestSweeper::default());
     loop {
         let interval = Duration::from_millis(cluster.settings().remote_storage_sweep_interval_ms.unsigned_abs());
         rt::sleep(interval + PAUSE_PER_OBJECT * std::mem::take(&mut listed)).await;
@@ -39,43 +42,45 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
         if cluster.controller_id() != Some(cluster.node()) || !has_objects {
             continue;
         }
-        // The owner is checked before each sweep, because nothing undoes a deletion.
-        tiering.claimed_at.set(None);
-        if claim::holds(&cluster, &tiering).await {
-            for folder in [SHARED_FOLDER, TOPICS_FOLDER] {
-                if let Err(error) = sweep(&cluster, &tiering, folder, &mut listed).await {
-                    tiering.note_failure("a sweep of the object store", &error);
-                }
+        for folder in [SHARED_FOLDER, TOPICS_FOLDER] {
+            if let Err(error) = sweep(&cluster, &tiering, folder, &mut listed).await {
+                tiering.note_failure("a sweep of the object store", &error);
             }
+        }
+        if let Err(error) = manifests.sweep(&cluster, &tiering).await {
+            tiering.note_failure("a sweep of the manifests", &error);
         }
     }
 }
 
-async fn sweep(
-    cluster: &ClusterShard,
-    tiering: &Tiering,
-    folder: &str,
-    listed: &mut u32,
-) -> Result<(), ObjectStoreError> {
+async fn sweep(cluster: &ClusterShard, tiering: &Tiering, folder: &str, listed: &mut u32) -> Result<(), ClaimError> {
     let mut page = None;
-    loop {
+    // An open restore may still ask for any object of the former owner.
+    while !cluster.state().is_restoring() {
         let listing = tiering.store().list(folder, page).await?;
         let names: BTreeSet<ObjectName> = listing.names.iter().filter_map(|name| ObjectName::parse(name)).collect();
-        // After this, the state has every topic for which one of these objects was written.
-        if !names.is_empty() && cluster.catch_up().await {
-            let needed = needed_in_cluster(cluster, &names).await;
-            let garbage: Vec<String> =
-                names.iter().filter(|name| !needed.contains(name)).map(ToString::to_string).collect();
-            let count = garbage.len() as u64;
-            tiering.store().delete(garbage).await?;
-            tiering.count(|stats| stats.deletions += count);
-            *listed = listed.saturating_add(needed.len() as u32);
+        let garbage = unneeded(cluster, &names).await.unwrap_or_default();
+        *listed = listed.saturating_add((names.len() - garbage.len()) as u32);
+        // A restore must know that a topic is deleted, or no longer tiered.
+        if !garbage.is_empty() && saving::until_cluster_saved(cluster, tiering).await {
+            claim::delete(cluster, tiering, garbage.iter().map(ToString::to_string).collect()).await?;
         }
         page = listing.next;
         if page.is_none() {
-            return Ok(());
+            break;
         }
     }
+    Ok(())
+}
+
+/// Returns those of `names` that no partition needs, or `None` without a controller. The names must
+/// have been in the store before the call. Must be called on shard 0.
+pub(super) async fn unneeded(cluster: &ClusterShard, names: &BTreeSet<ObjectName>) -> Option<Vec<ObjectName>> {
+    // After this, the state has every topic for which one of these objects was written.
+    if !names.is_empty() && !cluster.catch_up().await {
+        return None;
+    }
+    Some(names.difference(&needed_in_cluster(cluster, names).await).copied().collect())
 }
 
 /// Returns those of `names` that a partition needs, or may need.
@@ -166,7 +171,8 @@ async fn answer_on_shard(
     // The tasks run side by side, so that the confirmations of all leaders share their messages.
     let ask = |partition: Rc<Partition>| {
         let (id, names) = (partition.id(), names.clone());
-        (id, rt::spawn(rt::TaskClass::Compaction, async move { partition.needed_objects(&names).await }))
+        let restored_as = cluster.state().origin(id).map_or(0, |origin| origin.refoundings);
+        (id, rt::spawn(rt::TaskClass::Compaction, async move { partition.needed_objects(&names, restored_as).await }))
     };
     let tasks: Vec<_> = partitions.into_iter().filter_map(|partition| cluster.partition(partition)).map(ask).collect();
     // A stop of the broker must not wait for the store.

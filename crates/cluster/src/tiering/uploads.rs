@@ -1,7 +1,6 @@
 //! The uploads of a shard. One task looks at the tiered partitions that the shard leads, and starts
 //! a task for each object that is due.
 
-use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -10,39 +9,30 @@ use ailurus_rt as rt;
 use ailurus_tier::{ObjectName, SharedObject, UploadFacts, UploadKind, own_object};
 use bytes::Bytes;
 
-use super::shard::Tiering;
-use super::{claim, rules};
+use super::shard::{RETRY_MAX, Tiering};
+use super::{claim, rules, status};
 use crate::shard::ClusterShard;
 
 /// The longest time between two looks at the partitions.
 const TICK_MAX: Duration = Duration::from_secs(1);
-/// The pause after a failure. It doubles with each further one.
-const RETRY_MIN: Duration = Duration::from_millis(200);
-/// The longest pause after failures.
-const RETRY_MAX: Duration = Duration::from_secs(10);
 
-/// The state that the upload tasks of a shard share.
+/// The parts that the upload tasks of a shard share.
 struct Uploader {
+    cluster: Rc<ClusterShard>,
     tiering: Rc<Tiering>,
-    /// The pause after the next failure.
-    retry_after: Cell<Duration>,
 }
 
 /// Uploads the records of this shard's tiered partitions, until it is dropped.
 pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
-    let uploader = Rc::new(Uploader { tiering, retry_after: Cell::new(RETRY_MIN) });
+    let uploader = Rc::new(Uploader { cluster: cluster.clone(), tiering });
     let (mut tasks, mut round_at) = (Vec::<rt::Task<()>>::new(), rt::now());
     loop {
-        let interval = Duration::from_millis(cluster.settings().remote_storage_upload_interval_ms.unsigned_abs());
+        let interval = rules::upload_interval(&cluster.settings());
         rt::sleep(TICK_MAX.min(interval / 2)).await;
         tasks.retain(|task| !task.is_finished());
         let mut partitions = cluster.partitions();
         partitions.retain(|partition| partition.is_leader() && partition.config().remote_storage_enable);
         if partitions.is_empty() {
-            continue;
-        }
-        if !claim::holds(&cluster, &uploader.tiering).await {
-            uploader.pause().await;
             continue;
         }
         let is_round = round_at.elapsed() >= interval;
@@ -140,36 +130,15 @@ impl Uploader {
         }
     }
 
-    /// Writes an object, and repeats this with growing pauses for as long as it `is_wanted`. The
-    /// caller keeps its turn meanwhile, so a store that fails gets few requests.
     async fn put(&self, name: ObjectName, parts: Vec<Bytes>, is_wanted: impl Fn() -> bool) -> Result<(), UploadError> {
-        while is_wanted() {
-            match self.tiering.store().put(name.to_string(), parts.clone()).await {
-                Ok(()) => {
-                    self.retry_after.set(RETRY_MIN);
-                    self.tiering.count(|stats| {
-                        stats.uploads += 1;
-                        stats.uploaded_bytes += parts.iter().map(|part| part.len() as u64).sum::<u64>();
-                    });
-                    return Ok(());
-                }
-                Err(error) => {
-                    rt::rare!("tiering: a write to the store fails");
-                    self.tiering.note_failure("a write to the object store", &error);
-                    self.pause().await;
-                }
-            }
-        }
-        Err(UploadError::Outdated)
+        let is_written = claim::put(&self.cluster, &self.tiering, &name.to_string(), parts, &is_wanted).await;
+        if is_written { Ok(()) } else { Err(UploadError::Outdated) }
     }
 
     fn note_unreadable(&self, upload: &PartitionUpload, error: &UploadError) {
-        self.tiering.note_failure("an upload", &format_args!("partition {}: {error}", upload.partition().id()));
-    }
-
-    /// Waits after a failure. The time is spread, so that shards do not return all at once.
-    async fn pause(&self) {
-        let pause = self.retry_after.replace((2 * self.retry_after.get()).min(RETRY_MAX));
-        rt::sleep(pause / 2 + Duration::from_millis(rt::random_below(pause.as_millis() as u64 / 2))).await;
+        self.tiering.note_failure(
+            "an upload",
+            &format_args!("{}: {error}", status::name_of(&self.cluster, upload.partition().id())),
+        );
     }
 }

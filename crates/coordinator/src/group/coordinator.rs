@@ -18,6 +18,7 @@ use crate::group::config::GroupCoordinatorConfig;
 use crate::group::driver::{self, GroupRuntime, is_there};
 use crate::group::event_log::GroupEventLog;
 use crate::group::request::CommitRequest;
+use crate::group::saving;
 use crate::group::stm::GroupStm;
 use crate::share::budget::GroupBudget;
 
@@ -34,6 +35,8 @@ pub struct GroupCoordinator {
     held: Rc<Cell<u64>>,
     events: Rc<GroupEventLog>,
     reconciler: Cell<Option<rt::Task<()>>>,
+    /// Saves the committed offsets, if the broker has an object store.
+    saver: Cell<Option<rt::Task<()>>>,
     gate: rt::Gate,
 }
 
@@ -45,6 +48,7 @@ impl GroupCoordinator {
             held: Rc::default(),
             events: Rc::new(GroupEventLog::new()),
             reconciler: Cell::new(None),
+            saver: Cell::new(None),
             gate: rt::Gate::new(),
         }
     }
@@ -52,12 +56,22 @@ impl GroupCoordinator {
     pub(crate) fn start(self: &Rc<Self>) {
         let reconciler = rt::spawn(rt::TaskClass::Cluster, self.clone().run_reconciler());
         self.reconciler.set(Some(reconciler));
+        if self.cluster.tiering_stats().is_some() {
+            let part = self.clone();
+            self.saver.set(Some(rt::spawn(
+                rt::TaskClass::Compaction,
+                saving::run(self.cluster.clone(), move || part.runtimes()),
+            )));
+        }
     }
 
     /// Answers all parked requests and releases the partitions.
     pub(crate) async fn close(&self) {
         self.reconciler.set(None);
         self.runtimes.close();
+        if let Some(saver) = self.saver.take() {
+            saver.cancel().await;
+        }
         self.gate.close().await;
     }
 

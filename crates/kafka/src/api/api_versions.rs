@@ -28,6 +28,8 @@ fn served() -> Vec<ApiVersion> {
                 | ApiKey::AlterBalance
                 | ApiKey::DescribeThrottling
                 | ApiKey::DescribeUpgrade
+                | ApiKey::VerifyStore
+                | ApiKey::RestoreStore
         )
     });
     let version = |api: &ApiKey| {

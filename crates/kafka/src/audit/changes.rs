@@ -2,6 +2,7 @@
 
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
 use ailurus_cluster::controller::orders::Order;
+use ailurus_cluster::controller::restore::RestoreOrder;
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::metadata::moves::BrokerMode;
 use ailurus_cluster::metadata::resource_configs::NamedKind;
@@ -43,6 +44,7 @@ impl CommandItems {
             Command::RecoverPartitions(all) => all.len(),
             Command::Security(all) => all.len(),
             Command::UpdateFeatures(all) => all.len(),
+            Command::Restore(_) => 1,
             Command::RegisterBroker(_)
             | Command::ReserveProducerIds(_)
             | Command::Found(..)
@@ -68,6 +70,13 @@ impl CommandItems {
             Command::UpdateFeatures(all) => {
                 change("UpdateFeature", "Feature", &all[place].name, json!({ "level": all[place].level }))
             }
+            Command::Restore(RestoreOrder::Topic(topic, ..)) => {
+                AuditedChange { operation: "Restore", ..created(topic) }
+            }
+            Command::Restore(RestoreOrder::Begin { .. }) => {
+                change("BeginRestore", "Cluster", acl::CLUSTER_NAME, Value::Null)
+            }
+            Command::Restore(RestoreOrder::End) => change("FinishRestore", "Cluster", acl::CLUSTER_NAME, Value::Null),
             _ => unreachable!("only brokers send the other commands, which have no items"),
         }
     }

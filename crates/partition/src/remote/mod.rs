@@ -7,13 +7,18 @@
 //! - Only stable, committed records are uploaded, so no object is ever truncated, and each knows
 //!   which of its batches were aborted.
 //! - An object enters the list only after the store has confirmed it.
-//! - A partition has one upload at a time. Every other change of its list only raises the start.
+//! - A partition writes one object at a time. Every other change of its list only raises the start.
+//! - The disk has the records of a tiered partition as they were appended. Only objects are
+//!   compacted.
 //!
 //! This file has the offsets and the changes of the list. `read` serves fetches, `search` finds
-//! records by time, `upload` fills objects, and `retention` ends the life of records and objects.
+//! records by time, `upload` fills objects, `compaction` rewrites them, `saving` knows the copies
+//! of the list in the store, and `retention` ends the life of records and objects.
 
+mod compaction;
 mod read;
 mod retention;
+mod saving;
 mod search;
 pub(crate) mod state;
 mod upload;
@@ -23,9 +28,10 @@ use std::ops::Range;
 use ailurus_model::{Offset, Term};
 use ailurus_replica::{ProposeError, Receipt, TierEntry};
 use ailurus_rt as rt;
-use ailurus_tier::TierRoot;
+use ailurus_tier::{TierCompaction, TierRoot};
 
 use crate::Partition;
+pub use compaction::{CompactedSegment, RemoteCompaction};
 pub use upload::{PartitionUpload, UploadError};
 
 impl Partition {
@@ -70,15 +76,32 @@ impl Partition {
         self.remote_root()?.epoch_end(epoch).filter(|(_, end)| *end <= self.local_start())
     }
 
-    /// Begins an empty tier at the log start, unless the log has one.
+    /// Begins an empty tier at the log start, unless the log has one that this replica may
+    /// continue.
     ///
     /// # Errors
     /// The log is offline, or the partition does not lead.
     pub fn begin_tier(&self) -> Result<(), ProposeError> {
-        if self.replica().logged_tier().is_none() {
-            self.propose_root(&TierRoot::empty(self.id(), self.replica().proposed_start(), rt::unix_ms()))?;
+        let (replica, source) = (self.replica(), self.replica().log().id().replica);
+        let diverse_below = match replica.logged_tier() {
+            None if self.config().cleanup_policy.compact => replica.next_offset(),
+            None => Offset::ZERO,
+            Some(tier) if tier.start < tier.end => return Ok(()),
+            Some(tier) => match self.decode_root(&tier) {
+                root if self.may_continue(&root) => return Ok(()),
+                root => root.compaction().diverse_below,
+            },
+        };
+        let mut root = TierRoot::empty(self.id(), replica.proposed_start(), rt::unix_ms());
+        if diverse_below > root.start() {
+            root = root.with_compaction(TierCompaction { diverse_below, source, ..TierCompaction::default() });
         }
-        Ok(())
+        self.propose_root(&root).map(drop)
+    }
+
+    /// Returns whether this replica's records may follow those in `root`.
+    fn may_continue(&self, root: &TierRoot) -> bool {
+        !root.is_tentative() || root.compaction().source == self.replica().log().id().replica
     }
 
     /// Forgets all objects. The log then starts at its first local record.
@@ -111,13 +134,16 @@ impl Partition {
 
     /// Returns the list from which the next one must be derived.
     fn logged_root(&self) -> Option<TierRoot> {
-        let root = self.decode_root(&self.replica().logged_tier()?);
+        let tier = self.replica().logged_tier()?;
+        let root = self.decode_root(&tier);
         // While uploads are paused, retention may delete records that follow an empty list.
-        Some(if root.rows().is_empty() { root.trimmed(self.replica().proposed_start()) } else { root })
+        Some(if tier.start == tier.end { root.trimmed(self.replica().proposed_start()) } else { root })
     }
 
     fn propose_root(&self, root: &TierRoot) -> Result<Receipt, ProposeError> {
-        self.replica().propose_tier(Some(TierEntry { start: root.start(), end: root.end(), list: root.encode() }))
+        // The replicas delete no record for a list that may be begun again.
+        let end = if root.is_tentative() { root.start() } else { root.end() };
+        self.replica().propose_tier(Some(TierEntry { start: root.start(), end, list: root.encode() }))
     }
 
     fn decode_root(&self, entry: &TierEntry) -> TierRoot {

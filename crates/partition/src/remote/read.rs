@@ -55,7 +55,8 @@ impl Partition {
     /// Returns whether a read from `from` skips offsets without records, and loads a later block.
     fn is_in_gap(&self, from: Offset) -> bool {
         let Some((remote, root)) = self.remote.get().zip(self.remote_root()) else { return false };
-        let next = TierTree::new(&root, &remote.cache).cached_block(from, remote.loaded_row(from)).ok().flatten();
+        let next =
+            TierTree::new(&root, &remote.cache).cached_block(from, remote.loaded_row(&root, from)).ok().flatten();
         next.is_some_and(|(_, block)| block.batches().all(|batch| batch.header.next_offset() <= from))
     }
 
@@ -74,7 +75,7 @@ impl Partition {
         }
         let mut pinned_bytes = 0;
         while from < root.end().min(self.local_start()) {
-            let cached = tree.cached_block(from, remote.loaded_row(from));
+            let cached = tree.cached_block(from, remote.loaded_row(&root, from));
             let Some((row, block)) = cached.map_err(|error| self.remote_error(&error))? else {
                 if read.batches.is_empty() {
                     return Err(self.begin_load(remote, root, from));
@@ -125,7 +126,7 @@ impl Partition {
                 match loaded {
                     Ok(row) => {
                         let mut loaded = remote.loaded.borrow_mut();
-                        loaded.extend(row);
+                        loaded.extend(row.map(|row| (root.compaction().steps, row)));
                         if loaded.len() > LOADS_MAX {
                             loaded.remove(0);
                         }

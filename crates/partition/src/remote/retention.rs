@@ -58,12 +58,15 @@ impl Partition {
     }
 
     /// Deletes local records that are in the store: all of them if space `is_short`, and otherwise
-    /// enough to leave at most `controls_max` control entries.
+    /// enough to leave at most `controls_max` control entries, and no record that is compacted in
+    /// the store.
     pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
         let (log, Some(remote)) = (self.replica().log(), self.remote_offsets()) else { return };
+        let compacted = self.config().cleanup_policy.compact.then(|| self.remote_root()).flatten();
+        let compacted = compacted.map(|root| root.compaction().clean_below);
         let wanted = match is_short {
             true => remote.end,
-            false => log.offset_halving_controls(controls_max).unwrap_or(Offset::ZERO).min(remote.end),
+            false => log.offset_halving_controls(controls_max).max(compacted).unwrap_or(Offset::ZERO).min(remote.end),
         };
         // The next leader repeats a deletion that this one cannot propose.
         let _ = self.align_starts();
@@ -72,19 +75,26 @@ impl Partition {
         }
     }
 
-    /// Returns those of `names` that this partition may ever read, or `None` if that is not known.
-    /// The names must have been in the store before the call.
-    pub async fn needed_objects(&self, names: &BTreeSet<ObjectName>) -> Option<Vec<ObjectName>> {
+    /// Returns those of `names` that this partition or a restore of it may ever read, or `None` if
+    /// that is not known. The names must have been in the store before the call. `restored_as` is
+    /// the refounding that has restored the partition, which has lost no list.
+    pub async fn needed_objects(&self, names: &BTreeSet<ObjectName>, restored_as: u16) -> Option<Vec<ObjectName>> {
         // No earlier leader can list an object after this, and later ones use other names.
         self.replica().read_barrier().await.ok()?;
         let remote = self.remote.get().filter(|_| self.is_leader())?;
         let writing = remote.writing.get();
-        let roots: Vec<TierRoot> = self.replica().possible_tiers().iter().map(|tier| self.decode_root(tier)).collect();
+        let mut tiers = self.replica().possible_tiers();
+        if !tiers.is_empty() && !ailurus_rt::planted!("delete objects that a manifest lists") {
+            tiers.extend(self.saved_tiers()?);
+            tiers.dedup();
+        }
+        let roots: Vec<TierRoot> = tiers.iter().map(|tier| self.decode_root(tier)).collect();
         let shared = roots.iter().flat_map(|root| root.own_and_shared().1).map(TierRow::object);
         let mut needed: Vec<ObjectName> = shared.chain(writing).filter(|name| names.contains(name)).collect();
         let (refoundings, start) = (ailurus_replica::refoundings(self.replica().log()), self.log_start());
+        let may_have_lost = refoundings > restored_as && self.config().remote_storage_enable;
         for name in names.range(ObjectName::all_of(self.id())) {
-            let mut is_needed = name.may_have_lost_records(refoundings, start) && self.config().remote_storage_enable;
+            let mut is_needed = may_have_lost && name.may_have_lost_records(refoundings, start);
             for root in &roots {
                 is_needed = is_needed || TierTree::new(root, &remote.cache).needs(*name).await.ok()?;
             }

@@ -3,17 +3,19 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use ailurus_model::Offset;
+use ailurus_model::{Offset, Term};
+use ailurus_replica::TierEntry;
 use ailurus_rt as rt;
-use ailurus_tier::{ObjectName, SectionCache, TierError, TierRow};
+use ailurus_tier::{ObjectName, SectionCache, TierError, TierRoot, TierRow};
 
 /// The reads and the upload of a partition that are under way.
 pub(crate) struct RemoteState {
     pub(super) cache: Rc<SectionCache>,
     /// The offsets whose blocks are being loaded for fetches.
     pub(super) loading: RefCell<Vec<Offset>>,
-    /// The rows of the blocks that were loaded last, the latest one at the end.
-    pub(super) loaded: RefCell<Vec<TierRow>>,
+    /// The rows of the blocks that were loaded last, the latest one at the end. Each has the number
+    /// of compaction steps of its root.
+    pub(super) loaded: RefCell<Vec<(u64, TierRow)>>,
     /// The offsets whose blocks could not be loaded recently, with the time and the reason.
     pub(super) failed: RefCell<Vec<(Offset, rt::Instant, TierError)>>,
     /// When a failed read was last logged.
@@ -25,6 +27,12 @@ pub(crate) struct RemoteState {
     /// When a rewrite first met a damaged shared object. A complete rewrite resets this time.
     pub(super) damaged_since: Cell<Option<rt::Instant>>,
     pub(super) is_uploading: Cell<bool>,
+    /// Whether compaction waits for the end of the upload. No further one begins meanwhile.
+    pub(super) is_reserved: Cell<bool>,
+    /// The list that this replica has last saved in a manifest, with the term in which it led.
+    pub(super) saved: RefCell<Option<(Term, TierEntry)>>,
+    /// Like `saved`, for a manifest that is being written.
+    pub(super) saving: RefCell<Option<(Term, TierEntry)>>,
     /// The object that the upload has begun to write.
     pub(super) writing: Cell<Option<ObjectName>>,
 }
@@ -41,12 +49,18 @@ impl RemoteState {
             pending_since: Cell::default(),
             damaged_since: Cell::default(),
             is_uploading: Cell::default(),
+            is_reserved: Cell::default(),
+            saved: RefCell::default(),
+            saving: RefCell::default(),
             writing: Cell::default(),
         }
     }
 
-    /// Returns the row of a recently loaded block that contains `offset`.
-    pub(super) fn loaded_row(&self, offset: Offset) -> Option<TierRow> {
-        self.loaded.borrow().iter().rfind(|row| (row.base..row.end).contains(&offset)).copied()
+    /// Returns the row of a recently loaded block that contains `offset`. A block from before a
+    /// compaction could have values whose tombstones `root` lacks.
+    pub(super) fn loaded_row(&self, root: &TierRoot, offset: Offset) -> Option<TierRow> {
+        let fits =
+            |(steps, row): &&(u64, TierRow)| *steps == root.compaction().steps && (row.base..row.end).contains(&offset);
+        self.loaded.borrow().iter().rfind(fits).map(|(_, row)| *row)
     }
 }

@@ -67,8 +67,14 @@ impl Partition {
 
     /// Begins an upload, unless the partition has one, has no list, or does not lead.
     pub fn begin_upload(self: &Rc<Self>) -> Option<PartitionUpload> {
+        self.remote.get().filter(|remote| !remote.is_reserved.get()).and_then(|_| self.take_upload())
+    }
+
+    /// Like [`Partition::begin_upload`], for the holder of the reservation.
+    pub(super) fn take_upload(self: &Rc<Self>) -> Option<PartitionUpload> {
         let remote = self.remote.get().filter(|remote| !remote.is_uploading.get() && self.replica().accepts())?;
-        let root = self.logged_root().filter(|root| self.remote_root().as_ref() == Some(root))?;
+        let root =
+            self.logged_root().filter(|root| self.remote_root().as_ref() == Some(root) && self.may_continue(root))?;
         remote.is_uploading.set(true);
         Some(PartitionUpload { partition: self.clone(), remote: remote.clone(), term: self.leader_epoch(), root })
     }
@@ -154,6 +160,7 @@ impl PartitionUpload {
                 aborting.remove(&header.producer_id);
             }
             let is_aborted = header.is_transactional() && aborting.contains(&header.producer_id);
+            let is_aborted = is_aborted && !rt::planted!("upload aborted batches like committed ones");
             segment.push(&RemoteBatch { header, bytes, is_aborted });
         }
         Ok(())
@@ -183,7 +190,8 @@ impl PartitionUpload {
 
     /// Returns a new id for an object of this partition alone.
     pub fn new_object_id(&self) -> u128 {
-        ObjectName::own_id(ailurus_replica::refoundings(self.partition.replica().log()), rt::random_u128())
+        let random = if rt::planted!("use the name of an object again") { 0 } else { rt::random_u128() };
+        ObjectName::own_id(ailurus_replica::refoundings(self.partition.replica().log()), random)
     }
 
     /// Protects the object `name` from sweeps until the upload ends. Must be called before the
@@ -202,6 +210,7 @@ impl PartitionUpload {
         let current = partition.logged_root().filter(|_| partition.leader_epoch() == self.term);
         let current = current.filter(|current| *current == self.root.clone().trimmed(current.start()));
         let start = current.ok_or(UploadError::Outdated)?.start();
+        let start = if rt::planted!("list an upload with the start at its beginning") { root.start() } else { start };
         partition.propose_root(&root.trimmed(start)).map_err(|_| UploadError::Outdated)
     }
 

@@ -38,7 +38,7 @@ settings! {
         unit: Milliseconds, default: Some("604800000"), valid: AtLeast(1), example: "86400000",
         broker: &[("log.roll.ms", 1), ("log.roll.hours", HOUR)],
     }
-    "Time within which deleted records are erased from all files, the journal included: records before the log start, compacted records, and those of deleted topics. At least one second and at most one day apply. Internal topics, and segments of which more than 64 MiB must be copied, take up to five times as long. Lower values cost more writes."
+    "Time within which deleted records are erased from all files, the journal included: records before the log start, compacted records, and those of deleted topics. At least one second and at most one day apply. Internal topics, and segments of which more than 64 MiB must be copied, take up to five times as long. Lower values cost more writes. It does not apply to an object store."
     file_delete_delay_ms: i64 = "file.delete.delay.ms" {
         unit: Milliseconds, default: Some("60000"), valid: AtLeast(0), broker: &[("log.segment.delete.delay.ms", 1)], example: "60000",
     }
@@ -119,7 +119,7 @@ settings! {
     flush_messages: i64 = "flush.messages" {
         default: Some("9223372036854775807"), valid: AtLeast(1), broker: &[("log.flush.interval.messages", 1)], example: "10000",
     }
-    "Whether records are uploaded to the object store of `remote.storage.url`. `retention.ms` and `retention.bytes` then cover both tiers. Compacted topics cannot be tiered."
+    "Whether records are uploaded to the object store of `remote.storage.url`. `retention.ms` and `retention.bytes` then cover both tiers. A compacted topic is then compacted in the store."
     remote_storage_enable: bool = "remote.storage.enable" { default: Some("false"), example: "true" }
     "Whether the uploads of a tiered topic are paused. Its objects stay readable, and the disk keeps all further records for the whole retention."
     remote_log_copy_disable: bool = "remote.log.copy.disable" { default: Some("false"), example: "true" }

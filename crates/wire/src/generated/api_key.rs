@@ -172,6 +172,12 @@ pub enum ApiKey {
     /// Only Ailurus has this request. It tells whether a client has a right, and which rule
     /// decides.
     ExplainAccess = 30012,
+    /// Only Ailurus has this request. It checks a part of the object store, and says where the next
+    /// part begins.
+    VerifyStore = 30013,
+    /// Only Ailurus has this request. It performs one step of the restore of a cluster from its
+    /// object store.
+    RestoreStore = 30014,
 }
 
 impl ApiKey {
@@ -250,12 +256,14 @@ impl ApiKey {
         ApiKey::DescribeRoles,
         ApiKey::AlterRoles,
         ApiKey::ExplainAccess,
+        ApiKey::VerifyStore,
+        ApiKey::RestoreStore,
     ];
 }
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 73] = &[
+        pub(crate) const FACTS: &[Facts; 75] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9) },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 17), flexible: Some(12) },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6) },
@@ -329,4 +337,6 @@ Facts { name: "DescribeUpgrade", versions: (0, 0), advertised: (0, 0), flexible:
 Facts { name: "DescribeRoles", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "AlterRoles", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "ExplainAccess", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "VerifyStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "RestoreStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ];

@@ -80,6 +80,8 @@ pub struct DescribeHealthResponse {
     pub findings: Vec<Finding>,
     /// The replicas of the topic in the request.
     pub replicas: Vec<ReplicaHealth>,
+    /// The tiered topics, or the partitions of the topic in the request if it is tiered.
+    pub tiers: Vec<TierHealth>,
 }
 
 impl Default for DescribeHealthResponse {
@@ -92,6 +94,7 @@ impl Default for DescribeHealthResponse {
             brokers: Vec::new(),
             findings: Vec::new(),
             replicas: Vec::new(),
+            tiers: Vec::new(),
         }
     }
 }
@@ -106,7 +109,13 @@ impl DescribeHealthResponse {
         m.brokers = r.array(23, |r| BrokerHealth::read_fields(r, version))?;
         m.findings = r.array(17, |r| Finding::read_fields(r, version))?;
         m.replicas = r.array(41, |r| ReplicaHealth::read_fields(r, version))?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.tiers = r.array(49, |r| TierHealth::read_fields(r, version))?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -118,7 +127,13 @@ impl DescribeHealthResponse {
         w.array(&self.brokers, |w, x| x.write_fields(w, version));
         w.array(&self.findings, |w, x| x.write_fields(w, version));
         w.array(&self.replicas, |w, x| x.write_fields(w, version));
-        w.tags(0);
+        let tag0 = !self.tiers.is_empty();
+        w.tags(u32::from(tag0));
+        if tag0 {
+            w.tag(0, |w| {
+                w.array(&self.tiers, |w, x| x.write_fields(w, version));
+            });
+        }
     }
 }
 
@@ -310,6 +325,70 @@ impl ReplicaHealth {
         w.i64(self.committed_offset);
         w.i64(self.log_end_offset);
         w.i64(self.size_bytes);
+        w.tags(0);
+    }
+}
+
+/// The tiered topics, or the partitions of the topic in the request if it is tiered.
+#[derive(Debug, Clone, PartialEq)]
+pub struct TierHealth {
+    /// The topic's name.
+    pub topic: Str,
+    /// The partition; -1 for the sum of all that have a leader.
+    pub partition_index: i32,
+    /// The first offset on the leader's disk; -1 for a sum.
+    pub local_start_offset: i64,
+    /// The size on the disks of the leaders.
+    pub local_bytes: i64,
+    /// The size in the object store.
+    pub remote_bytes: i64,
+    /// The number of offsets that are not in the object store.
+    pub pending_offsets: i64,
+    /// The longest time for which records have awaited their upload.
+    pub pending_ms: i64,
+    /// The number of partitions that a sum lacks, because no leader has answered.
+    pub unknown_partitions: i32,
+}
+
+impl Default for TierHealth {
+    fn default() -> Self {
+        Self {
+            topic: Str::new(),
+            partition_index: 0,
+            local_start_offset: -1,
+            local_bytes: 0,
+            remote_bytes: 0,
+            pending_offsets: 0,
+            pending_ms: 0,
+            unknown_partitions: 0,
+        }
+    }
+}
+
+impl TierHealth {
+    fn read_fields(r: &mut Reader, _version: i16) -> Result<Self, WireError> {
+        let mut m = Self::default();
+        m.topic = r.str()?;
+        m.partition_index = r.i32()?;
+        m.local_start_offset = r.i64()?;
+        m.local_bytes = r.i64()?;
+        m.remote_bytes = r.i64()?;
+        m.pending_offsets = r.i64()?;
+        m.pending_ms = r.i64()?;
+        m.unknown_partitions = r.i32()?;
+        r.skip_tags()?;
+        Ok(m)
+    }
+
+    fn write_fields(&self, w: &mut Writer, _version: i16) {
+        w.str(&self.topic);
+        w.i32(self.partition_index);
+        w.i64(self.local_start_offset);
+        w.i64(self.local_bytes);
+        w.i64(self.remote_bytes);
+        w.i64(self.pending_offsets);
+        w.i64(self.pending_ms);
+        w.i32(self.unknown_partitions);
         w.tags(0);
     }
 }

@@ -63,6 +63,7 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod push_telemetry;
 pub mod recover_partition;
+pub mod restore_store;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
 pub mod share_acknowledge;
@@ -73,6 +74,7 @@ pub mod skip_damage;
 pub mod sync_group;
 pub mod txn_offset_commit;
 pub mod update_features;
+pub mod verify_store;
 pub mod write_txn_markers;
 
 /// Calls the macro `$each` with one row per API: `Name module NameRequest NameResponse,`.
@@ -154,6 +156,8 @@ DescribeUpgrade describe_upgrade DescribeUpgradeRequest DescribeUpgradeResponse,
 DescribeRoles describe_roles DescribeRolesRequest DescribeRolesResponse,
 AlterRoles alter_roles AlterRolesRequest AlterRolesResponse,
 ExplainAccess explain_access ExplainAccessRequest ExplainAccessResponse,
+VerifyStore verify_store VerifyStoreRequest VerifyStoreResponse,
+RestoreStore restore_store RestoreStoreRequest RestoreStoreResponse,
 
                 }
             };

@@ -27,6 +27,8 @@ pub(super) fn error_with_rights(api: ApiKey, case: &str, version: i16) -> Option
         // The partition is healthy.
         (ApiKey::ElectLeaders, ..) => Some(ErrorCode::ElectionNotNeeded),
         (ApiKey::RecoverPartition, ..) => Some(ErrorCode::InvalidRequest),
+        // The broker has no object store.
+        (ApiKey::VerifyStore | ApiKey::RestoreStore, ..) => Some(ErrorCode::InvalidRequest),
         // The topic is created, but its settings need another right.
         (ApiKey::CreateTopics, "new topic", 5..) => Some(ErrorCode::TopicAuthorizationFailed),
         _ => None,
@@ -42,6 +44,7 @@ pub(super) fn has_effect(api: ApiKey, case: &str) -> bool {
         Fetch | ShareFetch | OffsetFetch | OffsetForLeaderEpoch | FindCoordinator | Heartbeat | ExplainAccess => false,
         // One healthy broker has nothing to move or to repair.
         ElectLeaders | AlterReplicaLogDirs | AlterPartitionReassignments | RecoverPartition | SkipDamage => false,
+        VerifyStore | RestoreStore => false,
         _ => !api.name().contains("Describe") && !api.name().starts_with("List"),
     }
 }
@@ -473,6 +476,8 @@ impl Builder<'_> {
             }
             ApiKey::DescribeUpgrade => Box::new(describe_upgrade::DescribeUpgradeRequest {}),
             ApiKey::RecoverPartition => Box::new(recover_partition::RecoverPartitionRequest { topic, ..rest() }),
+            ApiKey::VerifyStore => Box::new(verify_store::VerifyStoreRequest { topic: Some(topic), ..rest() }),
+            ApiKey::RestoreStore => Box::new(restore_store::RestoreStoreRequest { step: "plan".into(), ..rest() }),
             ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
             _ => return None,
         })

@@ -6,6 +6,7 @@ use ailurus_wire::describe_health::{DescribeHealthResponse, Finding};
 use serde_json::{Value, json};
 
 use crate::args::units::{counted, show_age, show_bytes};
+use crate::commands::storage;
 use crate::output::error::CommandError;
 use crate::output::report::Section;
 use crate::session::Session;
@@ -53,6 +54,11 @@ pub(crate) async fn examine(session: &Session) -> Result<(Value, Vec<Section>), 
         None => (json!({ "healthy": false, "reasons": reasons }), unhealthy(&reasons)),
     };
     json["findings"] = findings.iter().map(value).collect();
+    if let Some(health) = health.as_ref().filter(|health| !health.tiers.is_empty()) {
+        let (tiers, line) = storage::status::summary(&health.tiers);
+        json["tiers"] = tiers;
+        sections.push(line);
+    }
     let risks = findings.iter().filter(|finding| !finding.is_problem);
     sections.extend(risks.map(|risk| Section::Lines(format!("note: {}", explain(risk)))));
     Ok((json, sections))

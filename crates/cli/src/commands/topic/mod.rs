@@ -19,6 +19,7 @@ use crate::args::position::Position;
 use crate::args::resolve::{Bounds, bounds, partitions_of, resolve};
 use crate::args::units::{counted, show_bytes, show_time_beside};
 use crate::commands::config::{ConfigEdits, alter, in_units, source};
+use crate::commands::storage;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, tell};
@@ -310,7 +311,15 @@ impl DescribeTopicArgs {
             }
             let bounds = bounds(&session.client, &led_partitions(topic), Isolation::ReadUncommitted).await?;
             let configs = session.client.describe_configs(&Resource::Topic(topic.name.clone()), false).await?;
-            let (value, page) = describe_report(topic, &bounds, &configs, self.all);
+            let (mut value, mut page) = describe_report(topic, &bounds, &configs, self.all);
+            if configs.iter().any(|it| it.name == "remote.storage.enable" && it.value.as_deref() == Some("true")) {
+                match session.client.describe_health(Some(&topic.name)).await {
+                    // Kafka does not tell the sizes of its tiers.
+                    Ok(health) => page
+                        .extend(health.map(|it| storage::status::of_partitions(&it.tiers, &mut value["partitions"]))),
+                    Err(error) => tell(&format!("warning: the tiers of topic {} are left out: {error}", topic.name)),
+                }
+            }
             values.push(value);
             sections.extend(page);
         }

@@ -69,6 +69,8 @@ fn version_needed(change: &Change) -> u8 {
         broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
     };
     match change {
+        Change::Restore(_) => 8,
+        Change::Snapshot(snapshot) if snapshot.restore.is_some() => 8,
         Change::StoreOwnerSet(_) => 7,
         Change::Snapshot(snapshot) if snapshot.store_owner.is_some() => 7,
         Change::FeatureSet { .. } => 6,
@@ -95,9 +97,9 @@ fn version_needed(change: &Change) -> u8 {
 }
 
 /// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
-/// 4, 5 and 6 have each added one list, and version 7 an option.
+/// 4, 5 and 6 have each added one list, and versions 7 and 8 an option.
 fn lists_lacking(version: u8) -> &'static [u8] {
-    &[0; 4][..usize::from(FORMAT_VERSION - version)]
+    &[0; 5][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -174,6 +176,7 @@ mod tests {
             security: Vec::new(),
             features: Vec::new(),
             store_owner: None,
+            restore: None,
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -266,6 +269,25 @@ mod tests {
         for (change, bytes) in [
             (Change::StoreOwnerSet(owner), vec![7, 1, 15, 9, 1]),
             (Change::Snapshot(Box::new(snapshot)), [&[7, 1, 7][..], &[0; 16], &[1, 9, 1]].concat()),
+        ] {
+            let delta = Delta { changes: vec![change] };
+            assert_eq!(delta.encode(), bytes);
+            assert_eq!(Delta::decode(&bytes), Ok(delta));
+        }
+    }
+
+    #[test]
+    fn a_restore_needs_version_8() {
+        use crate::metadata::restore::{PartitionOrigin, Restore, RestoreChange};
+        let origin = PartitionOrigin { object: 9, position: 1, length: 2, crc: 3, end: 4, refoundings: 5 };
+        let restore = Restore { generation: 2, is_open: true, origins: [(CONTROLLER, origin)].into() };
+        let snapshot = Snapshot { restore: Some(restore), ..Snapshot::default() };
+        let entry = [1, 0, 9, 1, 2, 3, 8, 5];
+        for (change, bytes) in [
+            (Change::Restore(RestoreChange::Begun(2)), vec![8, 1, 16, 0, 2]),
+            (Change::Restore(RestoreChange::Partition(CONTROLLER, origin)), [&[8, 1, 16, 1][..], &entry].concat()),
+            (Change::Restore(RestoreChange::Ended), vec![8, 1, 16, 2]),
+            (Change::Snapshot(Box::new(snapshot)), [&[8, 1, 7][..], &[0; 17], &[1, 2, 1, 1], &entry].concat()),
         ] {
             let delta = Delta { changes: vec![change] };
             assert_eq!(delta.encode(), bytes);

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::metadata::brokers::{Address, BrokerRegistration, KnownBroker, RegisteredEndpoint};
 use crate::metadata::moves::{Plan, PlanChange};
 use crate::metadata::resource_configs::NamedConfig;
+use crate::metadata::restore::{Restore, RestoreChange};
 
 /// All changes of one command. Readers see the state before or after a delta, never in between.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -110,6 +111,8 @@ pub enum Change {
     },
     /// The cluster has begun or completed its claim to an object store.
     StoreOwnerSet(StoreOwner),
+    /// The restore from the object store has advanced.
+    Restore(RestoreChange),
 }
 
 /// The name under which a cluster owns its place in an object store.
@@ -195,6 +198,8 @@ pub struct Snapshot {
     pub features: Vec<(String, i16)>,
     /// The cluster's claim to an object store.
     pub store_owner: Option<StoreOwner>,
+    /// The restore, if the cluster has begun one.
+    pub restore: Option<Restore>,
 }
 
 /// A topic in a [`Snapshot`].

@@ -101,6 +101,7 @@ impl From<SnapshotV1> for Snapshot {
             security: Vec::new(),
             features: Vec::new(),
             store_owner: None,
+            restore: None,
         }
     }
 }

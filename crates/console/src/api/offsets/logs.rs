@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_cluster::ClusterShard;
+use ailurus_cluster::{ClusterShard, tiering};
 use ailurus_coordinator::Readable;
 use ailurus_model::{TopicId, TopicIdPartition};
 use ailurus_rt as rt;
@@ -26,6 +26,9 @@ pub(crate) struct LedLog {
     pub(crate) size_bytes: u64,
     /// Records and bytes appended per second, if the leader has an earlier reading.
     pub(crate) rates: Option<(f32, f32)>,
+    /// For a tiered partition, its size in the object store, and the milliseconds for which records
+    /// have awaited their upload.
+    pub(crate) tier: Option<(u64, u64)>,
 }
 
 /// Asks a broker for the logs that it leads.
@@ -86,8 +89,9 @@ async fn read_shard(cluster: Rc<ClusterShard>) -> (Vec<(TopicIdPartition, LedLog
             counters.insert(partition.id(), (stats.records_in, stats.bytes_in));
         }
         if let Some(end) = partition.high_watermark() {
-            let log =
-                LedLog { start: partition.log_start().0, end: end.0, size_bytes: partition.size_bytes(), rates: None };
+            let tier = tiering::status::of_partition(&cluster, &partition).map(|it| (it.remote_bytes, it.pending_ms));
+            let (start, size_bytes) = (partition.log_start().0, partition.size_bytes());
+            let log = LedLog { start, end: end.0, size_bytes, rates: None, tier };
             led.push((partition.id(), log));
         }
     }
@@ -176,7 +180,7 @@ mod tests {
 
     #[test]
     fn the_longer_log_of_two_leaders_counts() {
-        let log = |end| LedLog { start: 0, end, size_bytes: 0, rates: None };
+        let log = |end| LedLog { start: 0, end, size_bytes: 0, rates: None, tier: None };
         let mut logs = ClusterLogs::default();
         logs.add("t".to_owned(), vec![(0, log(5)), (2, log(9))]);
         logs.add("t".to_owned(), vec![(0, log(7)), (2, log(8))]);

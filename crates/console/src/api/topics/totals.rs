@@ -12,8 +12,14 @@ pub(super) struct LogFigures {
     /// The offsets between start and end. Compaction and transaction markers make this more than
     /// the number of records.
     pub(super) records: Option<i64>,
-    /// The size of one replica. Null without the right Describe on the cluster.
+    /// The size of one replica on its disk. Null without the right Describe on the cluster.
     pub(super) size_bytes: Option<u64>,
+    /// The size in the object store. Null unless the topic is tiered, and without the right
+    /// Describe on the cluster.
+    pub(super) remote_bytes: Option<u64>,
+    /// The longest time for which records have awaited their upload. Null unless the topic is
+    /// tiered.
+    pub(super) upload_pending_ms: Option<u64>,
     /// Records appended per second, since a reading that is at most 90 s old. The first request
     /// after a longer pause may get null.
     pub(super) records_per_second: Option<f64>,
@@ -30,7 +36,11 @@ impl LogFigures {
             let sum: Option<f64> = logs.clone().map(|log| log.rates.map(|rates| f64::from(pick(rates)))).sum();
             sum.map(|sum| (sum * 100.0).round() / 100.0)
         };
+        let tiers = logs.clone().filter_map(|log| log.tier);
+        let upload_pending_ms = tiers.clone().map(|(_, pending_ms)| pending_ms).max();
         LogFigures {
+            remote_bytes: upload_pending_ms.filter(|_| with_sizes).map(|_| tiers.map(|(bytes, _)| bytes).sum()),
+            upload_pending_ms,
             records: Some(logs.clone().map(|log| (log.end - log.start).max(0)).sum()),
             size_bytes: with_sizes.then(|| logs.clone().map(|log| log.size_bytes).sum()),
             records_per_second: rate(|rates| rates.0),
@@ -70,12 +80,16 @@ mod tests {
 
     #[test]
     fn unknown_figures_are_not_zero() {
-        let log = |rates| LedLog { start: 5, end: 15, size_bytes: 100, rates };
+        let log = |rates| LedLog { start: 5, end: 15, size_bytes: 100, rates, tier: None };
         assert_eq!(LogFigures::of([].iter(), true), LogFigures::default());
         let known = [log(Some((1.5, 10.0))), log(Some((2.0, 20.0)))];
         let all = LogFigures::of(known.iter(), true);
         assert_eq!((all.records, all.size_bytes), (Some(20), Some(200)));
         assert_eq!((all.records_per_second, all.bytes_per_second), (Some(3.5), Some(30.0)));
+        assert_eq!((all.remote_bytes, all.upload_pending_ms), (None, None));
+        let tiered = [(7, 30), (8, 20)].map(|tier| LedLog { tier: Some(tier), ..known[0] });
+        let shown = [true, false].map(|with_sizes| LogFigures::of(tiered.iter(), with_sizes));
+        assert_eq!(shown.map(|it| (it.remote_bytes, it.upload_pending_ms)), [(Some(15), Some(30)), (None, Some(30))]);
         let hidden = LogFigures::of(known.iter(), false);
         assert_eq!((hidden.size_bytes, hidden.bytes_per_second), (None, None));
         assert_eq!(LogFigures::of([known[0], log(None)].iter(), true).records_per_second, None);

@@ -6,6 +6,8 @@ import { badge, format } from "../../kit/index.js";
  * @typedef {object} LogFigures
  * @property {number | null} records
  * @property {number | null} size_bytes
+ * @property {number | null} remote_bytes
+ * @property {number | null} upload_pending_ms
  * @property {number | null} records_per_second
  * @property {number | null} bytes_per_second
  */

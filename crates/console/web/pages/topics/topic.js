@@ -48,7 +48,7 @@ function overview(view, first, onLoad) {
   const partitions = table(view, {
     label: "Partitions",
     every: REFRESH_MS,
-    columns: columns(first.name),
+    columns: columns(first),
     load: async ({ offset, limit }) => {
       /** @type {Topic} */
       const topic = await view.get(topicPath(first.name), { offset, limit });
@@ -68,9 +68,12 @@ function keyFigures(topic) {
   const { size_bytes: size, bytes_per_second: bytes, replicas } = topic;
   const copies = replicas > 1 ? `for each of ${replicas} replicas` : "in a single replica";
   const isHidden = size === null && topic.records !== null;
+  const { remote_bytes: remote, upload_pending_ms: pending } = topic;
+  const uploads = pending ? `records have awaited their upload for ${format.duration(pending)}` : "no upload is waiting";
   return figures([
     { label: "Records", value: format.count(topic.records), note: "offsets between start and end" },
     { label: "Size", value: format.bytes(size), note: isHidden ? "needs Describe on the cluster" : copies },
+    ...(pending === null ? [] : [{ label: "In the object store", value: format.bytes(remote), note: uploads }]),
     { label: "Incoming", value: format.rate(topic.records_per_second), note: bytes !== null && format.byteRate(bytes) },
     { label: "Partitions", value: format.count(topic.partition_count), ...health(topic) },
   ]);
@@ -86,10 +89,15 @@ function health({ leaderless, under_replicated: lagging }) {
 }
 
 /**
- * @param {string} name
+ * @param {Topic} topic
  * @returns {Column<PartitionRow>[]}
  */
-function columns(name) {
+function columns({ name, upload_pending_ms: pending }) {
+  /** @type {Column<PartitionRow>[]} */
+  const tiers = [
+    { key: "remote", title: "In store", numeric: true, cell: (row) => format.bytes(row.remote_bytes) },
+    { key: "pending", title: "Upload lag", numeric: true, cell: (row) => format.duration(row.upload_pending_ms) },
+  ];
   const records = (/** @type {PartitionRow} */ { partition }) =>
     link(href(["topics", name, "records"], { partition }), String(partition));
   return [
@@ -100,6 +108,7 @@ function columns(name) {
     { key: "end", title: "End", numeric: true, wide: true, cell: (row) => format.count(row.end_offset) },
     { key: "records", title: "Records", numeric: true, cell: recordsCell },
     { key: "size", title: "Size", numeric: true, cell: (row) => format.bytes(row.size_bytes) },
+    ...(pending === null ? [] : tiers),
     { key: "rate", title: "Incoming", numeric: true, wide: true, cell: (row) => format.rate(row.records_per_second) },
   ];
 }

@@ -1,6 +1,10 @@
 //! Tiered storage on one broker: what clients see, and what happens in the store. The simulator has
 //! the clusters and the random faults.
 
+mod compaction;
+mod inspection;
+mod restore;
+
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -45,13 +49,20 @@ const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING: i64 = -6;
 
 fn with_broker(test: impl AsyncFn(Broker) + Copy + 'static) {
-    for seed in 0..2 {
-        let main = async move || {
-            set_faults(StoreFaults { latency: Duration::from_millis(30), ..Default::default() });
-            test(Broker::start(STORE).await).await;
-        };
-        Sim::new(seed, SimConfig { shards: 1 + seed as u16, ..SimConfig::default() }).run(main).finished();
-    }
+    (0..2).for_each(|seed| with_seed(seed, test));
+}
+
+/// Like [`with_broker`], for a test that takes long.
+fn with_one_broker(test: impl AsyncFn(Broker) + Copy + 'static) {
+    with_seed(1, test);
+}
+
+fn with_seed(seed: u64, test: impl AsyncFn(Broker) + Copy + 'static) {
+    let main = async move || {
+        set_faults(StoreFaults { latency: Duration::from_millis(30), ..Default::default() });
+        test(Broker::start(STORE).await).await;
+    };
+    Sim::new(seed, SimConfig { shards: 1 + seed as u16, ..SimConfig::default() }).run(main).finished();
 }
 
 fn client() -> Client {
@@ -64,7 +75,7 @@ fn set_faults(faults: StoreFaults) {
 
 /// Returns the names of the objects with records.
 fn objects() -> Vec<String> {
-    with_store(|store| store.objects().keys().filter(|name| !name.starts_with("owner/")).cloned().collect())
+    with_store(|store| store.objects().keys().filter(|name| ObjectName::parse(name).is_some()).cloned().collect())
 }
 
 async fn until(what: &str, condition: impl AsyncFn() -> bool) {
@@ -106,6 +117,11 @@ async fn offsets(broker: Broker) -> [i64; 4] {
 
 async fn until_only_remote(broker: Broker, end: i64) {
     until("the disk has no record", async || find(broker, "t", EARLIEST_LOCAL).await.0 == end).await;
+}
+
+/// Waits until a manifest has the list of the first partition of `t`.
+async fn until_saved(broker: Broker) {
+    until("the list is saved", async || !broker.at_owner("t", 0, |it| it.has_unsaved_tier()).await).await;
 }
 
 async fn fetch_one(broker: Broker, request: &FetchRequest) -> PartitionData {
@@ -373,8 +389,9 @@ fn slow_partitions_share_objects() {
             rt::sleep(Duration::from_secs(2)).await;
         }
         assert_eq!(offsets(broker).await[2], 2);
-        let puts = with_store(|store| store.counts().puts);
-        assert!(puts <= 16 && objects().iter().all(|name| name.starts_with("shared/")), "{puts} writes");
+        let (puts, shared) = (with_store(|store| store.counts().puts), objects());
+        assert!(shared.len() <= 15 && shared.iter().all(|name| name.starts_with("shared/")), "{shared:?}");
+        assert!(puts <= 2 * 16 + 6, "{puts} writes, of which manifests should be at most half");
     });
 }
 
@@ -397,7 +414,6 @@ fn settings_are_checked_together() {
         broker.create("t", 1, &[("remote.storage.enable", "true"), ("retention.ms", "1000")]).await;
         for (settings, refusal) in [
             (&[("remote.storage.enable", "false")][..], "remote.log.delete.on.disable=true"),
-            (&[("cleanup.policy", "compact,delete")], "includes compact"),
             (&[("local.retention.ms", "1001")], "keeps more than retention.ms (1000)"),
             (&[("local.retention.ms", "-1")], "keeps more than retention.ms (1000)"),
             (&[("retention.bytes", "5"), ("local.retention.bytes", "6")], "keeps more than retention.bytes (5)"),
@@ -522,14 +538,15 @@ fn an_object_is_needed_while_it_is_written() {
         broker.create("t", 1, TIERED).await;
         fill(1).await;
         until_only_remote(broker, 2).await;
+        until_saved(broker).await;
         let (target, name) = (broker.target("t", 0), ObjectName::Shared(1));
         let check = async move |cluster: Rc<ClusterShard>| {
             let (partition, names) = (cluster.partition(target).unwrap(), [name].into());
             let upload = partition.begin_upload().unwrap();
             upload.announce(name);
-            assert_eq!(partition.needed_objects(&names).await, Some(vec![name]));
+            assert_eq!(partition.needed_objects(&names, 0).await, Some(vec![name]));
             drop(upload);
-            assert_eq!(partition.needed_objects(&names).await, Some(Vec::new()));
+            assert_eq!(partition.needed_objects(&names, 0).await, Some(Vec::new()));
         };
         broker.cluster.on_async(broker.cluster.local().shard_of(target).unwrap(), Lane::Cluster, check).await;
     });

@@ -1,0 +1,313 @@
+//! Restores from the objects that an earlier simulation has left.
+
+use std::collections::BTreeMap;
+
+use ailurus_client::ClientError;
+use ailurus_cluster::controller::topics::NewTopic;
+use ailurus_security::acl::{Acl, AclAlteration, Operation, ResourceType};
+use ailurus_security::{SecurityCommand, users};
+use ailurus_wire::restore_store::{RestoreStoreRequest, RestoreStoreResponse};
+
+use super::compaction::{COMPACTED, keyed, read_all};
+use super::inspection::verify_all;
+use super::*;
+use crate::trio::on_three;
+
+type Bucket = BTreeMap<String, Bytes>;
+
+/// Runs `life` on a broker whose store begins with `bucket`. Returns its result, and the objects at
+/// that moment.
+fn live<T: 'static>(
+    seed: u64,
+    settings: Settings,
+    bucket: &Bucket,
+    life: impl AsyncFnOnce(Broker) -> T + 'static,
+) -> (T, Bucket) {
+    let bucket = bucket.clone();
+    let main = async move || {
+        with_store(|store| store.objects().extend(bucket));
+        set_faults(StoreFaults { latency: Duration::from_millis(30), ..Default::default() });
+        let result = life(Broker::start(&[STORE, settings].concat()).await).await;
+        (result, with_store(|store| store.objects().clone()))
+    };
+    Sim::new(seed, SimConfig { shards: 1 + seed as u16 % 2, ..SimConfig::default() }).run(main).finished()
+}
+
+fn all() -> RestoreStoreRequest {
+    RestoreStoreRequest { is_forced: true, ..Default::default() }
+}
+
+fn only(topic: &str, until_ms: i64) -> RestoreStoreRequest {
+    RestoreStoreRequest { topics: Some(vec![topic.into()]), until_ms, ..all() }
+}
+
+async fn step(client: &Client, request: RestoreStoreRequest, step: &str) -> Result<RestoreStoreResponse, ClientError> {
+    client.restore_store(&RestoreStoreRequest { step: step.into(), ..request }).await
+}
+
+/// Restores topics with their offsets, as the command does.
+async fn restore(client: &Client, request: RestoreStoreRequest) -> RestoreStoreResponse {
+    let done = step(client, request, "topics").await.unwrap();
+    assert!(done.problems.is_empty() && done.topics.iter().all(|topic| topic.failure.is_none()), "{done:?}");
+    for offsets in done.offsets.chunk_by(|one, next| one.group_id == next.group_id) {
+        client.restore_offsets(&offsets[0].group_id, offsets).await.unwrap();
+    }
+    done
+}
+
+async fn committed(client: &Client) -> Vec<i64> {
+    client.committed("g").await.unwrap().values().map(|it| it.offset).collect()
+}
+
+fn acl() -> Acl {
+    let (name, principal, host) = ("t".into(), "User:alice".into(), "*".into());
+    Acl {
+        resource_type: ResourceType::Topic,
+        name,
+        is_prefix: false,
+        principal,
+        host,
+        operation: Operation::Read,
+        allows: true,
+    }
+}
+
+/// Returns the bucket of a cluster whose topic `t` has the offsets 30 to 399 in its first
+/// partition. Record N has the timestamp 1000 + N, and group `g` has committed offset 300.
+fn lost_cluster() -> Bucket {
+    let life = async |broker: Broker| {
+        let tiered = [("remote.storage.enable", "true"), ("local.retention.bytes", "0"), ("max.message.bytes", "5000")];
+        let configs = tiered.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let (name, partitions, replication_factor) = ("t".to_owned(), Some(2), Some(3));
+        let topic = NewTopic {
+            name,
+            partitions,
+            replication_factor,
+            allows_fewer_replicas: true,
+            configs,
+            ..Default::default()
+        };
+        broker.cluster.local().submit(Command::CreateTopics(vec![topic])).await.unwrap();
+        broker.create("u", 1, TIERED).await;
+        broker.create("local", 3, &[("cleanup.policy", "compact")]).await;
+        broker.produce("u", 0, &[(None, b"v")]).await;
+        let client = client();
+        for number in 0..200 {
+            client.produce("t", 0, batch(&[1000 + 2 * number, 1001 + 2 * number]).build(), Acks::All).await.unwrap();
+            rt::sleep(Duration::from_millis(if number < 195 { 0 } else { 1000 })).await;
+        }
+        delete_before("t", 30).await;
+        client.commit("g", &[(("t".to_owned(), 0), 300), (("local".to_owned(), 0), 5)].into()).await.unwrap();
+        let set = vec![users::Credential::new(users::ScramHash::Sha256, 4096, b"salt", &[1; 32])];
+        let user = users::UserAlteration {
+            user: "alice".into(),
+            set,
+            remove: vec![],
+            only_as_first: false,
+            decoy_key: users::DecoyKey([1; 32]),
+        };
+        let rules = vec![SecurityCommand::Acl(AclAlteration::Create(acl())), SecurityCommand::User(user)];
+        broker.cluster.local().submit(Command::Security(rules)).await.unwrap();
+        until_only_remote(broker, 400).await;
+        rt::sleep(Duration::from_secs(5)).await;
+    };
+    live(1, &[("log.retention.ms", "-1")], &Bucket::new(), life).1
+}
+
+#[test]
+fn a_cluster_comes_back_from_its_bucket_twice() {
+    let bucket = lost_cluster();
+    let planned = bucket.clone();
+    let ((), second) = live(2, &[], &bucket, async move |broker| {
+        let client = client();
+        let plan = step(&client, all(), "plan").await.unwrap();
+        let topics: Vec<_> =
+            plan.topics.iter().map(|it| (&*it.name, it.partitions, it.is_tiered, it.records)).collect();
+        assert_eq!(topics, [("local", 3, false, 0), ("t", 2, true, 370), ("u", 1, true, 1)]);
+        assert_eq!((plan.groups, plan.users, plan.acls, plan.is_open), (1, 1, 1, false));
+        let unforced = step(&client, RestoreStoreRequest::default(), "topics").await;
+        assert_eq!(unforced.unwrap_err().code(), Some(ErrorCode::PolicyViolation));
+        assert!(with_store(|store| *store.objects() == planned) && broker.cluster.local().state().is_unused());
+
+        restore(&client, all()).await;
+        assert!(step(&client, all(), "rules").await.unwrap().problems.is_empty());
+        assert!(
+            restore(&client, all()).await.topics.iter().all(|topic| topic.is_present),
+            "a repetition changes nothing"
+        );
+        step(&client, all(), "finish").await.unwrap();
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+        assert_eq!((offsets(broker).await, committed(&client).await), ([30, 400, 399, 400], vec![300]));
+        let configs = broker.cluster.local().state().topic("t").unwrap().configs.clone();
+        assert_eq!((&*configs["max.message.bytes"], &*configs["retention.ms"]), ("5000", "-1"));
+        assert!(broker.cluster.local().state().next_producer_id() >= 1 << 32);
+        fill(50).await;
+        until_only_remote(broker, 500).await;
+        check_readable(broker, 30..500).await;
+        let consumer = ailurus_wire::fetch::FetchPartition {
+            last_fetched_epoch: find(broker, "t", 1399).await.2,
+            ..fetch(&[(0, 400)], 1).topics[0].partitions[0].clone()
+        };
+        let mut continued = fetch(&[(0, 400)], 1);
+        continued.topics[0].partitions[0] = consumer;
+        assert_eq!(base_offsets(&fetch_one(broker, &continued).await)[0], 400, "a consumer sees no truncation");
+        until("the former manifests are deleted", async || {
+            with_store(|store| !store.objects().keys().any(|name| name.starts_with("manifests/0-")))
+        })
+        .await;
+        until_saved(broker).await;
+        assert_eq!(verify_all(&client).await.problems, [""; 0]);
+        assert!(step(&client, all(), "plan").await.unwrap_err().to_string().contains("owns the object store"));
+    });
+    live(3, &[], &second, async |broker| {
+        let client = client();
+        restore(&client, all()).await;
+        step(&client, all(), "rules").await.unwrap();
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+        check_readable(broker, 30..500).await;
+        assert_eq!(committed(&client).await, [300]);
+        let security = broker.cluster.local().state().security().clone();
+        assert!(security.acls().all().contains(&acl()) && security.users().credentials("alice").len() == 1);
+    });
+}
+
+#[test]
+fn one_topic_is_restored_to_any_time_until_the_restore_is_finished() {
+    let bucket = lost_cluster();
+    let former: Vec<String> = bucket.keys().filter(|name| !name.starts_with("owner/")).cloned().collect();
+    let ((), open) = live(2, &[], &bucket, async move |broker| {
+        let client = client();
+        assert!(step(&client, only("x", -1), "topics").await.unwrap_err().to_string().contains("has no topic x"));
+        for (until_ms, end, last_ms) in
+            [(0, 30, -1), (1100, 102, 1100), (1395, 396, 1395), (9999, 400, 1399), (1201, 202, 1201)]
+        {
+            client.delete_topics(&["t".into()]).await.unwrap();
+            assert_eq!(step(&client, only("t", until_ms), "plan").await.unwrap().topics[0].records, end - 30);
+            restore(&client, only("t", until_ms)).await;
+            assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+            assert_eq!(
+                (offsets(broker).await[..2].to_vec(), committed(&client).await),
+                (vec![30, end], vec![end.min(300)])
+            );
+            assert_eq!(find(broker, "t", MAX_TIMESTAMP).await.1, last_ms);
+            fill(30).await;
+            until_only_remote(broker, end + 60).await;
+            check_readable(broker, 30..end + 60).await;
+            assert_eq!(verify_all(&client).await.problems, [""; 0]);
+        }
+        rt::sleep(Duration::from_secs(10)).await;
+        assert!(with_store(|store| former.iter().all(|name| store.objects().contains_key(name))));
+        assert!(broker.cluster.local().state().topic("u").is_none());
+        assert!(
+            client.describe_health(None).await.unwrap().unwrap().findings[0].why.contains("restore is not finished")
+        );
+    });
+    live(3, &[], &open, async |broker| {
+        let client = client();
+        let plan = step(&client, all(), "plan").await.unwrap();
+        assert_eq!(
+            plan.topics.iter().map(|it| it.records).collect::<Vec<_>>(),
+            [0, 232, 1],
+            "both former clusters count"
+        );
+        restore(&client, only("t", -1)).await;
+        step(&client, all(), "finish").await.unwrap();
+        let own = format!("topics/{:032x}/", broker.target("t", 0).topic.0);
+        until("only needed objects are left", async || {
+            let is_own = |name: &String| name.starts_with(&own) || name.starts_with("shared/");
+            objects().iter().all(is_own) && verify_all(&client).await.unneeded.is_empty()
+        })
+        .await;
+        assert!(objects().len() < 25, "the objects of the other attempts are left: {:?}", objects());
+        check_readable(broker, 30..262).await;
+    });
+}
+
+/// Compaction and rewrites replace objects all the time, and the store loses and delays requests.
+#[test]
+fn a_cluster_that_is_lost_at_any_moment_leaves_a_beginning_of_its_records() {
+    for seed in 0..3 {
+        let (count, bucket) = live(seed, &[], &Bucket::new(), async |broker| {
+            broker.create("t", 1, COMPACTED).await;
+            let (latency, lateness) = (Duration::from_millis(10), Duration::from_secs(2));
+            set_faults(StoreFaults {
+                latency,
+                lost_reply_ppm: 20_000,
+                late_ppm: 20_000,
+                lateness,
+                ..Default::default()
+            });
+            let (client, count) = (client(), 300 + rt::random_below(200) as i64);
+            for number in 0..count {
+                let batch = keyed(&[((number % 40).to_string(), Some(number.to_string()))]);
+                client.produce("t", 0, batch.build(), Acks::All).await.unwrap();
+                rt::sleep(Duration::from_millis(50)).await;
+            }
+            count
+        });
+        live(seed + 100, &[], &bucket, async move |_| {
+            let client = client();
+            let end = restore(&client, all()).await.topics[0].records;
+            assert!((count - 200..=count).contains(&end), "{end} of {count} records");
+            assert_eq!(verify_all(&client).await.problems, [""; 0]);
+            let found = read_all(&client).await;
+            assert!(found.iter().all(|(offset, _, value)| *value == Some(offset.to_string())));
+            assert!(found.iter().rev().map(|(offset, ..)| *offset).take(40).eq((end - 40..end).rev()));
+        });
+    }
+}
+
+#[test]
+fn a_cluster_whose_store_was_taken_over_neither_writes_nor_deletes() {
+    with_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(100).await;
+        until_only_remote(broker, 200).await;
+        with_store(|store| {
+            store.objects().retain(|name, _| !name.starts_with("owner/"));
+            let theirs = ["owner/0000000000000000000000000000000a", "shared/0000000000000000000000000000000b"];
+            store.objects().extend(theirs.map(|name| (name.to_owned(), Bytes::from("x"))));
+        });
+        // A restore waits for this time before it reads the manifests.
+        rt::sleep(Duration::from_millis(5200)).await;
+        let before = with_store(|store| store.objects().clone());
+        assert!(before.contains_key("shared/0000000000000000000000000000000b"));
+        fill(100).await;
+        delete_before("t", 150).await;
+        rt::sleep(Duration::from_secs(40)).await;
+        assert!(with_store(|store| *store.objects() == before));
+        let findings = client().describe_health(None).await.unwrap().unwrap().findings;
+        assert!(findings[0].is_problem && findings[0].why.contains("has taken over"), "{findings:?}");
+    });
+}
+
+#[test]
+fn a_restored_partition_gets_its_replicas_and_survives_its_first_leader() {
+    let bucket: &'static Bucket = Box::leak(Box::new(lost_cluster()));
+    on_three(STORE, async move |trio| {
+        with_store(|store| store.objects().extend(bucket.clone()));
+        let client = Client::new(ClientConfig {
+            bootstrap: (1..=3).map(|id| format!("b{id}:{PORT}")).collect(),
+            ..Default::default()
+        });
+        restore(&client, all()).await;
+        let first = async || {
+            client
+                .metadata(None, false)
+                .await
+                .unwrap()
+                .topics
+                .into_iter()
+                .find(|it| it.name == "t")
+                .unwrap()
+                .partitions
+                .remove(0)
+        };
+        until("three replicas are in sync", async || first().await.isr.len() == 3).await;
+        rt::sleep(Duration::from_secs(3)).await;
+        trio.kill(first().await.leader);
+        assert_eq!(client.produce("t", 0, batch(&[1; 2]).build(), Acks::All).await.unwrap(), Some(400));
+        let found = verify_all(&client).await;
+        assert!(found.problems.is_empty() && found.bytes >= 185 * batch(&[0; 2]).build().len() as i64, "{found:?}");
+    });
+}

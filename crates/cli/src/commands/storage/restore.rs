@@ -1,0 +1,203 @@
+//! `ailurus storage restore`: shows the plan of a restore, and performs its steps.
+
+use ailurus_rt as rt;
+use ailurus_wire::restore_store::{RestoreStoreRequest, RestoreStoreResponse, TopicOutcome};
+use clap::Args;
+use serde_json::{Value, json};
+
+use super::status::fault;
+use crate::args::units::{counted, parse_time, show_age, show_bytes, show_time};
+use crate::output::consent::Consent;
+use crate::output::error::CommandError;
+use crate::output::report::Section;
+use crate::session::Session;
+
+/// The brokers must have the remote.storage.url of the lost cluster. They take the store over, so
+/// that the lost cluster can no longer write to it. Start clients only afterwards.
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    ailurus storage restore --dry-run\n  \
+    ailurus storage restore\n  \
+    ailurus storage restore orders --to 2026-01-31T12:00:00Z\n  \
+    ailurus storage restore --finish")]
+pub(crate) struct RestoreArgs {
+    /// Only these topics with their committed offsets, without users, ACLs and other settings.
+    #[arg(value_name = "TOPIC")]
+    topics: Vec<String>,
+    /// End each partition before its first record after this time.
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    to: Option<String>,
+    /// Take the store over although its owner has written to it a moment ago.
+    #[arg(long)]
+    force: bool,
+    /// Restore nothing more, and let the cluster delete the objects that it has not restored.
+    #[arg(long, conflicts_with_all = ["topics", "to", "force"])]
+    finish: bool,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+impl RestoreArgs {
+    pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        let until = self.to.as_deref().map(|time| parse_time(time, rt::unix_ms())).transpose();
+        let request = RestoreStoreRequest {
+            topics: (!self.topics.is_empty()).then(|| self.topics.iter().map(Into::into).collect()),
+            until_ms: until.map_err(CommandError::usage)?.map_or(-1, |time| time.max(0)),
+            is_forced: self.force,
+            ..Default::default()
+        };
+        let plan = step(session, &request, "plan").await?;
+        if self.finish {
+            return self.finish(session, &request, &plan).await;
+        }
+        let mut sections = self.sections(&plan, "to restore");
+        if plan.silent_in_ms > 0 && !self.force {
+            let running =
+                format!("the cluster that owns the store has written to it {} ago, and may still run", age(&plan));
+            let hint = format!(
+                "make sure that it is stopped; then wait for {}, or add --force",
+                show_age(plan.silent_in_ms + 999)
+            );
+            if !self.consent.dry_run {
+                return Err(CommandError::refused(running).hint(hint));
+            }
+            sections.push(Section::line(format!("note: {running}; {hint}")));
+        }
+        if self.consent.dry_run {
+            return session.output.show(&self.value(&plan, &[], false), &sections);
+        }
+        let topics = counted(plan.topics.iter().filter(|topic| is_new(topic)).count() as i64, "topic");
+        let action = if plan.is_open {
+            format!("restore {topics}")
+        } else {
+            format!("take the store over and restore {topics}")
+        };
+        self.consent.ask(&action, &sections).await?;
+        self.restore(session, &request).await
+    }
+
+    async fn restore(&self, session: &Session, request: &RestoreStoreRequest) -> Result<(), CommandError> {
+        let done = step(session, request, "topics").await?;
+        let mut problems: Vec<String> = done.problems.iter().map(ToString::to_string).collect();
+        for offsets in done.offsets.chunk_by(|one, next| one.group_id == next.group_id) {
+            problems.extend(
+                session.client.restore_offsets(&offsets[0].group_id, offsets).await.err().map(|it| it.to_string()),
+            );
+        }
+        let is_sound = |problems: &[String]| problems.is_empty() && done.topics.iter().all(|it| it.failure.is_none());
+        if self.topics.is_empty() {
+            problems.extend(step(session, request, "rules").await?.problems.iter().map(ToString::to_string));
+        }
+        let mut is_finished = self.topics.is_empty() && self.to.is_none() && is_sound(&problems);
+        // A topic that is present may have been restored to a time, and would lose its later
+        // records.
+        is_finished &= !done.topics.iter().any(|topic| topic.is_present && topic.is_tiered);
+        if is_finished && let Err(error) = step(session, request, "finish").await {
+            problems.push(error.sentence().to_owned());
+            is_finished = false;
+        }
+        let mut sections = self.sections(&done, "restored");
+        sections.extend(problems.iter().map(|problem| Section::line(format!("not restored: {problem}"))));
+        sections.push(Section::line(match is_finished {
+            true => "the restore is finished",
+            false => "the restore stays open, and no object is deleted until `ailurus storage restore --finish`",
+        }));
+        session.output.show(&self.value(&done, &problems, is_finished), &sections)?;
+        if is_sound(&problems) { Ok(()) } else { Err(CommandError::reported()) }
+    }
+
+    async fn finish(
+        &self,
+        session: &Session,
+        request: &RestoreStoreRequest,
+        plan: &RestoreStoreResponse,
+    ) -> Result<(), CommandError> {
+        if !plan.is_open {
+            return Err(CommandError::refused("the cluster has no open restore"));
+        }
+        let lost: Vec<_> = plan.topics.iter().filter(|topic| topic.is_tiered && !topic.is_present).cloned().collect();
+        let names: Vec<&str> = lost.iter().map(|topic| &*topic.name).collect();
+        let json = json!({ "finished": !self.consent.dry_run, "given_up": names });
+        let sections: Vec<_> = (!lost.is_empty()).then(|| table(&lost, "given up")).into_iter().collect();
+        let what = format!(
+            "{} that were not restored, and all records after a time of --to",
+            counted(lost.len() as i64, "topic")
+        );
+        if self.consent.dry_run {
+            return session
+                .output
+                .show(&json, &[sections, vec![Section::line(format!("would delete {what}"))]].concat());
+        }
+        self.consent.ask(&format!("delete {what}"), &sections).await?;
+        step(session, request, "finish").await?;
+        session.output.show(&json, &[sections, vec![Section::line("the restore is finished")]].concat())
+    }
+
+    fn sections(&self, report: &RestoreStoreResponse, verb: &str) -> Vec<Section> {
+        let mut facts = vec![
+            ("cluster", report.source_cluster_id.to_string()),
+            ("saved", format!("{} ({} ago)", show_time(report.saved_ms), age(report))),
+            ("groups", report.groups.to_string()),
+        ];
+        if self.topics.is_empty() {
+            facts.extend(
+                [("users", report.users), ("ACLs", report.acls), ("quotas", report.quotas)]
+                    .map(|(name, count)| (name, count.to_string())),
+            );
+        }
+        vec![Section::Facts(facts), table(&report.topics, verb)]
+    }
+
+    fn value(&self, report: &RestoreStoreResponse, problems: &[String], is_finished: bool) -> Value {
+        let topic = |topic: &TopicOutcome| {
+            json!({
+                "topic": &*topic.name, "partitions": topic.partitions, "tiered": topic.is_tiered, "present": topic.is_present,
+                "error": topic.failure.as_deref(), "records": topic.records, "bytes": topic.size_bytes,
+                "notes": topic.notes.iter().map(|note| &**note).collect::<Vec<_>>(),
+            })
+        };
+        let of_all = |count: i32| self.topics.is_empty().then_some(count);
+        json!({
+            "cluster_id": &*report.source_cluster_id, "saved_ms": report.saved_ms, "owner_may_run": report.silent_in_ms > 0,
+            "topics": report.topics.iter().map(topic).collect::<Vec<_>>(), "groups": report.groups,
+            "users": of_all(report.users), "acls": of_all(report.acls), "quotas": of_all(report.quotas),
+            "problems": problems, "finished": is_finished,
+        })
+    }
+}
+
+async fn step(
+    session: &Session,
+    request: &RestoreStoreRequest,
+    step: &str,
+) -> Result<RestoreStoreResponse, CommandError> {
+    session.client.restore_store(&RestoreStoreRequest { step: step.into(), ..request.clone() }).await.map_err(fault)
+}
+
+fn age(report: &RestoreStoreResponse) -> String {
+    show_age((rt::unix_ms() - report.saved_ms).max(0))
+}
+
+fn is_new(topic: &TopicOutcome) -> bool {
+    !topic.is_present && topic.failure.is_none()
+}
+
+/// Returns the table of `topics`. `verb` describes the new ones.
+fn table(topics: &[TopicOutcome], verb: &str) -> Section {
+    let row = |topic: &TopicOutcome| {
+        let outcome = match &topic.failure {
+            Some(why) => format!("not restored: {why}"),
+            None if topic.is_present => "exists, and is left alone".to_owned(),
+            None if topic.is_tiered => verb.to_owned(),
+            None => format!("{verb} without records, because it was not tiered"),
+        };
+        let figure = |text: String| if topic.is_tiered && is_new(topic) { text } else { "-".to_owned() };
+        let (records, size) = (figure(topic.records.to_string()), figure(show_bytes(topic.size_bytes.unsigned_abs())));
+        let outcome = topic.notes.iter().fold(outcome, |text, note| format!("{text}; {note}"));
+        vec![topic.name.to_string(), topic.partitions.to_string(), records, size, outcome]
+    };
+    Section::Table {
+        headings: vec!["TOPIC", "#PARTITIONS", "#RECORDS", "#SIZE", "OUTCOME"],
+        rows: topics.iter().map(row).collect(),
+    }
+}

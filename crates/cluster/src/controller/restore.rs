@@ -1,0 +1,89 @@
+//! Decides the steps of a restore from the object store. These are pure functions.
+
+use ailurus_model::{FormatLevel, PartitionId, TopicId, TopicIdPartition};
+use ailurus_replica::REFOUNDINGS_MAX;
+use serde::{Deserialize, Serialize};
+
+use crate::controller::topics::{self, Defaults, NewTopic, PARTITIONS_PER_REQUEST_MAX, TopicRefusal};
+use crate::metadata::change::Change;
+use crate::metadata::replica_ids::ReplicaIds;
+use crate::metadata::restore::{PartitionOrigin, RestoreChange};
+use crate::metadata::state::ClusterState;
+
+/// The reason why a cluster that has its own objects restores nothing.
+pub(crate) const OWNS_STORE: &str = "this cluster owns the object store and has no open restore; only a cluster that has never used a store can begin one";
+
+/// A step of a restore.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum RestoreOrder {
+    /// Open the restore.
+    Begin {
+        /// See [`Restore::generation`](crate::metadata::restore::Restore::generation).
+        generation: u32,
+        /// All producer ids in the store are lower.
+        next_producer_id: i64,
+    },
+    /// Create a tiered topic with its former id, and with one partition for each origin.
+    Topic(NewTopic, TopicId, Vec<PartitionOrigin>),
+    /// Finish the restore.
+    End,
+}
+
+/// Returns the changes that carry out `order`.
+pub(super) fn decide(
+    state: &ClusterState,
+    order: &RestoreOrder,
+    ids: &mut ReplicaIds,
+    defaults: &Defaults<'_>,
+) -> Result<Vec<Change>, TopicRefusal> {
+    let is_owner = state.store_owner().is_some_and(|owner| owner.is_confirmed);
+    let refuse = |why: &str| Err(TopicRefusal::InvalidRequest(why.to_owned()));
+    state.format_level().allows(FormatLevel::SECOND, "a restore").map_err(TopicRefusal::InvalidRequest)?;
+    match order {
+        RestoreOrder::Begin { .. } if is_owner => refuse(OWNS_STORE),
+        RestoreOrder::Begin { generation, next_producer_id } => Ok(vec![
+            Change::Restore(RestoreChange::Begun(*generation)),
+            Change::ProducerIdsReserved { upto: state.next_producer_id().max(*next_producer_id) },
+        ]),
+        _ if !is_owner || !state.is_restoring() => refuse("the cluster has no open restore"),
+        RestoreOrder::End => Ok(vec![Change::Restore(RestoreChange::Ended)]),
+        RestoreOrder::Topic(_, id, _) if state.topic_by_id(*id).is_some() => Err(TopicRefusal::Exists),
+        RestoreOrder::Topic(topic, id, origins) => {
+            let mut changes = create(state, topic, *id, origins.len(), ids, defaults)?;
+            for (number, origin) in origins.iter().enumerate() {
+                let partition = TopicIdPartition { topic: *id, partition: PartitionId(number as i32) };
+                let earlier = state.origin(partition).map_or(0, |earlier| earlier.refoundings);
+                let refoundings = origin.refoundings.max(earlier + 1);
+                if refoundings > REFOUNDINGS_MAX {
+                    return refuse("the topic was restored or recovered too often");
+                }
+                changes.push(Change::Restore(RestoreChange::Partition(
+                    partition,
+                    PartitionOrigin { refoundings, ..*origin },
+                )));
+            }
+            Ok(changes)
+        }
+    }
+}
+
+/// Creates a topic with `count` partitions, which may be more than one request of a client creates.
+fn create(
+    state: &ClusterState,
+    topic: &NewTopic,
+    id: TopicId,
+    count: usize,
+    ids: &mut ReplicaIds,
+    defaults: &Defaults<'_>,
+) -> Result<Vec<Change>, TopicRefusal> {
+    let mut created = count.min(PARTITIONS_PER_REQUEST_MAX);
+    let first = NewTopic { partitions: Some(created as i32), ..topic.clone() };
+    let mut changes = topics::create_topic(state, &first, id, ids, defaults)?;
+    while created < count {
+        let mut staged = state.copy_for_topics();
+        staged.stage(&changes);
+        created = count.min(created + PARTITIONS_PER_REQUEST_MAX);
+        changes.extend(topics::create_partitions(&staged, &topic.name, created as i32, None, ids, defaults)?);
+    }
+    Ok(changes)
+}

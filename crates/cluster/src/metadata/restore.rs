@@ -1,0 +1,57 @@
+//! The state of a cluster that was restored from the object store of another one.
+
+use std::collections::BTreeMap;
+
+use ailurus_model::TopicIdPartition;
+use serde::{Deserialize, Serialize};
+
+/// The restore of a cluster.
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+pub struct Restore {
+    /// The number of owners that the store has had before this cluster.
+    pub generation: u32,
+    /// Whether further topics may be restored. No object is deleted meanwhile.
+    pub is_open: bool,
+    /// The restored partitions. While the restore is open, deleted ones stay, so that a partition
+    /// that is restored again has higher terms.
+    pub origins: BTreeMap<TopicIdPartition, PartitionOrigin>,
+}
+
+/// The place of the root with which a restored partition begins. Roots are too large for the state,
+/// of which each shard has a copy.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
+pub struct PartitionOrigin {
+    /// The id of the object with the root.
+    pub object: u128,
+    /// The position of the root in the object.
+    pub position: u32,
+    /// The size of the root in bytes.
+    pub length: u32,
+    /// Its checksum.
+    pub crc: u32,
+    /// The offset after the last restored record.
+    pub end: i64,
+    /// The refounding with which the partition begins. It is above all that the records have seen.
+    pub refoundings: u16,
+}
+
+/// One step of a restore, as the controller's log stores it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum RestoreChange {
+    /// The restore is open, with this generation.
+    Begun(u32),
+    /// A partition that the same delta has created is refounded by its first replica.
+    Partition(TopicIdPartition, PartitionOrigin),
+    /// The restore is finished.
+    Ended,
+}
+
+impl Restore {
+    /// Follows the deletion of a partition that was refounded so many times.
+    pub(super) fn forget(&mut self, partition: TopicIdPartition, refoundings: u16) {
+        match self.origins.get_mut(&partition) {
+            Some(origin) if self.is_open => origin.refoundings = refoundings,
+            _ => _ = self.origins.remove(&partition),
+        }
+    }
+}

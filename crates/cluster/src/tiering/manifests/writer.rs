@@ -1,0 +1,74 @@
+//! Writes the manifests of one task, and deletes those that they replace.
+
+use std::collections::BTreeSet;
+use std::mem::take;
+use std::time::Duration;
+
+use ailurus_model::TopicIdPartition;
+use ailurus_rt as rt;
+
+use super::format::{Manifest, ManifestEntry, ManifestName};
+use crate::shard::ClusterShard;
+use crate::tiering::{claim, rules};
+
+/// The least time between two looks at what a task saves.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// Time by which each byte of the last manifests lengthens the pause. So a task writes at most
+/// 100 kB a second, unless the upload interval demands more.
+const PAUSE_PER_BYTE: Duration = Duration::from_micros(10);
+
+/// The writer of one task's manifests.
+#[derive(Default)]
+pub struct ManifestWriter {
+    /// The manifests of the last save, each with its partitions.
+    previous: Vec<(ManifestName, Vec<TopicIdPartition>)>,
+    /// Their size, until the next pause.
+    bytes: usize,
+}
+
+impl ManifestWriter {
+    /// Returns whether the cluster has objects, and therefore manifests.
+    pub fn is_needed(cluster: &ClusterShard) -> bool {
+        cluster.tiering().is_some() && cluster.state().store_owner().is_some_and(|owner| owner.is_confirmed)
+    }
+
+    /// Returns the longest time for which a change stays unsaved while the store works.
+    pub fn interval(cluster: &ClusterShard) -> Duration {
+        rules::upload_interval(&cluster.settings())
+    }
+
+    /// Waits until the task may save again.
+    pub(super) async fn pause(&mut self, cluster: &ClusterShard) {
+        let pause = PAUSE_MIN + PAUSE_PER_BYTE * u32::try_from(take(&mut self.bytes)).unwrap_or(u32::MAX);
+        rt::sleep(pause.min(ManifestWriter::interval(cluster))).await;
+    }
+
+    /// Writes `entries`, however long the store fails.
+    ///
+    /// # Panics
+    /// Unless [`ManifestWriter::is_needed`].
+    pub async fn save(&mut self, cluster: &ClusterShard, entries: &mut dyn Iterator<Item = ManifestEntry>) {
+        let tiering = cluster.tiering().expect("the cluster has objects");
+        let generation = cluster.state().restore().map_or(0, |restore| restore.generation);
+        let (mut entries, mut replaced) = (entries.peekable(), take(&mut self.previous));
+        while entries.peek().is_some() {
+            let _turn = tiering.upload_turns.acquire(1).await;
+            let (mut body, mut partitions) = (Vec::new(), Vec::new());
+            while let Some(entry) = entries.next_if(|_| body.len() < tiering.sizes.object_bytes) {
+                body = entry.encode(body);
+                partitions.push(entry.partition);
+                rt::yield_if_needed().await;
+            }
+            let name = ManifestName { generation, id: rt::random_u128() };
+            self.bytes += body.len();
+            claim::put(cluster, tiering, &name.to_string(), vec![Manifest::seal(body)], &|| true).await;
+            self.previous.push((name, partitions));
+        }
+        // Sweeps delete the others, once another leader has saved their partitions.
+        let saved: BTreeSet<_> = self.previous.iter().flat_map(|(_, partitions)| partitions).collect();
+        replaced.retain(|(_, partitions)| partitions.iter().all(|partition| saved.contains(partition)));
+        if let Err(error) = tiering.store().delete(replaced.iter().map(|(name, _)| name.to_string()).collect()).await {
+            tiering.note_failure("the deletion of a manifest", &error);
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The objects that hold the first roots of restored partitions. The first replica of such a
+//! partition reads its root before it leads.
+
+use std::rc::Rc;
+
+use ailurus_base::crc::crc32c;
+use ailurus_model::Term;
+use ailurus_replica::TierEntry;
+use ailurus_rt::{ObjectStore, ObjectStoreError};
+use ailurus_storage::{Log, StorageError};
+use ailurus_tier::TierRoot;
+use bytes::Bytes;
+
+use crate::metadata::restore::PartitionOrigin;
+
+/// The folder of these objects.
+pub(super) const ORIGINS_FOLDER: &str = "origins";
+
+/// The reason why a restored partition cannot begin yet.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OriginError {
+    #[error("the partition is being restored, but this broker has no remote.storage.url")]
+    NoStore,
+    #[error("the partition is being restored, and {0} cannot be read: {1}")]
+    Store(String, ObjectStoreError),
+    #[error("the partition is being restored, and the object {0} is damaged")]
+    Damaged(String),
+    #[error(transparent)]
+    Log(#[from] StorageError),
+}
+
+/// Returns the name of the object with this id.
+pub(super) fn name_of(object: u128) -> String {
+    format!("{ORIGINS_FOLDER}/{object:032x}")
+}
+
+/// Returns the content of an object with `roots`, and the origin of each. A root comes with the
+/// number of refoundings that its partition has had.
+pub(super) fn encode(object: u128, roots: &[(TierRoot, u16)]) -> (Vec<Bytes>, Vec<PartitionOrigin>) {
+    let mut next = 0;
+    let add = |(root, refoundings): &(TierRoot, u16)| {
+        let (bytes, position) = (root.encode(), next);
+        let (length, crc) = (bytes.len() as u32, crc32c(&bytes));
+        next += length;
+        (bytes, PartitionOrigin { object, position, length, crc, end: root.end().0, refoundings: refoundings + 1 })
+    };
+    roots.iter().map(add).unzip()
+}
+
+/// Lets the log of a restored partition begin after its records in the store, unless it has begun.
+pub(crate) async fn begin_log(
+    log: &Rc<Log>,
+    origin: PartitionOrigin,
+    store: Option<&ObjectStore>,
+) -> Result<(), OriginError> {
+    if log.end_offset().0 >= origin.end {
+        return Ok(());
+    }
+    let (name, position) = (name_of(origin.object), u64::from(origin.position));
+    let read = store.ok_or(OriginError::NoStore)?.get(name.clone(), position..position + u64::from(origin.length));
+    let list = read.await.map_err(|error| OriginError::Store(name.clone(), error))?;
+    let root = TierRoot::decode(log.id().topic, &list).filter(|_| crc32c(&list) == origin.crc);
+    let root = root.ok_or(OriginError::Damaged(name))?;
+    let (start, end) = (root.start(), root.end());
+    let term = root.term_of(end).unwrap_or(Term(0));
+    Ok(ailurus_replica::begin_after_tier(log, TierEntry { start, end, list }, term).await?)
+}

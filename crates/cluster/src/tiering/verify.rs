@@ -1,0 +1,186 @@
+//! Checks the store for `ailurus storage verify`, in parts that take a few seconds each.
+//!
+//! The leader of a partition reads everything that its list names. Any broker compares the listing
+//! of the store with the lists.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::{Offset, ShardId, TopicIdPartition};
+use ailurus_rt::{self as rt, Lane, ObjectStoreError};
+use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER, has_sound_end};
+
+pub use ailurus_tier::TierVerification;
+
+use super::manifests::format::{MANIFESTS_FOLDER, Manifest, ManifestError, ManifestName};
+use super::shard::Tiering;
+use super::{claim, sweep};
+use crate::shard::ClusterShard;
+
+/// The folders whose names are checked, in this order.
+const FOLDERS: [&str; 4] = [OWNER_FOLDER, MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER];
+/// Objects whose ends are checked at the same time.
+const ENDS_AT_ONCE: usize = 16;
+/// Time for which a verification waits for the memory of an upload.
+const TURN_TIME_MAX: Duration = Duration::from_secs(20);
+
+/// The reason why a part was not checked.
+#[derive(Debug, thiserror::Error)]
+pub enum VerifyError {
+    /// The broker has no store.
+    #[error("the broker has no remote.storage.url")]
+    NoStore,
+    /// The partition is not led here.
+    #[error("the broker does not lead the partition")]
+    NotLeader,
+    /// The page is not one that a broker has returned.
+    #[error("the page is not valid")]
+    InvalidPage,
+    /// The objects cannot be compared with the cluster's state.
+    #[error("there is no controller")]
+    NoController,
+    /// The store has failed.
+    #[error(transparent)]
+    Store(#[from] ObjectStoreError),
+}
+
+/// The result for one page of the store's listing.
+#[derive(Default, Debug)]
+pub struct ListingVerification {
+    /// The next page, unless this was the last one.
+    pub next: Option<String>,
+    /// The number of objects on the page.
+    pub objects: usize,
+    /// The objects that no partition needs.
+    pub unneeded: Vec<String>,
+    /// One sentence for each damaged or foreign object.
+    pub problems: Vec<String>,
+}
+
+/// Checks a part of the objects of a partition, from the offset `from` on.
+///
+/// # Errors
+/// [`VerifyError`].
+pub async fn partition(
+    cluster: &ClusterShard,
+    id: TopicIdPartition,
+    from: Offset,
+) -> Result<TierVerification, VerifyError> {
+    let shard = cluster.shard_of(id).ok_or(VerifyError::NotLeader)?;
+    let check = async move |owner: Rc<ClusterShard>| {
+        let tiering = owner.tiering().cloned().ok_or(VerifyError::NoStore)?;
+        let partition = owner.partition(id).filter(|partition| partition.is_leader()).ok_or(VerifyError::NotLeader)?;
+        // A stop of the broker must not wait for the store.
+        drop(owner);
+        let turn = rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await;
+        let _turn = turn.map_err(|_| ObjectStoreError::Unavailable("it does not complete the uploads".to_owned()))?;
+        let mut found = TierVerification::default();
+        // An object may leave the list while it is read, so only a problem that repeats counts.
+        for _ in 0..2 {
+            let Some(root) = partition.remote_root() else { break };
+            let local_start = partition.local_start();
+            found = ailurus_tier::verify(tiering.store(), &root, from, tiering.sizes.object_bytes as u64).await?;
+            if found.next.is_none() && root.end() < local_start {
+                found.problems.push(format!(
+                    "the offsets {} to {} are in neither tier",
+                    root.end(),
+                    local_start.plus(-1)
+                ));
+            }
+            if found.problems.is_empty() {
+                break;
+            }
+        }
+        Ok(found)
+    };
+    cluster.sharded().on_async(shard, Lane::Cluster, check).await
+}
+
+/// Checks one page of the store's listing. `None` stands for the first one.
+///
+/// # Errors
+/// [`VerifyError`].
+pub async fn listing(cluster: &ClusterShard, page: Option<String>) -> Result<ListingVerification, VerifyError> {
+    let check = async move |first: Rc<ClusterShard>| {
+        let tiering = first.tiering().ok_or(VerifyError::NoStore)?;
+        let (number, token) = page.as_deref().unwrap_or("0:").split_once(':').ok_or(VerifyError::InvalidPage)?;
+        let number =
+            number.parse::<usize>().ok().filter(|number| *number < FOLDERS.len()).ok_or(VerifyError::InvalidPage)?;
+        let listing = tiering.store().list(FOLDERS[number], Some(token.to_owned()).filter(|it| !it.is_empty())).await?;
+        let mut found = match FOLDERS[number] {
+            OWNER_FOLDER => owners(&first, &listing.names),
+            MANIFESTS_FOLDER => manifests(tiering, &listing.names).await?,
+            _ => objects(&first, tiering, &listing.names).await?,
+        };
+        found.objects = listing.names.len();
+        found.next = match listing.next {
+            Some(token) => Some(format!("{number}:{token}")),
+            None => (number + 1 < FOLDERS.len()).then(|| format!("{}:", number + 1)),
+        };
+        Ok(found)
+    };
+    cluster.sharded().on_async(ShardId(0), Lane::Cluster, check).await
+}
+
+fn owners(cluster: &ClusterShard, names: &[String]) -> ListingVerification {
+    let owner = cluster.state().store_owner();
+    let own = owner.map(|owner| claim::name_of(owner.id));
+    let others = names.iter().filter(|name| Some(*name) != own.as_ref());
+    let mut problems: Vec<_> =
+        others.map(|name| format!("the object {name} names another cluster as the owner")).collect();
+    let missing = own.filter(|own| owner.is_some_and(|owner| owner.is_confirmed) && !names.contains(own));
+    problems.extend(missing.map(|own| format!("the object {own} is missing, so the cluster writes nothing")));
+    ListingVerification { problems, ..Default::default() }
+}
+
+async fn manifests(tiering: &Tiering, names: &[String]) -> Result<ListingVerification, VerifyError> {
+    let mut found = ListingVerification::default();
+    for text in names {
+        let Some(name) = ManifestName::parse(text) else {
+            found.problems.push(foreign(text));
+            continue;
+        };
+        match Manifest::read(tiering.store(), name).await {
+            // A newer manifest has replaced it.
+            Ok(_) | Err(ManifestError::Store(ObjectStoreError::NotFound)) => {}
+            Err(ManifestError::Store(error)) => return Err(error.into()),
+            Err(error) => found.problems.push(error.to_string()),
+        }
+    }
+    Ok(found)
+}
+
+async fn objects(
+    cluster: &ClusterShard,
+    tiering: &Tiering,
+    texts: &[String],
+) -> Result<ListingVerification, VerifyError> {
+    let names: BTreeSet<ObjectName> = texts.iter().filter_map(|text| ObjectName::parse(text)).collect();
+    let unneeded = sweep::unneeded(cluster, &names).await.ok_or(VerifyError::NoController)?;
+    let mut problems: Vec<_> =
+        texts.iter().filter(|text| ObjectName::parse(text).is_none()).map(|text| foreign(text)).collect();
+    let shared: Vec<_> = names.iter().filter(|name| name.is_shared() && !unneeded.contains(name)).copied().collect();
+    for part in shared.chunks(ENDS_AT_ONCE) {
+        let check = |&name: &ObjectName| {
+            let store = tiering.store().clone();
+            (name, rt::spawn(rt::TaskClass::Compaction, async move { has_sound_end(&store, name).await }))
+        };
+        for (name, task) in part.iter().map(check).collect::<Vec<_>>() {
+            match task.await {
+                Ok(true) | Err(ObjectStoreError::NotFound) => {}
+                Ok(false) => problems.push(format!("the object {name} has a damaged end")),
+                Err(error) => return Err(error.into()),
+            }
+        }
+    }
+    Ok(ListingVerification {
+        unneeded: unneeded.iter().map(ToString::to_string).collect(),
+        problems,
+        ..Default::default()
+    })
+}
+
+fn foreign(name: &str) -> String {
+    format!("the object {} was not written by a broker, and is never deleted", rt::log_excerpt(name))
+}

@@ -1,0 +1,133 @@
+//! Handles VerifyStore and RestoreStore, two requests about the object store that only Ailurus has.
+
+use ailurus_cluster::controller::command::Command;
+use ailurus_cluster::tiering::restore::{
+    self, RestoreError, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic, RestoredTopicStatus,
+};
+use ailurus_cluster::tiering::verify::{self, VerifyError};
+use ailurus_model::Offset;
+use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
+use ailurus_wire::restore_store::{GroupOffset, RestoreStoreRequest, RestoreStoreResponse, TopicOutcome};
+use ailurus_wire::verify_store::{VerifyStoreRequest, VerifyStoreResponse};
+use ailurus_wire::{ErrorCode, Str};
+
+use crate::request::RequestContext;
+use crate::routing::partitions;
+
+pub(crate) async fn verify_store(request: &mut RequestContext, body: VerifyStoreRequest) -> VerifyStoreResponse {
+    // The request changes nothing, but reads as much as the store has.
+    if let Err(error_code) = request.check_cluster(Operation::Alter) {
+        return VerifyStoreResponse { error_code, ..Default::default() };
+    }
+    let (cluster, topic, page) =
+        (request.cluster().clone(), body.topic.as_deref(), body.page.as_deref().map(str::to_owned));
+    let (target, from) =
+        (topic.map(|topic| partitions::find(&cluster, topic, body.partition_index)), Offset(body.from_offset));
+    drop(body);
+    request.let_go_of_frame();
+    let checked = match target {
+        Some(Err(error_code)) => return VerifyStoreResponse { error_code, ..Default::default() },
+        Some(Ok(target)) => verify::partition(&cluster, target, from).await.map(|found| VerifyStoreResponse {
+            next_offset: found.next.map_or(-1, |next| next.0),
+            objects: found.segments as i32,
+            size_bytes: found.bytes as i64,
+            problems: texts(found.problems),
+            ..Default::default()
+        }),
+        None => verify::listing(&cluster, page).await.map(|found| VerifyStoreResponse {
+            next_page: found.next.map(Into::into),
+            objects: found.objects as i32,
+            problems: texts(found.problems),
+            unneeded: texts(found.unneeded),
+            ..Default::default()
+        }),
+    };
+    checked.unwrap_or_else(|error| {
+        let error_code = match error {
+            VerifyError::NoStore | VerifyError::InvalidPage => ErrorCode::InvalidRequest,
+            VerifyError::NotLeader => ErrorCode::NotLeaderOrFollower,
+            VerifyError::NoController => ErrorCode::RequestTimedOut,
+            VerifyError::Store(_) => ErrorCode::KafkaStorageError,
+        };
+        VerifyStoreResponse { error_code, error_message: Some(error.to_string().into()), ..Default::default() }
+    })
+}
+
+pub(crate) async fn restore_store(request: &mut RequestContext, body: RestoreStoreRequest) -> RestoreStoreResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Alter) {
+        return RestoreStoreResponse { error_code, ..Default::default() };
+    }
+    let asked = parse(body);
+    request.let_go_of_frame();
+    let request = &*request;
+    let submit = |command: Command| -> rt::BorrowingFuture<'_, _> { Box::pin(request.submit(command)) };
+    let restored = async {
+        let asked = asked?;
+        restore::run(request.cluster(), &asked, &submit).await.map(|report| answer(report, asked.step))
+    };
+    restored.await.unwrap_or_else(|error| {
+        let error_code = match error {
+            RestoreError::Refused(_) => ErrorCode::InvalidRequest,
+            RestoreError::OwnerRuns => ErrorCode::PolicyViolation,
+            RestoreError::NoController => ErrorCode::RequestTimedOut,
+            RestoreError::Store(_) => ErrorCode::KafkaStorageError,
+        };
+        RestoreStoreResponse { error_code, error_message: Some(error.to_string().into()), ..Default::default() }
+    })
+}
+
+fn parse(
+    RestoreStoreRequest { step, topics, until_ms, is_forced }: RestoreStoreRequest,
+) -> Result<RestoreRequest, RestoreError> {
+    let step = match &*step {
+        "plan" => RestoreStep::Plan,
+        "topics" => RestoreStep::Topics,
+        "rules" => RestoreStep::Rules,
+        "finish" => RestoreStep::Finish,
+        _ => return Err(RestoreError::Refused("the step must be plan, topics, rules or finish".to_owned())),
+    };
+    let topics = topics.map(|names| names.iter().map(ToString::to_string).collect());
+    Ok(RestoreRequest { step, topics, until_ms: (until_ms >= 0).then_some(until_ms), is_forced })
+}
+
+fn answer(report: RestoreReport, step: RestoreStep) -> RestoreStoreResponse {
+    let offset = |RestoredOffset { group, topic, partition, offset, metadata }| GroupOffset {
+        group_id: group.into(),
+        topic: topic.into(),
+        partition_index: partition,
+        offset,
+        metadata: metadata.into(),
+    };
+    RestoreStoreResponse {
+        source_cluster_id: report.cluster_id.into(),
+        saved_ms: report.saved_ms,
+        silent_in_ms: report.silent_in_ms,
+        is_open: report.is_open,
+        users: report.users as i32,
+        acls: report.acls as i32,
+        quotas: report.quotas as i32,
+        groups: report.offsets.chunk_by(|one, next| one.group == next.group).count() as i32,
+        topics: report.topics.into_iter().map(outcome).collect(),
+        offsets: report.offsets.into_iter().filter(|_| step == RestoreStep::Topics).map(offset).collect(),
+        problems: texts(report.problems),
+        ..Default::default()
+    }
+}
+
+fn outcome(topic: RestoredTopic) -> TopicOutcome {
+    TopicOutcome {
+        name: topic.name.into(),
+        partitions: topic.partitions as i32,
+        is_tiered: topic.is_tiered,
+        is_present: topic.status == RestoredTopicStatus::Present,
+        failure: if let RestoredTopicStatus::Failed(why) = topic.status { Some(why.into()) } else { None },
+        records: topic.records,
+        size_bytes: topic.bytes as i64,
+        notes: texts(topic.notes),
+    }
+}
+
+fn texts(all: Vec<String>) -> Vec<Str> {
+    all.into_iter().map(Into::into).collect()
+}

@@ -1,0 +1,276 @@
+//! One pass of compaction over a partition's objects. The caller writes the new objects.
+//!
+//! A pass reads the keys of the dirty part, and then rewrites the objects from the start on. Each
+//! step replaces some of them by one, so uploads continue between the steps.
+//!
+//! Invariants:
+//! - The oldest objects are rewritten first, and only the last step raises `clean_below`. So a
+//!   tombstone expires only after a whole pass has removed the values before it.
+//! - The last batch of a pass stays, if necessary without records, so consumers reach the end.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_model::{Offset, Term};
+use ailurus_record::{BatchHeader, Judge, Limits, RecordFacts, Retained, retain};
+use ailurus_rt as rt;
+use ailurus_storage::segment::compaction::TransactionOutcomes;
+use ailurus_storage::segment::compaction::keys::KeyMap;
+use ailurus_storage::segment::compaction::sieve::{Sieve, Sieved, Unread};
+use ailurus_storage::{Background, SegmentError};
+use ailurus_tier::{
+    CompactionRules, ObjectName, ObjectSizes, RemoteBatch, RemoteSegmentBuilder, TierCompaction, TierError, TierRoot,
+    TierTree, replacing_object,
+};
+use bytes::Bytes;
+
+use super::state::RemoteState;
+use super::upload::{PartitionUpload, UploadError};
+use crate::Partition;
+
+/// The interval at which a step looks whether the partition's upload has ended.
+const UPLOAD_POLL: Duration = Duration::from_millis(20);
+
+/// A pass that has read its keys.
+pub struct RemoteCompaction {
+    partition: Rc<Partition>,
+    remote: Rc<RemoteState>,
+    term: Term,
+    /// The state in the root, according to the steps so far.
+    state: TierCompaction,
+    newest: KeyMap,
+    /// The keys were read up to this offset.
+    below: Offset,
+    /// The offset from which the next step continues.
+    next: Offset,
+    begun_ms: i64,
+    /// The latest time at which a tombstone that was kept may expire, or 0.
+    expiry_ms: i64,
+    /// See [`Sieve::awaiting_marker`].
+    awaiting_marker: BTreeSet<i64>,
+    unread: Unread,
+}
+
+/// The result of a step, which is not in the list yet.
+pub struct CompactedSegment {
+    /// The upload that keeps other writers from the list. It has announced the object.
+    pub upload: PartitionUpload,
+    /// The name of the object.
+    pub name: ObjectName,
+    /// Its content.
+    pub parts: Vec<Bytes>,
+    /// The root that lists it.
+    pub root: TierRoot,
+}
+
+/// Keeps further uploads of a partition from beginning, until it is dropped.
+struct UploadReservation<'a>(&'a RemoteState);
+
+impl Drop for UploadReservation<'_> {
+    fn drop(&mut self) {
+        self.0.is_reserved.set(false);
+    }
+}
+
+/// The outcome of the batch that the sieve looks at. Objects have it beside each batch.
+struct KnownOutcome(Cell<bool>);
+
+impl TransactionOutcomes for KnownOutcome {
+    fn is_aborted(&self, _: BatchHeader) -> Pin<Box<dyn Future<Output = Result<bool, SegmentError>> + '_>> {
+        Box::pin(async { Ok(self.0.get()) })
+    }
+}
+
+impl Partition {
+    /// Returns the offsets whose keys a pass should read now, if one is due.
+    ///
+    /// # Errors
+    /// [`TierError`].
+    pub async fn due_compaction(&self, rules: CompactionRules) -> Result<Option<Range<Offset>>, TierError> {
+        let Ok((remote, root)) = self.remote_tier() else { return Ok(None) };
+        rules.decide(TierTree::new(&root, &remote.cache), rt::unix_ms()).await
+    }
+}
+
+impl RemoteCompaction {
+    /// Begins a pass if one is due, and reads as many keys as fit into `map_bytes`.
+    ///
+    /// # Errors
+    /// [`UploadError`].
+    pub async fn begin(
+        partition: &Rc<Partition>,
+        rules: CompactionRules,
+        map_bytes: u64,
+    ) -> Result<RemoteCompaction, UploadError> {
+        let ((remote, root), term) =
+            (partition.remote_tier().map_err(|_| UploadError::Outdated)?, partition.leader_epoch());
+        let begun_ms = rt::unix_ms();
+        let dirty = rules.decide(TierTree::new(&root, &remote.cache), begun_ms).await?.ok_or(UploadError::Outdated)?;
+        let mut pass = RemoteCompaction {
+            partition: partition.clone(),
+            remote: remote.clone(),
+            term,
+            state: root.compaction(),
+            newest: KeyMap::new(map_bytes, dirty.end.since(dirty.start).unsigned_abs()),
+            below: dirty.end,
+            next: root.start(),
+            begun_ms,
+            expiry_ms: 0,
+            awaiting_marker: BTreeSet::new(),
+            unread: Unread::default(),
+        };
+        pass.read_keys(dirty.start).await?;
+        Ok(pass)
+    }
+
+    /// Returns whether all objects of the pass were rewritten.
+    pub fn is_complete(&self) -> bool {
+        self.next >= self.below
+    }
+
+    /// Returns the current list, unless something else than uploads and deletions has changed it.
+    fn root(&self) -> Result<TierRoot, UploadError> {
+        let (_, root) = self.partition.remote_tier().map_err(|_| UploadError::Outdated)?;
+        let is_current = self.partition.leader_epoch() == self.term
+            && self.partition.config().cleanup_policy.compact
+            && root.compaction() == self.state
+            && (root.start().next()..=root.own_end()).contains(&self.below);
+        if is_current { Ok(root) } else { Err(UploadError::Outdated) }
+    }
+
+    /// Notes the newest offset of each key from `from` on. Ends the pass where the map is full.
+    async fn read_keys(&mut self, mut from: Offset) -> Result<(), UploadError> {
+        while from < self.below {
+            let root = self.root()?;
+            from = from.max(root.start());
+            let (row, block) = TierTree::new(&root, &self.remote.cache).next_block(from, self.below).await?;
+            for batch in block.batches().filter(|batch| !batch.is_aborted && !batch.header.is_control()) {
+                // The sieve keeps a batch that cannot be read, and every tombstone after it.
+                if let Ok(Some(full_at)) = self.newest.note_batch(&batch.bytes, from).await {
+                    self.below = full_at;
+                    return Ok(());
+                }
+                rt::yield_if_needed().await;
+            }
+            from = row.end;
+        }
+        Ok(())
+    }
+
+    /// Compacts the next objects into one.
+    ///
+    /// # Errors
+    /// [`UploadError`]. The pass cannot continue.
+    pub async fn step(&mut self, sizes: ObjectSizes) -> Result<CompactedSegment, UploadError> {
+        let segment = self.sift(sizes).await?;
+        let upload = self.until_upload().await?;
+        let root = Some(upload.root()).filter(|root| root.start() < segment.end()).ok_or(UploadError::Outdated)?;
+        let ends = [segment.base().max(root.start()), segment.end()];
+        let root = TierTree::new(root, &self.remote.cache).unfolded(&ends).await?;
+        (self.next, self.state.steps) = (segment.end(), self.state.steps + 1);
+        if self.is_complete() {
+            (self.state.clean_below, self.state.expiry_ms) = (self.below, self.expiry_ms);
+            if let Some((first_offset, reason)) = self.unread.first() {
+                let (partition, batches) = (self.partition.id(), self.unread.count());
+                tracing::warn!(%partition, batches, %first_offset, %reason, "compaction copied batches that it could not read");
+            }
+        }
+        let (name, parts, root) = replacing_object(&root, segment, upload.new_object_id(), sizes);
+        upload.announce(name);
+        Ok(CompactedSegment { upload, name, parts, root: root.with_compaction(self.state) })
+    }
+
+    /// Collects the remaining records of as many whole objects as fit into one.
+    async fn sift(&mut self, sizes: ObjectSizes) -> Result<RemoteSegmentBuilder, UploadError> {
+        let (root, config) = (self.root()?, self.partition.config());
+        let (tree, outcome) = (TierTree::new(&root, &self.remote.cache), KnownOutcome(Cell::new(false)));
+        let sieve = Sieve {
+            newest: &self.newest,
+            below: self.below,
+            now_ms: self.begun_ms,
+            damaged_from: Offset(i64::MAX),
+            clean_below: self.state.clean_below,
+            expired_below: Cell::default(),
+            delete_retention_ms: config.delete_retention_ms,
+            batch_bytes_max: config.max_message_bytes as u32,
+            // The state of producers does not depend on the store.
+            live: &|_| None,
+            outcomes: &outcome,
+            awaiting_marker: std::mem::take(&mut self.awaiting_marker).into(),
+            unread: std::mem::take(&mut self.unread),
+        };
+        let mut segment = RemoteSegmentBuilder::new(self.next.max(root.start()), sizes.block_bytes, 0);
+        while segment.end() < self.below {
+            let old = tree.find_segment(segment.end(), &|_| true).await?.expect("the pass ends within the list");
+            if segment.bytes() > 0 && segment.bytes() as u64 + old.bytes > sizes.object_bytes as u64 {
+                break;
+            }
+            segment.inherit_age(&old);
+            let last_end = (old.end >= self.below).then_some(old.end);
+            while segment.end() < old.end {
+                let (from, (row, block)) =
+                    (segment.end(), tree.next_block(segment.end(), self.below.max(old.end)).await?);
+                for batch in block.batches().filter(|batch| batch.header.next_offset() > from) {
+                    outcome.0.set(batch.is_aborted);
+                    let Some(kept) = sifted(&sieve, batch, last_end).await else { continue };
+                    self.expiry_ms = self.expiry_ms.max(self.expiry_of(&kept.header));
+                    segment.push(&kept);
+                }
+                segment.skip_to(row.end);
+            }
+        }
+        (self.awaiting_marker, self.unread) = (sieve.awaiting_marker.into_inner(), sieve.unread);
+        Ok(segment)
+    }
+
+    /// Returns when a further pass could remove tombstones or a marker from a batch, or 0.
+    fn expiry_of(&self, header: &BatchHeader) -> i64 {
+        let was_dirty = header.next_offset() > self.state.clean_below;
+        let horizon = header.delete_horizon().filter(|horizon| was_dirty || *horizon >= self.begun_ms);
+        horizon.filter(|_| header.base_offset < self.below.0).map_or(0, |horizon| horizon.saturating_add(1))
+    }
+
+    /// Waits until the partition's upload has ended, and takes its place.
+    async fn until_upload(&self) -> Result<PartitionUpload, UploadError> {
+        self.remote.is_reserved.set(true);
+        let _reservation = UploadReservation(&self.remote);
+        loop {
+            self.root()?;
+            match self.partition.take_upload() {
+                Some(upload) => return Ok(upload),
+                None => rt::sleep(UPLOAD_POLL).await,
+            }
+        }
+    }
+}
+
+/// Returns the part of `batch` that stays. A batch that ends at `last_end` always has one.
+async fn sifted(sieve: &Sieve<'_>, batch: RemoteBatch, last_end: Option<Offset>) -> Option<RemoteBatch> {
+    rt::yield_if_needed().await;
+    let bytes = match sieve.sift(&batch.header, &batch.bytes).await.expect("the outcome is known") {
+        Sieved::Whole => return Some(batch),
+        Sieved::Part(bytes) => bytes,
+        Sieved::Gone if last_end != Some(batch.header.next_offset()) => return None,
+        Sieved::Gone if batch.header.is_control() => return Some(batch),
+        Sieved::Gone => match retain(&batch.bytes, &Limits::STORED, &Background, 0, 0, &mut KeepNothing).await {
+            Ok(Retained::Emptied(bytes)) => bytes,
+            _ => return Some(batch),
+        },
+    };
+    Some(RemoteBatch { header: BatchHeader::parse(&bytes).expect("the batch was just built"), bytes, ..batch })
+}
+
+/// Removes all records of a batch.
+struct KeepNothing;
+
+impl Judge for KeepNothing {
+    fn key(&mut self, _: &[u8]) {}
+
+    fn keeps(&mut self, _: &RecordFacts) -> bool {
+        false
+    }
+}

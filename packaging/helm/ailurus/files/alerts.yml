@@ -93,6 +93,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} dropped audit events ({{ $labels.category }}); records of the type dropped name their sources"
+      - alert: AilurusUploadsLate
+        expr: ailurus_remote_late_partitions > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is late with the uploads of {{ $labels.topic }}, so its disk fills; see ailurus cluster health"
+      - alert: AilurusObjectStoreFails
+        expr: increase(ailurus_remote_failures_total[5m]) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing to use the object store; its log says why"
       - alert: AilurusUpgradeNotFinalized
         expr: ailurus_format_level_supported > ailurus_format_level
         for: 14d

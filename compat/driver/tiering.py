@@ -1,8 +1,10 @@
-"""The store and the settings with which the topic of compat/faults is tiered."""
+"""The store and the settings with which the topic of compat/faults is tiered, and checks of tiered topics."""
 
 import contextlib
+import json
+import pathlib
 
-from . import observe, stores, wire
+from . import observe, stores, tools, wire
 from .cluster import Cluster
 
 #: The clients fill a segment in about a second, so a broker that was away finds its log's end only
@@ -39,3 +41,11 @@ def until_only_remote(cluster: Cluster, topic: str, partitions: int) -> None:
         return bool(starts) and all(starts[partition] >= end for partition, end in ends.items())
 
     observe.until(f"the local logs start at or after {ends}", is_only_remote, interval=0.2)
+
+
+def verify(program: pathlib.Path, cluster: Cluster, partitions: int) -> None:
+    """Fails unless `ailurus storage verify` reads this many partitions, and finds no problem."""
+    report = json.loads(tools.output(program, "storage", "verify", "--bootstrap", cluster.bootstrap, "--format", "json", timeout=600))
+    if not report["sound"] or report["partitions"] != partitions or not report["bytes"]:
+        raise tools.Failed(f"expected {partitions} sound partitions with records in the store, but found {report}")
+    print(f"the store is sound: {report['bytes']} bytes in {report['objects']} objects")

@@ -177,6 +177,8 @@ def main() -> None:
             with clients.running(clients.Load(wish.name, cluster.bootstrap, TOPIC), clients.KINDS) as load:
                 Rounds(cluster, hosts, load).play(options.rounds, lambda: tiering.until_only_remote(cluster, TOPIC, PARTITIONS) if store else None)
             print(f"{load.judge(PARTITIONS)} records, no violation")
+            if store:
+                tiering.verify(options.program, cluster, PARTITIONS)
     finally:
         for machine in hosts.values():
             machine.remove()

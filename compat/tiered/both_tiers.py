@@ -19,7 +19,7 @@ from confluent_kafka import (  # type: ignore[import-not-found]
     Consumer,
     TopicPartition,
 )
-from driver import brokers, observe, stores, tools, wire
+from driver import brokers, observe, stores, tiering, tools, wire
 from driver import cluster as clusters
 from ledger import COMMITTED, DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
 
@@ -177,8 +177,12 @@ class Scenario:
         self._restart([])
         self._check_uploaded()
 
+    def verify(self) -> None:
+        """Lets the brokers read all objects."""
+        tiering.verify(self.program, self.cluster, len(PARTITIONS))
+
     def delete_topic(self) -> None:
-        """Deletes the topic, which must empty the store."""
+        """Deletes the topic, which must remove all its objects."""
         _require(bool(self._objects()), "the store has no objects before the topic is deleted")
         self.ledger.writers.clear()
         self.admin.delete_topics([TOPIC])[TOPIC].result(DEADLINE_SECONDS)
@@ -255,8 +259,8 @@ class Scenario:
         tools.output(self.program, *words, "--bootstrap", self.cluster.bootstrap)
 
     def _objects(self) -> set[str]:
-        """Returns the names of all objects but the one that says which cluster owns the store."""
-        return {name for name in self.store.names() if not name.startswith("owner/")}
+        """Returns the names of all objects but the manifests and the one that names the owner of the store."""
+        return {name for name in self.store.names() if not name.startswith(("manifests/", "owner/"))}
 
     def _metric(self, name: str) -> float:
         """Returns the sum of a metric over all brokers."""
@@ -271,7 +275,7 @@ class Scenario:
 Step = Callable[[Scenario], None]
 SHORT: list[Step] = [Scenario.kill_leader, Scenario.search_by_time, Scenario.delete_records]
 USUAL: list[Step] = [Scenario.kill_leader, Scenario.pause_uploads, Scenario.delete_records, Scenario.add_replica, Scenario.expire]
-#: The steps with each store. The deletion of the topic follows them.
+#: The steps with each store. The verification and the deletion of the topic follow them.
 ROUNDS: dict[str, tuple[type[stores.Store], list[Step]]] = {
     "file": (stores.Folder, USUAL),
     "minio": (stores.Minio, [*USUAL, Scenario.stop_store, Scenario.use_wrong_secret, Scenario.kill_all, *[Scenario.kill_leader] * 3]),
@@ -293,7 +297,7 @@ def run_round(name: str, options: argparse.Namespace) -> None:
     cluster = clusters.of_ailurus(options.bin, wish, ["127.0.0.1"] * 3, options.shards, sys.stdout)
     with stores.started(store), clusters.started(cluster):
         scenario = Scenario(cluster, store, options.bin, random.Random(options.seed))
-        for step in [*steps, Scenario.delete_topic]:
+        for step in [*steps, Scenario.verify, Scenario.delete_topic]:
             begun = time.monotonic()
             step(scenario)
             cluster.check_running()

@@ -22,7 +22,7 @@ from clusters import TOPIC, Failed, Target, until
 from codec import Message
 from driver import admin, brokers, stores, tools, wire
 from driver.cluster import Wish
-from intended import Difference, Offset
+from intended import INVALID_CONFIG, Difference, Offset
 
 COMMON = {"auto.create.topics.enable": "false", "log.retention.check.interval.ms": "100"}
 KAFKA = {
@@ -45,7 +45,7 @@ PLAIN: Settings = {"retention.ms": "-1", "segment.bytes": str(1 << 20)}
 UPLOADING: Settings = {ENABLE: "true", PAUSE: "false", "local.retention.ms": "1"}
 PAUSED: Settings = {PAUSE: "true", "local.retention.ms": "-2"}
 
-REPLICA_NOT_AVAILABLE, INVALID_CONFIG = 9, 40
+REPLICA_NOT_AVAILABLE = 9
 MAX_TIMESTAMP = -3
 #: The first version of ListOffsets with each special timestamp.
 VERSIONS = {wire.LATEST: 1, wire.EARLIEST: 1, MAX_TIMESTAMP: 7, wire.EARLIEST_LOCAL: 8, wire.LATEST_TIERED: 9, wire.EARLIEST_PENDING: 11}
@@ -333,7 +333,7 @@ def main() -> None:
         players = [Player("Kafka", kafka.address), Player("Ailurus", ailurus.address)]
         theirs, ours = pool.map(lambda player: play(player, options.only), players)
     found = [it for name in theirs for it in differences(name, theirs[name], ours[name])]
-    if lines := [line for line in map(intended.objection, found) if line]:
+    if lines := [line for it in found if (line := intended.objection(it, theirs))]:
         raise Failed("\n".join([*lines, f"{len(lines)} answers differ"]))
     refused = sum(answer == INVALID_CONFIG for answer in theirs.values())
     print(f"result: {len(theirs)} answers, of which {refused} refuse settings; {len(found)} documented differences, and no other")

@@ -4,6 +4,7 @@ A difference is accepted only while docs/protocol.md has a row with its subject.
 """
 
 import pathlib
+import re
 import typing
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "protocol.md"
@@ -21,10 +22,20 @@ class Offset(typing.NamedTuple):
 
 
 NONE = Offset(0, -1, -1, -1)
+INVALID_CONFIG = 40
+#: The subject of the row by which Ailurus accepts settings that Kafka accepts only without compaction.
+COMPACTED = "compacted tiered topics"
 
 #: The answers of Ailurus by the subject of their row and by the question. The questions are named one
 #: by one, so that the same difference in another state of the log fails the run.
-ANSWERS: dict[str, dict[str, Offset]] = {
+ANSWERS: dict[str, dict[str, Offset | int]] = {
+    # Retention does not apply to a topic that is only compacted, so it does not limit the lag of uploads.
+    COMPACTED: {
+        f"compacted: IncrementalAlterConfigs {{'remote.storage.enable': 'true', {pause}"
+        f"'retention.{unit}': '2000', 'local.retention.{unit}': '-2', 'remote.copy.lag.{unit}': '2001'}}": 0
+        for pause in ("", "'remote.log.copy.disable': 'true', ")
+        for unit in ("ms", "bytes")
+    },
     "ListOffsets -6 if no record awaits its upload": {
         "keep-local: empty: ListOffsets -6": Offset(0, 0, -1, 0),
         "upload: only remote: ListOffsets -6": Offset(0, 21, -1, 0),
@@ -65,10 +76,20 @@ class Difference(typing.NamedTuple):
     ailurus: object
 
 
-def objection(difference: Difference) -> str | None:
-    """Returns a line for the report, or `None` if the difference is intended and documented."""
+def objection(difference: Difference, kafka: dict[str, object]) -> str | None:
+    """Returns a line for the report, or `None` if the difference is intended and documented.
+
+    `kafka` has all answers of Apache Kafka by their questions.
+    """
     line = f"{difference.question}: Kafka {difference.kafka}, Ailurus {difference.ailurus}"
-    for subject, answers in ANSWERS.items():
-        if answers.get(difference.question) == difference.ailurus:
-            return None if f"\n| {subject} |" in PAGE.read_text() else f'{line}; docs/protocol.md has no row "{subject}"'
-    return line
+    subjects = [subject for subject, answers in ANSWERS.items() if answers.get(difference.question) == difference.ailurus]
+    if difference.kafka == INVALID_CONFIG and difference.ailurus == kafka.get(_without_compaction(difference.question)) == 0:
+        subjects.append(COMPACTED)
+    if not subjects:
+        return line
+    return None if f"\n| {subjects[0]} |" in PAGE.read_text() else f'{line}; docs/protocol.md has no row "{subjects[0]}"'
+
+
+def _without_compaction(question: str) -> str:
+    """Returns the same validation of settings for a topic that is not compacted."""
+    return re.sub("'compact(,delete)?'", "'delete'", re.sub("^compacted: ", "plain: ", question))

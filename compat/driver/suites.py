@@ -352,6 +352,7 @@ class TieredSuite(Suite):
     """A tiered topic in a cluster: compat/tiered."""
 
     owns_broker = True
+    script, has_seed = "both_tiers.py", True
 
     def prepare(self, out: typing.TextIO) -> None:
         tools.python(out)
@@ -361,11 +362,17 @@ class TieredSuite(Suite):
         if names != ["file"]:
             stores.install(out)
         words = [*names, "--bin", broker.program, "--shards", options.shards]
-        words += ["--seed", options.seed] if options.seed is not None else []
-        tools.run(out, tools.python(out), "-u", tools.COMPAT / "tiered" / "both_tiers.py", *words, timeout=SUITE_SECONDS * len(names))
+        words += ["--seed", options.seed] if options.seed is not None and self.has_seed else []
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "tiered" / self.script, *words, timeout=SUITE_SECONDS * len(names))
 
     def remark(self) -> str:
         return _results(self.name)
+
+
+class TieredRestoreSuite(TieredSuite):
+    """A lost cluster is restored from its object store: compat/tiered/restore.py."""
+
+    script, has_seed = "restore.py", False
 
 
 class TieredOracleSuite(Suite):
@@ -695,6 +702,7 @@ def _all() -> list[Suite]:
         UpgradeSuite("upgrade", "the previous release is upgraded, restored and finalized under transactions, also with kill -9"),
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
         TieredSuite("tiered", "a tiered topic while leaders are killed and replicas move; --full: MinIO, SeaweedFS and Azurite too"),
+        TieredRestoreSuite("tiered-restore", "a lost cluster is restored from its object store; --full: MinIO, SeaweedFS and Azurite too"),
         TieredOracleSuite("tiered-oracle", "tiered topics have the same offsets and error codes as in Apache Kafka"),
         TieredFaultsSuite("tiered-faults", "the suite `faults` with a tiered topic in MinIO (Linux, as root)"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),

@@ -46,13 +46,21 @@ def value_of(key: str) -> bytes:
 class Ledger:
     """The records that the topic must contain."""
 
-    def __init__(self, bootstrap: str) -> None:
-        self.settings = CLIENT | {"bootstrap.servers": bootstrap}
+    def __init__(self, bootstrap: str, settings: dict[str, object] | None = None, writers: dict[str, int] = WRITERS) -> None:
+        self.settings: dict[str, object] = {**CLIENT, **(settings or {}), "bootstrap.servers": bootstrap}
         self.acknowledged: dict[int, list[Record]] = {partition: [] for partition in PARTITIONS}
         self.aborted: set[str] = set()
         #: The keys of records whose delivery failed. They may exist in an aborted transaction.
         self.unconfirmed: set[str] = set()
-        self.writers = [Writer(self, codec, steps) for codec, steps in WRITERS.items()]
+        self.writers = [Writer(self, codec, steps) for codec, steps in writers.items()]
+
+    def restart_writers(self, writers: dict[str, int]) -> None:
+        """Replaces the producers with new ones, which use the current `settings` and continue the keys."""
+        keys = [record.key for records in self.acknowledged.values() for record in records] + list(self.unconfirmed)
+        first = 1 + max(int(key.partition(":")[2]) for key in keys)
+        self.writers = [Writer(self, codec, steps) for codec, steps in writers.items()]
+        for writer in self.writers:
+            writer.sent = first
 
     @contextlib.contextmanager
     def writing(self) -> Iterator[None]:

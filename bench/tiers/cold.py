@@ -51,9 +51,13 @@ class Readers:
         seconds: float = franz(self.broker, "read", READ, records=self.sizes.records)
         return self._speed(seconds)
 
+    def objects(self) -> list[str]:
+        """Returns the names of the objects with records."""
+        return [name for name in self.store.names() if name.startswith(("topics/", "shared/"))]
+
     def download(self, requests: int) -> float:
         """Reads each object with one request, this many at a time. Returns the MB of records per second."""
-        names = self.store.names()
+        names = self.objects()
         begun = time.monotonic()
         with concurrent.futures.ThreadPoolExecutor(requests) as pool:
             size = sum(pool.map(lambda name: len(self.store.send("GET", f"/{stores.BUCKET}/{stores.PREFIX}/{name}", {})), names))
@@ -101,7 +105,7 @@ def _speed(readers: Readers) -> Iterator[summaries.Row]:
     downloads: dict[str, Callable[[], float]] = {name: functools.partial(readers.download, requests) for name, requests in (("serial", 1), ("parallel", PARALLEL_REQUESTS))}
     speeds = take_turns({"consumer": readers.consume, **downloads}, readers.sizes.repeats)
     shares = {name: [ours / theirs for ours, theirs in zip(speeds["consumer"], speeds[name], strict=True)] for name in downloads}
-    yield row(f"reading the {len(readers.store.names())} objects directly, one at a time", middle(speeds["serial"], "MB/s", 0))
+    yield row(f"reading the {len(readers.objects())} objects directly, one at a time", middle(speeds["serial"], "MB/s", 0))
     measured = f"{middle(speeds['consumer'], 'MB/s', 0)}; {middle(shares['serial'], 'x', 2)}"
     yield row("a consumer", measured, f">= {SPEED_SHARE_MIN} x", statistics.median(shares["serial"]) >= SPEED_SHARE_MIN)
     measured = f"{middle(speeds['parallel'], 'MB/s', 0)}; the consumer has {middle(shares['parallel'], 'x', 2)}"

@@ -415,10 +415,11 @@ impl Storage {
         self.shared.set_clean_interval(interval);
     }
 
-    /// Returns the turn that the compaction of users' topics takes on this shard, and the size in
-    /// bytes of the key map that its holder may allocate.
-    pub fn compaction_lane(&self) -> (Rc<ailurus_base::sync::Semaphore>, u64) {
-        self.shared.segments.compaction_lane(false)
+    /// Waits for the key map with which this shard compacts users' topics, and returns its size in
+    /// bytes. The compaction of their segments is skipped until the units are dropped.
+    pub async fn borrow_key_map(&self) -> (ailurus_base::sync::Units, u64) {
+        let segments = &self.shared.segments;
+        (segments.key_map.acquire(1).await, segments.compaction_lane(false).1)
     }
 
     /// Allows the formats of `level`, which the data directory has durably. Until then, this

@@ -205,6 +205,11 @@ impl SectionCache {
         for _ in 0..ATTEMPTS_MAX {
             let bytes = match self.store.get(object.to_string(), range.clone()).await {
                 Err(ObjectStoreError::NotFound) => return Err(self.explain_absence(row).await),
+                Err(ObjectStoreError::Unavailable(_))
+                    if self.store.size(object.to_string()).await.is_ok_and(|size| size < range.end) =>
+                {
+                    return Err(TierError::damaged(row, "is too short"));
+                }
                 bytes => bytes?,
             };
             self.read_bytes.update(|sum| sum + u64::from(length));

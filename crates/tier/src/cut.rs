@@ -19,7 +19,7 @@ pub struct TierCut {
     pub end: Offset,
     /// The size of the batches that it loses.
     pub dropped_bytes: u64,
-    /// The earlier records of the batch that has the first later one. They keep all its offsets.
+    /// The batch at the cut, without its records after the time. It keeps its range of offsets.
     last: Option<RemoteBatch>,
 }
 

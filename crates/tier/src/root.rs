@@ -9,17 +9,21 @@ use crate::row::{TierRow, are_consecutive, decode_rows, encode_rows};
 pub(crate) const FORMAT_VERSION: u8 = Format::Tier.only_version() as u8;
 /// Leader epochs in a root. The oldest ones are forgotten beyond this number.
 const EPOCHS_MAX: usize = 256;
+/// The position of the number of epochs in an encoded root, and the size of each epoch.
+const EPOCH_COUNT_POSITION: usize = 25;
+const EPOCH_BYTES: usize = 12;
 /// The bit in the number of epochs which says that the root has a [`TierCompaction`].
 const HAS_COMPACTION: u16 = 1 << 15;
 
-/// The state of compaction in a tier. It has its default value for other topics.
+/// The state of compaction in a tier. Topics without compaction have the default value.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct TierCompaction {
     /// Each record before this offset was compared with all older ones.
     pub clean_below: Offset,
     /// When all tombstones that the last pass has kept may expire, or 0 if there are none.
     pub expiry_ms: i64,
-    /// The number of objects that compaction has written. Rows are valid only for one such number.
+    /// The number of objects that compaction has written. A cached row is valid only while this
+    /// number is unchanged.
     pub steps: u64,
     /// The end of the log when the tier began. Each replica has compacted the earlier records by
     /// itself, so a value on one replica may lack its tombstone on another.
@@ -108,6 +112,13 @@ impl TierRoot {
     /// Returns the state of compaction.
     pub fn compaction(&self) -> TierCompaction {
         self.compaction
+    }
+
+    /// Returns the state of compaction in an encoded root if it has one, without decoding the rows.
+    pub fn compaction_in(encoded: &[u8]) -> Option<TierCompaction> {
+        let mut bytes = encoded.get(EPOCH_COUNT_POSITION..)?;
+        let count = bytes.try_get_u16_le().ok().filter(|count| count & HAS_COMPACTION != 0)?;
+        TierCompaction::decode(&mut bytes.get(usize::from(count & !HAS_COMPACTION) * EPOCH_BYTES..)?)
     }
 
     /// Returns the root with another state of compaction.

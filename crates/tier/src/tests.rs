@@ -289,6 +289,7 @@ fn the_first_version_is_read_and_written_unchanged() {
     };
     let (compacted, fields) = (root.clone().with_compaction(state), [1u64, 2, 3, 4, 5].map(u64::to_le_bytes).concat());
     assert_eq!(compacted.encode(), [&ROOT[..26], &[0x80], &ROOT[27..51], &fields, &ROOT[51..]].concat());
+    assert_eq!([&compacted.encode(), ROOT].map(TierRoot::compaction_in), [Some(state), None]);
     assert_eq!(TierRoot::decode(PARTITION, &compacted.encode()), Some(compacted));
     assert_eq!(TierRoot::decode(PARTITION, &[&[2], &ROOT[1..]].concat()), None);
     run(1, async move |cache| {

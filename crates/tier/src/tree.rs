@@ -95,7 +95,7 @@ impl<'a> TierTree<'a> {
     /// Reads the block that contains `offset`, and reads ahead up to `below`.
     ///
     /// # Panics
-    /// If the list ends before `offset`.
+    /// If the list ends at or before `offset`.
     pub async fn next_block(self, offset: Offset, below: Offset) -> Result<(TierRow, RemoteBlock), TierError> {
         let row = self.find_block(offset, &|_| true).await?.expect("the list has each offset before its end");
         self.read_ahead(row.base, below);

@@ -38,7 +38,7 @@ pub struct TierVerification {
 }
 
 impl TierVerification {
-    /// Notes a damage, and returns the offset after it.
+    /// Records a damaged range, and returns the offset after it.
     fn note(&mut self, error: TierError) -> Result<Offset, ObjectStoreError> {
         match &error {
             TierError::Damaged { offsets, .. } => {

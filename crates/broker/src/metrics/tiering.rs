@@ -100,7 +100,7 @@ pub(crate) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
         by_topic(
             Family::gauge(
                 "ailurus_remote_late_partitions",
-                "Tiered partitions that this broker leads, and whose records await their upload for longer than the settings explain.",
+                "Tiered partitions that this broker leads, and whose records await their upload for longer than the settings allow.",
             ),
             |tier| tier.late_partitions as f64,
         ),

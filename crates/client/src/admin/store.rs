@@ -24,7 +24,7 @@ impl Client {
     /// The broker's refusal, or [`ClientError::Lost`] if it does not know the request.
     pub async fn verify_store(&self, request: &VerifyStoreRequest) -> Result<VerifyStoreResponse, ClientError> {
         let (topic, partition) = (request.topic.as_deref(), request.partition_index);
-        let what = || topic.map_or("the object store".to_owned(), |topic| format!("{topic} partition {partition}"));
+        let what = || topic.map_or("the verification".to_owned(), |topic| format!("{topic} partition {partition}"));
         let (target, deadline) = (topic.map_or(Target::Any, |it| Target::Leader(it, partition)), self.deadline());
         let may_pass =
             |error: &ClientError| error.code().is_some() && error.is_retriable() && ailurus_rt::now() < deadline;

@@ -11,7 +11,8 @@ use crate::metadata::restore::{PartitionOrigin, RestoreChange};
 use crate::metadata::state::ClusterState;
 
 /// The reason why a cluster that has its own objects restores nothing.
-pub(crate) const OWNS_STORE: &str = "this cluster owns the object store and has no open restore; only a cluster that has never used a store can begin one";
+pub(crate) const OWNS_STORE: &str =
+    "the cluster has no open restore, and cannot begin one, because it already owns the object store";
 
 /// A step of a restore.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -23,8 +24,9 @@ pub enum RestoreOrder {
         /// All producer ids in the store are lower.
         next_producer_id: i64,
     },
-    /// Create a tiered topic with its former id, and with one partition for each origin.
-    Topic(NewTopic, TopicId, Vec<PartitionOrigin>),
+    /// Create a tiered topic with its former id, and with one partition for each origin. The time
+    /// to which it is restored is for the audit log.
+    Topic(NewTopic, TopicId, Vec<PartitionOrigin>, Option<i64>),
     /// Finish the restore.
     End,
 }
@@ -42,13 +44,13 @@ pub(super) fn decide(
     match order {
         RestoreOrder::Begin { .. } if is_owner => refuse(OWNS_STORE),
         RestoreOrder::Begin { generation, next_producer_id } => Ok(vec![
-            Change::Restore(RestoreChange::Begun(*generation)),
+            Change::Restore(RestoreChange::Begun(state.restore().map_or(0, |it| it.generation).max(*generation))),
             Change::ProducerIdsReserved { upto: state.next_producer_id().max(*next_producer_id) },
         ]),
         _ if !is_owner || !state.is_restoring() => refuse("the cluster has no open restore"),
         RestoreOrder::End => Ok(vec![Change::Restore(RestoreChange::Ended)]),
-        RestoreOrder::Topic(_, id, _) if state.topic_by_id(*id).is_some() => Err(TopicRefusal::Exists),
-        RestoreOrder::Topic(topic, id, origins) => {
+        RestoreOrder::Topic(_, id, ..) if state.topic_by_id(*id).is_some() => Err(TopicRefusal::Exists),
+        RestoreOrder::Topic(topic, id, origins, _) => {
             let mut changes = create(state, topic, *id, origins.len(), ids, defaults)?;
             for (number, origin) in origins.iter().enumerate() {
                 let partition = TopicIdPartition { topic: *id, partition: PartitionId(number as i32) };

@@ -175,7 +175,7 @@ impl Health {
             }
         }
         if is_restoring {
-            let next = "`ailurus storage restore --finish` gives up what was not restored";
+            let next = "`ailurus storage restore` continues it; with --finish it gives up what was not restored";
             findings.push(Diagnosis::risk("no object is deleted", "a restore is not finished", next).finding(None));
         }
         findings

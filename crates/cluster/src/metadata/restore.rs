@@ -31,7 +31,8 @@ pub struct PartitionOrigin {
     pub crc: u32,
     /// The offset after the last restored record.
     pub end: i64,
-    /// The refounding with which the partition begins. It is above all that the records have seen.
+    /// The refounding with which the partition begins. It is higher than that of any restored
+    /// record.
     pub refoundings: u16,
 }
 
@@ -47,7 +48,7 @@ pub enum RestoreChange {
 }
 
 impl Restore {
-    /// Follows the deletion of a partition that was refounded so many times.
+    /// Removes the origin of a deleted partition. An open restore keeps its number of refoundings.
     pub(super) fn forget(&mut self, partition: TopicIdPartition, refoundings: u16) {
         match self.origins.get_mut(&partition) {
             Some(origin) if self.is_open => origin.refoundings = refoundings,

@@ -357,7 +357,7 @@ impl Reconciler {
         let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
         let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
         let refoundings = placed.refoundings;
-        let origin = state.origin(partition).filter(|origin| origin.refoundings == refoundings);
+        let origin = state.origin(partition).filter(|origin| origin.refoundings == refoundings || state.is_restoring());
         Some(DesiredReplica { replica, topic, founders, refoundings, origin, config, log_config })
     }
 
@@ -540,7 +540,8 @@ struct DesiredReplica {
     topic: Rc<str>,
     founders: Vec<Voter>,
     refoundings: u16,
-    /// Set if the latest refounding is a restore.
+    /// Set if the latest refounding is a restore, or the store still has all objects of an earlier
+    /// one.
     origin: Option<PartitionOrigin>,
     config: Rc<TopicConfig>,
     log_config: LogConfig,

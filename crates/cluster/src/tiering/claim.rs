@@ -16,9 +16,11 @@ use ailurus_rt::{self as rt, ObjectStoreError};
 use ailurus_tier::OWNER_FOLDER;
 use bytes::Bytes;
 
+use super::manifests::format::{MANIFESTS_FOLDER, ManifestName};
 use super::shard::Tiering;
 use crate::controller::Unavailable;
 use crate::controller::command::Command;
+use crate::controller::restore::RestoreOrder;
 use crate::shard::ClusterShard;
 
 /// Time after a check of the owner within which a shard may begin writes.
@@ -75,8 +77,8 @@ pub(super) async fn put(
     false
 }
 
-/// Deletes objects, if the place has belonged to this cluster until this call. So a restore never
-/// needs an object that the former owner has found unneeded before.
+/// Deletes objects. The owner is checked first, so a former owner deletes only objects that were
+/// unneeded before the takeover.
 pub(super) async fn delete(cluster: &ClusterShard, tiering: &Tiering, names: Vec<String>) -> Result<(), ClaimError> {
     if !names.is_empty() {
         let count = names.len() as u64;
@@ -124,6 +126,11 @@ pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<(
         }
         if names == [name.clone()] && cluster.state().is_restoring() {
             rt::sleep(CLAIM_TIME).await;
+            // Another restore may have owned the store since this one was planned.
+            let manifests = tiering.store().list_all(MANIFESTS_FOLDER).await?;
+            let latest = manifests.iter().filter_map(|text| ManifestName::parse(text)).map(|it| it.generation).max();
+            let generation = latest.map_or(0, |latest| latest.saturating_add(1));
+            cluster.submit(Command::Restore(RestoreOrder::Begin { generation, next_producer_id: 0 })).await?;
             names = tiering.store().list_all(OWNER_FOLDER).await?;
         }
         if names != [name.clone()] {

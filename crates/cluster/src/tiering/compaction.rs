@@ -2,17 +2,24 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_partition::{CompactedSegment, Partition, RemoteCompaction, UploadError};
 use ailurus_rt as rt;
 use ailurus_tier::CompactionRules;
 
 use super::shard::Tiering;
-use super::{claim, rules, status};
+use super::{claim, rules, status, uploads};
 use crate::shard::ClusterShard;
 
 /// Attempts to write an object, after which a pass ends.
 const ATTEMPTS_MAX: u32 = 6;
+/// Time for which a step waits for the memory of an upload, after which its pass ends.
+const TURN_TIME_MAX: Duration = Duration::from_secs(120);
+/// Time for which a step lets the uploads of its partition go first.
+const YIELD_TIME_MAX: Duration = Duration::from_secs(3);
+/// The interval at which a step checks whether these uploads are done.
+const YIELD_POLL: Duration = Duration::from_millis(100);
 
 /// Checks each partition as often as local compaction does, until it is dropped.
 pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
@@ -42,14 +49,17 @@ async fn compact(
     if partition.due_compaction(rules).await?.is_none() {
         return Ok(());
     }
-    // The key map is the one with which the shard compacts topics on its disk.
-    let (lane, map_bytes) = cluster.storage().compaction_lane();
-    let _lane = lane.acquire(1).await;
+    let (_map, map_bytes) = cluster.storage().borrow_key_map().await;
     let mut pass = RemoteCompaction::begin(partition, rules, map_bytes).await?;
     while !pass.is_complete() {
-        let turn = tiering.upload_turns.acquire(1).await;
+        let since = rt::now();
+        while since.elapsed() < YIELD_TIME_MAX && uploads::is_waiting(cluster, tiering, partition) {
+            rt::sleep(YIELD_POLL).await;
+        }
+        // Local topics are not compacted meanwhile, so a pass does not wait for a failing store.
+        let turn =
+            rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await.map_err(|_| UploadError::Outdated)?;
         let CompactedSegment { upload, name, parts, root } = pass.step(tiering.sizes).await?;
-        // Local compaction waits for the lane, so a pass does not wait for a store that is down.
         let attempts = Cell::new(0);
         let is_wanted = || partition.is_leader() && attempts.replace(attempts.get() + 1) < ATTEMPTS_MAX;
         if !claim::put(cluster, tiering, &name.to_string(), parts, &is_wanted).await {

@@ -2,11 +2,12 @@
 //! partition reads its root before it leads.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_base::crc::crc32c;
 use ailurus_model::Term;
 use ailurus_replica::TierEntry;
-use ailurus_rt::{ObjectStore, ObjectStoreError};
+use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_storage::{Log, StorageError};
 use ailurus_tier::TierRoot;
 use bytes::Bytes;
@@ -15,6 +16,8 @@ use crate::metadata::restore::PartitionOrigin;
 
 /// The folder of these objects.
 pub(super) const ORIGINS_FOLDER: &str = "origins";
+/// Time limit of the read of a root. Other partitions may wait for their turn to open meanwhile.
+const READ_TIME_MAX: Duration = Duration::from_secs(8);
 
 /// The reason why a restored partition cannot begin yet.
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +35,11 @@ pub(crate) enum OriginError {
 /// Returns the name of the object with this id.
 pub(super) fn name_of(object: u128) -> String {
     format!("{ORIGINS_FOLDER}/{object:032x}")
+}
+
+/// Returns the id of the object with exactly this name.
+pub(super) fn id_of(name: &str) -> Option<u128> {
+    u128::from_str_radix(name.rsplit('/').next()?, 16).ok().filter(|id| name_of(*id) == name)
 }
 
 /// Returns the content of an object with `roots`, and the origin of each. A root comes with the
@@ -58,7 +66,11 @@ pub(crate) async fn begin_log(
     }
     let (name, position) = (name_of(origin.object), u64::from(origin.position));
     let read = store.ok_or(OriginError::NoStore)?.get(name.clone(), position..position + u64::from(origin.length));
-    let list = read.await.map_err(|error| OriginError::Store(name.clone(), error))?;
+    let late = |_| Err(ObjectStoreError::Unavailable(format!("no answer within {} s", READ_TIME_MAX.as_secs())));
+    let list = rt::timeout(READ_TIME_MAX, read)
+        .await
+        .unwrap_or_else(late)
+        .map_err(|error| OriginError::Store(name.clone(), error))?;
     let root = TierRoot::decode(log.id().topic, &list).filter(|_| crc32c(&list) == origin.crc);
     let root = root.ok_or(OriginError::Damaged(name))?;
     let (start, end) = (root.start(), root.end());

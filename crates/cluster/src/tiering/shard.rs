@@ -64,6 +64,8 @@ pub(crate) struct Tiering {
     pub(super) upload_turns: Rc<Semaphore>,
     /// When the store last showed that it belongs to this cluster.
     pub(super) claimed_at: Cell<Option<rt::Instant>>,
+    /// Held while a manifest is written. Manifests must not wait for a backlog of uploads.
+    pub(super) manifest_turn: Rc<Semaphore>,
     /// Held while the owner of the store is checked, so that all writers share one check.
     pub(super) claim_turn: Rc<Semaphore>,
     /// The store has the cluster's state of this revision, as far as the controller has saved it.
@@ -84,6 +86,7 @@ impl Tiering {
             sizes: options.sizes,
             upload_turns: Semaphore::new(UPLOADS_MAX),
             claimed_at: Cell::new(None),
+            manifest_turn: Semaphore::new(1),
             claim_turn: Semaphore::new(1),
             saved_revision: Cell::default(),
             retry_after: Cell::new(RETRY_MIN),

@@ -35,7 +35,7 @@ pub struct TierStatus {
     pub pending_offsets: u64,
     /// The time for which stable records have awaited their upload.
     pub pending_ms: u64,
-    /// Whether that time is longer than the settings explain.
+    /// Whether `pending_ms` exceeds the delay that the settings allow.
     pub is_late: bool,
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
         }
         let mut slow = Vec::new();
         for partition in partitions {
-            match uploader.due(&partition, is_round) {
+            match uploader.due(&partition, is_round || has_missed_round(&cluster, &partition)) {
                 Some((upload, UploadKind::Shared)) => slow.push(upload),
                 Some((upload, kind)) => {
                     tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_own(upload, kind)));
@@ -54,6 +54,21 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
             tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_shared(slow)));
         }
     }
+}
+
+/// Returns whether `partition` has missed a round, because it was writing another object.
+fn has_missed_round(cluster: &ClusterShard, partition: &Partition) -> bool {
+    partition.pending_upload_age() > rules::upload_interval(&cluster.settings()) * 5 / 4
+}
+
+/// Returns whether an upload of `partition` is due.
+pub(super) fn is_waiting(cluster: &ClusterShard, tiering: &Tiering, partition: &Partition) -> bool {
+    let (pending_bytes, is_round) = (partition.pending_upload_bytes(), has_missed_round(cluster, partition));
+    let (rules, facts) = (
+        rules::upload_rules(&partition.config(), tiering.sizes),
+        UploadFacts { pending_bytes, is_round, now_ms: rt::unix_ms() },
+    );
+    partition.remote_root().is_some_and(|root| rules.decide(&root, facts).is_some())
 }
 
 impl Uploader {

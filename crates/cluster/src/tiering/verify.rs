@@ -13,17 +13,23 @@ use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER, has_s
 
 pub use ailurus_tier::TierVerification;
 
+use super::manifests::catalog::ManifestCatalog;
 use super::manifests::format::{MANIFESTS_FOLDER, Manifest, ManifestError, ManifestName};
+use super::manifests::writer::ManifestWriter;
+use super::origin::{self, ORIGINS_FOLDER};
 use super::shard::Tiering;
 use super::{claim, sweep};
+use crate::metadata::state::Topic;
 use crate::shard::ClusterShard;
 
 /// The folders whose names are checked, in this order.
-const FOLDERS: [&str; 4] = [OWNER_FOLDER, MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER];
+const FOLDERS: [&str; 5] = [OWNER_FOLDER, MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER, ORIGINS_FOLDER];
 /// Objects whose ends are checked at the same time.
 const ENDS_AT_ONCE: usize = 16;
+/// Time within which leaders usually save a change.
+const SAVE_TIME: Duration = Duration::from_secs(3);
 /// Time for which a verification waits for the memory of an upload.
-const TURN_TIME_MAX: Duration = Duration::from_secs(20);
+const TURN_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// The reason why a part was not checked.
 #[derive(Debug, thiserror::Error)]
@@ -40,6 +46,9 @@ pub enum VerifyError {
     /// The objects cannot be compared with the cluster's state.
     #[error("there is no controller")]
     NoController,
+    /// The uploads of the shard do not end, for this reason.
+    #[error("the uploads of the broker do not end: {0}")]
+    Stuck(String),
     /// The store has failed.
     #[error(transparent)]
     Store(#[from] ObjectStoreError),
@@ -74,7 +83,8 @@ pub async fn partition(
         // A stop of the broker must not wait for the store.
         drop(owner);
         let turn = rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await;
-        let _turn = turn.map_err(|_| ObjectStoreError::Unavailable("it does not complete the uploads".to_owned()))?;
+        let stuck = |_| VerifyError::Stuck(tiering.recent_failure().unwrap_or_else(|| "the store is slow".to_owned()));
+        let _turn = turn.map_err(stuck)?;
         let mut found = TierVerification::default();
         // An object may leave the list while it is read, so only a problem that repeats counts.
         for _ in 0..2 {
@@ -110,7 +120,17 @@ pub async fn listing(cluster: &ClusterShard, page: Option<String>) -> Result<Lis
         let listing = tiering.store().list(FOLDERS[number], Some(token.to_owned()).filter(|it| !it.is_empty())).await?;
         let mut found = match FOLDERS[number] {
             OWNER_FOLDER => owners(&first, &listing.names),
-            MANIFESTS_FOLDER => manifests(tiering, &listing.names).await?,
+            MANIFESTS_FOLDER => {
+                let mut found = manifests(tiering, &listing.names).await?;
+                if listing.next.is_none() && found.problems.is_empty() {
+                    found.problems = unsaved(&first, tiering).await?;
+                }
+                found
+            }
+            ORIGINS_FOLDER => {
+                let others = listing.names.iter().filter(|name| origin::id_of(name).is_none());
+                ListingVerification { problems: others.map(|name| foreign(name)).collect(), ..Default::default() }
+            }
             _ => objects(&first, tiering, &listing.names).await?,
         };
         found.objects = listing.names.len();
@@ -151,13 +171,42 @@ async fn manifests(tiering: &Tiering, names: &[String]) -> Result<ListingVerific
     Ok(found)
 }
 
+/// Returns a sentence for each tiered topic that a restore would lack, in whole or in part.
+async fn unsaved(cluster: &ClusterShard, tiering: &Tiering) -> Result<Vec<String>, VerifyError> {
+    let mut problems = Vec::new();
+    // A topic that was just created is saved in a moment.
+    for pause in [Duration::ZERO, SAVE_TIME].into_iter().filter(|_| ManifestWriter::is_needed(cluster)) {
+        rt::sleep(pause).await;
+        let catalog = match ManifestCatalog::read(tiering.store(), None).await {
+            Err(ManifestError::Store(error)) => return Err(error.into()),
+            Err(error) => return Ok(vec![error.to_string()]),
+            Ok(catalog) => catalog,
+        };
+        let (state, saved) = (cluster.state(), catalog.topics());
+        let is_saved = |topic: &Topic| {
+            saved.contains_key(&*topic.name) && topic.iter().all(|(id, _)| matches!(catalog.root(id), Ok(Some(_))))
+        };
+        let lacking =
+            state.topics().filter(|topic| cluster.topic_config(topic).remote_storage_enable && !is_saved(topic));
+        problems =
+            lacking.map(|topic| format!("the manifests lack topic {}, or one of its partitions", topic.name)).collect();
+        if problems.is_empty() {
+            break;
+        }
+    }
+    Ok(problems)
+}
+
 async fn objects(
     cluster: &ClusterShard,
     tiering: &Tiering,
     texts: &[String],
 ) -> Result<ListingVerification, VerifyError> {
     let names: BTreeSet<ObjectName> = texts.iter().filter_map(|text| ObjectName::parse(text)).collect();
-    let unneeded = sweep::unneeded(cluster, &names).await.ok_or(VerifyError::NoController)?;
+    // Before and during a restore, the objects of the former cluster may all be needed.
+    let is_swept = ManifestWriter::is_needed(cluster) && !cluster.state().is_restoring();
+    let unneeded =
+        if is_swept { sweep::unneeded(cluster, &names).await.ok_or(VerifyError::NoController)? } else { Vec::new() };
     let mut problems: Vec<_> =
         texts.iter().filter(|text| ObjectName::parse(text).is_none()).map(|text| foreign(text)).collect();
     let shared: Vec<_> = names.iter().filter(|name| name.is_shared() && !unneeded.contains(name)).copied().collect();

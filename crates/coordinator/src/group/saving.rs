@@ -24,7 +24,7 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>, runtimes: impl Fn() -> Vec<Rc
             |runtime: &Rc<GroupRuntime>| (runtime.log().partition().id(), runtime.log().term(), runtime.log().end());
         // A change of the cluster's state may have turned tiering on for a topic.
         let current = Some((cluster.state().revision(), serving.iter().map(position).collect::<Vec<_>>()));
-        if !ManifestWriter::is_needed(&cluster) || current == saved {
+        if !ManifestWriter::is_needed(&cluster) || (current == saved && !writer.has_lost(&cluster).await) {
             continue;
         }
         let mut entries = Vec::new();

@@ -18,13 +18,14 @@ use std::time::Duration;
 use ailurus_model::{Offset, Term};
 use ailurus_record::{BatchHeader, Judge, Limits, RecordFacts, Retained, retain};
 use ailurus_rt as rt;
+use ailurus_settings::TopicConfig;
 use ailurus_storage::segment::compaction::TransactionOutcomes;
 use ailurus_storage::segment::compaction::keys::KeyMap;
 use ailurus_storage::segment::compaction::sieve::{Sieve, Sieved, Unread};
 use ailurus_storage::{Background, SegmentError};
 use ailurus_tier::{
     CompactionRules, ObjectName, ObjectSizes, RemoteBatch, RemoteSegmentBuilder, TierCompaction, TierError, TierRoot,
-    TierTree, replacing_object,
+    TierRow, TierTree, replacing_object,
 };
 use bytes::Bytes;
 
@@ -32,8 +33,10 @@ use super::state::RemoteState;
 use super::upload::{PartitionUpload, UploadError};
 use crate::Partition;
 
-/// The interval at which a step looks whether the partition's upload has ended.
+/// The interval at which a step checks whether the partition's upload has ended.
 const UPLOAD_POLL: Duration = Duration::from_millis(20);
+/// Time for which a step waits for that upload, after which its pass ends.
+const UPLOAD_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// A pass that has read its keys.
 pub struct RemoteCompaction {
@@ -76,7 +79,7 @@ impl Drop for UploadReservation<'_> {
     }
 }
 
-/// The outcome of the batch that the sieve looks at. Objects have it beside each batch.
+/// Whether the current batch was aborted. Blocks store this flag for each batch.
 struct KnownOutcome(Cell<bool>);
 
 impl TransactionOutcomes for KnownOutcome {
@@ -92,7 +95,12 @@ impl Partition {
     /// [`TierError`].
     pub async fn due_compaction(&self, rules: CompactionRules) -> Result<Option<Range<Offset>>, TierError> {
         let Ok((remote, root)) = self.remote_tier() else { return Ok(None) };
-        rules.decide(TierTree::new(&root, &remote.cache), rt::unix_ms()).await
+        let tree = TierTree::new(&root, &remote.cache);
+        if let Some(offset) = remote.damaged_at.get().filter(|offset| (root.start()..root.end()).contains(offset)) {
+            tree.next_block(offset, offset).await?;
+        }
+        remote.damaged_at.set(None);
+        rules.decide(tree, rt::unix_ms()).await
     }
 }
 
@@ -123,8 +131,16 @@ impl RemoteCompaction {
             awaiting_marker: BTreeSet::new(),
             unread: Unread::default(),
         };
-        pass.read_keys(dirty.start).await?;
+        pass.read_keys(dirty.start).await.inspect_err(|error| pass.note_damage(error))?;
         Ok(pass)
+    }
+
+    /// Lets later passes begin only after the damage in `error` is gone. Each of them would rewrite
+    /// the objects before it.
+    fn note_damage(&self, error: &UploadError) {
+        if let UploadError::Tier(TierError::Damaged { offsets, .. }) = error {
+            self.remote.damaged_at.set(Some(offsets.end.plus(-1)));
+        }
     }
 
     /// Returns whether all objects of the pass were rewritten.
@@ -132,7 +148,8 @@ impl RemoteCompaction {
         self.next >= self.below
     }
 
-    /// Returns the current list, unless something else than uploads and deletions has changed it.
+    /// Returns the current list. Fails if anything other than an upload or a deletion has changed
+    /// it.
     fn root(&self) -> Result<TierRoot, UploadError> {
         let (_, root) = self.partition.remote_tier().map_err(|_| UploadError::Outdated)?;
         let is_current = self.partition.leader_epoch() == self.term
@@ -166,7 +183,7 @@ impl RemoteCompaction {
     /// # Errors
     /// [`UploadError`]. The pass cannot continue.
     pub async fn step(&mut self, sizes: ObjectSizes) -> Result<CompactedSegment, UploadError> {
-        let segment = self.sift(sizes).await?;
+        let segment = self.sift(sizes).await.inspect_err(|error| self.note_damage(error))?;
         let upload = self.until_upload().await?;
         let root = Some(upload.root()).filter(|root| root.start() < segment.end()).ok_or(UploadError::Outdated)?;
         let ends = [segment.base().max(root.start()), segment.end()];
@@ -204,11 +221,13 @@ impl RemoteCompaction {
             unread: std::mem::take(&mut self.unread),
         };
         let mut segment = RemoteSegmentBuilder::new(self.next.max(root.start()), sizes.block_bytes, 0);
+        let mut oldest_ms = i64::MAX;
         while segment.end() < self.below {
             let old = tree.find_segment(segment.end(), &|_| true).await?.expect("the pass ends within the list");
-            if segment.bytes() > 0 && segment.bytes() as u64 + old.bytes > sizes.object_bytes as u64 {
+            if !is_merged(&segment, oldest_ms, &old, &config, sizes) {
                 break;
             }
+
             segment.inherit_age(&old);
             let last_end = (old.end >= self.below).then_some(old.end);
             while segment.end() < old.end {
@@ -218,6 +237,9 @@ impl RemoteCompaction {
                     outcome.0.set(batch.is_aborted);
                     let Some(kept) = sifted(&sieve, batch, last_end).await else { continue };
                     self.expiry_ms = self.expiry_ms.max(self.expiry_of(&kept.header));
+                    if kept.header.max_timestamp >= 0 {
+                        oldest_ms = oldest_ms.min(kept.header.max_timestamp);
+                    }
                     segment.push(&kept);
                 }
                 segment.skip_to(row.end);
@@ -229,7 +251,7 @@ impl RemoteCompaction {
 
     /// Returns when a further pass could remove tombstones or a marker from a batch, or 0.
     fn expiry_of(&self, header: &BatchHeader) -> i64 {
-        let was_dirty = header.next_offset() > self.state.clean_below;
+        let was_dirty = header.next_offset().min(self.below) > self.state.clean_below;
         let horizon = header.delete_horizon().filter(|horizon| was_dirty || *horizon >= self.begun_ms);
         horizon.filter(|_| header.base_offset < self.below.0).map_or(0, |horizon| horizon.saturating_add(1))
     }
@@ -238,17 +260,35 @@ impl RemoteCompaction {
     async fn until_upload(&self) -> Result<PartitionUpload, UploadError> {
         self.remote.is_reserved.set(true);
         let _reservation = UploadReservation(&self.remote);
-        loop {
+        let since = rt::now();
+        while since.elapsed() < UPLOAD_TIME_MAX {
             self.root()?;
             match self.partition.take_upload() {
                 Some(upload) => return Ok(upload),
                 None => rt::sleep(UPLOAD_POLL).await,
             }
         }
+        Err(UploadError::Outdated)
     }
 }
 
-/// Returns the part of `batch` that stays. A batch that ends at `last_end` always has one.
+/// Returns whether `old` is compacted into `segment`, whose records are from `oldest_ms` on.
+/// Retention deletes only whole objects, so these must not become too large or cover too much time.
+fn is_merged(
+    segment: &RemoteSegmentBuilder,
+    oldest_ms: i64,
+    old: &TierRow,
+    config: &TopicConfig,
+    sizes: ObjectSizes,
+) -> bool {
+    let bytes = segment.bytes() as u64 + old.bytes;
+    let is_long = config.retention_ms >= 0 && old.youngest_ms.saturating_sub(oldest_ms) > config.retention_ms / 4;
+    let hinders_retention = config.cleanup_policy.delete && (is_long || bytes > config.segment_bytes as u64);
+    segment.bytes() == 0 || (bytes <= sizes.object_bytes as u64 && !hinders_retention)
+}
+
+/// Returns the part of `batch` that stays. A batch that ends at `last_end` is always kept, if
+/// necessary without records.
 async fn sifted(sieve: &Sieve<'_>, batch: RemoteBatch, last_end: Option<Offset>) -> Option<RemoteBatch> {
     rt::yield_if_needed().await;
     let bytes = match sieve.sift(&batch.header, &batch.bytes).await.expect("the outcome is known") {

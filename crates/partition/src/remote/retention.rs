@@ -58,12 +58,12 @@ impl Partition {
     }
 
     /// Deletes local records that are in the store: all of them if space `is_short`, and otherwise
-    /// enough to leave at most `controls_max` control entries, and no record that is compacted in
-    /// the store.
+    /// enough to leave at most `controls_max` control entries, and none that is compacted in
+    /// the store, or that the replicas have compacted differently.
     pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
         let (log, Some(remote)) = (self.replica().log(), self.remote_offsets()) else { return };
-        let compacted = self.config().cleanup_policy.compact.then(|| self.remote_root()).flatten();
-        let compacted = compacted.map(|root| root.compaction().clean_below);
+        let state = self.replica().tier().and_then(|tier| TierRoot::compaction_in(&tier.list));
+        let compacted = state.map(|state| state.clean_below.max(state.diverse_below));
         let wanted = match is_short {
             true => remote.end,
             false => log.offset_halving_controls(controls_max).max(compacted).unwrap_or(Offset::ZERO).min(remote.end),

@@ -26,6 +26,8 @@ pub(crate) struct RemoteState {
     pub(super) pending_since: Cell<Option<(Offset, rt::Instant)>>,
     /// When a rewrite first met a damaged shared object. A complete rewrite resets this time.
     pub(super) damaged_since: Cell<Option<rt::Instant>>,
+    /// An offset that the last pass of compaction could not read.
+    pub(super) damaged_at: Cell<Option<Offset>>,
     pub(super) is_uploading: Cell<bool>,
     /// Whether compaction waits for the end of the upload. No further one begins meanwhile.
     pub(super) is_reserved: Cell<bool>,
@@ -48,6 +50,7 @@ impl RemoteState {
             deleted_bytes: Cell::default(),
             pending_since: Cell::default(),
             damaged_since: Cell::default(),
+            damaged_at: Cell::default(),
             is_uploading: Cell::default(),
             is_reserved: Cell::default(),
             saved: RefCell::default(),

@@ -110,6 +110,10 @@ impl PartitionUpload {
         let mut segment = RemoteSegmentBuilder::new(base, block_bytes, now_ms);
         while segment.end() < listed_end || (segment.end() < end && segment.bytes() < full_bytes) {
             match segment.end() {
+                // This replica may have removed tombstones that another one has uploaded.
+                from if from < listed_end.min(self.root.compaction().diverse_below) => {
+                    self.add_remote(&mut segment).await?
+                }
                 from if from >= self.partition.local_start() => {
                     self.add_local(&mut segment, end.max(listed_end), sizes.block_bytes).await?;
                 }

@@ -99,6 +99,9 @@ pub struct SegmentShard {
     /// Like `compaction`, for the broker's internal logs, which must not wait for the compaction of
     /// a large topic.
     compaction_internal: Rc<Semaphore>,
+    /// Held with the key map of users' topics. The compaction of objects takes it without
+    /// `compaction`, for which erasures and repairs wait too.
+    pub(crate) key_map: Rc<Semaphore>,
     /// Number of batches that compaction copied unchanged because it could not read them.
     pub(crate) unread_batches: Cell<u64>,
     handles: RefCell<Lru<File>>,
@@ -121,6 +124,7 @@ impl SegmentShard {
             handles: RefCell::new(Lru::new(limits.handles_max as u64)),
             compaction: Semaphore::new(1),
             compaction_internal: Semaphore::new(1),
+            key_map: Semaphore::new(1),
             unread_batches: Cell::new(0),
             next_id: Cell::new(0),
             compaction_map_bytes: Cell::new(limits.compaction_map_bytes),

@@ -95,10 +95,12 @@ pub struct RestoreStoreResponse {
     pub source_cluster_id: Str,
     /// When it has done so.
     pub saved_ms: i64,
-    /// The time after which that cluster counts as stopped; 0 if it does.
+    /// The time until that cluster counts as stopped; 0 if it already does.
     pub silent_in_ms: i64,
     /// Whether this cluster had taken the store over before the step.
     pub is_open: bool,
+    /// Whether the former cluster had an open restore, which may have left records out.
+    pub was_restoring: bool,
     /// The number of saved users.
     pub users: i32,
     /// The number of saved ACLs.
@@ -111,7 +113,7 @@ pub struct RestoreStoreResponse {
     pub topics: Vec<TopicOutcome>,
     /// The offsets that the client should commit after the step `topics`, ordered by group.
     pub offsets: Vec<GroupOffset>,
-    /// One sentence for each setting or rule that was refused.
+    /// One sentence for each setting, rule or list of objects that is not restored.
     pub problems: Vec<Str>,
 }
 
@@ -125,6 +127,7 @@ impl Default for RestoreStoreResponse {
             saved_ms: 0,
             silent_in_ms: 0,
             is_open: false,
+            was_restoring: false,
             users: 0,
             acls: 0,
             quotas: 0,
@@ -146,6 +149,7 @@ impl RestoreStoreResponse {
         m.saved_ms = r.i64()?;
         m.silent_in_ms = r.i64()?;
         m.is_open = r.bool()?;
+        m.was_restoring = r.bool()?;
         m.users = r.i32()?;
         m.acls = r.i32()?;
         m.quotas = r.i32()?;
@@ -165,6 +169,7 @@ impl RestoreStoreResponse {
         w.i64(self.saved_ms);
         w.i64(self.silent_in_ms);
         w.bool(self.is_open);
+        w.bool(self.was_restoring);
         w.i32(self.users);
         w.i32(self.acls);
         w.i32(self.quotas);

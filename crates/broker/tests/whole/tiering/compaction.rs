@@ -247,8 +247,63 @@ fn retention_and_compaction_share_a_tier() {
     });
 }
 
-/// One replica has a value and its tombstone, and the others have removed both. The first uploads
-/// the value and fails.
+#[test]
+fn old_keys_expire_while_other_keys_are_written() {
+    with_one_broker(async |broker| {
+        broker
+            .create("t", 1, &[COMPACTED, &[("cleanup.policy", "compact,delete"), ("retention.ms", "20000")]].concat())
+            .await;
+        let client = client();
+        put(&client, "once", Some("v")).await;
+        until("the old key has expired", async || {
+            put(&client, "often", Some("v")).await;
+            rt::sleep(Duration::from_secs(1)).await;
+            offsets(broker).await[0] > 0
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_damaged_object_stops_compaction_until_it_is_back() {
+    with_one_broker(async |broker| {
+        broker.create("t", 1, COMPACTED).await;
+        let (client, mut expected) = (client(), BTreeMap::new());
+        for key in 0..100 {
+            put(&client, &key.to_string(), Some("v")).await;
+            expected.insert(key.to_string(), "v".to_owned());
+        }
+        let state = async || {
+            broker.at_owner("t", 0, |it| it.remote_root().map(|root| root.compaction()).unwrap_or_default()).await
+        };
+        until("all records are compacted", async || state().await.clean_below.0 == 100).await;
+        rt::sleep(Duration::from_secs(5)).await;
+        let own = format!("topics/{:032x}/", broker.target("t", 0).topic.0);
+        let last = objects().into_iter().rfind(|name| name.starts_with(&own)).unwrap();
+        let sound = with_store(|store| store.objects().remove(&last).unwrap());
+        churn(&client, 10, 5, &mut expected).await;
+        until("a pass has failed", async || !client.describe_health(None).await.unwrap().unwrap().findings.is_empty())
+            .await;
+        let steps = state().await.steps;
+        rt::sleep(Duration::from_secs(10)).await;
+        assert_eq!(state().await.steps, steps);
+        with_store(|store| store.objects().insert(last, sound));
+        until_only(&client, &expected).await;
+    });
+}
+
+#[test]
+fn records_from_before_tiering_leave_the_disk_together() {
+    with_one_broker(async |broker| {
+        broker.create("t", 1, &[("cleanup.policy", "compact"), ("min.compaction.lag.ms", "1000000")]).await;
+        put(&client(), "a", Some("1")).await;
+        alter("t", &[("remote.storage.enable", "true")]).await.unwrap();
+        until_only_remote(broker, 1).await;
+        assert_eq!(read_all(&client()).await.len(), 1);
+    });
+}
+
+/// Otherwise one replica could upload a value, and the next one lack its tombstone.
 #[test]
 fn another_leader_begins_the_first_upload_of_a_compacted_topic_again() {
     on_three(STORE, async |trio| {

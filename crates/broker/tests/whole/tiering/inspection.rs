@@ -56,7 +56,11 @@ fn each_missing_or_changed_object_is_found_although_the_cache_has_it() {
                 |position: usize| sound.iter().enumerate().map(|(at, byte)| byte ^ u8::from(at == position)).collect();
             let ends = [1, 17, 120].map(|back| sound.len() - back);
             let places = [0, rt::random_below(sound.len() as u64) as usize].into_iter().chain(ends);
-            for damaged in places.map(flipped).map(Some).chain([None, Some(sound.slice(..sound.len() - 1))]) {
+            for damaged in places.map(flipped).map(Some).chain([
+                None,
+                Some(sound.slice(..sound.len() - 1)),
+                Some(sound.slice(..50)),
+            ]) {
                 with_store(|store| {
                     store.objects().remove(&name);
                     store.objects().extend(damaged.map(|bytes| (name.clone(), bytes)));
@@ -86,6 +90,23 @@ fn orphans_and_foreign_objects_are_found() {
         assert!(found.len() == 4 && foreign.iter().all(|name| found.iter().any(|it| it.contains(name))), "{found:?}");
         let request = VerifyStoreRequest { page: Some("9:".into()), ..Default::default() };
         assert_eq!(client().verify_store(&request).await.unwrap_err().code(), Some(ErrorCode::InvalidRequest));
+    });
+}
+
+#[test]
+fn lost_manifests_are_found_and_written_again() {
+    with_one_broker(async |broker| {
+        fill_store(broker).await;
+        client().commit("g", &[(("t".to_owned(), 0), 7)].into()).await.unwrap();
+        let count = || with_store(|store| store.objects().keys().filter(|name| name.starts_with("manifests/")).count());
+        until("the roots, the offsets and the cluster are saved", async || count() == 3).await;
+        // The writer of the roots checks the store ten intervals after this upload.
+        fill(1).await;
+        until_only_remote(broker, 112).await;
+        until_saved(broker).await;
+        with_store(|store| store.objects().retain(|name, _| !name.starts_with("manifests/")));
+        assert!(verify_all(&client()).await.problems[0].contains("the manifests lack topic t"));
+        until("all are saved again", async || count() >= 3 && verify_all(&client()).await.problems.is_empty()).await;
     });
 }
 

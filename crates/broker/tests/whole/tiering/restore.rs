@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ailurus_client::ClientError;
 use ailurus_cluster::controller::topics::NewTopic;
+use ailurus_cluster::tiering::manifests::format::{Manifest, ManifestName, SavedContent};
 use ailurus_security::acl::{Acl, AclAlteration, Operation, ResourceType};
 use ailurus_security::{SecurityCommand, users};
 use ailurus_wire::restore_store::{RestoreStoreRequest, RestoreStoreResponse};
@@ -136,6 +137,7 @@ fn a_cluster_comes_back_from_its_bucket_twice() {
             "a repetition changes nothing"
         );
         step(&client, all(), "finish").await.unwrap();
+        step(&client, all(), "finish").await.unwrap();
         assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
         assert_eq!((offsets(broker).await, committed(&client).await), ([30, 400, 399, 400], vec![300]));
         let configs = broker.cluster.local().state().topic("t").unwrap().configs.clone();
@@ -177,7 +179,7 @@ fn one_topic_is_restored_to_any_time_until_the_restore_is_finished() {
     let former: Vec<String> = bucket.keys().filter(|name| !name.starts_with("owner/")).cloned().collect();
     let ((), open) = live(2, &[], &bucket, async move |broker| {
         let client = client();
-        assert!(step(&client, only("x", -1), "topics").await.unwrap_err().to_string().contains("has no topic x"));
+        assert!(step(&client, only("x", -1), "topics").await.unwrap_err().to_string().contains("has no topic `x`"));
         for (until_ms, end, last_ms) in
             [(0, 30, -1), (1100, 102, 1100), (1395, 396, 1395), (9999, 400, 1399), (1201, 202, 1201)]
         {
@@ -210,6 +212,7 @@ fn one_topic_is_restored_to_any_time_until_the_restore_is_finished() {
             [0, 232, 1],
             "both former clusters count"
         );
+        assert!(plan.was_restoring);
         restore(&client, only("t", -1)).await;
         step(&client, all(), "finish").await.unwrap();
         let own = format!("topics/{:032x}/", broker.target("t", 0).topic.0);
@@ -255,6 +258,31 @@ fn a_cluster_that_is_lost_at_any_moment_leaves_a_beginning_of_its_records() {
             assert!(found.iter().rev().map(|(offset, ..)| *offset).take(40).eq((end - 40..end).rev()));
         });
     }
+}
+
+#[test]
+fn a_partition_without_a_manifest_is_a_problem() {
+    let mut bucket = lost_cluster();
+    let has_root = |manifest: Manifest| manifest.0.iter().any(|entry| matches!(entry.content, SavedContent::Root(_)));
+    bucket.retain(|text, bytes| {
+        ManifestName::parse(text).is_none_or(|name| !has_root(Manifest::decode(name, bytes).unwrap()))
+    });
+    live(2, &[], &bucket, async |_| {
+        let problems = step(&client(), only("t", -1), "plan").await.unwrap().problems;
+        assert!(problems.len() == 1 && problems[0].contains("2 of the partitions of t"), "{problems:?}");
+    });
+}
+
+#[test]
+fn a_partition_that_loses_its_disk_during_a_restore_begins_at_its_origin_again() {
+    live(2, &[], &lost_cluster(), async |broker| {
+        restore(&client(), only("t", -1)).await;
+        let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
+        let replica = cluster.state().partition(target).unwrap().replicas[0].id;
+        cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
+        assert!(cluster.until_led("t", Duration::from_secs(9)).await);
+        check_readable(broker, 30..400).await;
+    });
 }
 
 #[test]

@@ -51,6 +51,7 @@ impl RestoreArgs {
             return self.finish(session, &request, &plan).await;
         }
         let mut sections = self.sections(&plan, "to restore");
+        sections.extend(plan.problems.iter().map(|problem| Section::line(format!("warning: {problem}"))));
         if plan.silent_in_ms > 0 && !self.force {
             let running =
                 format!("the cluster that owns the store has written to it {} ago, and may still run", age(&plan));
@@ -64,7 +65,8 @@ impl RestoreArgs {
             sections.push(Section::line(format!("note: {running}; {hint}")));
         }
         if self.consent.dry_run {
-            return session.output.show(&self.value(&plan, &[], false), &sections);
+            session.output.show(&self.value(&plan, &texts(&plan), false), &sections)?;
+            return if is_sound(&plan, &texts(&plan)) { Ok(()) } else { Err(CommandError::reported()) };
         }
         let topics = counted(plan.topics.iter().filter(|topic| is_new(topic)).count() as i64, "topic");
         let action = if plan.is_open {
@@ -78,20 +80,20 @@ impl RestoreArgs {
 
     async fn restore(&self, session: &Session, request: &RestoreStoreRequest) -> Result<(), CommandError> {
         let done = step(session, request, "topics").await?;
-        let mut problems: Vec<String> = done.problems.iter().map(ToString::to_string).collect();
+        let mut problems = texts(&done);
         for offsets in done.offsets.chunk_by(|one, next| one.group_id == next.group_id) {
             problems.extend(
                 session.client.restore_offsets(&offsets[0].group_id, offsets).await.err().map(|it| it.to_string()),
             );
         }
-        let is_sound = |problems: &[String]| problems.is_empty() && done.topics.iter().all(|it| it.failure.is_none());
+
         if self.topics.is_empty() {
-            problems.extend(step(session, request, "rules").await?.problems.iter().map(ToString::to_string));
+            problems.extend(texts(&step(session, request, "rules").await?));
         }
-        let mut is_finished = self.topics.is_empty() && self.to.is_none() && is_sound(&problems);
+        let mut is_finished = self.topics.is_empty() && self.to.is_none() && is_sound(&done, &problems);
         // A topic that is present may have been restored to a time, and would lose its later
         // records.
-        is_finished &= !done.topics.iter().any(|topic| topic.is_present && topic.is_tiered);
+        is_finished &= !done.was_restoring && !done.topics.iter().any(|topic| topic.is_present && topic.is_tiered);
         if is_finished && let Err(error) = step(session, request, "finish").await {
             problems.push(error.sentence().to_owned());
             is_finished = false;
@@ -103,7 +105,7 @@ impl RestoreArgs {
             false => "the restore stays open, and no object is deleted until `ailurus storage restore --finish`",
         }));
         session.output.show(&self.value(&done, &problems, is_finished), &sections)?;
-        if is_sound(&problems) { Ok(()) } else { Err(CommandError::reported()) }
+        if is_sound(&done, &problems) { Ok(()) } else { Err(CommandError::reported()) }
     }
 
     async fn finish(
@@ -120,8 +122,8 @@ impl RestoreArgs {
         let json = json!({ "finished": !self.consent.dry_run, "given_up": names });
         let sections: Vec<_> = (!lost.is_empty()).then(|| table(&lost, "given up")).into_iter().collect();
         let what = format!(
-            "{} that were not restored, and all records after a time of --to",
-            counted(lost.len() as i64, "topic")
+            "everything that was not restored: {}, and any other records, settings, users and ACLs",
+            counted(lost.len() as i64, "tiered topic")
         );
         if self.consent.dry_run {
             return session
@@ -145,7 +147,9 @@ impl RestoreArgs {
                     .map(|(name, count)| (name, count.to_string())),
             );
         }
-        vec![Section::Facts(facts), table(&report.topics, verb)]
+        let continued = "note: that cluster had an open restore, and topics that it has restored to a time end there";
+        let notes = report.was_restoring.then(|| Section::line(continued));
+        [Section::Facts(facts), table(&report.topics, verb)].into_iter().chain(notes).collect()
     }
 
     fn value(&self, report: &RestoreStoreResponse, problems: &[String], is_finished: bool) -> Value {
@@ -172,6 +176,14 @@ async fn step(
     step: &str,
 ) -> Result<RestoreStoreResponse, CommandError> {
     session.client.restore_store(&RestoreStoreRequest { step: step.into(), ..request.clone() }).await.map_err(fault)
+}
+
+fn texts(report: &RestoreStoreResponse) -> Vec<String> {
+    report.problems.iter().map(ToString::to_string).collect()
+}
+
+fn is_sound(report: &RestoreStoreResponse, problems: &[String]) -> bool {
+    problems.is_empty() && report.topics.iter().all(|topic| topic.failure.is_none())
 }
 
 fn age(report: &RestoreStoreResponse) -> String {

@@ -38,7 +38,7 @@ impl StorageStatusArgs {
         for tier in tiers.iter().filter(|tier| tier.unknown_partitions > 0) {
             let missing = counted(tier.unknown_partitions.into(), "partition");
             tell(&format!(
-                "warning: topic {} lacks {missing} without a leader; see `ailurus cluster health`",
+                "warning: the figures of topic {} omit {missing} whose leader did not answer; see `ailurus cluster health`",
                 tier.topic
             ));
         }
@@ -69,8 +69,8 @@ pub(super) async fn tiered_topics(session: &Session, patterns: &[String]) -> Res
 /// Explains a lost connection, with which a broker answers a request that it does not know.
 pub(super) fn fault(error: ClientError) -> CommandError {
     match error {
-        ClientError::Lost { peer, why } => CommandError::refused(format!("the broker at {peer} did not answer: {why}"))
-            .hint("repeat the command if the broker has failed; only Ailurus 0.2 and later supports it"),
+        ClientError::Lost { .. } => CommandError::from(error)
+            .hint("repeat the command if the broker has failed; Kafka and old releases do not support it"),
         error => error.into(),
     }
 }

@@ -88,14 +88,14 @@ impl StoreFindings {
         });
         let read = format!("{} of {}", show_bytes(self.bytes.unsigned_abs()), counted(self.partitions, "partition"));
         let mut sections = vec![Section::line(match (self.problems.len(), is_listed) {
-            (0, true) => format!("sound: {read} were read, and {} were listed", counted(self.listed, "object")),
-            (0, false) => format!("sound: {read} were read"),
-            (count, _) => format!("not sound: {} in {read}", counted(count as i64, "problem")),
+            (0, true) => format!("sound: read {read}, and listed {}", counted(self.listed, "object")),
+            (0, false) => format!("sound: read {read}"),
+            (count, _) => format!("not sound: read {read}, and found {}", counted(count as i64, "problem")),
         })];
         sections.extend(self.problems.iter().map(|problem| Section::line(format!("  {problem}"))));
         if self.unneeded_count > 0 {
             let unneeded = counted(self.unneeded_count, "object");
-            sections.push(Section::line(format!("note: no partition needs {unneeded}; sweeps delete such objects")));
+            sections.push(Section::line(format!("note: the next sweep deletes {unneeded} that no partition needs")));
         }
         session.output.show(&json, &sections)?;
         if self.problems.is_empty() { Ok(()) } else { Err(CommandError::reported()) }

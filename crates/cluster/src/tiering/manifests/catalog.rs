@@ -7,8 +7,8 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_tier::TierRoot;
 
 use super::format::{
-    EntryVersion, MANIFESTS_FOLDER, Manifest, ManifestEntry, ManifestError, ManifestName, SavedCluster, SavedContent,
-    SavedTopic,
+    EntryVersion, MANIFESTS_FOLDER, Manifest, ManifestEntry, ManifestError, ManifestName, NUMBER_MAX, SavedCluster,
+    SavedContent, SavedTopic,
 };
 
 /// Listings after which a reader gives up, if a running cluster keeps replacing its manifests.
@@ -35,15 +35,18 @@ pub struct ClusterSaving<'a> {
 }
 
 impl ManifestCatalog {
-    /// Reads the manifests of all generations before `below`.
+    /// Reads the manifests of all generations before `below`, or all of a store whose owner may
+    /// still run.
     ///
     /// # Errors
     /// [`ManifestError`].
-    pub async fn read(store: &ObjectStore, below: u32) -> Result<ManifestCatalog, ManifestError> {
+    pub async fn read(store: &ObjectStore, below: Option<u32>) -> Result<ManifestCatalog, ManifestError> {
         let mut catalog = ManifestCatalog::default();
         for _ in 0..LISTINGS_MAX {
             let (mut names, mut is_complete) = (ManifestCatalog::names_in(store).await?, true);
-            names.retain(|name| name.generation < below && !catalog.names.contains(name));
+            names.retain(|name| below.is_none_or(|below| name.generation < below) && !catalog.names.contains(name));
+            // A listing may miss both a manifest and its successor, so a restore looks again.
+            is_complete &= below.is_none() || names.is_empty();
             for name in names {
                 match Manifest::read(store, name).await {
                     Ok(manifest) => catalog.add(name, manifest),
@@ -114,7 +117,8 @@ impl ManifestCatalog {
     pub fn root(&self, partition: TopicIdPartition) -> Result<Option<(TierRoot, EntryVersion)>, ManifestError> {
         let Some((name, entry)) = self.latest(partition) else { return Ok(None) };
         let SavedContent::Root(bytes) = &entry.content else { return Err(ManifestError::Damaged(*name)) };
-        Ok(Some((TierRoot::decode(partition, bytes).ok_or(ManifestError::Damaged(*name))?, entry.version)))
+        let root = TierRoot::decode(partition, bytes).filter(|root| root.start().0 >= 0 && root.end().0 < NUMBER_MAX);
+        Ok(Some((root.ok_or(ManifestError::Damaged(*name))?, entry.version)))
     }
 
     /// Returns the committed offsets in the topics that are `wanted`, with their texts, by group.

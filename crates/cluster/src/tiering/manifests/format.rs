@@ -20,6 +20,10 @@ const FORMAT_VERSION: u8 = Format::Manifest.only_version() as u8;
 const MAGIC: &[u8; 7] = b"AILSAVE";
 /// A larger object is not read, because no broker has written it.
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
+/// No cluster reaches this offset or producer id. Sums of lower ones cannot overflow.
+pub(super) const NUMBER_MAX: i64 = 1 << 61;
+/// No topic has more partitions.
+const PARTITIONS_MAX: u32 = 1 << 18;
 /// Reads of a manifest with a wrong checksum, after which it counts as damaged.
 const ATTEMPTS_MAX: u32 = 3;
 
@@ -152,6 +156,16 @@ impl EntryVersion {
 }
 
 impl ManifestEntry {
+    /// Returns whether a broker can have written these numbers.
+    fn is_plausible(&self) -> bool {
+        let is_plausible = |cluster: &SavedCluster| {
+            (0..NUMBER_MAX).contains(&cluster.next_producer_id)
+                && cluster.topics.iter().all(|topic| (1..=PARTITIONS_MAX).contains(&topic.partitions))
+        };
+        self.version.term.0 >= 0
+            && !matches!(&self.content, SavedContent::Cluster(cluster, ..) if !is_plausible(cluster))
+    }
+
     /// Appends the entry to the body of a manifest.
     pub(super) fn encode(&self, body: Vec<u8>) -> Vec<u8> {
         postcard::to_extend(self, body).expect("an entry is plain data")
@@ -184,7 +198,7 @@ impl Manifest {
             (entry, body) = postcard::take_from_bytes(body).map_err(|_| damaged())?;
             entries.push(entry);
         }
-        Ok(Manifest(entries))
+        entries.iter().all(ManifestEntry::is_plausible).then_some(Manifest(entries)).ok_or_else(damaged)
     }
 
     /// Reads the object `name`.
@@ -231,6 +245,8 @@ mod tests {
         let entries = entries.map(|content| ManifestEntry { partition, version, content });
         assert_eq!(Manifest::seal(entries.iter().fold(Vec::new(), |body, entry| entry.encode(body))), FIXTURE);
         assert_eq!(Manifest::decode(NAME, FIXTURE).expect("sound").0, entries);
+        let negative = ManifestEntry { version: EntryVersion { term: Term(-1), ..version }, ..entries[0].clone() };
+        assert!(Manifest::decode(NAME, &Manifest::seal(negative.encode(Vec::new()))).is_err());
         for position in 0..FIXTURE.len() {
             let mut wrong = FIXTURE.to_vec();
             wrong[position] ^= 1;

@@ -34,7 +34,7 @@ pub(in crate::tiering) async fn save_roots(cluster: Rc<ClusterShard>) {
     loop {
         writer.pause(&cluster).await;
         let partitions = if ManifestWriter::is_needed(&cluster) { cluster.partitions() } else { Vec::new() };
-        if partitions.iter().any(|partition| partition.has_unsaved_tier()) {
+        if partitions.iter().any(|partition| partition.has_unsaved_tier()) || writer.has_lost(&cluster).await {
             writer.save(&cluster, &mut partitions.iter().filter_map(|partition| root_entry(partition))).await;
             partitions.iter().for_each(|partition| partition.end_saving());
         }

@@ -2,38 +2,53 @@
 //! topic was deleted, and the origins of deleted topics.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use ailurus_model::Revision;
-use ailurus_rt::ObjectStoreError;
+use ailurus_rt::{self as rt, ObjectStoreError};
 
 use super::catalog::ManifestCatalog;
 use super::format::{Manifest, ManifestError, SavedContent};
 use super::saving;
+use super::writer::ManifestWriter;
 use crate::metadata::change::CONTROLLER;
 use crate::shard::ClusterShard;
 use crate::tiering::claim::{self, ClaimError};
 use crate::tiering::origin::{self, ORIGINS_FOLDER};
 use crate::tiering::shard::Tiering;
 
-/// The controller's knowledge of its last sweep of the manifests.
+/// Time after which all manifests are read although nothing seems to have changed.
+const READ_INTERVAL: Duration = Duration::from_secs(3600);
+/// Time beyond two upload intervals for which the manifests of former owners outlive a restore.
+/// Until the coordinators have saved the restored offsets, only these manifests have them.
+const HANDOVER_TIME: Duration = Duration::from_secs(20);
+
+/// The result of the controller's last sweep of the manifests.
 #[derive(Default)]
 pub(in crate::tiering) struct ManifestSweeper {
-    /// The number of manifests that it has left, and the revision of the cluster's state.
-    last: Option<(usize, Revision)>,
+    /// The number of manifests that it has left, the revision of the cluster's state, and its time.
+    last: Option<(usize, Revision, rt::Instant)>,
+    /// When a sweep first saw that no restore is open.
+    finished_at: Option<rt::Instant>,
 }
 
 impl ManifestSweeper {
-    /// Reads all manifests and deletes the replaced ones, unless nothing suggests that there are
-    /// any.
+    /// Reads all manifests and deletes the replaced ones. Does nothing if their number and the
+    /// cluster's state are unchanged.
     pub(in crate::tiering) async fn sweep(
         &mut self,
         cluster: &ClusterShard,
         tiering: &Tiering,
     ) -> Result<(), ClaimError> {
         let (mut names, revision) = (ManifestCatalog::names_in(tiering.store()).await?, cluster.state().revision());
-        let kept_below = cluster.state().restore().filter(|restore| restore.is_open).map_or(0, |it| it.generation);
-        names.retain(|name| name.generation >= kept_below);
-        if self.last == Some((names.len(), revision)) {
+        self.finished_at = (!cluster.state().is_restoring()).then(|| self.finished_at.unwrap_or_else(rt::now));
+        if self.finished_at.is_none_or(|at| at.elapsed() < 2 * ManifestWriter::interval(cluster) + HANDOVER_TIME) {
+            names.retain(|name| name.generation >= cluster.state().restore().map_or(0, |it| it.generation));
+        }
+        if self
+            .last
+            .is_some_and(|(count, known, at)| (count, known) == (names.len(), revision) && at.elapsed() < READ_INTERVAL)
+        {
             return Ok(());
         }
         let mut catalog = ManifestCatalog::default();
@@ -58,7 +73,7 @@ impl ManifestSweeper {
             replaced.iter().map(ToString::to_string).chain(unneeded_origins(cluster, tiering).await?).collect();
         if saving::until_cluster_saved(cluster, tiering).await {
             claim::delete(cluster, tiering, garbage).await?;
-            self.last = Some((names.len() - replaced.len(), revision));
+            self.last = Some((names.len() - replaced.len(), revision, rt::now()));
         }
         Ok(())
     }
@@ -70,9 +85,6 @@ async fn unneeded_origins(cluster: &ClusterShard, tiering: &Tiering) -> Result<V
         Some(restore) if !restore.is_open => restore.origins.values().map(|origin| origin.object).collect(),
         _ => return Ok(Vec::new()),
     };
-    let is_unneeded = |name: &String| {
-        let id = name.rsplit('/').next().and_then(|id| u128::from_str_radix(id, 16).ok());
-        id.is_some_and(|id| *name == origin::name_of(id) && !needed.contains(&id))
-    };
+    let is_unneeded = |name: &String| origin::id_of(name).is_some_and(|id| !needed.contains(&id));
     Ok(tiering.store().list_all(ORIGINS_FOLDER).await?.into_iter().filter(is_unneeded).collect())
 }

@@ -5,17 +5,19 @@ use std::mem::take;
 use std::time::Duration;
 
 use ailurus_model::TopicIdPartition;
-use ailurus_rt as rt;
+use ailurus_rt::{self as rt, ObjectStoreError};
 
 use super::format::{Manifest, ManifestEntry, ManifestName};
 use crate::shard::ClusterShard;
 use crate::tiering::{claim, rules};
 
-/// The least time between two looks at what a task saves.
+/// The shortest time between two checks for unsaved state.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// Time by which each byte of the last manifests lengthens the pause. So a task writes at most
 /// 100 kB a second, unless the upload interval demands more.
 const PAUSE_PER_BYTE: Duration = Duration::from_micros(10);
+/// Upload intervals after which a writer checks that its manifests still exist.
+const CHECK_INTERVALS: u32 = 10;
 
 /// The writer of one task's manifests.
 #[derive(Default)]
@@ -24,6 +26,8 @@ pub struct ManifestWriter {
     previous: Vec<(ManifestName, Vec<TopicIdPartition>)>,
     /// Their size, until the next pause.
     bytes: usize,
+    /// When the store last had them.
+    checked_at: Option<rt::Instant>,
 }
 
 impl ManifestWriter {
@@ -35,6 +39,21 @@ impl ManifestWriter {
     /// Returns the longest time for which a change stays unsaved while the store works.
     pub fn interval(cluster: &ClusterShard) -> Duration {
         rules::upload_interval(&cluster.settings())
+    }
+
+    /// Returns whether one of the last manifests has disappeared from the store, so that the task
+    /// must save again. The store is asked only from time to time.
+    pub async fn has_lost(&mut self, cluster: &ClusterShard) -> bool {
+        let is_due =
+            self.checked_at.is_some_and(|at| at.elapsed() >= CHECK_INTERVALS * ManifestWriter::interval(cluster));
+        let Some(tiering) = cluster.tiering().filter(|_| is_due) else { return false };
+        self.checked_at = Some(rt::now());
+        for (name, _) in &self.previous {
+            if tiering.store().size(name.to_string()).await == Err(ObjectStoreError::NotFound) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Waits until the task may save again.
@@ -52,9 +71,9 @@ impl ManifestWriter {
         let generation = cluster.state().restore().map_or(0, |restore| restore.generation);
         let (mut entries, mut replaced) = (entries.peekable(), take(&mut self.previous));
         while entries.peek().is_some() {
-            let _turn = tiering.upload_turns.acquire(1).await;
+            let _turn = tiering.manifest_turn.acquire(1).await;
             let (mut body, mut partitions) = (Vec::new(), Vec::new());
-            while let Some(entry) = entries.next_if(|_| body.len() < tiering.sizes.object_bytes) {
+            while let Some(entry) = entries.next_if(|_| body.len() < tiering.sizes.object_bytes / 4) {
                 body = entry.encode(body);
                 partitions.push(entry.partition);
                 rt::yield_if_needed().await;
@@ -64,10 +83,15 @@ impl ManifestWriter {
             claim::put(cluster, tiering, &name.to_string(), vec![Manifest::seal(body)], &|| true).await;
             self.previous.push((name, partitions));
         }
-        // Sweeps delete the others, once another leader has saved their partitions.
+        self.checked_at = Some(rt::now());
+        // A manifest with a partition that was not saved again stays until a sweep deletes it.
         let saved: BTreeSet<_> = self.previous.iter().flat_map(|(_, partitions)| partitions).collect();
         replaced.retain(|(_, partitions)| partitions.iter().all(|partition| saved.contains(partition)));
-        if let Err(error) = tiering.store().delete(replaced.iter().map(|(name, _)| name.to_string()).collect()).await {
+        if !replaced.is_empty()
+            && claim::holds(cluster, tiering).await
+            && let Err(error) =
+                tiering.store().delete(replaced.iter().map(|(name, _)| name.to_string()).collect()).await
+        {
             tiering.note_failure("the deletion of a manifest", &error);
         }
     }

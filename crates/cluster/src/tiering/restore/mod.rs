@@ -16,7 +16,7 @@ mod topics;
 use ailurus_base::HashMap;
 use ailurus_model::{FormatLevel, TopicId};
 use ailurus_rt as rt;
-use ailurus_security::{SecurityChange, acl, users};
+use ailurus_security::{SecurityChange, SecurityCommand, acl, users};
 use ailurus_settings::{AlterOperation, Alteration, Texts};
 use ailurus_tier::OWNER_FOLDER;
 
@@ -59,7 +59,9 @@ pub async fn run<'a>(
     cluster.state().format_level().allows(FormatLevel::SECOND, "a restore").map_err(RestoreError::Refused)?;
     let is_owner = cluster.state().store_owner().is_some_and(|owner| owner.is_confirmed);
     if is_owner && !cluster.state().is_restoring() {
-        return Err(RestoreError::refused(OWNS_STORE));
+        // A client that has not got the answer repeats the last step.
+        let is_repeated = request.step == RestoreStep::Finish && cluster.state().restore().is_some();
+        return if is_repeated { Ok(RestoreReport::default()) } else { Err(RestoreError::refused(OWNS_STORE)) };
     }
     let restorer = ClusterRestorer { cluster, tiering, submit };
     let owners = tiering.store().list_all(OWNER_FOLDER).await?;
@@ -91,7 +93,7 @@ fn chosen<'c>(catalog: &'c ManifestCatalog, request: &RestoreRequest) -> Result<
     let mut topics = catalog.topics();
     if let Some(names) = &request.topics {
         if let Some(unknown) = names.iter().find(|name| !topics.contains_key(name.as_str())) {
-            return Err(RestoreError::refused(format_args!("the store has no topic {}", rt::log_excerpt(unknown))));
+            return Err(RestoreError::refused(format_args!("the store has no topic `{}`", rt::log_excerpt(unknown))));
         }
         topics.retain(|name, _| names.iter().any(|wanted| wanted == name));
     }
@@ -109,7 +111,7 @@ impl ClusterRestorer<'_> {
     /// Reads the manifests of the former owners.
     async fn catalog(&self, is_owner: bool) -> Result<ManifestCatalog, RestoreError> {
         let own = self.cluster.state().restore().filter(|_| is_owner).map(|restore| restore.generation);
-        Ok(ManifestCatalog::read(self.tiering.store(), own.unwrap_or(u32::MAX)).await?)
+        Ok(ManifestCatalog::read(self.tiering.store(), own).await?)
     }
 
     /// Returns a report of everything but topics and offsets.
@@ -125,6 +127,7 @@ impl ClusterRestorer<'_> {
             saved_ms: latest.saved_ms,
             silent_in_ms: if is_owner { 0 } else { silent_ms.saturating_sub(rt::unix_ms()).max(0) },
             is_open: is_owner,
+            was_restoring: latest.cluster.is_restoring,
             users: count(|rule| matches!(rule, SecurityChange::User(users::UserChange::Credentials(..)))),
             acls: count(|rule| matches!(rule, SecurityChange::Acl(acl::AclChange::Added(_)))),
             quotas: count(|rule| matches!(rule, SecurityChange::Quota(_))),
@@ -163,6 +166,12 @@ impl ClusterRestorer<'_> {
         for saved in chosen(catalog, request)? {
             report.topics.push(restorer.restore(saved, Some(self.submit).filter(|_| !is_plan)).await?);
         }
+        for topic in report.topics.iter().filter(|topic| topic.unsaved_partitions > 0) {
+            let (count, name) = (topic.unsaved_partitions, &topic.name);
+            report.problems.push(format!(
+                "no manifest lists the objects of {count} of the partitions of {name}, so these begin empty"
+            ));
+        }
         let by_id: HashMap<TopicId, &RestoredTopic> = report.topics.iter().map(|it| (it.id, it)).collect();
         for ((group, partition), (offset, metadata)) in catalog.offsets(|id| by_id.contains_key(&id)) {
             let (topic, partition) = (by_id[&partition.topic], partition.partition.0);
@@ -183,7 +192,9 @@ impl ClusterRestorer<'_> {
                 let resource = ConfigResource::Named(named.kind, named.name.clone());
                 problems.extend(self.add_settings(resource, &named.configs, &present).await?);
             }
-            let commands = self.cluster.state().security().commands_to_add(saving.cluster.security.clone());
+            let mut commands = self.cluster.state().security().commands_to_add(saving.cluster.security.clone());
+            // No ACL may allow something without the denials that limit it.
+            commands.sort_by_key(|command| matches!(command, SecurityCommand::Acl(acl) if acl.grants()));
             for part in commands.chunks(RULES_MAX) {
                 let Reply::Security(results) = (self.submit)(Command::Security(part.to_vec())).await? else {
                     return Err(Unavailable.into());

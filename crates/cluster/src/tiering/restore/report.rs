@@ -45,10 +45,12 @@ pub struct RestoreReport {
     pub cluster_id: String,
     /// When it has done so, in milliseconds since 1970.
     pub saved_ms: i64,
-    /// The time after which that cluster counts as stopped, unless it saves again; 0 if it does.
+    /// Milliseconds until that cluster counts as stopped, or 0 if it already does.
     pub silent_in_ms: i64,
     /// Whether this cluster had taken the store over before the step.
     pub is_open: bool,
+    /// Whether the former cluster had an open restore, which may have left records out.
+    pub was_restoring: bool,
     /// The number of saved users.
     pub users: usize,
     /// The number of saved ACLs.
@@ -59,7 +61,7 @@ pub struct RestoreReport {
     pub topics: Vec<RestoredTopic>,
     /// Their committed offsets, ordered by group. None is after the restored records.
     pub offsets: Vec<RestoredOffset>,
-    /// One sentence for each setting or rule that was refused.
+    /// One sentence for each setting, rule or list of objects that is not restored.
     pub problems: Vec<String>,
 }
 
@@ -82,6 +84,8 @@ pub struct RestoredTopic {
     pub records: i64,
     /// Their size. It may be too high if records were deleted.
     pub bytes: u64,
+    /// The number of partitions that no manifest describes.
+    pub unsaved_partitions: u32,
     /// Sentences about differences from the former topic.
     pub notes: Vec<String>,
 }

@@ -18,6 +18,9 @@ use crate::tiering::manifests::saving::retention_of;
 use crate::tiering::origin;
 use crate::tiering::shard::Tiering;
 
+/// The note for a topic that is restored to a time before its last compaction.
+const COMPACTED_NOTE: &str = "it was compacted after this time, so keys that have changed since may be missing";
+
 /// The parts that the restore of each topic needs.
 pub(super) struct TopicRestorer<'a> {
     pub(super) cluster: &'a ClusterShard,
@@ -42,6 +45,7 @@ impl TopicRestorer<'_> {
             ends: Vec::new(),
             records: 0,
             bytes: 0,
+            unsaved_partitions: 0,
             notes: Vec::new(),
         };
         let present = self.cluster.state().topic(&saved.name).map(|topic| topic.id);
@@ -87,7 +91,7 @@ impl TopicRestorer<'_> {
         let object = rt::random_u128();
         let (parts, origins) = origin::encode(object, &roots);
         self.tiering.store().put(origin::name_of(object), parts).await?;
-        outcome(submit(Command::Restore(RestoreOrder::Topic(topic, saved.id, origins))).await)
+        outcome(submit(Command::Restore(RestoreOrder::Topic(topic, saved.id, origins, self.until_ms))).await)
     }
 
     /// Returns the topic to create. It keeps its retention, whatever the defaults of this cluster.
@@ -123,7 +127,7 @@ impl TopicRestorer<'_> {
         report: &mut RestoredTopic,
     ) -> Result<(TierRoot, u16), RestoreError> {
         let Some((mut root, version)) = self.catalog.root(partition)? else {
-            note(report, "some partitions have no saved list of objects, and begin empty");
+            report.unsaved_partitions += 1;
             report.ends.push(0);
             return Ok((TierRoot::empty(partition, Offset::ZERO, rt::unix_ms()), 0));
         };
@@ -135,11 +139,12 @@ impl TopicRestorer<'_> {
         };
         let (end, state) = (cut.as_ref().map_or(root.end(), |cut| cut.end), root.compaction());
         let bytes = root.rows().iter().map(|row: &TierRow| row.bytes).sum::<u64>();
-        report.bytes += bytes - cut.as_ref().map_or(0, |cut| cut.dropped_bytes);
-        report.records += end.since(root.start());
+        report.bytes =
+            report.bytes.saturating_add(bytes.saturating_sub(cut.as_ref().map_or(0, |cut| cut.dropped_bytes)));
+        report.records = report.records.saturating_add(end.since(root.start()));
         report.ends.push(end.0);
-        if end < state.clean_below {
-            note(report, "it was compacted after this time, so keys that have changed since may be missing");
+        if end < state.clean_below && !report.notes.iter().any(|note| note == COMPACTED_NOTE) {
+            report.notes.push(COMPACTED_NOTE.to_owned());
         }
         if let Some(cut) = cut.filter(|_| writes) {
             let _turn = self.tiering.upload_turns.acquire(1).await;
@@ -162,12 +167,6 @@ impl TopicRestorer<'_> {
 
 fn partitions(saved: &SavedTopic) -> impl Iterator<Item = TopicIdPartition> {
     (0..saved.partitions as i32).map(|number| TopicIdPartition { topic: saved.id, partition: PartitionId(number) })
-}
-
-fn note(report: &mut RestoredTopic, sentence: &str) {
-    if !report.notes.iter().any(|known| known == sentence) {
-        report.notes.push(sentence.to_owned());
-    }
 }
 
 fn unreadable(error: TierError) -> RestoreError {

@@ -69,7 +69,7 @@ function keyFigures(topic) {
   const copies = replicas > 1 ? `for each of ${replicas} replicas` : "in a single replica";
   const isHidden = size === null && topic.records !== null;
   const { remote_bytes: remote, upload_pending_ms: pending } = topic;
-  const uploads = pending ? `records have awaited their upload for ${format.duration(pending)}` : "no upload is waiting";
+  const uploads = pending ? `records have waited for ${format.duration(pending)}` : "no upload is waiting";
   return figures([
     { label: "Records", value: format.count(topic.records), note: "offsets between start and end" },
     { label: "Size", value: format.bytes(size), note: isHidden ? "needs Describe on the cluster" : copies },

@@ -48,7 +48,7 @@ pub(crate) async fn verify_store(request: &mut RequestContext, body: VerifyStore
             VerifyError::NoStore | VerifyError::InvalidPage => ErrorCode::InvalidRequest,
             VerifyError::NotLeader => ErrorCode::NotLeaderOrFollower,
             VerifyError::NoController => ErrorCode::RequestTimedOut,
-            VerifyError::Store(_) => ErrorCode::KafkaStorageError,
+            VerifyError::Store(_) | VerifyError::Stuck(_) => ErrorCode::KafkaStorageError,
         };
         VerifyStoreResponse { error_code, error_message: Some(error.to_string().into()), ..Default::default() }
     })
@@ -104,6 +104,7 @@ fn answer(report: RestoreReport, step: RestoreStep) -> RestoreStoreResponse {
         saved_ms: report.saved_ms,
         silent_in_ms: report.silent_in_ms,
         is_open: report.is_open,
+        was_restoring: report.was_restoring,
         users: report.users as i32,
         acls: report.acls as i32,
         quotas: report.quotas as i32,

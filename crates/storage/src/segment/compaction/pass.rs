@@ -93,6 +93,11 @@ impl<'a> SegmentCompactor<'a> {
         // another log, this log can be removed.
         let (turns, map_bytes) = self.files.compaction_lane();
         let _turn = turns.acquire(1).await;
+        let is_internal = self.files.list().config().internal;
+        let map = if is_internal { None } else { self.files.shard().key_map.try_acquire(1) };
+        if !is_internal && map.is_none() {
+            return Ok(None);
+        }
         let Some(_pass) = self.files.enter() else { return Ok(None) };
         self.files.check_online()?;
         let outcome = loop {

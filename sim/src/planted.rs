@@ -28,14 +28,16 @@ pub const UPGRADE_BUGS: [(&str, u64); 3] = [
 ];
 
 /// Like [`BUGS`], for a single broker with an object store.
-pub const TIERING_BUGS: [(&str, u64); 6] = [
+pub const TIERING_BUGS: [(&str, u64); 5] = [
     ("delete records before they are uploaded", 10),
-    ("use the name of an object again", 40),
-    ("keep objects that no list has", 40),
-    ("list an upload with the start at its beginning", 40),
-    ("upload aborted batches like committed ones", 40),
-    ("delete objects that a manifest lists", 40),
+    ("use the name of an object again", 10),
+    ("keep objects that no list has", 20),
+    ("list an upload with the start at its beginning", 30),
+    ("delete objects that a manifest lists", 20),
 ];
+
+/// Like [`TIERING_BUGS`], with processors.
+pub const TIERED_TRANSACTION_BUGS: [(&str, u64); 1] = [("upload aborted batches like committed ones", 20)];
 
 /// Like [`BUGS`], for a single broker with processors.
 pub const TRANSACTION_BUGS: [(&str, u64); 6] = [

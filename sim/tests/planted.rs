@@ -4,7 +4,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
-use ailurus_sim::planted::{BUGS, CLUSTER_BUGS, OVERLOAD_BUGS, TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS};
+use ailurus_sim::planted::{
+    BUGS, CLUSTER_BUGS, OVERLOAD_BUGS, TIERED_TRANSACTION_BUGS, TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS,
+};
 use ailurus_sim::scenario::{FaultPlan, Scenario};
 use ailurus_sim::{Report, overload, run_scenario};
 
@@ -36,6 +38,7 @@ fn every_planted_bug_under_overload_is_found() {
 #[test]
 fn every_planted_bug_of_tiered_storage_is_found() {
     find(&TIERING_BUGS, |seed| Scenario::with_brokers(seed, 1).with_tiering());
+    find(&TIERED_TRANSACTION_BUGS, |seed| transactions(seed).with_tiering());
 }
 
 /// Returns a cheap scenario with many changes of the release.

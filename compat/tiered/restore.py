@@ -171,7 +171,7 @@ class Scenario:
         def is_saved() -> bool:
             self.topics = self.former.topics()
             sizes = {it["topic"]: it["remote_bytes"] for it in self.former.ask("storage", "status")}
-            plan = self.new.ask("storage", "restore", "--dry-run")
+            plan = self.new.ask("storage", "restore", "--dry-run", "--force")
             planned = {it["topic"]: (it["records"], it["bytes"]) for it in plan["topics"]}
             expected = {topic: (sum(it["ends"]), sizes.get(topic, 0)) for topic, it in self.topics.items()}
             return planned == expected and plan["groups"] == 1 and plan["users"] > 0 and plan["acls"] > 0

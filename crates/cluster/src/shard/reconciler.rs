@@ -540,8 +540,8 @@ struct DesiredReplica {
     topic: Rc<str>,
     founders: Vec<Voter>,
     refoundings: u16,
-    /// Set if the latest refounding is a restore, or the store still has all objects of an earlier
-    /// one.
+    /// Set if the latest refounding is a restore, or if the partition was restored and the restore
+    /// is still open.
     origin: Option<PartitionOrigin>,
     config: Rc<TopicConfig>,
     log_config: LogConfig,

@@ -53,7 +53,7 @@ async fn compact(
     let mut pass = RemoteCompaction::begin(partition, rules, map_bytes).await?;
     while !pass.is_complete() {
         let since = rt::now();
-        while since.elapsed() < YIELD_TIME_MAX && uploads::is_waiting(cluster, tiering, partition) {
+        while since.elapsed() < YIELD_TIME_MAX && uploads::is_waiting(tiering, partition) {
             rt::sleep(YIELD_POLL).await;
         }
         // Local topics are not compacted meanwhile, so a pass does not wait for a failing store.

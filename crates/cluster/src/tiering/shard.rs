@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Semaphore;
-use ailurus_model::Revision;
+use ailurus_model::{Revision, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore};
 use ailurus_tier::{ObjectSizes, SectionCache};
 
@@ -64,6 +64,8 @@ pub(crate) struct Tiering {
     pub(super) upload_turns: Rc<Semaphore>,
     /// When the store last showed that it belongs to this cluster.
     pub(super) claimed_at: Cell<Option<rt::Instant>>,
+    /// The compacted partitions that have missed a round of uploads, because they were writing.
+    pub(super) missed_round: RefCell<BTreeSet<TopicIdPartition>>,
     /// Held while a manifest is written. Manifests must not wait for a backlog of uploads.
     pub(super) manifest_turn: Rc<Semaphore>,
     /// Held while the owner of the store is checked, so that all writers share one check.
@@ -86,6 +88,7 @@ impl Tiering {
             sizes: options.sizes,
             upload_turns: Semaphore::new(UPLOADS_MAX),
             claimed_at: Cell::new(None),
+            missed_round: RefCell::default(),
             manifest_turn: Semaphore::new(1),
             claim_turn: Semaphore::new(1),
             saved_revision: Cell::default(),

@@ -39,9 +39,9 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
         if is_round {
             round_at = rt::now();
         }
-        let mut slow = Vec::new();
+        let (mut slow, missed) = (Vec::new(), uploader.tiering.missed_round.take());
         for partition in partitions {
-            match uploader.due(&partition, is_round || has_missed_round(&cluster, &partition)) {
+            match uploader.due(&partition, is_round || missed.contains(&partition.id())) {
                 Some((upload, UploadKind::Shared)) => slow.push(upload),
                 Some((upload, kind)) => {
                     tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_own(upload, kind)));
@@ -56,14 +56,10 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
     }
 }
 
-/// Returns whether `partition` has missed a round, because it was writing another object.
-fn has_missed_round(cluster: &ClusterShard, partition: &Partition) -> bool {
-    partition.pending_upload_age() > rules::upload_interval(&cluster.settings()) * 5 / 4
-}
-
 /// Returns whether an upload of `partition` is due.
-pub(super) fn is_waiting(cluster: &ClusterShard, tiering: &Tiering, partition: &Partition) -> bool {
-    let (pending_bytes, is_round) = (partition.pending_upload_bytes(), has_missed_round(cluster, partition));
+pub(super) fn is_waiting(tiering: &Tiering, partition: &Partition) -> bool {
+    let (pending_bytes, is_round) =
+        (partition.pending_upload_bytes(), tiering.missed_round.borrow().contains(&partition.id()));
     let (rules, facts) = (
         rules::upload_rules(&partition.config(), tiering.sizes),
         UploadFacts { pending_bytes, is_round, now_ms: rt::unix_ms() },
@@ -76,7 +72,11 @@ impl Uploader {
     fn due(&self, partition: &Rc<Partition>, is_round: bool) -> Option<(PartitionUpload, UploadKind)> {
         let facts = UploadFacts { pending_bytes: partition.pending_upload_bytes(), is_round, now_ms: rt::unix_ms() };
         // An idle partition looks at its list only once in a round.
-        let upload = (facts.pending_bytes > 0 || is_round).then(|| partition.begin_upload())??;
+        let upload = (facts.pending_bytes > 0 || is_round).then(|| partition.begin_upload())?;
+        if upload.is_none() && is_round && partition.config().cleanup_policy.compact {
+            self.tiering.missed_round.borrow_mut().insert(partition.id());
+        }
+        let upload = upload?;
         let kind = rules::upload_rules(&partition.config(), self.tiering.sizes).decide(upload.root(), facts)?;
         Some((upload, kind))
     }

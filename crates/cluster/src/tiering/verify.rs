@@ -26,8 +26,10 @@ use crate::shard::ClusterShard;
 const FOLDERS: [&str; 5] = [OWNER_FOLDER, MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER, ORIGINS_FOLDER];
 /// Objects whose ends are checked at the same time.
 const ENDS_AT_ONCE: usize = 16;
-/// Time within which leaders usually save a change.
-const SAVE_TIME: Duration = Duration::from_secs(3);
+/// The longest upload interval that a verification waits for a missing entry of the manifests.
+const SAVE_TIME_MAX: Duration = Duration::from_secs(120);
+/// The pause between two searches for such an entry.
+const SAVE_PAUSE: Duration = Duration::from_secs(2);
 /// Time for which a verification waits for the memory of an upload.
 const TURN_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -173,28 +175,31 @@ async fn manifests(tiering: &Tiering, names: &[String]) -> Result<ListingVerific
 
 /// Returns a sentence for each tiered topic that a restore would lack, in whole or in part.
 async fn unsaved(cluster: &ClusterShard, tiering: &Tiering) -> Result<Vec<String>, VerifyError> {
-    let mut problems = Vec::new();
-    // A topic that was just created is saved in a moment.
-    for pause in [Duration::ZERO, SAVE_TIME].into_iter().filter(|_| ManifestWriter::is_needed(cluster)) {
-        rt::sleep(pause).await;
+    // A topic that was just created is saved within an upload interval.
+    let deadline = rt::now() + ManifestWriter::interval(cluster).min(SAVE_TIME_MAX);
+    while ManifestWriter::is_needed(cluster) {
+        let is_last = rt::now() > deadline;
         let catalog = match ManifestCatalog::read(tiering.store(), None).await {
             Err(ManifestError::Store(error)) => return Err(error.into()),
             Err(error) => return Ok(vec![error.to_string()]),
             Ok(catalog) => catalog,
         };
-        let (state, saved) = (cluster.state(), catalog.topics());
-        let is_saved = |topic: &Topic| {
-            saved.contains_key(&*topic.name) && topic.iter().all(|(id, _)| matches!(catalog.root(id), Ok(Some(_))))
-        };
-        let lacking =
-            state.topics().filter(|topic| cluster.topic_config(topic).remote_storage_enable && !is_saved(topic));
-        problems =
-            lacking.map(|topic| format!("the manifests lack topic {}, or one of its partitions", topic.name)).collect();
-        if problems.is_empty() {
-            break;
+        let problems = lacking(cluster, &catalog);
+        if problems.is_empty() || is_last {
+            return Ok(problems);
         }
+        rt::sleep(SAVE_PAUSE).await;
     }
-    Ok(problems)
+    Ok(Vec::new())
+}
+
+fn lacking(cluster: &ClusterShard, catalog: &ManifestCatalog) -> Vec<String> {
+    let (state, saved) = (cluster.state(), catalog.topics());
+    let is_saved = |topic: &Topic| {
+        saved.contains_key(&*topic.name) && topic.iter().all(|(id, _)| matches!(catalog.root(id), Ok(Some(_))))
+    };
+    let lacking = state.topics().filter(|topic| cluster.topic_config(topic).remote_storage_enable && !is_saved(topic));
+    lacking.map(|topic| format!("the manifests lack topic {}, or one of its partitions", topic.name)).collect()
 }
 
 async fn objects(

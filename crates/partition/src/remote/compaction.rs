@@ -135,8 +135,8 @@ impl RemoteCompaction {
         Ok(pass)
     }
 
-    /// Lets later passes begin only after the damage in `error` is gone. Each of them would rewrite
-    /// the objects before it.
+    /// Lets later passes begin only after the damage in `error` is gone. Otherwise each pass would
+    /// rewrite all objects before the damaged one.
     fn note_damage(&self, error: &UploadError) {
         if let UploadError::Tier(TierError::Damaged { offsets, .. }) = error {
             self.remote.damaged_at.set(Some(offsets.end.plus(-1)));

@@ -58,8 +58,8 @@ impl Partition {
     }
 
     /// Deletes local records that are in the store: all of them if space `is_short`, and otherwise
-    /// enough to leave at most `controls_max` control entries, and none that is compacted in
-    /// the store, or that the replicas have compacted differently.
+    /// enough to leave at most `controls_max` control entries. Records that are compacted in the
+    /// store, or that the replicas have compacted differently, are always deleted.
     pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
         let (log, Some(remote)) = (self.replica().log(), self.remote_offsets()) else { return };
         let state = self.replica().tier().and_then(|tier| TierRoot::compaction_in(&tier.list));

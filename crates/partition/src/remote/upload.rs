@@ -111,7 +111,7 @@ impl PartitionUpload {
         while segment.end() < listed_end || (segment.end() < end && segment.bytes() < full_bytes) {
             match segment.end() {
                 // This replica may have removed tombstones that another one has uploaded.
-                from if from < listed_end.min(self.root.compaction().diverse_below) => {
+                from if from < listed_end.min(self.root.compaction().diverse_below) && !self.root.is_tentative() => {
                     self.add_remote(&mut segment).await?
                 }
                 from if from >= self.partition.local_start() => {

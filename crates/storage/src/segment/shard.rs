@@ -99,8 +99,8 @@ pub struct SegmentShard {
     /// Like `compaction`, for the broker's internal logs, which must not wait for the compaction of
     /// a large topic.
     compaction_internal: Rc<Semaphore>,
-    /// Held with the key map of users' topics. The compaction of objects takes it without
-    /// `compaction`, for which erasures and repairs wait too.
+    /// Held with the key map of users' topics. The compaction of objects takes only this semaphore,
+    /// so it does not delay erasures and repairs.
     pub(crate) key_map: Rc<Semaphore>,
     /// Number of batches that compaction copied unchanged because it could not read them.
     pub(crate) unread_batches: Cell<u64>,

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::{Site, until_health, words};
 use crate::support::client::Client;
+use crate::support::interface::check_json;
 use crate::support::{BINARY, Broker, failed_start, fresh, until};
 
 const WITH_AUTHORIZER: &str = "-s authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
@@ -23,7 +24,9 @@ type Compared = Mutex<Vec<(String, bool)>>;
 fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
     let compared = Compared::default();
     std::thread::scope(|scope| {
-        for scenes in [topics, groups, rights, an_upgrade, a_lost_broker, a_shrinking_cluster, a_lost_controller] {
+        for scenes in
+            [topics, groups, rights, a_restore, an_upgrade, a_lost_broker, a_shrinking_cluster, a_lost_controller]
+        {
             scope.spawn({
                 let compared = &compared;
                 move || scenes(compared)
@@ -119,6 +122,35 @@ fn alone(name: &str, settings: &str, compared: &Compared, play: impl FnOnce(&Sce
     let dir = fresh(&format!("dry-run-{name}"));
     let broker = Broker::start(&dir, &words(&format!("-s shards=1 -s offsets.topic.num.partitions=2 {settings}")));
     play(&Scene { broker: &broker, dir: &dir, compared });
+}
+
+/// Takes the store of a running broker over. Also checks the JSON that needs an object store.
+fn a_restore(compared: &Compared) {
+    let store = format!("-s remote.storage.url=file://{}", fresh("dry-run-store").display());
+    let settings = format!("{store} -s remote.storage.upload.interval.ms=100");
+    alone("lost", &settings, compared, |lost| {
+        lost.prepare("topic create t -c remote.storage.enable=true");
+        lost.broker.feed(&words("produce t"), "a\n");
+        alone("restored", &settings, compared, |scene| {
+            let plan = || scene.broker.run(&words("storage restore --dry-run --force --format json"), "").stdout;
+            until("the record is saved", || {
+                serde_json::from_slice::<Value>(&plan()).is_ok_and(|it| it["topics"][0]["records"] == 1)
+            });
+            scene.compare(&["1 storage restore --yes", "1 storage restore missing --yes --force"]);
+            check_json("storage restore", &[&serde_json::from_slice(&plan()).unwrap()]);
+            scene.compare(&["0 storage restore t --yes --force"]);
+            assert_eq!(scene.broker.out(&words("consume t -e")), "a\n");
+            for command in ["storage status", "storage verify", "storage restore --finish --dry-run"] {
+                check_json(command, &[&scene.broker.json(&words(command))]);
+            }
+            check_json(
+                "topic describe with tiers",
+                &[&scene.broker.json(&words("topic describe t"))[0]["partitions"][0]["tiers"]],
+            );
+            check_json("cluster health with tiers", &[&scene.broker.json(&words("cluster health"))["tiers"]]);
+            scene.compare(&["0 storage restore --yes --finish"]);
+        });
+    });
 }
 
 /// Finalizes a broker whose data directory was written by release `1c7a6f1d`.

@@ -359,6 +359,29 @@ fn a_slow_store_delays_no_local_records_of_the_same_fetch() {
 }
 
 #[test]
+fn one_fetch_reads_each_partition_with_one_request_and_keeps_its_limit() {
+    with_broker(async |broker| {
+        broker.create("t", 6, TIERED).await;
+        for partition in (0..6).rev() {
+            broker.produce("t", partition, &[(None, &[7; 200])]).await;
+        }
+        until_only_remote(broker, 1).await;
+        rt::sleep(Duration::from_secs(5)).await;
+        let latency = Duration::from_secs(1);
+        set_faults(StoreFaults { latency, ..Default::default() });
+        let (all, gets) =
+            (Vec::from_iter((0..6).map(|partition| (partition, 0))), || with_store(|it| it.counts().gets));
+        let (request, begun, before) = (FetchRequest { isolation_level: 1, ..fetch(&all, 1) }, rt::now(), gets());
+        let batches = async |request: &FetchRequest| {
+            broker.call(12, request).await.responses[0].partitions.iter().flat_map(base_offsets).count()
+        };
+        until("a fetch has all partitions", async || batches(&request).await == 6).await;
+        assert!(begun.elapsed() < 2 * latency && gets() - before == 6, "{} reads", gets() - before);
+        assert_eq!(batches(&FetchRequest { max_bytes: 600, ..request.clone() }).await, 2);
+    });
+}
+
+#[test]
 fn a_missing_or_damaged_object_is_an_error_for_its_offsets_alone() {
     let damages: [fn(Bytes) -> Option<Bytes>; 2] = [|_| None, |sound| Some(sound.iter().map(|byte| !byte).collect())];
     for damage in damages {

@@ -261,6 +261,22 @@ fn a_cluster_that_is_lost_at_any_moment_leaves_a_beginning_of_its_records() {
 }
 
 #[test]
+fn a_restore_backs_off_while_the_store_throttles() {
+    let mut bucket = lost_cluster();
+    // A large cluster has a manifest for each shard.
+    let saved = bucket.iter().find(|(text, _)| ManifestName::parse(text).is_some()).unwrap().1.clone();
+    bucket.extend((0..60).map(|id| (ManifestName { generation: 0, id }.to_string(), saved.clone())));
+    live(2, &[], &bucket, async |broker| {
+        set_faults(StoreFaults { throttled_ppm: 50_000, ..Default::default() });
+        restore(&client(), all()).await;
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(20)).await);
+        assert!(with_store(|store| store.counts().gets) < 1000);
+        set_faults(StoreFaults::default());
+        check_readable(broker, 30..400).await;
+    });
+}
+
+#[test]
 fn a_partition_without_a_manifest_is_a_problem() {
     let mut bucket = lost_cluster();
     let has_root = |manifest: Manifest| manifest.0.iter().any(|entry| matches!(entry.content, SavedContent::Root(_)));
@@ -270,6 +286,9 @@ fn a_partition_without_a_manifest_is_a_problem() {
     live(2, &[], &bucket, async |_| {
         let problems = step(&client(), only("t", -1), "plan").await.unwrap().problems;
         assert!(problems.len() == 1 && problems[0].contains("2 of the partitions of t"), "{problems:?}");
+        for _ in 0..2 {
+            assert_eq!(step(&client(), only("t", -1), "topics").await.unwrap().problems, problems);
+        }
     });
 }
 

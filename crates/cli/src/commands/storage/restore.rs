@@ -9,7 +9,7 @@ use super::status::fault;
 use crate::args::units::{counted, parse_time, show_age, show_bytes, show_time};
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
-use crate::output::report::Section;
+use crate::output::report::{Section, tell};
 use crate::session::Session;
 
 /// The brokers must have the remote.storage.url of the lost cluster. They take the store over, so
@@ -50,22 +50,19 @@ impl RestoreArgs {
         if self.finish {
             return self.finish(session, &request, &plan).await;
         }
-        let mut sections = self.sections(&plan, "to restore");
-        sections.extend(plan.problems.iter().map(|problem| Section::line(format!("warning: {problem}"))));
+        let sections = self.sections(&plan, "to restore");
+        warn(&plan);
+        if self.consent.dry_run {
+            session.output.show(&self.value(&plan, &texts(&plan), false), &sections)?;
+        }
         if plan.silent_in_ms > 0 && !self.force {
             let running =
                 format!("the cluster that owns the store has written to it {} ago, and may still run", age(&plan));
-            let hint = format!(
-                "make sure that it is stopped; then wait for {}, or add --force",
-                show_age(plan.silent_in_ms + 999)
-            );
-            if !self.consent.dry_run {
-                return Err(CommandError::refused(running).hint(hint));
-            }
-            sections.push(Section::line(format!("note: {running}; {hint}")));
+            let wait = show_age(plan.silent_in_ms + 999);
+            return Err(CommandError::refused(running)
+                .hint(format!("make sure that it is stopped; then wait for {wait}, or add --force")));
         }
         if self.consent.dry_run {
-            session.output.show(&self.value(&plan, &texts(&plan), false), &sections)?;
             return if is_sound(&plan, &texts(&plan)) { Ok(()) } else { Err(CommandError::reported()) };
         }
         let topics = counted(plan.topics.iter().filter(|topic| is_new(topic)).count() as i64, "topic");
@@ -121,6 +118,7 @@ impl RestoreArgs {
         let names: Vec<&str> = lost.iter().map(|topic| &*topic.name).collect();
         let json = json!({ "finished": !self.consent.dry_run, "given_up": names });
         let sections: Vec<_> = (!lost.is_empty()).then(|| table(&lost, "given up")).into_iter().collect();
+        warn(plan);
         let what = format!(
             "everything that was not restored: {}, and any other records, settings, users and ACLs",
             counted(lost.len() as i64, "tiered topic")
@@ -184,6 +182,10 @@ fn texts(report: &RestoreStoreResponse) -> Vec<String> {
 
 fn is_sound(report: &RestoreStoreResponse, problems: &[String]) -> bool {
     problems.is_empty() && report.topics.iter().all(|topic| topic.failure.is_none())
+}
+
+fn warn(plan: &RestoreStoreResponse) {
+    plan.problems.iter().for_each(|problem| tell(&format!("warning: {problem}")));
 }
 
 fn age(report: &RestoreStoreResponse) -> String {

@@ -1,6 +1,7 @@
 //! The entries that count, among all manifests of a store.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ailurus_model::{TopicId, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
@@ -13,6 +14,9 @@ use super::format::{
 
 /// Listings after which a reader gives up, if a running cluster keeps replacing its manifests.
 const LISTINGS_MAX: u32 = 20;
+/// The pauses after which the read of a manifest is repeated. A restore reads many of them, so a
+/// store that throttles would otherwise refuse one in each attempt.
+const RETRY_PAUSES_MS: [u64; 4] = [100, 300, 900, 2700];
 
 /// The latest entries of a store.
 #[derive(Default)]
@@ -48,7 +52,7 @@ impl ManifestCatalog {
             // A listing may miss both a manifest and its successor, so a restore looks again.
             is_complete &= below.is_none() || names.is_empty();
             for name in names {
-                match Manifest::read(store, name).await {
+                match read_patiently(store, name).await {
                     Ok(manifest) => catalog.add(name, manifest),
                     // The next listing has the manifest that has replaced it.
                     Err(ManifestError::Store(ObjectStoreError::NotFound)) => is_complete = false,
@@ -146,4 +150,16 @@ impl ManifestCatalog {
     fn latest(&self, partition: TopicIdPartition) -> Option<&(ManifestName, ManifestEntry)> {
         self.entries.range((partition, 0)..=(partition, u32::MAX)).next_back().map(|(_, latest)| latest)
     }
+}
+
+async fn read_patiently(store: &ObjectStore, name: ManifestName) -> Result<Manifest, ManifestError> {
+    for pause_ms in RETRY_PAUSES_MS {
+        match Manifest::read(store, name).await {
+            Err(ManifestError::Store(ObjectStoreError::Unavailable(_))) => {
+                rt::sleep(Duration::from_millis(pause_ms)).await
+            }
+            read => return read,
+        }
+    }
+    Manifest::read(store, name).await
 }

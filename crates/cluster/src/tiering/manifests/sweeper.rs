@@ -26,7 +26,7 @@ const HANDOVER_TIME: Duration = Duration::from_secs(20);
 /// The result of the controller's last sweep of the manifests.
 #[derive(Default)]
 pub(in crate::tiering) struct ManifestSweeper {
-    /// The number of manifests that it has left, the revision of the cluster's state, and its time.
+    /// The number of manifests after the sweep, the revision of the cluster's state, and the time.
     last: Option<(usize, Revision, rt::Instant)>,
     /// When a sweep first saw that no restore is open.
     finished_at: Option<rt::Instant>,

@@ -169,7 +169,7 @@ impl ClusterRestorer<'_> {
         for topic in report.topics.iter().filter(|topic| topic.unsaved_partitions > 0) {
             let (count, name) = (topic.unsaved_partitions, &topic.name);
             report.problems.push(format!(
-                "no manifest lists the objects of {count} of the partitions of {name}, so these begin empty"
+                "no manifest lists the objects of {count} of the partitions of {name}, so their records are not restored"
             ));
         }
         let by_id: HashMap<TopicId, &RestoredTopic> = report.topics.iter().map(|it| (it.id, it)).collect();
@@ -193,7 +193,7 @@ impl ClusterRestorer<'_> {
                 problems.extend(self.add_settings(resource, &named.configs, &present).await?);
             }
             let mut commands = self.cluster.state().security().commands_to_add(saving.cluster.security.clone());
-            // No ACL may allow something without the denials that limit it.
+            // Denials are added first, so that a grant never applies without them.
             commands.sort_by_key(|command| matches!(command, SecurityCommand::Acl(acl) if acl.grants()));
             for part in commands.chunks(RULES_MAX) {
                 let Reply::Security(results) = (self.submit)(Command::Security(part.to_vec())).await? else {

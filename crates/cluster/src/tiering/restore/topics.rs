@@ -55,6 +55,8 @@ impl TopicRestorer<'_> {
             }
             Some(_) => {
                 report.ends = partitions(saved).map_while(|id| Some(self.cluster.state().origin(id)?.end)).collect();
+                let is_unsaved = |id: &TopicIdPartition| report.is_tiered && matches!(self.catalog.root(*id), Ok(None));
+                report.unsaved_partitions = partitions(saved).filter(is_unsaved).count() as u32;
                 RestoredTopicStatus::Present
             }
             None => match self.create(saved, submit, &mut report).await {

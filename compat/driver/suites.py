@@ -382,7 +382,7 @@ class TieredOracleSuite(Suite):
 
     def prepare(self, out: typing.TextIO) -> None:
         tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
-        tools.maven(out, tools.COMPAT / "tiered" / "kafka", tools.CACHE / "tiered-oracle")
+        tools.maven(out, tools.COMPAT / "tiered" / "oracle", tools.CACHE / "tiered-oracle")
 
     def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
         words = ["--bin", brokers.binary(options, out), "--shards", options.shards]

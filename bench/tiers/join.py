@@ -60,5 +60,5 @@ def _move(plan: Plan, cluster: clusters.Cluster, topic: str, broker: int) -> flo
     subjects.flush_disk()
     begun = time.monotonic()
     tools.output(plan.program, "partition", "move", topic, "--to", broker, "--bootstrap", cluster.address)
-    observe.until(f"{topic} is on broker {broker}", is_moved, interval=0.02)
+    observe.until(f"{topic} is on broker {broker}", is_moved, seconds=900, interval=0.02)
     return time.monotonic() - begun

@@ -25,7 +25,7 @@ PROMPT = {"remote.storage.upload.interval.ms": "1000", "log.retention.check.inte
 
 @dataclasses.dataclass(frozen=True)
 class Sizes:
-    """The sizes of a run. All figures but `objects` together must end within four minutes."""
+    """The sizes of a run. All figures but `join` and `objects` together must end within four minutes."""
 
     repeats: int = 3
     #: `producers`, `cold`: the records of one measurement, twice the memory of the broker in `cold`.
@@ -38,7 +38,7 @@ class Sizes:
     #: `writes`: the upload interval, which is also the measured time. A full run has the default.
     interval_seconds: int = 60
     #: `join`: the records of each topic.
-    moved_records: int = 2_000_000
+    moved_records: int = 10_000_000
     #: `objects`: the objects of the two brokers, and the starts of each.
     objects: tuple[int, int] = (10_000, 100_000)
     starts: int = 7

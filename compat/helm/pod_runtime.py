@@ -7,6 +7,7 @@ import secrets
 import shutil
 import string
 import subprocess
+import time
 
 from control_plane import CHART, Json, run
 from pod_inputs import PodInputs, expand
@@ -96,6 +97,7 @@ class Container:
 
     def __init__(self, runc: list[str], bundle: pathlib.Path):
         self.runc, self.log, self.name = runc, bundle / "log", f"ailurus-helm-{secrets.token_hex(6)}"
+        self.started = time.monotonic()
         self.process = self._spawn("run", f"--bundle={bundle}", self.name)
 
     def _spawn(self, *words: str) -> subprocess.Popen[bytes]:

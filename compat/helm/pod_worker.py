@@ -13,6 +13,9 @@ from pod_network import GATEWAY, PodNetwork
 from pod_runtime import Container, Runtime
 
 RESTART_SECONDS = 2
+#: A container gets no hook before it is this old. If it ends while `runc exec` enters it, as a
+#: decommissioned broker does just after its start, `runc run` may never return.
+HOOK_AGE_SECONDS = 1
 
 
 class PodWorker:
@@ -96,7 +99,9 @@ class PodWorker:
 
     def _stop(self, spec: Json, container: Container, seconds: int) -> None:
         deadline = time.monotonic() + seconds
-        if "lifecycle" in spec:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            container.process.wait(max(0, container.started + HOOK_AGE_SECONDS - time.monotonic()))
+        if "lifecycle" in spec and container.process.poll() is None:
             self.hook = container.execute(spec["lifecycle"]["preStop"]["exec"]["command"])
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.hook.wait(deadline - time.monotonic())

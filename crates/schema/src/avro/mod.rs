@@ -1,0 +1,77 @@
+//! Avro, as Apache Avro's Java library reads, prints and compares it.
+//!
+//! `parser` turns JSON into a table of `types` and into the canonical text, with the rules of
+//! `names`, and `normal` sorts that text. `compatibility` compares two tables, `reader` checks and
+//! decodes data, and `writer` encodes it. Logical types are ordinary properties.
+
+mod compatibility;
+mod names;
+mod normal;
+mod parser;
+mod reader;
+mod types;
+mod writer;
+
+use std::collections::BTreeSet;
+
+use self::parser::AvroParser;
+use self::types::{AvroKind, AvroTypes};
+use crate::budget::Allowance;
+use crate::error::Checked;
+use crate::format::{JsonStyle, ReferencedText};
+use crate::limits::DEPTH_MAX;
+use crate::text::{CommentSyntax, JsonTree, check_json_size, without_comments};
+
+/// A valid Avro schema.
+pub(crate) struct AvroSchema {
+    types: AvroTypes,
+    text: String,
+}
+
+impl AvroSchema {
+    pub(crate) fn parse(text: &str, references: &[ReferencedText]) -> Checked<Self> {
+        let (mut parser, mut values) = (AvroParser::new(), Allowance::of_values());
+        let mut read =
+            |text: &str| parser.schema(&JsonTree::parse(&without_comments(text, CommentSyntax::Json)?, &mut values)?);
+        // Two references can name two types of the same schema.
+        let mut seen = BTreeSet::new();
+        for reference in references.iter().filter(|reference| seen.insert(&reference.text)) {
+            read(&reference.text).map_err(|fault| fault.in_reference(&reference.name))?;
+        }
+        let (root, canonical) = read(text)?;
+        let text = canonical.compact();
+        check_json_size(&text, DEPTH_MAX, &mut Allowance::of_values())?;
+        Ok(Self { types: parser.finish(root), text })
+    }
+
+    pub(crate) fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub(crate) fn normalized_text(&self) -> String {
+        normal::normalized(JsonTree::of_own_text(&self.text)).compact()
+    }
+
+    pub(crate) fn record_names(&self) -> Vec<String> {
+        let root = [self.types.root];
+        let candidates = if let AvroKind::Union(branches) = &self.types[root[0]].kind { &branches[..] } else { &root };
+        let named = candidates.iter().map(|id| &self.types[*id]).filter(|it| it.is_named());
+        named.map(|it| it.name.clone()).collect()
+    }
+
+    pub(crate) fn problems_reading(&self, writer: &AvroSchema) -> Vec<String> {
+        compatibility::problems(&self.types, &writer.types)
+    }
+
+    pub(crate) fn check(&self, payload: &[u8]) -> Checked<()> {
+        reader::read(&self.types, payload, None).map(drop)
+    }
+
+    pub(crate) fn decode(&self, payload: &[u8], style: JsonStyle) -> Checked<String> {
+        reader::read(&self.types, payload, Some(style))
+    }
+
+    pub(crate) fn encode(&self, json: &str) -> Checked<Vec<u8>> {
+        writer::write(&self.types, json)
+    }
+}

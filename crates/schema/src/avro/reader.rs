@@ -1,0 +1,226 @@
+//! Reads binary Avro in one pass, and writes its JSON if that is wanted. It builds no tree.
+
+use std::fmt::{self, Write};
+
+use super::types::{AvroKind, AvroRecord, AvroTypes};
+use crate::budget::Allowance;
+use crate::bytes::{UnreadBytes, utf8};
+use crate::error::{Checked, InputFault, refuse};
+use crate::format::JsonStyle;
+use crate::limits::{DEPTH_MAX, avro_steps_max, output_bytes_max};
+use crate::text::push_quoted;
+
+/// Checks `payload`, and returns its JSON. Without a `style`, the returned text is empty.
+pub(super) fn read(types: &AvroTypes, payload: &[u8], style: Option<JsonStyle>) -> Checked<String> {
+    let mut reader = AvroReader {
+        types,
+        input: UnreadBytes(payload),
+        style,
+        out: String::new(),
+        out_bytes_max: output_bytes_max(payload.len()),
+        steps: Allowance::new(avro_steps_max(payload.len()), "values for a payload of this size"),
+    };
+    if types.is_raw() { reader.bytes(payload.len() as u64) } else { reader.value(types.root, 0) }?;
+    reader.check_output(0)?;
+    match reader.input.0.len() {
+        0 => Ok(reader.out),
+        count => refuse!("{count} bytes remain after the value"),
+    }
+}
+
+struct AvroReader<'a> {
+    types: &'a AvroTypes,
+    input: UnreadBytes<'a>,
+    style: Option<JsonStyle>,
+    out: String,
+    out_bytes_max: usize,
+    steps: Allowance,
+}
+
+impl<'a> AvroReader<'a> {
+    /// Reads one value that is inside `depth` levels of the tagged JSON form.
+    fn value(&mut self, id: usize, depth: usize) -> Checked<()> {
+        self.steps.spend(1)?;
+        self.check_output(0)?;
+        match &self.types[id].kind {
+            AvroKind::Array(items) => self.blocks(*items, false, deeper(depth)?),
+            AvroKind::Map(values) => self.blocks(*values, true, deeper(depth)?),
+            AvroKind::Record(record) => self.record(record, deeper(depth)?),
+            AvroKind::Union(branches) => self.union(branches, depth),
+            scalar => self.scalar(scalar),
+        }
+    }
+
+    fn scalar(&mut self, kind: &AvroKind) -> Checked<()> {
+        match kind {
+            AvroKind::Boolean => match self.input.array()? {
+                [0] => self.push("false"),
+                [1] => self.push("true"),
+                [other] => refuse!("a boolean must be 0 or 1, but is {other}"),
+            },
+            AvroKind::Int | AvroKind::Long => {
+                let number = self.input.zigzag()?;
+                if matches!(kind, AvroKind::Int) && i32::try_from(number).is_err() {
+                    refuse!("{number} is out of range for an int");
+                }
+                self.push_formatted(format_args!("{number}"));
+            }
+            AvroKind::Float => {
+                let number = f32::from_le_bytes(self.input.array()?);
+                self.push_float(number.into(), &number);
+            }
+            AvroKind::Double => {
+                let number = f64::from_le_bytes(self.input.array()?);
+                self.push_float(number, &number);
+            }
+            AvroKind::Bytes => self.length().and_then(|length| self.bytes(length))?,
+            AvroKind::Fixed(size) => self.bytes(*size)?,
+            AvroKind::String => self.string().map(drop)?,
+            AvroKind::Enum(declared) => {
+                let position = self.position(declared.symbols.len(), "symbols")?;
+                self.push_quoted(&declared.symbols[position]);
+            }
+            _ => self.push("null"),
+        }
+        Ok(())
+    }
+
+    fn record(&mut self, record: &AvroRecord, depth: usize) -> Checked<()> {
+        self.push("{");
+        for (index, field) in record.fields.iter().enumerate() {
+            self.push(if index > 0 { "," } else { "" });
+            self.push_quoted(&field.name);
+            self.push(":");
+            self.value(field.type_id, depth).map_err(|fault| fault.inside(&field.name))?;
+        }
+        self.push("}");
+        Ok(())
+    }
+
+    fn union(&mut self, branches: &[usize], depth: usize) -> Checked<()> {
+        let id = branches[self.position(branches.len(), "branches")?];
+        let branch = &self.types[id];
+        if matches!(branch.kind, AvroKind::Null) {
+            return self.value(id, depth);
+        }
+        let is_tagged = self.style == Some(JsonStyle::Tagged);
+        if is_tagged {
+            self.push("{");
+            self.push_quoted(&branch.name);
+            self.push(":");
+        }
+        self.value(id, deeper(depth)?)?;
+        self.push(if is_tagged { "}" } else { "" });
+        Ok(())
+    }
+
+    /// Reads an array or a map. Each block has a count, and a negative count is followed by a size.
+    fn blocks(&mut self, id: usize, is_map: bool, depth: usize) -> Checked<()> {
+        self.push(if is_map { "{" } else { "[" });
+        let mut index = 0;
+        loop {
+            let count = self.input.zigzag()?;
+            if count == 0 {
+                break;
+            }
+            if count < 0 {
+                self.length()?;
+            }
+            for _ in 0..count.unsigned_abs() {
+                self.push(if index > 0 { "," } else { "" });
+                if is_map {
+                    let key = self.string()?;
+                    self.push(":");
+                    self.value(id, depth).map_err(|fault| fault.inside(key))?;
+                } else {
+                    self.value(id, depth).map_err(|fault| fault.at_index(index))?;
+                }
+                index += 1;
+            }
+        }
+        self.push(if is_map { "}" } else { "]" });
+        Ok(())
+    }
+
+    fn string(&mut self) -> Checked<&'a str> {
+        let length = self.length()?;
+        let text = utf8(self.input.take(length)?)?;
+        self.check_escaped(text.as_bytes())?;
+        self.push_quoted(text);
+        Ok(text)
+    }
+
+    /// Reads bytes, each of which is one character in JSON.
+    fn bytes(&mut self, length: u64) -> Checked<()> {
+        let bytes = self.input.take(length)?;
+        if self.style.is_some() {
+            self.check_escaped(bytes)?;
+            self.push_quoted(&bytes.iter().copied().map(char::from).collect::<String>());
+        }
+        Ok(())
+    }
+
+    fn length(&mut self) -> Checked<u64> {
+        let length = self.input.zigzag()?;
+        u64::try_from(length).map_err(|_| InputFault::new(format!("the length {length} is negative")))
+    }
+
+    fn position(&mut self, count: usize, unit: &str) -> Checked<usize> {
+        let index = self.input.zigzag()?;
+        match usize::try_from(index) {
+            Ok(position) if position < count => Ok(position),
+            _ => refuse!("the index {index} is out of range for {count} {unit}"),
+        }
+    }
+
+    /// Checks that the output has room for `bytes` with their escapes, before it grows.
+    fn check_escaped(&self, bytes: &[u8]) -> Checked<()> {
+        match self.style {
+            Some(_) => self.check_output(bytes.len() + 5 * bytes.iter().filter(|byte| **byte < b' ').count()),
+            None => Ok(()),
+        }
+    }
+
+    fn check_output(&self, more_bytes: usize) -> Checked<()> {
+        if self.out.len() + more_bytes > self.out_bytes_max {
+            refuse!("the limit of {} bytes of JSON for a payload of this size is exceeded", self.out_bytes_max);
+        }
+        Ok(())
+    }
+
+    /// `shortest` prints the fewest digits that identify the number in its own type.
+    fn push_float(&mut self, number: f64, shortest: &dyn fmt::Debug) {
+        match number {
+            f64::INFINITY => self.push("\"Infinity\""),
+            f64::NEG_INFINITY => self.push("\"-Infinity\""),
+            _ if number.is_nan() => self.push("\"NaN\""),
+            _ => self.push_formatted(format_args!("{shortest:?}")),
+        }
+    }
+
+    fn push(&mut self, json: &str) {
+        if self.style.is_some() {
+            self.out.push_str(json);
+        }
+    }
+
+    fn push_quoted(&mut self, text: &str) {
+        if self.style.is_some() {
+            push_quoted(&mut self.out, text);
+        }
+    }
+
+    fn push_formatted(&mut self, json: fmt::Arguments<'_>) {
+        if self.style.is_some() {
+            self.out.write_fmt(json).expect("a string accepts all text");
+        }
+    }
+}
+
+/// Returns the depth inside one more record, array, map or union.
+pub(super) fn deeper(depth: usize) -> Checked<usize> {
+    if depth >= DEPTH_MAX {
+        refuse!("the limit of {DEPTH_MAX} levels of nesting is exceeded");
+    }
+    Ok(depth + 1)
+}

@@ -1,0 +1,201 @@
+//! Writes JSON as binary Avro.
+//!
+//! The value of a union is first read as `{"tag": value}`, and then as a bare value of each branch
+//! in turn. A failed attempt is undone, but its steps count.
+
+use super::reader::deeper;
+use super::types::{AvroField, AvroKind, AvroRecord, AvroType, AvroTypes};
+use crate::budget::Allowance;
+use crate::bytes::push_zigzag;
+use crate::error::{Checked, InputFault, excerpt, refuse};
+use crate::limits::{avro_steps_max, output_bytes_max};
+use crate::text::JsonTree;
+
+/// The steps as which a failed attempt counts, because it builds a message.
+const FAILURE_STEPS: usize = 8;
+
+/// The bytes of a string that count as one step.
+const STEP_BYTES: usize = 32;
+
+/// Returns the payload for the value in `json`.
+pub(super) fn write(types: &AvroTypes, json: &str) -> Checked<Vec<u8>> {
+    let value = JsonTree::parse(json, &mut Allowance::of_values())?;
+    if let (true, JsonTree::Text(text)) = (types.is_raw(), &value) {
+        return bytes_of(text);
+    }
+    let steps = Allowance::new(avro_steps_max(json.len()), "steps for a value of this size");
+    let mut writer = AvroWriter { types, out: Vec::new(), out_bytes_max: output_bytes_max(json.len()), steps };
+    writer.value(types.root, &value, 0)?;
+    Ok(writer.out)
+}
+
+struct AvroWriter<'a> {
+    types: &'a AvroTypes,
+    out: Vec<u8>,
+    out_bytes_max: usize,
+    steps: Allowance,
+}
+
+impl AvroWriter<'_> {
+    fn value(&mut self, id: usize, value: &JsonTree, depth: usize) -> Checked<()> {
+        self.steps.spend(1 + value.as_str().map_or(0, str::len) / STEP_BYTES)?;
+        match (&self.types[id].kind, value) {
+            (AvroKind::Union(branches), _) => self.union(branches, value, depth),
+            (AvroKind::Array(id), JsonTree::Array(items)) => self.array(*id, items, deeper(depth)?),
+            (AvroKind::Map(id), JsonTree::Object(members)) => self.map(*id, members, deeper(depth)?),
+            (AvroKind::Record(record), JsonTree::Object(members)) => self.record(record, members, deeper(depth)?),
+            _ => self.scalar(&self.types[id], value),
+        }?;
+        if self.out.len() > self.out_bytes_max {
+            refuse!("the limit of {} bytes for a value of this size is exceeded", self.out_bytes_max);
+        }
+        Ok(())
+    }
+
+    fn scalar(&mut self, expected: &AvroType, value: &JsonTree) -> Checked<()> {
+        let mismatch =
+            || InputFault::new(format!("expected `{}`, but found {}", excerpt(&expected.name), value.describe()));
+        match (&expected.kind, value) {
+            (AvroKind::Null, JsonTree::Null) => {}
+            (AvroKind::Boolean, JsonTree::Bool(value)) => self.out.push(u8::from(*value)),
+            (AvroKind::Int, JsonTree::Number(number)) => {
+                let number = number.as_i64().filter(|number| i32::try_from(*number).is_ok());
+                push_zigzag(&mut self.out, number.ok_or_else(mismatch)?);
+            }
+            (AvroKind::Long, JsonTree::Number(number)) => {
+                push_zigzag(&mut self.out, number.as_i64().ok_or_else(mismatch)?)
+            }
+            (AvroKind::Float, _) => {
+                let number = float_of(value).filter(|number| (*number as f32).is_finite() == number.is_finite());
+                self.out.extend((number.ok_or_else(mismatch)? as f32).to_le_bytes());
+            }
+            (AvroKind::Double, _) => self.out.extend(float_of(value).ok_or_else(mismatch)?.to_le_bytes()),
+            (AvroKind::String, JsonTree::Text(text)) => self.push_with_length(text.as_bytes()),
+            (AvroKind::Bytes, JsonTree::Text(text)) => self.push_with_length(&bytes_of(text)?),
+            (AvroKind::Fixed(size), JsonTree::Text(text)) => match bytes_of(text)? {
+                bytes if bytes.len() as u64 == *size => self.out.extend(bytes),
+                bytes => refuse!("expected {size} bytes, but found {}", bytes.len()),
+            },
+            (AvroKind::Enum(declared), JsonTree::Text(symbol)) => {
+                push_zigzag(&mut self.out, *declared.positions.get(symbol).ok_or_else(mismatch)? as i64);
+            }
+            _ => return Err(mismatch()),
+        }
+        Ok(())
+    }
+
+    fn array(&mut self, id: usize, items: &[JsonTree], depth: usize) -> Checked<()> {
+        self.start_block(items.len());
+        for (index, item) in items.iter().enumerate() {
+            self.value(id, item, depth).map_err(|fault| fault.at_index(index))?;
+        }
+        self.out.push(0);
+        Ok(())
+    }
+
+    fn map(&mut self, id: usize, members: &[(String, JsonTree)], depth: usize) -> Checked<()> {
+        self.start_block(members.len());
+        for (key, value) in members {
+            self.steps.spend(key.len() / STEP_BYTES)?;
+            self.push_with_length(key.as_bytes());
+            self.value(id, value, depth).map_err(|fault| fault.inside(key))?;
+        }
+        self.out.push(0);
+        Ok(())
+    }
+
+    fn record(&mut self, record: &AvroRecord, members: &[(String, JsonTree)], depth: usize) -> Checked<()> {
+        self.steps.spend(record.fields.len())?;
+        let mut given = vec![None; record.fields.len()];
+        for (key, value) in members {
+            let Some(position) = record.positions.get(key) else {
+                refuse!("the record has no field `{}`", excerpt(key))
+            };
+            given[*position] = Some(value);
+        }
+        for (field, value) in record.fields.iter().zip(given) {
+            self.field(field, value, depth).map_err(|fault| fault.inside(&field.name))?;
+        }
+        Ok(())
+    }
+
+    fn field(&mut self, field: &AvroField, given: Option<&JsonTree>, depth: usize) -> Checked<()> {
+        match (given, &field.default) {
+            (Some(value), _) => self.value(field.type_id, value, depth),
+            (None, Some(default)) => {
+                self.value(field.type_id, default, depth).map_err(|fault| fault.inside("[default]"))
+            }
+            (None, None) => refuse!("the field is missing, and has no default"),
+        }
+    }
+
+    fn union(&mut self, branches: &[usize], value: &JsonTree, depth: usize) -> Checked<()> {
+        self.steps.spend(branches.len() / 4)?;
+        let (types, start, mut first_fault) = (self.types, self.out.len(), None);
+        let depth = if *value == JsonTree::Null { depth } else { deeper(depth)? };
+        for (index, value) in readings(types, branches, value) {
+            push_zigzag(&mut self.out, index as i64);
+            let Err(fault) = self.value(branches[index], value, depth) else { return Ok(()) };
+            self.steps.spend(FAILURE_STEPS)?;
+            self.out.truncate(start);
+            first_fault.get_or_insert(fault);
+        }
+        Err(first_fault.unwrap_or_else(|| InputFault::new(format!("the union has no branch for {}", value.describe()))))
+    }
+
+    fn start_block(&mut self, count: usize) {
+        if count > 0 {
+            push_zigzag(&mut self.out, count as i64);
+        }
+    }
+
+    fn push_with_length(&mut self, bytes: &[u8]) {
+        push_zigzag(&mut self.out, bytes.len() as i64);
+        self.out.extend_from_slice(bytes);
+    }
+}
+
+/// Returns the branches that `value` may belong to, the best first, each with the value for it.
+fn readings<'a>(types: &AvroTypes, branches: &[usize], value: &'a JsonTree) -> Vec<(usize, &'a JsonTree)> {
+    let branches = || branches.iter().map(|id| &types[*id]).enumerate();
+    let mut readings = Vec::new();
+    if let [(tag, inner)] = value.members() {
+        readings.extend(branches().find(|(_, branch)| branch.name == *tag).map(|(index, _)| (index, inner)));
+    }
+    readings
+        .extend(branches().filter(|(_, branch)| is_written_as(&branch.kind, value)).map(|(index, _)| (index, value)));
+    // A string such as "NaN" is a number only if no branch takes it as a string.
+    if value.as_str().is_some() && float_of(value).is_some() {
+        let floats = branches().filter(|(_, branch)| matches!(branch.kind, AvroKind::Float | AvroKind::Double));
+        readings.extend(floats.map(|(index, _)| (index, value)));
+    }
+    readings
+}
+
+fn is_written_as(kind: &AvroKind, value: &JsonTree) -> bool {
+    match value {
+        JsonTree::Null => matches!(kind, AvroKind::Null),
+        JsonTree::Bool(_) => matches!(kind, AvroKind::Boolean),
+        JsonTree::Number(_) => matches!(kind, AvroKind::Int | AvroKind::Long | AvroKind::Float | AvroKind::Double),
+        JsonTree::Text(_) => {
+            matches!(kind, AvroKind::String | AvroKind::Bytes | AvroKind::Fixed(_) | AvroKind::Enum(_))
+        }
+        JsonTree::Array(_) => matches!(kind, AvroKind::Array(_)),
+        JsonTree::Object(_) => matches!(kind, AvroKind::Map(_) | AvroKind::Record(_)),
+    }
+}
+
+fn float_of(value: &JsonTree) -> Option<f64> {
+    match (value, value.as_str()) {
+        (JsonTree::Number(number), _) => number.as_f64(),
+        (_, Some("NaN")) => Some(f64::NAN),
+        (_, Some("Infinity")) => Some(f64::INFINITY),
+        (_, Some("-Infinity")) => Some(f64::NEG_INFINITY),
+        _ => None,
+    }
+}
+
+fn bytes_of(text: &str) -> Checked<Vec<u8>> {
+    let bytes: Result<Vec<u8>, _> = text.chars().map(u8::try_from).collect();
+    bytes.map_err(|_| InputFault::new("a string for bytes has a character above U+00FF".to_owned()))
+}

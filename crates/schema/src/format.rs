@@ -1,0 +1,52 @@
+//! The formats of schemas, and the arguments that all formats share.
+
+use serde::{Deserialize, Serialize};
+
+/// The language in which a schema is written.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum SchemaFormat {
+    /// Apache Avro.
+    Avro,
+    /// Protocol Buffers, with the syntax `proto2` or `proto3`.
+    Protobuf,
+    /// JSON Schema, from draft 4 to 2020-12.
+    Json,
+}
+
+impl SchemaFormat {
+    /// All formats.
+    pub const EACH: [SchemaFormat; 3] = [SchemaFormat::Avro, SchemaFormat::Protobuf, SchemaFormat::Json];
+
+    /// Returns the name of the format in the registry's API.
+    pub fn name(self) -> &'static str {
+        match self {
+            SchemaFormat::Avro => "AVRO",
+            SchemaFormat::Protobuf => "PROTOBUF",
+            SchemaFormat::Json => "JSON",
+        }
+    }
+
+    /// Returns the format with this name, which may be in any case.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::EACH.into_iter().find(|format| format.name().eq_ignore_ascii_case(name))
+    }
+}
+
+/// A schema that another schema refers to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReferencedText {
+    /// The name of the reference: the full name of an Avro type, the path of a Protobuf import, or
+    /// the URL in a `$ref`.
+    pub name: String,
+    /// The text of the schema.
+    pub text: String,
+}
+
+/// The way in which decoded JSON shows the unions of Avro. The other formats have one JSON form.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum JsonStyle {
+    /// Avro's JSON encoding, with unions as `{"type": value}`, as Confluent's proxy gives it.
+    Tagged,
+    /// Unions as their bare value, for people and filters.
+    Plain,
+}

@@ -1,0 +1,195 @@
+//! The rules for the members of objects and the items of arrays.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jsonschema::Validator;
+use serde_json::Value;
+
+use super::constraints::{ALL_TYPES, STRING, TypeMask, texts};
+use super::patterns::PatternSettings;
+use super::shape::{ANYTHING, PlainShape, SchemaShapes};
+use crate::comparison::GoalSearch;
+use crate::error::excerpt;
+
+/// The steps as which one match of a pattern counts.
+const MATCH_STEPS: usize = 32;
+
+/// A statement about shapes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ShapeGoal {
+    /// Each value of these types that has the second shape also has the first one.
+    Reads(usize, usize, TypeMask),
+    /// Each value of the writer has this branch of the reader's `oneOf`, and no other. If `written`
+    /// is given, the writer is a `oneOf` too, and only the values of that branch are meant.
+    ReadsOnly { reader: usize, branch: usize, writer: usize, written: Option<usize>, types: TypeMask },
+    /// Two subschemas have the same keywords, and so have their subschemas.
+    Same(usize, usize),
+}
+
+/// Compares plain shapes.
+pub(super) struct StructureRules<'a> {
+    shapes: &'a SchemaShapes<'a>,
+    settings: [PatternSettings; 2],
+    matchers: BTreeMap<String, Option<Validator>>,
+}
+
+/// Returns the goal that `reader` reads all values of `writer`.
+pub(super) fn reads(reader: usize, writer: usize) -> ShapeGoal {
+    ShapeGoal::Reads(reader, writer, ALL_TYPES)
+}
+
+impl<'a> StructureRules<'a> {
+    pub(super) fn new(shapes: &'a SchemaShapes<'a>, settings: [PatternSettings; 2]) -> Self {
+        Self { shapes, settings, matchers: BTreeMap::new() }
+    }
+
+    pub(super) fn objects(
+        &mut self,
+        reader: &PlainShape<'_>,
+        writer: &PlainShape<'_>,
+        search: &mut GoalSearch<ShapeGoal>,
+    ) {
+        for name in reader.constraints.required.difference(&writer.constraints.required) {
+            search.fail(name, "the reader requires the property, but the writer does not".to_owned());
+        }
+        let names = [reader, writer].into_iter().flat_map(|shape| shape.children("properties").map(|(name, _)| name));
+        for name in names.collect::<BTreeSet<_>>() {
+            self.property(name, reader, writer, search);
+        }
+        other_properties(reader, writer, search);
+        if let Some(expected) = reader.child("propertyNames") {
+            let written = writer.child("propertyNames").unwrap_or(ANYTHING);
+            search.need("[propertyNames]", ShapeGoal::Reads(expected, written, STRING));
+        }
+        self.dependencies(reader, writer, search);
+    }
+
+    fn property(
+        &mut self,
+        name: &str,
+        reader: &PlainShape<'_>,
+        writer: &PlainShape<'_>,
+        search: &mut GoalSearch<ShapeGoal>,
+    ) {
+        let (Some(expected), Some(written)) =
+            (self.shapes_of(name, reader, search), self.shapes_of(name, writer, search))
+        else {
+            return search.fail(name, "the name cannot be matched with the patterns for properties".to_owned());
+        };
+        let is_undeclared = |shape: &PlainShape<'_>| shape.keyed("properties", name).is_none();
+        for expected in expected {
+            let options: Vec<ShapeGoal> = written.iter().map(|written| reads(expected, *written)).collect();
+            if is_undeclared(writer) && written.iter().all(|written| self.shapes.resolved(*written) == ANYTHING) {
+                let reason = "the reader restricts a property for which the writer's open object allows any value";
+                search.need_any(name, &options, reason.to_owned());
+            } else if is_undeclared(reader) && self.shapes.types[expected] == 0 {
+                search.need_any(
+                    name,
+                    &options,
+                    "the reader's closed object lacks this property of the writer".to_owned(),
+                );
+            } else {
+                search.need_any_like_first(name, &options);
+            }
+        }
+    }
+
+    /// Returns all shapes that apply to the property `name`. There is at least one.
+    fn shapes_of(
+        &mut self,
+        name: &str,
+        object: &PlainShape<'_>,
+        search: &mut GoalSearch<ShapeGoal>,
+    ) -> Option<Vec<usize>> {
+        let mut shapes = Vec::from_iter(object.keyed("properties", name));
+        let settings = self.settings[usize::from(object.first == self.shapes.roots()[1])];
+        for (pattern, shape) in object.children("patternProperties") {
+            let steps = if settings.backtracks() { MATCH_STEPS * MATCH_STEPS } else { MATCH_STEPS };
+            search.spend(steps * (1 + name.len() / 64) + pattern.len() / 64).then_some(())?;
+            let matcher = self.matchers.entry(pattern.to_owned()).or_insert_with(|| settings.matcher(pattern));
+            shapes.extend(matcher.as_ref()?.is_valid(&name.into()).then_some(shape));
+        }
+        Some(if shapes.is_empty() { vec![object.other_properties] } else { shapes })
+    }
+
+    fn dependencies(&mut self, reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
+        let mut is_possible = |name: &str, search: &mut GoalSearch<ShapeGoal>| {
+            let types = &self.shapes.types;
+            self.shapes_of(name, writer, search).is_none_or(|shapes| shapes.iter().all(|shape| types[*shape] != 0))
+        };
+        let (expected, written) = (dependent_names(reader), dependent_names(writer));
+        search.spend(expected.len() + written.len());
+        for (name, other) in expected.difference(&written) {
+            if !writer.constraints.required.contains(other) && is_possible(name, search) {
+                let reason =
+                    format!("the reader requires `{}` with this property, but the writer does not", excerpt(other));
+                search.fail(name, reason);
+            }
+        }
+        for keyword in ["dependencies", "dependentSchemas"] {
+            for (name, expected) in reader.children(keyword) {
+                let written = writer.keyed("dependencies", name).or(writer.keyed("dependentSchemas", name));
+                if is_possible(name, search) {
+                    let goal = ShapeGoal::Reads(expected, written.unwrap_or(ANYTHING), super::constraints::OBJECT);
+                    search.need(&format!("[dependency of {}]", excerpt(name)), goal);
+                }
+            }
+        }
+    }
+
+    pub(super) fn arrays(&self, reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
+        let [expected, written] =
+            [reader, writer].map(|it| Vec::from_iter(it.children("prefixItems").map(|(_, id)| id)));
+        let tuple_length = expected.len().max(written.len());
+        for index in (0..=tuple_length).take(writer.constraints.items_max()) {
+            let written = *written.get(index).unwrap_or(&writer.other_items);
+            // An array cannot have items after one that has no possible value.
+            if self.shapes.types[written] == 0 {
+                break;
+            }
+            let step = if index < tuple_length { format!("[{index}]") } else { "[]".to_owned() };
+            search.need(&step, reads(*expected.get(index).unwrap_or(&reader.other_items), written));
+        }
+        contained_items(reader, writer, search);
+    }
+}
+
+/// Compares the rules for the properties that neither object names. Two different patterns are
+/// assumed to overlap.
+fn other_properties(reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
+    for (pattern, expected) in reader.children("patternProperties") {
+        let step = format!("[pattern {}]", excerpt(pattern));
+        if let Some(written) = writer.keyed("patternProperties", pattern) {
+            search.need(&step, reads(expected, written));
+            continue;
+        }
+        let written = writer.children("patternProperties").map(|(_, shape)| shape).chain([writer.other_properties]);
+        written.for_each(|written| search.need(&step, reads(expected, written)));
+    }
+    let unmatched = writer.children("patternProperties").filter(|it| reader.keyed("patternProperties", it.0).is_none());
+    for written in unmatched.map(|(_, shape)| shape).chain([writer.other_properties]) {
+        search.need("[additionalProperties]", reads(reader.other_properties, written));
+    }
+}
+
+/// Returns each pair of a property and another one that it requires.
+fn dependent_names<'a>(object: &PlainShape<'a>) -> BTreeSet<(&'a str, &'a str)> {
+    let lists = ["dependencies", "dependentRequired"].map(|keyword| object.constraints.node.get(keyword));
+    let lists = lists.into_iter().flatten().filter_map(Value::as_object).flatten();
+    lists.flat_map(|(name, others)| texts(others).into_iter().map(move |other| (name.as_str(), other))).collect()
+}
+
+fn contained_items(reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
+    let Some(expected) = reader.child("contains") else { return };
+    let count = |shape: &PlainShape<'_>, keyword| shape.constraints.node.get(keyword).and_then(Value::as_f64);
+    let [fewest, fewest_written] = [reader, writer].map(|shape| count(shape, "minContains").unwrap_or(1.0));
+    let [most, most_written] = [reader, writer].map(|shape| count(shape, "maxContains").unwrap_or(f64::INFINITY));
+    let Some(written) = writer.child("contains").filter(|_| fewest <= fewest_written && most >= most_written) else {
+        return search.fail("", "the reader's `contains` is stricter than the writer's".to_owned());
+    };
+    search.need("[contains]", reads(expected, written));
+    if most.is_finite() {
+        let reason = "the reader's `contains` counts more items than the writer's";
+        search.need_any("", &[reads(written, expected)], reason.to_owned());
+    }
+}

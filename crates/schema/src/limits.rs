@@ -1,0 +1,101 @@
+//! The limits of schemas and of their data. They bound time, memory and the depth of the stack.
+
+/// The length of one schema, as it is given and as it is stored. It must fit into one record.
+pub const TEXT_BYTES_MAX: usize = 1 << 20;
+
+/// The number of direct and indirect references of a schema.
+pub const REFERENCES_MAX: usize = 1000;
+
+/// The length of a schema with all its references.
+pub const TOTAL_BYTES_MAX: usize = 8 << 20;
+
+/// The levels of nesting in a JSON text, and in the JSON form of binary data. Parsers and codecs
+/// recurse that deep.
+pub const DEPTH_MAX: usize = 100;
+
+/// The values in one record that is held as a tree, or in a schema with its references.
+pub const VALUES_MAX: usize = 500_000;
+
+/// The number of values as which an object or a message counts, because its table is that large.
+pub const OBJECT_VALUES: usize = 8;
+
+/// The length of the full name of a type or a field, and of the name of a reference.
+pub const NAME_BYTES_MAX: usize = 1024;
+
+/// The length of all full names and paths in a schema with its references. Each one repeats those
+/// around it, so a short text can have many long ones.
+pub const NAMES_BYTES_MAX: usize = 16 << 20;
+
+/// The length of the result of a conversion to or from JSON.
+pub const OUTPUT_BYTES_MAX: usize = 32 << 20;
+
+/// The reasons that a comparison returns.
+pub const REASONS_MAX: usize = 20;
+
+/// The steps of a comparison. A pair of types can be compared for each pair of union branches.
+pub const COMPARISON_STEPS_MAX: usize = 8_000_000;
+
+/// Protobuf: the declarations, options and list items in a schema with its references. The
+/// compiler needs about a kilobyte for each.
+pub const DECLARATIONS_MAX: usize = 50_000;
+
+/// Protobuf: the extensions in a schema with its references, the fields of a oneof, and the ranges
+/// of a message or an enum. The library searches these lists for each field.
+pub const LIST_ITEMS_MAX: usize = 1000;
+
+/// Protobuf: the ranges of extensions that share one list of options, which each range copies.
+pub const SHARING_RANGES_MAX: usize = 4;
+
+/// Protobuf: the parts of a package name or an option name, and the levels of an option's value.
+pub const PARTS_MAX: usize = 24;
+
+/// Protobuf: the levels of groups, and of `Any` messages. Each level reads its content again.
+pub const WRAPPERS_MAX: usize = 8;
+
+/// JSON Schema: the levels of nesting in the text. The compiler needs much stack for each level.
+pub const SCHEMA_DEPTH_MAX: usize = 64;
+
+/// JSON Schema: the subschemas that the root can reach. Each one is compiled.
+pub const SUBSCHEMAS_MAX: usize = 30_000;
+
+/// JSON Schema: the length of a chain of subschemas that apply to the same value, through `$ref`,
+/// `allOf` and similar keywords.
+pub const CHAIN_MAX: usize = 32;
+
+/// JSON Schema: the levels of a value times the longest chain. Validation recurses that deep.
+pub const VALIDATION_DEPTH_MAX: usize = 600;
+
+/// JSON Schema: the dynamic and recursive anchors. A subschema is compiled for each set of them.
+pub const DYNAMIC_ANCHORS_MAX: usize = 8;
+
+/// JSON Schema: the number of different regular expressions.
+pub const PATTERNS_MAX: usize = 500;
+
+/// JSON Schema: the length of a regular expression.
+pub const PATTERN_TEXT_BYTES_MAX: usize = 8 << 10;
+
+/// JSON Schema: the compiled size of one regular expression.
+pub const PATTERN_BYTES_MAX: usize = 1 << 20;
+
+/// JSON Schema: the compiled size of all regular expressions, which share it equally.
+pub const PATTERNS_BYTES_MAX: usize = 16 << 20;
+
+/// JSON Schema: the backtracking steps of a match with lookaround or backreferences.
+pub const BACKTRACKS_MAX: usize = 10_000;
+
+/// Returns the length that a conversion of `input_bytes` may produce. Names of fields and default
+/// values make the output longer than the input.
+pub fn output_bytes_max(input_bytes: usize) -> usize {
+    input_bytes.saturating_mul(64).saturating_add(1 << 20).min(OUTPUT_BYTES_MAX)
+}
+
+/// Returns the steps that Avro data of `input_bytes` may take. A value can have no bytes at all.
+pub fn avro_steps_max(input_bytes: usize) -> usize {
+    input_bytes.saturating_mul(32).saturating_add(100_000)
+}
+
+/// Returns the steps that the validation of `input_bytes` of JSON may take. Many subschemas can
+/// apply to each value.
+pub fn validation_steps_max(input_bytes: usize) -> usize {
+    input_bytes.saturating_mul(128).saturating_add(1_000_000)
+}

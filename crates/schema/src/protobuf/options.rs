@@ -1,0 +1,95 @@
+//! Prints options and constants. Fields are in the order of their numbers, and maps are sorted.
+
+use std::fmt::Write;
+
+use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage, Value};
+
+use super::names::ProtoNames;
+use crate::error::{Checked, refuse};
+
+/// Returns each option of a declaration in `scope` as `name = value`.
+pub(super) fn assignments(options: &DynamicMessage, scope: &str, names: &ProtoNames) -> Checked<Vec<String>> {
+    let assignments = entries(options, &|extension| format!("({})", names.relative(extension, scope)))?;
+    Ok(assignments.into_iter().map(|(name, value)| format!("{name} = {value}")).collect())
+}
+
+/// Returns the name and the text of each value of `message`. A list repeats its name.
+fn entries(message: &DynamicMessage, extension_name: &dyn Fn(&str) -> String) -> Checked<Vec<(String, String)>> {
+    if let Some(unknown) = message.unknown_fields().next() {
+        let (number, owner) = (unknown.number(), message.descriptor());
+        refuse!("an option sets the field {number} of {}, which no import declares", owner.name());
+    }
+    let mut entries = Vec::new();
+    let mut add = |name: String, value: &Value, kind: Kind| {
+        constants(value, &kind).map(|texts| entries.extend(texts.into_iter().map(|text| (name.clone(), text))))
+    };
+    for (field, value) in message.fields() {
+        let name = match field.kind() {
+            Kind::Message(group) if field.is_group() => group.name().to_owned(),
+            _ => field.name().to_owned(),
+        };
+        add(name, value, field.kind())?;
+    }
+    for (extension, value) in message.extensions() {
+        add(extension_name(extension.full_name()), value, extension.kind())?;
+    }
+    Ok(entries)
+}
+
+/// Returns the text of a single value, or that of each item of a list or a map.
+pub(super) fn constants(value: &Value, kind: &Kind) -> Checked<Vec<String>> {
+    Ok(vec![match (value, kind) {
+        (Value::List(items), _) => {
+            return Ok(items.iter().map(|item| constants(item, kind)).collect::<Checked<Vec<_>>>()?.concat());
+        }
+        (Value::Map(map), Kind::Message(entry)) => {
+            let mut sorted: Vec<_> = map.iter().collect();
+            sorted.sort_by_key(|(key, _)| *key);
+            let kind = entry.map_entry_value_field().kind();
+            return sorted.into_iter().map(|(key, value)| map_entry(key, value, &kind)).collect();
+        }
+        (Value::Message(message), _) => {
+            let entries = entries(message, &|extension| format!("[{extension}]"))?;
+            let entries: Vec<String> = entries.into_iter().map(|(name, value)| format!("{name}: {value}")).collect();
+            if entries.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", entries.join(", ")) }
+        }
+        (Value::EnumNumber(number), Kind::Enum(declared)) => match declared.get_value(*number) {
+            Some(value) => value.name().to_owned(),
+            None => refuse!("an option has the number {number}, which is not a value of its enum"),
+        },
+        (Value::Bool(value), _) => value.to_string(),
+        (Value::I32(number), _) => number.to_string(),
+        (Value::I64(number), _) => number.to_string(),
+        (Value::U32(number), _) => number.to_string(),
+        (Value::U64(number), _) => number.to_string(),
+        // The language spells `inf` and `nan` in lower case.
+        (Value::F32(number), _) => format!("{number:?}").to_lowercase(),
+        (Value::F64(number), _) => format!("{number:?}").to_lowercase(),
+        (Value::String(text), _) => quoted(text.as_bytes()),
+        (Value::Bytes(bytes), _) => quoted(bytes),
+        (Value::Map(_) | Value::EnumNumber(_), _) => refuse!("the value of an option does not have the option's type"),
+    }])
+}
+
+fn map_entry(key: &MapKey, value: &Value, kind: &Kind) -> Checked<String> {
+    let (key, value) = (constants(&key.clone().into(), kind)?.concat(), constants(value, kind)?.concat());
+    Ok(format!("{{ key: {key}, value: {value} }}"))
+}
+
+/// Returns a string literal. Control characters, and bytes that are not UTF-8, are in octal.
+pub(super) fn quoted(bytes: &[u8]) -> String {
+    let mut out = String::from('"');
+    let octal = |out: &mut String, byte: u8| write!(out, "\\{byte:03o}").expect("a string accepts all text");
+    for chunk in bytes.utf8_chunks() {
+        for letter in chunk.valid().chars() {
+            match letter {
+                '"' | '\\' => out.extend(['\\', letter]),
+                '\n' => out.push_str("\\n"),
+                _ if letter.is_ascii_control() => octal(&mut out, letter as u8),
+                _ => out.push(letter),
+            }
+        }
+        chunk.invalid().iter().for_each(|byte| octal(&mut out, *byte));
+    }
+    out + "\""
+}

@@ -1,0 +1,38 @@
+//! Passes over a JSON text that build no tree.
+
+use super::comments::string_end;
+use crate::budget::Allowance;
+use crate::error::{Checked, refuse};
+use crate::limits::OBJECT_VALUES;
+
+/// Checks the depth of `json`, and spends its values. The text need not be valid.
+pub(crate) fn check_json_size(json: &str, depth_max: usize, values: &mut Allowance) -> Checked<()> {
+    let (bytes, mut at, mut depth, mut count) = (json.as_bytes(), 0, 0_usize, 1);
+    while let Some(&byte) = bytes.get(at) {
+        match byte {
+            b'{' => (depth, count) = (depth + 1, count + OBJECT_VALUES),
+            b'[' => (depth, count) = (depth + 1, count + 1),
+            b'}' | b']' => depth = depth.saturating_sub(1),
+            b',' => count += 1,
+            _ => {}
+        }
+        if depth > depth_max {
+            refuse!("the limit of {depth_max} levels of nesting is exceeded at byte {at}");
+        }
+        at = if byte == b'"' { string_end(bytes, at) } else { at + 1 };
+    }
+    values.spend(count)
+}
+
+/// Returns valid `json` without the spaces between its tokens. Numbers keep all their digits.
+pub(crate) fn minified(json: &str) -> String {
+    let (bytes, mut result, mut copied, mut at) = (json.as_bytes(), String::with_capacity(json.len()), 0, 0);
+    while let Some(&byte) = bytes.get(at) {
+        if byte.is_ascii_whitespace() {
+            result.push_str(&json[copied..at]);
+            copied = at + 1;
+        }
+        at = if byte == b'"' { string_end(bytes, at) } else { at + 1 };
+    }
+    result + &json[copied..]
+}

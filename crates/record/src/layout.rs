@@ -68,7 +68,7 @@ pub(crate) fn walk(source: &mut SliceSource<'_>) -> Result<RecordLayout, RecordF
 /// Reads a length and a field of that length, which must end at or before `end`; `None` if the
 /// length is -1.
 #[inline]
-fn field(source: &mut SliceSource<'_>, end: usize) -> Result<Option<Range<usize>>, RecordFault> {
+pub(crate) fn field(source: &mut SliceSource<'_>, end: usize) -> Result<Option<Range<usize>>, RecordFault> {
     let length = source.varint()?;
     let start = source.position();
     if length == -1 {

@@ -29,6 +29,7 @@
 //!   time.
 //! - [`verify`](mod@verify): verifies a batch that a client sent.
 //! - [`record`]: the records of a batch, and searches by timestamp.
+//! - `view`: the keys, values and headers of a verified batch, without copies.
 //! - `builder`: creates new batches.
 //! - `marker`: the control batch that ends a transaction.
 //! - `recompress`: gives a batch another codec.
@@ -48,6 +49,7 @@ pub mod stamp;
 mod stream;
 mod varint;
 pub mod verify;
+mod view;
 mod workspace;
 
 pub use batches::{Batches, crc_ok};
@@ -64,4 +66,5 @@ pub use retain::{Judge, Retained, retain};
 pub use stamp::{BatchTime, stamp};
 pub use stream::{RecordFacts, RecordStream};
 pub use verify::{VerifiedBatch, verify, verify_in};
+pub use view::{RecordView, WholeRecords, all_records};
 pub use workspace::{Unlimited, Workspace, at_once};

@@ -85,7 +85,7 @@ fn denial(resource_type: ResourceType) -> ErrorCode {
         ResourceType::Topic => ErrorCode::TopicAuthorizationFailed,
         ResourceType::Group => ErrorCode::GroupAuthorizationFailed,
         ResourceType::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
-        ResourceType::Cluster => ErrorCode::ClusterAuthorizationFailed,
+        ResourceType::Cluster | ResourceType::Subject => ErrorCode::ClusterAuthorizationFailed,
         ResourceType::DelegationToken | ResourceType::User => ErrorCode::DelegationTokenAuthorizationFailed,
     }
 }

@@ -7,7 +7,8 @@ use super::rule::Acl;
 /// as they are written, so the principal `User:*` selects only ACLs that name `User:*`.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AclFilter<'a> {
-    /// The type of the resources.
+    /// The type of the resources. `None` selects no subjects, because Kafka's clients fail on
+    /// a type that they do not know.
     pub resource_type: Option<ResourceType>,
     /// The name or prefix.
     pub name: Option<&'a str>,
@@ -57,7 +58,7 @@ impl PatternFilter {
 impl AclFilter<'_> {
     /// Returns whether `acl` meets all conditions.
     pub fn selects(&self, acl: &Acl) -> bool {
-        self.resource_type.is_none_or(|resource_type| resource_type == acl.resource_type)
+        self.resource_type.map_or(acl.resource_type != ResourceType::Subject, |wanted| wanted == acl.resource_type)
             && self.operation.is_none_or(|operation| operation == acl.operation)
             && self.allows.is_none_or(|allows| allows == acl.allows)
             && self.principal.is_none_or(|principal| principal == acl.principal)

@@ -112,7 +112,7 @@ impl Operations {
     }
 }
 
-/// A kind of resource. The values are Kafka's codes.
+/// A kind of resource. The values are Kafka's codes, except for that of `Subject`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "these are Kafka's names")]
 pub enum ResourceType {
@@ -122,12 +122,21 @@ pub enum ResourceType {
     TransactionalId = 5,
     DelegationToken = 6,
     User = 7,
+    /// A subject of the schema registry. The code leaves room for further types of Kafka.
+    Subject = 100,
 }
 
 impl ResourceType {
     /// All types, in the order of their codes.
-    pub const EACH: [ResourceType; 6] =
-        [Self::Topic, Self::Group, Self::Cluster, Self::TransactionalId, Self::DelegationToken, Self::User];
+    pub const EACH: [ResourceType; 7] = [
+        Self::Topic,
+        Self::Group,
+        Self::Cluster,
+        Self::TransactionalId,
+        Self::DelegationToken,
+        Self::User,
+        Self::Subject,
+    ];
 
     /// Returns the type with this code of Kafka.
     pub fn from_code(code: i8) -> Option<ResourceType> {
@@ -141,10 +150,10 @@ impl ResourceType {
 
     /// Returns the position in [`ResourceType::EACH`].
     pub fn position(self) -> usize {
-        self as usize - Self::Topic as usize
+        if self == Self::Subject { Self::EACH.len() - 1 } else { self as usize - Self::Topic as usize }
     }
 
-    /// Returns the operations that Kafka defines for resources of this type.
+    /// Returns the operations that are defined for resources of this type.
     pub fn operations(self) -> Operations {
         Operations::of(match self {
             Self::Topic => &[Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs],
@@ -153,6 +162,7 @@ impl ResourceType {
             Self::TransactionalId => &[Write, Describe, TwoPhaseCommit],
             Self::DelegationToken => &[Describe],
             Self::User => &[CreateTokens, DescribeTokens],
+            Self::Subject => &[Read, Write, Delete, Describe, DescribeConfigs, AlterConfigs],
         })
     }
 }

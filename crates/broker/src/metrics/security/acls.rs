@@ -11,8 +11,13 @@ use ailurus_security::acl::ResourceType;
 use crate::admin::gather::gather;
 
 /// The types of the resources that requests name.
-const CHECKED: [ResourceType; 4] =
-    [ResourceType::Topic, ResourceType::Group, ResourceType::Cluster, ResourceType::TransactionalId];
+const CHECKED: [ResourceType; 5] = [
+    ResourceType::Topic,
+    ResourceType::Group,
+    ResourceType::Cluster,
+    ResourceType::TransactionalId,
+    ResourceType::Subject,
+];
 
 /// The numbers of one shard. Only the denials differ between shards.
 #[derive(Default)]

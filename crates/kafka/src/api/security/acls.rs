@@ -2,6 +2,7 @@
 //! DescribeRoles, AlterRoles and ExplainAccess, which only Ailurus has.
 
 use ailurus_cluster::controller::command::Command as ClusterCommand;
+use ailurus_model::FormatLevel;
 use ailurus_rt as rt;
 use ailurus_rt::Limit;
 use ailurus_security::NameLimit;
@@ -159,14 +160,15 @@ pub(crate) async fn create_acls(request: &mut RequestContext, body: CreateAclsRe
 }
 
 async fn create(request: &RequestContext, creations: &[AclCreation]) -> Vec<AclApiError> {
-    let acls: Vec<_> = creations.iter().map(|wire| acl_of(wire, request.shard().name_limit())).collect();
+    let level = request.cluster().state().format_level();
+    let acls: Vec<_> = creations.iter().map(|wire| acl_of(wire, request.shard().name_limit(), level)).collect();
     let mut decided =
         submit(request, acls.iter().flatten().cloned().map(AclAlteration::Create).collect()).await.into_iter();
     let mut next = |_| decided.next().expect("each valid ACL has a result");
     acls.into_iter().map(|acl| acl.and_then(&mut next).err().unwrap_or(SUCCESS)).collect()
 }
 
-fn acl_of(wire: &AclCreation, names: NameLimit) -> Result<Acl, AclApiError> {
+fn acl_of(wire: &AclCreation, names: NameLimit, level: FormatLevel) -> Result<Acl, AclApiError> {
     let acl = Acl {
         resource_type: known("resource type", wire.resource_type, ResourceType::from_code)?,
         name: wire.resource_name.to_string(),
@@ -176,6 +178,9 @@ fn acl_of(wire: &AclCreation, names: NameLimit) -> Result<Acl, AclApiError> {
         operation: known("operation", wire.operation, Operation::from_code)?,
         allows: known("permission type", wire.permission_type, codes::allows)?,
     };
+    if acl.resource_type == ResourceType::Subject {
+        level.allows(FormatLevel::SECOND, "an ACL for a subject").map_err(invalid)?;
+    }
     // The controller checks this too, but oversized texts must not be sent to it.
     acl.validate(names).map(|()| acl).map_err(invalid)
 }

@@ -53,3 +53,5 @@ pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// The internal topic that stores the state of transactions.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// The topic of the schema registry: that of the brokers, or an outside one.
+pub const SCHEMAS_TOPIC: &str = "_schemas";

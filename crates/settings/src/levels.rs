@@ -10,9 +10,16 @@ use crate::source::ConfigSource;
 
 /// The settings that can be stored in the controller's log only from a level on. An older release
 /// does not know these names, and drops them when it alters another setting of the same topic.
-const STORED: [(&str, FormatLevel); 2] = [
+const STORED: [(&str, FormatLevel); 9] = [
     ("max.decompressed.message.bytes", FormatLevel::SECOND),
     ("log.message.timestamp.difference.max.ms", FormatLevel::SECOND),
+    ("confluent.key.schema.validation", FormatLevel::SECOND),
+    ("confluent.value.schema.validation", FormatLevel::SECOND),
+    ("confluent.key.subject.name.strategy", FormatLevel::SECOND),
+    ("confluent.value.subject.name.strategy", FormatLevel::SECOND),
+    ("confluent.schema.validation.context.name", FormatLevel::SECOND),
+    ("schema.validation.decode", FormatLevel::SECOND),
+    ("registry.managed", FormatLevel::SECOND),
 ];
 
 /// The limits that can exceed their defaults only from a level on. An older release can neither
@@ -60,7 +67,7 @@ mod tests {
         let all = all.chain(registry::group_settings()).chain(registry::subscription_settings());
         let stored = all.filter(|row| row.scope != Scope::BrokerStatic);
         assert_eq!(stored.filter(|row| level_to_store(row.name) == FormatLevel::FIRST).count(), 139);
-        assert!(STORED.iter().all(|(name, _)| registry::broker(name).is_some()));
+        assert!(STORED.iter().all(|(name, _)| registry::broker(name).or(registry::topic(name)).is_some()));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
 use crate::controller::orders::{self, Order};
 use crate::controller::restore::{self, RestoreOrder};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
-use crate::controller::{audit_topic, membership};
+use crate::controller::{audit_topic, membership, registry_topic};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::metadata::change::{Change, StoreOwner};
 use crate::metadata::replica_ids::ReplicaIds;
@@ -261,6 +261,7 @@ impl Decision<'_> {
             }),
             Command::DeleteTopics(topics) => each_topic(topics, |topic| {
                 let found = find(self.head, &topic)?;
+                registry_topic::check_deletion(found).map_err(TopicRefusal::PolicyViolation)?;
                 let id = audit_topic::check_deletion(found, defaults.broker()).map(|()| found.id)?;
                 self.attempt(|head, _| find(head, &topic).map(topics::delete_topic)).map(|()| id)
             }),
@@ -403,7 +404,10 @@ fn changes_of_configs(
             rules::check(&name, was_tiered, &config, &settings.config(), state.format_level())
                 .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
             let released = release_for_factor(state, topic, &config)?;
-            Ok(differences(&topic.configs, altered.texts()).map(change).chain(released).collect())
+            let settled =
+                registry_topic::settle(&name, topic.partitions.len(), &topic.configs, altered.texts().clone())
+                    .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
+            Ok(differences(&topic.configs, &settled).map(change).chain(released).collect())
         }
         ConfigResource::Broker(node) => {
             let now = state.broker_configs(node);

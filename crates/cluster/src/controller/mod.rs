@@ -26,8 +26,8 @@
 //! - No record has a version above that of the format level to which it leads.
 //!
 //! [`command`] has the commands and their replies. The pure decisions about them are in [`topics`],
-//! `membership`, [`features`], [`orders`], [`restore`], `voters` and `audit_topic`. `events` and
-//! `emptied` tell operators what the committed changes have done.
+//! `membership`, [`features`], [`orders`], [`restore`], `voters`, `audit_topic` and
+//! `registry_topic`. `events` and `emptied` tell operators what the committed changes have done.
 
 pub(crate) mod audit_topic;
 pub mod command;
@@ -36,6 +36,7 @@ pub(crate) mod events;
 pub mod features;
 pub(crate) mod membership;
 pub mod orders;
+mod registry_topic;
 pub mod restore;
 pub mod topics;
 pub(crate) mod voters;

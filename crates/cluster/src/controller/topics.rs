@@ -7,7 +7,7 @@ use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Invalid, TopicOverrides};
 use serde::{Deserialize, Serialize};
 
-use crate::controller::features;
+use crate::controller::{features, registry_topic};
 use crate::metadata::change::{Change, StoredReplica};
 use crate::metadata::moves::PlanChange;
 use crate::metadata::replica_ids::ReplicaIds;
@@ -246,7 +246,8 @@ pub fn create_topic(
         (sets, factor)
     };
     defaults.check_partition_counts(state, &topic.name, &replicas)?;
-    let configs = overrides.texts().clone().into_iter().collect();
+    let configs = registry_topic::settle(&topic.name, replicas.len(), &BTreeMap::new(), overrides.texts().clone());
+    let configs = configs.map_err(TopicRefusal::InvalidConfig)?.into_iter().collect();
     let replication_factor = u16::try_from(factor).ok();
     let mut changes = vec![Change::TopicCreated { id: id.0, name: topic.name.clone(), replication_factor, configs }];
     features::check_settings(state.format_level(), &changes[0]).map_err(TopicRefusal::InvalidConfig)?;

@@ -130,7 +130,12 @@ pub struct ClusterState {
 impl Topic {
     /// Returns true for the broker's own topics.
     pub fn is_internal(&self) -> bool {
-        is_internal(&self.name)
+        is_internal(&self.name) || self.is_registry()
+    }
+
+    /// Returns whether the topic holds the brokers' own schema registry.
+    pub fn is_registry(&self) -> bool {
+        is_registry(&self.name, &self.configs)
     }
 
     /// Returns the number of replicas that each partition should have at least.
@@ -196,6 +201,15 @@ const INTERNAL_TOPICS: [&str; 4] =
 /// Returns true if `name` is the name of one of the broker's own topics.
 pub fn is_internal(name: &str) -> bool {
     INTERNAL_TOPICS.contains(&name)
+}
+
+/// The setting with which `_schemas` is one of the broker's own topics.
+pub(crate) const REGISTRY_SETTING: &str = "registry.managed";
+
+/// Returns whether a topic with this name and these settings holds the brokers' schema registry.
+pub(crate) fn is_registry(name: &str, configs: &BTreeMap<String, String>) -> bool {
+    name == crate::SCHEMAS_TOPIC
+        && configs.get(REGISTRY_SETTING).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
 }
 
 impl ClusterState {

@@ -29,8 +29,9 @@ pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerCon
         flush_records: config.flush_messages.unsigned_abs(),
         // With `flush.messages=1`, the followers must flush before they answer, too.
         write_caching: (config.write_caching && config.flush_messages > 1).then(|| write_caching(config)),
-        // Clients cause audit records, so these must not use the reserve of a full disk.
-        internal: topic.is_internal() && *topic.name != *ailurus_security::audit::TOPIC,
+        // Clients cause audit records and schemas, so these must not use the reserve of a full
+        // disk.
+        internal: topic.is_internal() && *topic.name != *ailurus_security::audit::TOPIC && !topic.is_registry(),
         shares_start: true,
         is_uploaded,
     }

@@ -453,6 +453,21 @@ impl ClusterShard {
         internal_topic(crate::TRANSACTIONS_TOPIC, partitions, factor, settings.transaction_state_log_segment_bytes)
     }
 
+    /// Returns the topic for the schema registry. It has as many replicas as that for groups. If
+    /// there is an object store, it is tiered, so that a restore brings the schemas back.
+    pub fn schemas_topic(&self) -> NewTopic {
+        let settings = self.settings();
+        let (factor, segment_bytes) = (settings.offsets_topic_replication_factor, settings.offsets_topic_segment_bytes);
+        let mut topic = internal_topic(crate::SCHEMAS_TOPIC, 1, factor, segment_bytes);
+        topic.configs.insert(crate::metadata::state::REGISTRY_SETTING.to_owned(), "true".to_owned());
+        if settings.remote_storage_url.is_some() {
+            let tiered =
+                [("remote.storage.enable", "true"), ("local.retention.ms", "-2"), ("local.retention.bytes", "-2")];
+            topic.configs.extend(tiered.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        }
+        topic
+    }
+
     /// Validates the creation of `topics` without creating them. Each one is validated as if those
     /// before it had been created, because they may use up a limit or a name.
     pub fn check_create(&self, topics: &[NewTopic]) -> Vec<Result<TopicId, TopicRefusal>> {

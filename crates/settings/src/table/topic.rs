@@ -11,6 +11,16 @@ use crate::schema::value::{CleanupPolicy, CompressionType};
 const HOUR: i64 = 3_600_000;
 const MINUTE: i64 = 60_000;
 
+/// The ways to name the subject of a schema, with and without the package of Confluent's classes.
+const NAME_STRATEGIES: &[&str] = &[
+    "TopicNameStrategy",
+    "RecordNameStrategy",
+    "TopicRecordNameStrategy",
+    "io.confluent.kafka.serializers.subject.TopicNameStrategy",
+    "io.confluent.kafka.serializers.subject.RecordNameStrategy",
+    "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
+];
+
 settings! {
     /// The configuration of one topic: its overrides combined with the broker's defaults. Values
     /// are within the bounds of their rows.
@@ -145,4 +155,18 @@ settings! {
     replication_factor: Option<i32> = "replication.factor" { valid: Between(1, 32767), example: "3" }
     "Racks in which the leaders should be. A partition without a replica in one of them may have its leader anywhere."
     preferred_leader_racks: Vec<String> = "preferred.leader.racks" { default: Some(""), broker: &[("preferred.leader.racks", 1)], example: "eu-west-1a,eu-west-1b" }
+    "Whether each key that is not null must carry the id of a schema of its subject."
+    key_schema_validation: bool = "confluent.key.schema.validation" { default: Some("false"), unlisted: true, example: "true" }
+    "Whether each value that is not null must carry the id of a schema of its subject."
+    value_schema_validation: bool = "confluent.value.schema.validation" { default: Some("false"), unlisted: true, example: "true" }
+    "The subject of keys: `<topic>-key`, the name of the schema's record, or `<topic>-<name of the record>`."
+    key_subject_name_strategy: String = "confluent.key.subject.name.strategy" { default: Some("TopicNameStrategy"), valid: OneOf(NAME_STRATEGIES), unlisted: true, example: "RecordNameStrategy" }
+    "The subject of values: `<topic>-value`, the name of the schema's record, or `<topic>-<name of the record>`."
+    value_subject_name_strategy: String = "confluent.value.subject.name.strategy" { default: Some("TopicNameStrategy"), valid: OneOf(NAME_STRATEGIES), unlisted: true, example: "TopicRecordNameStrategy" }
+    "The context of these subjects in the schema registry. If unset, the default context."
+    schema_validation_context: Option<String> = "confluent.schema.validation.context.name" { unlisted: true, example: "payments" }
+    "Whether the keys and values that must carry a schema must also decode with it."
+    schema_validation_decode: bool = "schema.validation.decode" { default: Some("false"), unlisted: true, example: "true" }
+    "Whether the topic `_schemas` holds the brokers' own schema registry. Clients can then neither write to it nor delete it. No other topic can have this setting."
+    registry_managed: bool = "registry.managed" { default: Some("false"), unlisted: true, example: "true" }
 }

@@ -121,7 +121,7 @@ fn saved_cluster(cluster: &ClusterShard) -> SavedCluster {
         cluster_id: cluster.cluster_id().to_owned(),
         is_restoring: state.is_restoring(),
         next_producer_id: state.next_producer_id(),
-        topics: state.topics().filter(|topic| !topic.is_internal()).map(saved).collect(),
+        topics: state.topics().filter(|topic| !topic.is_internal() || topic.is_registry()).map(saved).collect(),
         broker_configs,
         named_configs: named(NamedKind::Group).chain(named(NamedKind::Subscription)).collect(),
         security: state.security().snapshot(),

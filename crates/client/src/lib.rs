@@ -34,6 +34,7 @@ mod security;
 mod transport;
 
 pub use admin::dry_run::Rights;
+pub use admin::registry::RegistryResponse;
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use consumer::consumer_member::ConsumerMember;
 pub use consumer::fetcher::{Fetched, Fetcher, FetcherConfig};

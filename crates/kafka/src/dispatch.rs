@@ -174,6 +174,7 @@ async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, Wir
         ApiKey::SkipDamage => handle!(damage::skip_damage),
         ApiKey::VerifyStore => handle!(store::verify_store),
         ApiKey::RestoreStore => handle!(store::restore_store),
+        ApiKey::SchemaRegistry => handle!(crate::api::registry::schema_registry),
         ApiKey::ElectLeaders => handle!(reassignments::elect_leaders),
         ApiKey::AlterPartitionReassignments => handle!(reassignments::alter_partition_reassignments),
         ApiKey::ListPartitionReassignments => handle!(reassignments::list_partition_reassignments),

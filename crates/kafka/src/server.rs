@@ -6,31 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
-use ailurus_coordinator::Groups;
-use ailurus_coordinator::transaction::Transactions;
 use ailurus_model::ShardId;
 use ailurus_rt::{self as rt, Lane, Listener, Sharded};
 
-use crate::audit::log::AuditLog;
 use crate::connection;
 use crate::connection::sweeper;
 use crate::listener::{BoundListener, ClientListener};
 use crate::routing::nodes::Nodes;
 use crate::sasl::{self, Download};
+pub use crate::shard::KafkaServices;
 use crate::shard::KafkaShard;
 use crate::throttling::accounts::Accounts;
-
-/// The services that handlers call beside the cluster. They start before the server, and stop after
-/// it is closed.
-#[derive(Clone, Copy)]
-pub struct KafkaServices {
-    /// The coordinator of groups.
-    pub groups: Groups,
-    /// The coordinator of transactions.
-    pub transactions: Transactions,
-    /// The audit log.
-    pub audit: AuditLog,
-}
 
 /// The Kafka server of the broker, on all shards.
 pub struct KafkaServer {
@@ -138,14 +124,12 @@ fn accept(shard: &KafkaShard, listener: Arc<ClientListener>, socket: Listener) {
 /// Starts the server's part on each shard, without sockets.
 async fn start_shards(
     cluster: Sharded<ClusterShard>,
-    KafkaServices { groups, transactions, audit }: KafkaServices,
+    services: KafkaServices,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
 ) -> Sharded<KafkaShard> {
     let accounts = Sharded::start(|_| Accounts::default()).await;
-    let make = move |_| {
-        KafkaShard::new(cluster.local(), groups, transactions, audit, nodes.clone(), listeners.clone(), accounts)
-    };
+    let make = move |_| KafkaShard::new(cluster.local(), services, nodes.clone(), listeners.clone(), accounts);
     let shards = Sharded::start(make).await;
     let start = move |shard: &Rc<KafkaShard>| {
         shard.join(shards);

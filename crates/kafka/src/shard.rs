@@ -9,6 +9,7 @@ use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::share::SharePartitions;
 use ailurus_coordinator::transaction::{TransactionCounts, Transactions};
 use ailurus_coordinator::{GroupLag, Groups, Readable};
+use ailurus_registry::SchemaRegistry;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_security::quota::Ledger;
 use ailurus_settings::BrokerConfig;
@@ -32,11 +33,26 @@ use crate::stats::KafkaStats;
 use crate::telemetry::{self, Instances};
 use crate::throttling::accounts::Accounts;
 
+/// The services that handlers call beside the cluster. They start before the server, and stop after
+/// it is closed.
+#[derive(Clone, Copy)]
+pub struct KafkaServices {
+    /// The coordinator of groups.
+    pub groups: Groups,
+    /// The coordinator of transactions.
+    pub transactions: Transactions,
+    /// The schema registry.
+    pub registry: SchemaRegistry,
+    /// The audit log.
+    pub audit: AuditLog,
+}
+
 /// The part of the Kafka server that runs on one shard.
 pub struct KafkaShard {
     cluster: Rc<ClusterShard>,
     groups: Groups,
     transactions: Transactions,
+    registry: SchemaRegistry,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
     handle: OnceCell<Sharded<KafkaShard>>,
@@ -63,9 +79,7 @@ pub struct KafkaShard {
 impl KafkaShard {
     pub(crate) fn new(
         cluster: Rc<ClusterShard>,
-        groups: Groups,
-        transactions: Transactions,
-        audit_log: AuditLog,
+        KafkaServices { groups, transactions, registry, audit }: KafkaServices,
         nodes: Arc<Nodes>,
         listeners: Vec<Arc<ClientListener>>,
         all_accounts: Sharded<Accounts>,
@@ -86,6 +100,7 @@ impl KafkaShard {
             cluster,
             groups,
             transactions,
+            registry,
             nodes,
             listeners,
             handle: OnceCell::new(),
@@ -102,7 +117,7 @@ impl KafkaShard {
             stats: KafkaStats::default(),
             refusals: Refusals::new(),
             sasl: SaslState::new(),
-            recorder: audit_log.recorder(),
+            recorder: audit.recorder(),
         }
     }
 
@@ -215,6 +230,11 @@ impl KafkaShard {
 
     pub(crate) fn transactions(&self) -> Transactions {
         self.transactions
+    }
+
+    /// Returns the handle to the schema registry.
+    pub fn registry(&self) -> SchemaRegistry {
+        self.registry
     }
 
     pub(crate) fn sasl(&self) -> &SaslState {

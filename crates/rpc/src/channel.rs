@@ -21,11 +21,13 @@ pub enum Channel {
     Relay,
     /// Questions of the console about the load of a broker.
     Console,
+    /// Questions to the leader of the schema registry about the schemas of produced records.
+    Schemas,
 }
 
 impl Channel {
     /// All channels, in the order of their numbers in a frame, which begin at 1.
-    pub const ALL: [Channel; 8] = [
+    pub const ALL: [Channel; 9] = [
         Channel::Raft,
         Channel::CatchUp,
         Channel::Controller,
@@ -34,6 +36,7 @@ impl Channel {
         Channel::Audit,
         Channel::Relay,
         Channel::Console,
+        Channel::Schemas,
     ];
 
     /// Returns the task class in which requests are served.
@@ -42,7 +45,7 @@ impl Channel {
             Channel::Raft => TaskClass::Raft,
             Channel::CatchUp => TaskClass::Recovery,
             Channel::Controller => TaskClass::Cluster,
-            Channel::Transactions | Channel::Shares | Channel::Audit => TaskClass::Kafka,
+            Channel::Transactions | Channel::Shares | Channel::Audit | Channel::Schemas => TaskClass::Kafka,
             Channel::Relay | Channel::Console => TaskClass::Admin,
         }
     }

@@ -180,6 +180,12 @@ impl<S: Stm> Runtime<S> {
         drop(self.tasks.take());
     }
 
+    /// Drops the state, so that the next runtime loads it from the log again.
+    pub fn reload(&self) {
+        self.drop_state(StmError::Loading);
+        self.attention.notify_all();
+    }
+
     fn drop_state(&self, error: StmError) {
         if let RuntimeState::Ready(stm) = self.state.replace(RuntimeState::Closed) {
             S::deliver(&self.sink, stm.close(error.into()), None);

@@ -37,6 +37,13 @@ const TELEMETRY_COPIES: u64 = 4;
 const TIERING_PART: u64 = 6;
 /// The least memory of a shard for the object store, in bytes.
 const TIERING_SHARD_MIN: u64 = 4 << 20;
+/// By default, `registry.memory.bytes` is at most the limit divided by this number.
+const REGISTRY_PART: u64 = 16;
+/// Below this limit in bytes, the registry gets no part by default. Its little memory comes out of
+/// the allocator's share, so that a small broker for tests starts with or without it.
+const REGISTRY_LIMIT_MIN: u64 = 128 << 20;
+/// The default of `registry.memory.bytes` below that limit.
+const REGISTRY_BYTES_MIN: u64 = 2 << 20;
 /// The limit in bytes if the available memory cannot be determined.
 const UNKNOWN_LIMIT: u64 = 1 << 30;
 /// The highest default of `max.partitions` in a cluster. `bench/cluster wide-failover` shows that a
@@ -84,6 +91,7 @@ pub fn divide(
         (shards, most) => shards.max(most.unwrap_or(0)) as u64,
     };
     let plan = MemoryPlan::new(limit, shards, &chosen(settings, limit, shards))?;
+    let registry = registry_bytes(settings, limit);
     let mut derive = |name: &str, value: u64| {
         if settings.chosen(name).is_none() {
             settings
@@ -108,6 +116,7 @@ pub fn divide(
     if config.remote_storage_url.is_some() {
         derive("remote.storage.memory.bytes", plan.per_shard(Part::Tiering));
     }
+    derive("registry.memory.bytes", registry);
     if let Some(disk) = config.storage_max_bytes {
         let journal = (disk as u64 / JOURNALS_PART / shards).clamp(4 << 20, config.journal_max_bytes as u64);
         derive("journal.max.bytes", journal);
@@ -129,6 +138,7 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
         (Part::Audit, audit_part(settings, shards)),
         (Part::Acls, acls_part(settings, limit, shards)),
         (Part::Tiering, tiering_part(settings, limit, shards)),
+        (Part::Registry, registry_part(settings, limit)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::ExtraTails, each("storage.tail.extra.bytes").or(has_fixed_limit.then_some(0))),
         (Part::Cache, each("storage.cache.bytes")),
@@ -166,6 +176,23 @@ fn audit_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
 fn acls_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> {
     let config = settings.config();
     (!config.authorizer_class_name.is_empty()).then(|| ailurus_cluster::acl_bytes(&config, limit, shards))
+}
+
+/// Returns the value of `registry.memory.bytes`.
+fn registry_bytes(settings: &BrokerSettings, limit: u64) -> u64 {
+    let configured = settings.config().registry_memory_bytes as u64;
+    match settings.chosen("registry.memory.bytes") {
+        Some(_) => configured,
+        None if limit < REGISTRY_LIMIT_MIN => REGISTRY_BYTES_MIN,
+        None => configured.min(limit / REGISTRY_PART),
+    }
+}
+
+/// Returns the memory for the registry if the broker has one: that for its state, and a quarter as
+/// much for the schemas with which records are checked.
+fn registry_part(settings: &BrokerSettings, limit: u64) -> Option<u64> {
+    let bytes = registry_bytes(settings, limit);
+    settings.config().registry_listener.filter(|_| bytes > REGISTRY_BYTES_MIN).map(|_| bytes + bytes / 4)
 }
 
 /// Returns the memory for the object store if the broker has one.

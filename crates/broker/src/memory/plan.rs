@@ -107,11 +107,14 @@ pub enum Part {
     /// Uploads, and what was read from the object store: `remote.storage.memory.bytes`. Only a
     /// broker with `remote.storage.url` has it.
     Tiering,
+    /// The schemas of the registry, and those with which records are checked:
+    /// `registry.memory.bytes`. Only a broker with `registry.listener` has it.
+    Registry,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub const ALL: [Part; 19] = [
+    pub const ALL: [Part; 20] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -131,6 +134,7 @@ impl Part {
         Part::Acls,
         Part::ExtraTails,
         Part::Tiering,
+        Part::Registry,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -154,6 +158,7 @@ impl Part {
             Part::Audit => "audit",
             Part::Acls => "acls",
             Part::Tiering => "tiering",
+            Part::Registry => "registry",
             Part::Partitions => "partitions",
         }
     }
@@ -180,7 +185,13 @@ impl Part {
             Part::Sessions => each([1, 1, 8, 48]),
             Part::Producers => each([1, 2, 16, 64]),
             Part::Transactions => whole(1, 1, 32, 128),
-            Part::Replication | Part::Telemetry | Part::Audit | Part::Acls | Part::ExtraTails | Part::Tiering => [0; 4],
+            Part::Replication
+            | Part::Telemetry
+            | Part::Audit
+            | Part::Acls
+            | Part::ExtraTails
+            | Part::Tiering
+            | Part::Registry => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }

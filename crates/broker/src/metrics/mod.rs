@@ -13,6 +13,7 @@ mod clients;
 mod cluster;
 mod histogram;
 mod process;
+mod registry;
 mod security;
 mod shard;
 #[cfg(test)]
@@ -67,6 +68,7 @@ pub(crate) fn sources(
             ("quotas", Box::new(move || quotas::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
             ("tiering", tiering::source(cluster)),
+            ("registry", registry::source(kafka)),
             ("audit", audit::source(kafka)),
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),
         ],

@@ -44,6 +44,7 @@ fn all_families() -> Vec<Family> {
     families.extend(audit::families(vec![Some(audited)]));
     let topics = [("t".to_owned(), Default::default())].into();
     families.extend(tiering::families(vec![Some(tiering::ShardTierMetrics { topics, ..Default::default() })]));
+    families.extend(registry::families(vec![Some(Default::default())]));
     let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
     families.extend(listeners::families(vec![listeners::Handshakes { in_progress: 0, ended }]));
     let authentication = Counted::Authentication { mechanism: None, is_repeated: false, succeeded: false };

@@ -33,6 +33,7 @@ mod nodes;
 mod partitions;
 mod produce;
 mod quotas;
+mod registry;
 mod releases;
 mod rights;
 mod sasl;

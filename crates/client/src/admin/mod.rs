@@ -11,6 +11,7 @@ pub mod damage;
 pub(crate) mod dry_run;
 pub mod groups;
 pub mod quotas;
+pub mod registry;
 pub(crate) mod replicas;
 pub mod share_groups;
 mod store;

@@ -30,6 +30,7 @@ fn served() -> Vec<ApiVersion> {
                 | ApiKey::DescribeUpgrade
                 | ApiKey::VerifyStore
                 | ApiKey::RestoreStore
+                | ApiKey::SchemaRegistry
         )
     });
     let version = |api: &ApiKey| {

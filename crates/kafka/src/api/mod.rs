@@ -14,6 +14,7 @@ pub(crate) mod coordinator;
 pub(crate) mod fetch;
 pub(crate) mod logs;
 pub(crate) mod produce;
+pub(crate) mod registry;
 pub(crate) mod security;
 pub(crate) mod share;
 pub(crate) mod telemetry;

@@ -109,6 +109,8 @@ limits! {
     TelemetryBytes = "telemetry-bytes", Some("telemetry.max.bytes");
     /// The memory for the metrics of all clients.
     TelemetryMemory = "telemetry-memory", Some("telemetry.memory.bytes");
+    /// The memory for the schemas and subjects of the registry.
+    RegistryMemory = "registry-memory", Some("registry.memory.bytes");
 }
 
 /// How often a shard has reached one limit.

@@ -178,6 +178,8 @@ pub enum ApiKey {
     /// Only Ailurus has this request. It performs one step of the restore of a cluster from its
     /// object store.
     RestoreStore = 30014,
+    /// Only Ailurus has this request. It carries a request of the schema registry's REST API.
+    SchemaRegistry = 30015,
 }
 
 impl ApiKey {
@@ -258,12 +260,13 @@ impl ApiKey {
         ApiKey::ExplainAccess,
         ApiKey::VerifyStore,
         ApiKey::RestoreStore,
+        ApiKey::SchemaRegistry,
     ];
 }
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 75] = &[
+        pub(crate) const FACTS: &[Facts; 76] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9) },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 17), flexible: Some(12) },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6) },
@@ -339,4 +342,5 @@ Facts { name: "AlterRoles", versions: (0, 0), advertised: (0, 0), flexible: Some
 Facts { name: "ExplainAccess", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "VerifyStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "RestoreStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "SchemaRegistry", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ];

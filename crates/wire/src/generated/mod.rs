@@ -66,6 +66,7 @@ pub mod recover_partition;
 pub mod restore_store;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
+pub mod schema_registry;
 pub mod share_acknowledge;
 pub mod share_fetch;
 pub mod share_group_describe;
@@ -158,6 +159,7 @@ AlterRoles alter_roles AlterRolesRequest AlterRolesResponse,
 ExplainAccess explain_access ExplainAccessRequest ExplainAccessResponse,
 VerifyStore verify_store VerifyStoreRequest VerifyStoreResponse,
 RestoreStore restore_store RestoreStoreRequest RestoreStoreResponse,
+SchemaRegistry schema_registry SchemaRegistryRequest SchemaRegistryResponse,
 
                 }
             };

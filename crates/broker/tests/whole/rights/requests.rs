@@ -44,7 +44,7 @@ pub(super) fn has_effect(api: ApiKey, case: &str) -> bool {
         Fetch | ShareFetch | OffsetFetch | OffsetForLeaderEpoch | FindCoordinator | Heartbeat | ExplainAccess => false,
         // One healthy broker has nothing to move or to repair.
         ElectLeaders | AlterReplicaLogDirs | AlterPartitionReassignments | RecoverPartition | SkipDamage => false,
-        VerifyStore | RestoreStore => false,
+        VerifyStore | RestoreStore | SchemaRegistry => false,
         _ => !api.name().contains("Describe") && !api.name().starts_with("List"),
     }
 }
@@ -478,6 +478,11 @@ impl Builder<'_> {
             ApiKey::RecoverPartition => Box::new(recover_partition::RecoverPartitionRequest { topic, ..rest() }),
             ApiKey::VerifyStore => Box::new(verify_store::VerifyStoreRequest { topic: Some(topic), ..rest() }),
             ApiKey::RestoreStore => Box::new(restore_store::RestoreStoreRequest { step: "plan".into(), ..rest() }),
+            ApiKey::SchemaRegistry => Box::new(schema_registry::SchemaRegistryRequest {
+                method: "GET".into(),
+                target: "/subjects".into(),
+                ..rest()
+            }),
             ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
             _ => return None,
         })

@@ -358,3 +358,22 @@ fn a_restored_partition_gets_its_replicas_and_survives_its_first_leader() {
         assert!(found.problems.is_empty() && found.bytes >= 185 * batch(&[0; 2]).build().len() as i64, "{found:?}");
     });
 }
+
+#[test]
+fn the_schemas_of_a_lost_cluster_come_back_with_their_ids() {
+    use crate::registry::{get, record, register};
+    const REGISTRY: Settings = &[("registry.listener", "localhost:8081")];
+    let ((), bucket) = live(1, REGISTRY, &Bucket::new(), async |broker| {
+        for field in ["a", "b"] {
+            register(&client(), "s", &record(field)).await;
+        }
+        until("the schemas are uploaded", async || find(broker, "_schemas", LATEST_TIERED).await.0 == 1).await;
+        until("their list is saved", async || !broker.at_owner("_schemas", 0, |it| it.has_unsaved_tier()).await).await;
+    });
+    live(2, REGISTRY, &bucket, async |_| {
+        let client = client();
+        restore(&client, all()).await;
+        assert_eq!(get(&client, "/schemas/ids/2").await["schema"], record("b"));
+        assert_eq!(register(&client, "s", &record("c")).await, 3);
+    });
+}

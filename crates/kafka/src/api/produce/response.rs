@@ -3,6 +3,7 @@
 use ailurus_partition::AppendRefusal;
 use ailurus_record::RecordError;
 use ailurus_record::error::RecordFault;
+use ailurus_registry::ValidationFailure;
 use ailurus_rt::Limit;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{
@@ -53,6 +54,21 @@ impl From<RecordError> for AppendFailure {
             _ => {}
         }
         AppendFailure { code, message: Some(reason), records: error.record_index().into_iter().collect() }
+    }
+}
+
+impl From<ValidationFailure> for AppendFailure {
+    fn from(failure: ValidationFailure) -> Self {
+        match failure {
+            ValidationFailure::Invalid(record, reason) => {
+                AppendFailure { code: ErrorCode::InvalidRecord, message: Some(reason), records: vec![record] }
+            }
+            ValidationFailure::Unreadable(error) => error.into(),
+            // All producers send a batch again after this error.
+            ValidationFailure::Unavailable => {
+                AppendFailure::because(ErrorCode::NotEnoughReplicas, "the schema registry does not answer")
+            }
+        }
     }
 }
 

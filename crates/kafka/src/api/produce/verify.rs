@@ -7,6 +7,7 @@ use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{Acks, FormatLevel, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::TransactionConfirmed;
 use ailurus_record::{BatchHeader, Codec, Limits, RecordError, VerifiedBatch, Workspace, verify_in};
+use ailurus_registry::SchemaRules;
 use ailurus_rt::{self as rt, Limit, Permit};
 use ailurus_security::acl::Operation;
 use ailurus_security::audit;
@@ -59,6 +60,13 @@ pub(crate) async fn accept(
                 None if !is_denied(&found) => Err(AppendFailure::of(ErrorCode::InvalidRequiredAcks)),
                 _ => accept_batch(request.version(), &found, data.index, data.records).await,
             };
+            let accepted = match (accepted, &found) {
+                (Ok(accepted), Ok(TargetTopic { schema_rules: Some(rules), .. })) => {
+                    let valid = Box::pin(request.shard().registry().validate(rules, &accepted.1, &ForProducer)).await;
+                    valid.map(|()| accepted).map_err(AppendFailure::from)
+                }
+                (accepted, _) => accepted,
+            };
             match accepted {
                 Ok((target, batch)) => {
                     let has_own_codec = found.as_ref().is_ok_and(|found| found.has_own_codec);
@@ -99,6 +107,7 @@ struct TargetTopic {
     record_bytes_max: u32,
     level: FormatLevel,
     has_own_codec: bool,
+    schema_rules: Option<SchemaRules>,
 }
 
 /// Returns the size of the largest batch of a topic in bytes, and the limit that decides it.
@@ -140,8 +149,10 @@ fn topic_for(
     request.check_topic(Operation::Write, topic.map_or(name, |topic| &topic.name))?;
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     // As in Kafka, only clients with this client id, which Kafka's own tools use, may write to
-    // internal topics. Nobody may write to the audit topic.
-    if topic.is_internal() && (request.client_id() != "__admin_client" || *topic.name == *audit::TOPIC) {
+    // internal topics. Nobody may write to the audit topic or to that of the registry.
+    if topic.is_internal()
+        && (request.client_id() != "__admin_client" || *topic.name == *audit::TOPIC || topic.is_registry())
+    {
         return Err(ErrorCode::InvalidTopicException);
     }
     let config = cluster.topic_config(topic);
@@ -152,6 +163,7 @@ fn topic_for(
         record_bytes_max: config.max_decompressed_message_bytes as u32,
         level: state.format_level(),
         has_own_codec: config.compression_type != CompressionType::Producer,
+        schema_rules: SchemaRules::of(&topic.name, &config),
     })
 }
 

@@ -1,0 +1,47 @@
+//! Requests to the schema registry of an Ailurus cluster. Brokers do not advertise them.
+
+use ailurus_rt::BorrowingFuture;
+use ailurus_wire::ErrorCode;
+use ailurus_wire::schema_registry::SchemaRegistryRequest;
+use bytes::Bytes;
+
+use crate::error::check;
+use crate::{Client, ClientError, Target};
+
+/// A response of the registry's REST API.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RegistryResponse {
+    /// The HTTP status.
+    pub status: u16,
+    /// The body. Unless the status is 200, it is `{"error_code", "message"}`.
+    pub body: Bytes,
+}
+
+impl Client {
+    /// Sends a request of the registry's REST API to the broker that leads the registry. `target`
+    /// is the path with the query. A change whose answer is lost is sent again.
+    ///
+    /// # Errors
+    /// No broker answers in time, or [`ClientError::Lost`] if it does not know the request.
+    pub fn call_registry<'a>(
+        &'a self,
+        method: &str,
+        target: &str,
+        body: Bytes,
+    ) -> BorrowingFuture<'a, Result<RegistryResponse, ClientError>> {
+        let request =
+            SchemaRegistryRequest { method: method.to_owned().into(), target: target.to_owned().into(), body };
+        Box::pin(async move {
+            let what = || "the schema registry".to_owned();
+            let attempt = async || {
+                let mut response = self.call_unadvertised(Target::Any, 0, &request).await?;
+                if response.error_code == ErrorCode::NotCoordinator && response.leader_id >= 0 {
+                    response = self.call_unadvertised(Target::Node(response.leader_id), 0, &request).await?;
+                }
+                check(what, response.error_code, response.error_message.as_deref())?;
+                Ok(RegistryResponse { status: response.status.cast_unsigned(), body: response.body })
+            };
+            self.retry(&what(), attempt).await
+        })
+    }
+}

@@ -1,0 +1,209 @@
+//! Handles the requests that bring a schema: to register it, to look it up, and to compare it.
+
+use std::sync::Arc;
+
+use ailurus_schema::{Schema, SchemaError};
+use bytes::Bytes;
+use serde_json::json;
+
+use super::bodies::show_version;
+use super::call::RegistryQuery;
+use super::candidate::SchemaCandidate;
+use crate::error::{RefusalCode, RegistryError, no_schema};
+use crate::session::RegistrySession;
+use crate::state::RegistryState;
+use crate::state::rules::{NewVersion, VersionChoice};
+use crate::stored::record::{SubjectVersion, to_json};
+use crate::stored::schema::{DataContract, SchemaGuid, StoredSchema};
+use crate::stored::settings::CompatibilityLevel;
+use crate::subject::context_of;
+
+/// A version with its number.
+type Numbered = (i32, SubjectVersion);
+
+pub(super) async fn register(
+    session: &RegistrySession,
+    subject: &str,
+    query: &RegistryQuery,
+    body: Bytes,
+) -> Result<Bytes, RegistryError> {
+    let turn = session.turn().await?;
+    let candidate = SchemaCandidate::read(session, subject, query, body).await?;
+    let is_meant = |(number, version): &Numbered| {
+        candidate.id.is_none_or(|id| id == version.id) && candidate.number.is_none_or(|given| given == *number)
+    };
+    let version = match find(session, subject, &candidate, false).await?.filter(is_meant) {
+        Some(present) => present,
+        None => add(session, subject, *candidate).await?,
+    };
+    drop(turn);
+    show_version(session, subject, version, query).await
+}
+
+/// Makes a schema a new version of a subject.
+async fn add(
+    session: &RegistrySession,
+    subject: &str,
+    mut candidate: SchemaCandidate,
+) -> Result<Numbered, RegistryError> {
+    session.ask(|state| state.check_new_version(subject, candidate.id.is_some()))?;
+    let (id, number) = (candidate.id, candidate.number);
+    let schema = match id {
+        Some(id) => imported(session, context_of(subject), id, candidate).await?,
+        None => {
+            let problems = problems(session, subject, &candidate.parsed, None).await?;
+            if !problems.is_empty() {
+                let message = format!(
+                    "Schema being registered is incompatible with an earlier schema for subject \"{subject}\", \
+                     details: [{}]",
+                    problems.join("; ")
+                );
+                return Err(RefusalCode::Incompatible.because(message).into());
+            }
+            session.look(|state| inherit_contract(state, subject, &mut candidate))?;
+            Arc::new(candidate.stored)
+        }
+    };
+    session.check_memory(schema.bytes())?;
+    let hashed = schema.clone();
+    let guids = [schema.guid, session.worker.run(move || SchemaGuid::of_text(&hashed)).await];
+    session.decide(|state, records| state.register(subject, NewVersion { schema, guids, id, number }, records))
+}
+
+/// Returns the schema that an import stores under `id`. An id in use keeps its schema.
+async fn imported(
+    session: &RegistrySession,
+    context: &str,
+    id: i32,
+    candidate: SchemaCandidate,
+) -> Result<Arc<StoredSchema>, RegistryError> {
+    let Some(present) = session.look(|state| state.schema(context, id).cloned())? else {
+        // A fingerprint must be that of its schema, or equal schemas would get the id of another.
+        let guid = candidate.guid.filter(|guid| !guid.is_fingerprint()).unwrap_or(candidate.stored.guid);
+        return Ok(Arc::new(StoredSchema { guid, ..candidate.stored }));
+    };
+    let is_equal = session.fingerprint(context, &present).await?.is_some_and(|it| candidate.fingerprints.contains(&it));
+    match is_equal && present.contract == candidate.stored.contract {
+        true => Ok(present),
+        false => Err(RefusalCode::NotPermitted
+            .because(format_args!("Overwrite new schema with id {id} is not permitted."))
+            .into()),
+    }
+}
+
+/// Gives a schema the fields of the latest version's data contract that it lacks.
+fn inherit_contract(state: &RegistryState, subject: &str, candidate: &mut SchemaCandidate) {
+    let Some(latest) = state.versions(subject, false).next_back().and_then(|(_, it)| it.schema.contract.clone()) else {
+        return;
+    };
+    let own = candidate.stored.contract.take().unwrap_or_default();
+    candidate.stored.contract = DataContract::of(own.metadata.or(latest.metadata), own.rule_set.or(latest.rule_set));
+    candidate.stored.guid = candidate.fingerprints[0].with(candidate.stored.contract.as_deref());
+}
+
+pub(super) async fn look_up(
+    session: &RegistrySession,
+    subject: &str,
+    query: &RegistryQuery,
+    body: Bytes,
+) -> Result<Bytes, RegistryError> {
+    session.ask(|state| state.find(subject, VersionChoice::Latest, query.deleted).map(drop))?;
+    let candidate = SchemaCandidate::read(session, subject, query, body).await?;
+    let found = find(session, subject, &candidate, query.deleted).await?.ok_or_else(|| no_schema(""))?;
+    show_version(session, subject, found, query).await
+}
+
+/// Returns the latest version of a subject that has this schema. The fields of a data contract
+/// that the request lacks may have any value.
+async fn find(
+    session: &RegistrySession,
+    subject: &str,
+    candidate: &SchemaCandidate,
+    deleted: bool,
+) -> Result<Option<Numbered>, RegistryError> {
+    let wanted = candidate.stored.contract.as_deref().cloned().unwrap_or_default();
+    let fits = |(_, version): &(i32, &SubjectVersion)| {
+        let has = version.schema.contract.as_deref();
+        let is_same = |wanted: &Option<_>, has: Option<&_>| wanted.is_none() || wanted.as_ref() == has;
+        (deleted || !version.is_deleted)
+            && is_same(&wanted.metadata, has.and_then(|it| it.metadata.as_ref()))
+            && is_same(&wanted.rule_set, has.and_then(|it| it.rule_set.as_ref()))
+    };
+    let mut possible: Vec<Numbered> = session.look(|state| {
+        let named = |guid| state.with_guid(guid, subject).take_while(|(of, _)| **of == *subject);
+        let plain = candidate.fingerprints.into_iter().flat_map(named).map(|name| (name.1, state.indexed(name)));
+        let others = state.subject(subject).into_iter().flat_map(|versions| versions.not_plain());
+        plain.chain(others).filter(fits).map(|(number, version)| (number, version.clone())).collect()
+    })?;
+    possible.sort_by_key(|(number, version)| (!version.is_deleted, *number));
+    while let Some((number, version)) = possible.pop() {
+        let fingerprint = session.fingerprint(context_of(subject), &version.schema).await?;
+        if fingerprint.is_some_and(|it| candidate.fingerprints.contains(&it)) {
+            return Ok(Some((number, version)));
+        }
+    }
+    Ok(None)
+}
+
+pub(super) async fn compare(
+    session: &RegistrySession,
+    subject: &str,
+    choice: Option<VersionChoice>,
+    query: &RegistryQuery,
+    body: Bytes,
+) -> Result<Bytes, RegistryError> {
+    let problems = match SchemaCandidate::read(session, subject, query, body).await {
+        Ok(candidate) => problems(session, subject, &candidate.parsed, choice).await?,
+        Err(RegistryError::Refused(refusal)) if query.verbose && refusal.code == RefusalCode::InvalidSchema => {
+            vec![refusal.message]
+        }
+        Err(error) => return Err(error),
+    };
+    Ok(to_json(&match query.verbose {
+        true => json!({ "is_compatible": problems.is_empty(), "messages": problems }),
+        false => json!({ "is_compatible": problems.is_empty() }),
+    }))
+}
+
+/// Returns why `new` does not fit the chosen version, or the versions that the subject's level
+/// names. The reasons are those of the latest version that has any.
+async fn problems(
+    session: &RegistrySession,
+    subject: &str,
+    new: &Schema,
+    choice: Option<VersionChoice>,
+) -> Result<Vec<String>, RegistryError> {
+    let (level, earlier) = session.ask(|state| {
+        let level = state.config(subject).level.unwrap_or_default();
+        let latest_first = state.versions(subject, false).rev();
+        let earlier: Vec<_> = match choice {
+            Some(choice @ VersionChoice::Number(_)) => vec![state.find(subject, choice, false)?],
+            Some(VersionChoice::Latest) => latest_first.take(1).collect(),
+            None => latest_first.take(level.versions_compared()).collect(),
+        };
+        Ok((level, earlier.into_iter().map(|(number, it)| (number, it.schema.clone())).collect::<Vec<_>>()))
+    })?;
+    for (number, schema) in earlier.into_iter().take(level.versions_compared()) {
+        let new = new.clone();
+        let problems =
+            session.with_parsed(context_of(subject), schema, move |old, _| between(&new, old, number, level)).await?;
+        if !problems.is_empty() {
+            return Ok(problems);
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// Returns why `new` does not fit `old`, which is the version `number`.
+fn between(new: &Schema, old: Result<Schema, SchemaError>, number: i32, level: CompatibilityLevel) -> Vec<String> {
+    let old = match old {
+        Ok(old) => old,
+        Err(error) => return vec![format!("Version {number} cannot be compared, because it is invalid: {error}")],
+    };
+    let backward = level.is_backward().then(|| new.problems_reading(&old)).into_iter().flatten();
+    let forward = level.is_forward().then(|| old.problems_reading(new)).into_iter().flatten();
+    let backward = backward.map(|reason| format!("The new schema cannot read the data of version {number}: {reason}"));
+    backward
+        .chain(forward.map(|reason| format!("Version {number} cannot read the data of the new schema: {reason}")))
+        .collect()
+}

@@ -1,0 +1,118 @@
+//! The registry as a state machine on a log, with what its requests share beside the state.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use ailurus_base::HashMap;
+use ailurus_base::sync::{Notify, Semaphore};
+use ailurus_model::Offset;
+use ailurus_partition::Partition;
+use ailurus_replica::Receipt;
+use ailurus_rt as rt;
+use ailurus_stm::{Loaded, Now, Runtime, Stm, StmError, Tick};
+
+use crate::state::RegistryState;
+use crate::stored::record::RegistryRecord;
+use crate::stored::schema::SchemaGuid;
+
+/// The registry in one term of the leader of `_schemas`.
+pub(crate) type RegistryRuntime = Runtime<RegistryState>;
+
+/// The impure state of a [`RegistryRuntime`].
+pub(crate) struct RegistryTerm {
+    /// Held while a change is prepared and appended.
+    pub(crate) turn: Rc<Semaphore>,
+    /// The fingerprints of schemas that are not plain, by their GUIDs, as far as they were
+    /// computed. `None` for a schema that cannot be parsed.
+    pub(crate) fingerprints: RefCell<HashMap<SchemaGuid, Option<SchemaGuid>>>,
+    /// The end of the log that the state reflects.
+    end: Cell<Offset>,
+}
+
+/// Starts the registry on a partition that this shard has begun to lead.
+pub(crate) fn begin(partition: Rc<Partition>, attention: Rc<Notify>) -> Rc<RegistryRuntime> {
+    let end = Cell::new(partition.replica().next_offset());
+    let term = RegistryTerm { turn: Semaphore::new(1), fingerprints: RefCell::default(), end };
+    let runtime = Runtime::new(partition, term, attention);
+    runtime.spawn(rt::TaskClass::Cluster, load(runtime.clone()));
+    runtime
+}
+
+async fn load(runtime: Rc<RegistryRuntime>) {
+    let began = rt::now();
+    let Some(state) = runtime.read_log(RegistryState::default).await else { return };
+    tracing::info!(versions = state.counts().versions, took = ?began.elapsed(), "the schema registry is loaded");
+    runtime.serve(state);
+    let kept = decide(&runtime, |state, records| {
+        state.keep_deleted_ids(records);
+        Ok::<(), StmError>(())
+    });
+    if let Err(error) = kept {
+        tracing::warn!(%error, "the highest ids of deleted schemas could not be stored");
+    }
+}
+
+/// Reads the state.
+pub(crate) fn look<T>(runtime: &RegistryRuntime, read: impl FnOnce(&RegistryState) -> T) -> Result<T, StmError> {
+    check_current(runtime)?;
+    runtime.look(read)
+}
+
+/// Makes a decision, and appends and replays its records. Does not wait for their commit.
+pub(crate) fn decide<T, E: From<StmError>>(
+    runtime: &RegistryRuntime,
+    rule: impl FnOnce(&RegistryState, &mut Vec<RegistryRecord>) -> Result<T, E>,
+) -> Result<T, E> {
+    check_current(runtime)?;
+    let decided = runtime.carry_out(|state, _, records| rule(state, records));
+    runtime.sink.end.set(runtime.log().end());
+    decided?
+}
+
+/// Checks that the state reflects the whole log. A request of an outside registry may still arrive
+/// just after its topic was taken over. The state is then loaded again.
+fn check_current(runtime: &RegistryRuntime) -> Result<(), StmError> {
+    runtime.check_serving()?;
+    if runtime.log().end() != runtime.sink.end.get() {
+        runtime.reload();
+        return Err(StmError::Loading);
+    }
+    Ok(())
+}
+
+impl Stm for RegistryState {
+    type Record = RegistryRecord;
+    type Effects = Vec<RegistryRecord>;
+    type EffectSink = RegistryTerm;
+    type Error = StmError;
+
+    /// No registry writes transactions.
+    fn load(&mut self, _: Now, loaded: Loaded<RegistryRecord>) {
+        if let Loaded::Record(record) = loaded {
+            self.replay(record);
+        }
+    }
+
+    fn take_records(effects: &mut Vec<RegistryRecord>) -> Vec<RegistryRecord> {
+        std::mem::take(effects)
+    }
+
+    fn appended(&mut self, _: Now, records: &[RegistryRecord], _: &mut Vec<RegistryRecord>) {
+        records.iter().for_each(|record| self.replay(record.clone()));
+    }
+
+    /// A decision changes nothing by itself, so there is nothing to undo.
+    fn append_failed(&mut self, _: Now, _: &[RegistryRecord], _: StmError, _: &mut Vec<RegistryRecord>) {}
+
+    fn next_deadline(&self) -> Option<Tick> {
+        None
+    }
+
+    fn on_time(&mut self, _: Now, _: &mut Vec<RegistryRecord>) {}
+
+    fn close(self, _: StmError) -> Vec<RegistryRecord> {
+        Vec::new()
+    }
+
+    fn deliver(_: &RegistryTerm, _: Vec<RegistryRecord>, _: Option<Receipt>) {}
+}

@@ -1,0 +1,142 @@
+//! Access to the registry from any shard, for the Kafka API.
+
+use std::rc::Rc;
+
+use ailurus_cluster::ClusterShard;
+use ailurus_model::TopicIdPartition;
+use ailurus_record::{VerifiedBatch, Workspace};
+use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
+use ailurus_stm::StmError;
+use ailurus_stm::routing::{self, LeaderService};
+use bytes::Bytes;
+
+use crate::api;
+use crate::api::call::RegistryCall;
+use crate::error::{RegistryError, RegistryRefusal};
+use crate::service::RegistryService;
+use crate::session::{RegistrySession, RegistryUser};
+use crate::state::RegistryCounts;
+use crate::validation::batch;
+use crate::validation::lookup::{LookupAnswer, SchemaLookup};
+use crate::validation::rules::{SchemaRules, ValidationFailure};
+
+/// The registry's answer to a request.
+#[derive(Debug)]
+pub struct RegistryAnswer {
+    /// The body of the response, or the refusal.
+    pub result: Result<Bytes, RegistryRefusal>,
+    /// A subject that the request does not name, and on which the right to read was decisive. The
+    /// caller audits that decision.
+    pub read_subject: Option<String>,
+}
+
+/// A handle to the schema registry of the whole broker. It can be copied freely and used on any
+/// shard.
+#[derive(Clone, Copy)]
+pub struct SchemaRegistry {
+    parts: Sharded<RegistryService>,
+}
+
+impl SchemaRegistry {
+    /// Starts the registry on every shard. It has no state until its topic exists.
+    pub fn start(cluster: Sharded<ClusterShard>) -> LocalBoxFuture<Self> {
+        Box::pin(async move {
+            let parts = Sharded::start(move |_| RegistryService::new(cluster.local())).await;
+            parts.map(Lane::Cluster, move |part: &Rc<RegistryService>| part.start(parts)).await;
+            SchemaRegistry { parts }
+        })
+    }
+
+    /// Stops the registry. Must be called before the cluster service is stopped.
+    pub fn stop(self) -> LocalBoxFuture<()> {
+        Box::pin(async move {
+            self.parts.map_async(Lane::Cluster, async |part: Rc<RegistryService>| part.close().await).await;
+            routing::stop(self.parts).await;
+        })
+    }
+
+    /// Returns the partition whose leader answers requests. `None` if `_schemas` does not exist, or
+    /// belongs to another registry.
+    pub fn partition(&self) -> Option<TopicIdPartition> {
+        self.parts.local().partition()
+    }
+
+    /// Answers a request whose [`RegistryCall::right`] the caller has checked. `partition` is
+    /// `None` if the topic is known not to exist; the request must then not
+    /// [add](RegistryCall::adds).
+    ///
+    /// # Errors
+    /// This broker does not lead the partition, or cannot answer at present.
+    pub fn call(
+        self,
+        partition: Option<TopicIdPartition>,
+        call: RegistryCall,
+        user: RegistryUser,
+        body: Bytes,
+    ) -> LocalBoxFuture<Result<RegistryAnswer, StmError>> {
+        Box::pin(async move {
+            let local = self.parts.local();
+            let Some(partition) = partition else {
+                assert!(!call.adds(), "the topic is created before anything is added");
+                return answer(local.empty_session(user), call, body).await;
+            };
+            let owner = local.cluster().shard_of(partition).ok_or(StmError::NotLeader)?;
+            let serve = async move |part: Rc<RegistryService>| {
+                let _pass = part.gate().enter().map_err(|_| StmError::NotLeader)?;
+                answer(part.session(Some(user))?, call, body).await
+            };
+            self.parts.on_async(owner, Lane::Kafka, serve).await
+        })
+    }
+
+    /// Checks that the records of a batch meet the rules of their topic.
+    ///
+    /// # Errors
+    /// [`ValidationFailure`]
+    pub async fn validate(
+        self,
+        rules: &SchemaRules,
+        batch: &VerifiedBatch,
+        workspace: &impl Workspace,
+    ) -> Result<(), ValidationFailure> {
+        let local = self.parts.local();
+        if batch::is_known_valid(&local.accepted, rules, batch) {
+            return Ok(());
+        }
+        Box::pin(batch::check(&local.accepted, &move |lookup| self.ask_leader(lookup), rules, batch, workspace)).await
+    }
+
+    fn ask_leader(self, lookup: SchemaLookup) -> LocalBoxFuture<LookupAnswer> {
+        Box::pin(async move {
+            let local = self.parts.local();
+            let Ok(_pass) = local.gate().enter() else { return LookupAnswer::Unavailable };
+            if self.partition().is_none() && !local.cluster().catch_up().await {
+                return LookupAnswer::Unavailable;
+            }
+            let Some(partition) = self.partition() else {
+                return LookupAnswer::Refused("the schema registry of this cluster has no schemas".to_owned());
+            };
+            routing::ask_leader(self.parts, partition, lookup).await.unwrap_or(LookupAnswer::Unavailable)
+        })
+    }
+
+    /// Returns the size of the registry, if this shard has its state.
+    pub fn counts_here(&self) -> Option<RegistryCounts> {
+        self.parts.local().counts()
+    }
+}
+
+fn answer(
+    session: RegistrySession,
+    call: RegistryCall,
+    body: Bytes,
+) -> rt::LocalBoxFuture<Result<RegistryAnswer, StmError>> {
+    Box::pin(async move {
+        let result = match api::handle(&session, &call, body).await {
+            Ok(body) => Ok(body),
+            Err(RegistryError::Refused(refusal)) => Err(refusal),
+            Err(RegistryError::Unavailable(error)) => return Err(error),
+        };
+        Ok(RegistryAnswer { result, read_subject: session.finish().await? })
+    })
+}

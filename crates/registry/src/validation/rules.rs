@@ -1,0 +1,111 @@
+//! What a topic requires of its records.
+
+use ailurus_record::RecordError;
+use ailurus_schema::framing;
+use ailurus_settings::TopicConfig;
+use serde::{Deserialize, Serialize};
+
+use crate::subject::prefix_of;
+
+/// The part of a record that a schema describes.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(crate) enum RecordPart {
+    Key,
+    Value,
+}
+
+impl RecordPart {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            RecordPart::Key => "key",
+            RecordPart::Value => "value",
+        }
+    }
+
+    /// Returns the header in which a record may name the schema of this part.
+    pub(crate) fn header(self) -> &'static [u8] {
+        match self {
+            RecordPart::Key => framing::KEY_HEADER.as_bytes(),
+            RecordPart::Value => framing::VALUE_HEADER.as_bytes(),
+        }
+    }
+}
+
+/// The way in which producers name the subject of a schema.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(crate) enum NameStrategy {
+    /// `<topic>-key` or `<topic>-value`.
+    Topic,
+    /// The name of the record in the schema.
+    Record,
+    /// `<topic>-<name of the record>`.
+    TopicRecord,
+}
+
+impl NameStrategy {
+    /// Reads a checked setting, which is the name of a class with or without its package.
+    fn named(class: &str) -> Self {
+        match class.rsplit('.').next() {
+            Some("RecordNameStrategy") => NameStrategy::Record,
+            Some("TopicRecordNameStrategy") => NameStrategy::TopicRecord,
+            _ => NameStrategy::Topic,
+        }
+    }
+}
+
+/// What a topic requires of one part of its records.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(crate) struct PartRule {
+    pub(crate) topic: String,
+    pub(crate) part: RecordPart,
+    pub(crate) strategy: NameStrategy,
+    /// The prefix of the context of the subjects.
+    pub(crate) context: String,
+    pub(crate) decodes: bool,
+}
+
+/// What a topic requires of its records.
+#[derive(Clone, Debug)]
+pub struct SchemaRules(pub(crate) Vec<PartRule>);
+
+impl SchemaRules {
+    /// Returns the rules of a topic, if it has any.
+    #[inline]
+    pub fn of(topic: &str, config: &TopicConfig) -> Option<SchemaRules> {
+        (config.key_schema_validation || config.value_schema_validation).then(|| SchemaRules::new(topic, config))
+    }
+
+    fn new(topic: &str, config: &TopicConfig) -> SchemaRules {
+        let parts = [
+            (RecordPart::Key, config.key_schema_validation, &config.key_subject_name_strategy),
+            (RecordPart::Value, config.value_schema_validation, &config.value_subject_name_strategy),
+        ];
+        let rule = |(part, _, strategy): (_, _, &String)| PartRule {
+            topic: topic.to_owned(),
+            part,
+            strategy: NameStrategy::named(strategy),
+            context: prefix_of(
+                config.schema_validation_context.as_deref().filter(|it| *it != "default").unwrap_or_default(),
+            ),
+            decodes: config.schema_validation_decode,
+        };
+        SchemaRules(parts.into_iter().filter(|(_, is_checked, _)| *is_checked).map(rule).collect())
+    }
+}
+
+/// The reason why a batch is not accepted.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ValidationFailure {
+    /// The record at this place in the batch breaks a rule. The text says how.
+    Invalid(i32, String),
+    /// The records cannot be read within the limits.
+    Unreadable(RecordError),
+    /// The registry does not answer. The producer may send the batch again.
+    Unavailable,
+}
+
+impl From<RecordError> for ValidationFailure {
+    fn from(error: RecordError) -> Self {
+        ValidationFailure::Unreadable(error)
+    }
+}

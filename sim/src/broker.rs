@@ -164,6 +164,8 @@ fn settings(Arguments { addr, direct, seeds, has_store, .. }: &Arguments) -> Bro
     set("group.consumer.min.heartbeat.interval.ms", "1000");
     set("group.consumer.heartbeat.interval.ms", "1000");
     set("offsets.topic.num.partitions", "3");
+    // A simulated broker opens no HTTP port. Clients reach its registry through Kafka requests.
+    set("registry.listener", "127.0.0.1:8081");
     set("transaction.state.log.num.partitions", "2");
     settings
 }

@@ -12,7 +12,7 @@ use ailurus_model::{Acks, FormatLevel, ShardId};
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, ProcessHandle, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
 
-use crate::actor::{Context, admin, member, operator, processor, producer, reader, tierer, trimmer};
+use crate::actor::{Context, admin, member, operator, processor, producer, reader, registrar, tierer, trimmer};
 use crate::broker::{self, Arguments, Control};
 use crate::history::History;
 use crate::monitor::Monitor;
@@ -421,6 +421,9 @@ impl Cluster {
         if self.plan.is_upgraded {
             let finalizing = self.finalizing.clone();
             self.start_actor(world, FINALIZER, move |context| upgrade::finalize(context, finalizing));
+        }
+        for _ in 0..self.plan.registrars {
+            self.start_actor(world, "registrar", registrar::run);
         }
         for _ in 0..self.plan.admins {
             self.start_actor(world, "admin", admin::run);

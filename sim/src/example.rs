@@ -44,6 +44,7 @@ pub fn run(seed: u64) -> Report {
         is_operated: false,
         loses_disks: false,
         is_upgraded: false,
+        registrars: 0,
         store: None,
     };
     run_script(Scenario { clusters: vec![cluster], ..Scenario::with_brokers(seed, 1) }, None, script)

@@ -175,6 +175,26 @@ impl Content {
     }
 }
 
+/// What a client has learned about a schema, which is named by its text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SchemaStep {
+    /// The registry has confirmed a schema as a version of a subject that is never deleted.
+    Kept {
+        /// The subject.
+        subject: String,
+        /// The number of the version.
+        version: i64,
+        /// The id.
+        id: i64,
+        /// The schema.
+        text: String,
+    },
+    /// The registry has confirmed this id for a schema that is deleted later.
+    Passing(i64, String),
+    /// A client has asked for an id, and has got this schema or none.
+    Found(i64, Option<String>),
+}
+
 /// The facts of a history.
 #[derive(Debug, Default)]
 pub struct Facts {
@@ -210,6 +230,8 @@ pub struct Facts {
     pub unsettled: Vec<String>,
     /// Number of commits that processors have asked for.
     pub commits_asked: u64,
+    /// The answers of the schema registry, in the order in which clients received them.
+    pub schemas: Vec<SchemaStep>,
     producers: u32,
     readers: u32,
 }
@@ -338,6 +360,11 @@ impl History {
     /// Records the log start that a broker has reported.
     pub fn start(&self, partition: TopicPartition, start: i64) {
         self.0.borrow_mut().starts.entry(partition).or_default().push(start);
+    }
+
+    /// Records an answer of the schema registry.
+    pub fn schema(&self, step: SchemaStep) {
+        self.0.borrow_mut().schemas.push(step);
     }
 
     /// Records a step of a topic that an actor manages.

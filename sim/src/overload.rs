@@ -63,6 +63,7 @@ pub(crate) fn idle_cluster(seed: u64, (brokers, shards): (usize, u16), partition
         is_operated: false,
         loses_disks: false,
         is_upgraded: false,
+        registrars: 0,
         store: None,
     };
     Scenario { clusters: vec![cluster], ..Scenario::with_brokers(seed, 1) }

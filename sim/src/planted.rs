@@ -49,5 +49,8 @@ pub const TRANSACTION_BUGS: [(&str, u64); 6] = [
     ("send markers before the decision is committed", 200),
 ];
 
+/// Like [`BUGS`], for a single broker with clients of the schema registry.
+pub const REGISTRY_BUGS: [(&str, u64); 1] = [("confirm schemas before they are stored", 40)];
+
 /// Like [`BUGS`], for a cluster under [overload](crate::overload).
 pub const OVERLOAD_BUGS: [(&str, u64); 1] = [("begin rounds however much they cost", 4)];

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ailurus_client::ClientError;
 use ailurus_rt::sim::{DiskFaults, MachineId, NetworkFaults, Outcome, ProcessHandle, StoreFaults, World, WorldConfig};
 
-use crate::actor::auditor;
+use crate::actor::{auditor, registrar};
 use crate::check::{self, Subject};
 use crate::cluster::Cluster;
 use crate::draw::Draw;
@@ -171,6 +171,7 @@ impl Stage {
         self.until(STEP_MAX, "the actors have ended", ended)?;
         self.until_converged()?;
         self.audit("wait for the transactions", auditor::await_transactions)?;
+        self.audit("read all schemas", registrar::read_all)?;
         self.until_uploaded()?;
         self.audit("read everything", auditor::read_everything)?;
         self.clusters.iter().for_each(Cluster::audit_replicas);

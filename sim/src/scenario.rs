@@ -133,6 +133,8 @@ pub struct ClusterPlan {
     pub loses_disks: bool,
     /// Whether brokers change their release, and an operator finalizes.
     pub is_upgraded: bool,
+    /// Number of clients that register and delete schemas.
+    pub registrars: usize,
     /// The faults of the object store until the run heals, if topics are tiered.
     pub store: Option<StoreFaults>,
 }
@@ -209,7 +211,16 @@ impl Scenario {
             (false, true) => scenario.with_tiering(),
             (false, false) => scenario,
         };
+        // The registry needs the newest format level.
+        let has_registry = !scenario.clusters[0].is_upgraded && Draw::new(seed, "registry").chance(3);
+        let scenario = if has_registry { scenario.with_registry() } else { scenario };
         if Draw::new(seed, "transactions").chance(2) { scenario.with_transactions() } else { scenario }
+    }
+
+    /// Adds clients of the schema registry to the first cluster.
+    pub fn with_registry(mut self) -> Scenario {
+        self.clusters[0].registrars = 2;
+        self
     }
 
     /// Keeps only the first cluster, and gives it an object store.
@@ -359,6 +370,7 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
         is_operated: false,
         loses_disks: false,
         is_upgraded: false,
+        registrars: 0,
         store: None,
     }
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
 use ailurus_sim::planted::{
-    BUGS, CLUSTER_BUGS, OVERLOAD_BUGS, TIERED_TRANSACTION_BUGS, TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS,
+    BUGS, CLUSTER_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS, TIERED_TRANSACTION_BUGS, TIERING_BUGS, TRANSACTION_BUGS,
+    UPGRADE_BUGS,
 };
 use ailurus_sim::scenario::{FaultPlan, Scenario};
 use ailurus_sim::{Report, overload, run_scenario};
@@ -39,6 +40,24 @@ fn every_planted_bug_under_overload_is_found() {
 fn every_planted_bug_of_tiered_storage_is_found() {
     find(&TIERING_BUGS, |seed| Scenario::with_brokers(seed, 1).with_tiering());
     find(&TIERED_TRANSACTION_BUGS, |seed| transactions(seed).with_tiering());
+}
+
+#[test]
+fn every_planted_bug_of_the_registry_is_found() {
+    find(&REGISTRY_BUGS, registry);
+}
+
+/// Returns a cheap scenario in which a broker with a slow disk often loses power.
+fn registry(seed: u64) -> Scenario {
+    let mut scenario = Scenario::with_brokers(seed, 1).with_registry();
+    scenario.clusters.truncate(1);
+    let cluster = &mut scenario.clusters[0];
+    (cluster.plain_producers, cluster.readers, cluster.members, cluster.admins) = (0, 0, 0, 0);
+    cluster.is_operated = false;
+    cluster.brokers[0].disk = DiskFaults { latency: Duration::from_millis(20), ..DiskFaults::default() };
+    scenario.duration = Duration::from_secs(10);
+    scenario.faults = FaultPlan { power: Some(Duration::from_secs(2)), ..FaultPlan::default() };
+    scenario
 }
 
 /// Returns a cheap scenario with many changes of the release.

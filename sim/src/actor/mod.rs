@@ -11,6 +11,7 @@ pub mod operator;
 pub mod processor;
 pub mod producer;
 pub mod reader;
+pub mod registrar;
 pub mod tierer;
 pub mod trimmer;
 

@@ -11,6 +11,7 @@ mod once;
 mod order;
 mod processed;
 mod replicas;
+mod schemas;
 mod settled;
 mod stable;
 mod starts;
@@ -42,7 +43,7 @@ impl Subject<'_> {
 type Check = fn(Subject<'_>) -> Result<(), String>;
 
 /// All checks with the names of their properties.
-const CHECKS: [(&str, Check); 12] = [
+const CHECKS: [(&str, Check); 13] = [
     ("no acknowledged record is lost", acknowledged::check),
     ("records of idempotent producers are stored once and in order", once::check),
     ("offsets ascend without gaps", order::check),
@@ -55,6 +56,7 @@ const CHECKS: [(&str, Check); 12] = [
     ("each input is processed exactly once", processed::check),
     ("no last stable offset stands still", settled::check),
     ("deleted records stay deleted", starts::check),
+    ("a schema keeps its id, and an id its schema", schemas::check),
 ];
 
 /// Returns a sentence for each property that does not hold.
@@ -190,6 +192,22 @@ mod tests {
             facts.replicas.insert((partition("plain"), 2), replica);
             content(facts, "plain").start = 1;
         });
+    }
+
+    #[test]
+    fn a_schema_that_is_lost_or_shares_its_id_is_found() {
+        use crate::history::SchemaStep::{self, Found, Kept, Passing};
+        let kept = |version, id, text: &str| Kept { subject: "s".to_owned(), version, id, text: text.to_owned() };
+        let after = |step: SchemaStep| move |facts: &mut Facts| facts.schemas = vec![kept(1, 7, "a"), step];
+        assert_eq!(found(false, after(Found(7, Some("a".to_owned())))), [""; 0]);
+        let wrong = [
+            Found(7, None),
+            Found(7, Some("b".to_owned())),
+            Passing(7, "b".to_owned()),
+            kept(2, 8, "a"),
+            kept(1, 8, "b"),
+        ];
+        wrong.into_iter().for_each(|step| violates("a schema keeps its id", after(step)));
     }
 
     #[test]

@@ -4,37 +4,34 @@ use crate::error::{Checked, refuse};
 use crate::limits::{NAMES_BYTES_MAX, VALUES_MAX};
 
 /// An amount that a task may use up. After one refusal, it refuses every further use.
-pub(crate) struct Allowance {
+#[derive(Clone)]
+pub(crate) struct InputBudget {
     limit: usize,
     used: usize,
     /// What is counted, in the plural, for the message.
     unit: &'static str,
 }
 
-impl Allowance {
+impl InputBudget {
     pub(crate) fn new(limit: usize, unit: &'static str) -> Self {
         Self { limit, used: 0, unit }
     }
 
-    /// Returns the allowance for the values of trees in memory.
+    /// Returns the budget for the values of trees in memory.
     pub(crate) fn of_values() -> Self {
         Self::new(VALUES_MAX, "values")
     }
 
-    /// Returns the allowance for the full names and the paths of a schema.
+    /// Returns the budget for the full names and the paths of a schema.
     pub(crate) fn of_names() -> Self {
         Self::new(NAMES_BYTES_MAX, "bytes of full names and paths")
     }
 
     pub(crate) fn spend(&mut self, amount: usize) -> Checked<()> {
         self.used = self.used.saturating_add(amount);
-        if self.is_exceeded() {
+        if self.used > self.limit {
             refuse!("the limit of {} {} is exceeded", self.limit, self.unit);
         }
         Ok(())
-    }
-
-    pub(crate) fn is_exceeded(&self) -> bool {
-        self.used > self.limit
     }
 }

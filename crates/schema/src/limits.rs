@@ -36,11 +36,11 @@ pub const REASONS_MAX: usize = 20;
 pub const COMPARISON_STEPS_MAX: usize = 8_000_000;
 
 /// Protobuf: the declarations, options and list items in a schema with its references. The
-/// compiler needs about a kilobyte for each.
-pub const DECLARATIONS_MAX: usize = 50_000;
+/// compiler needs about two kilobytes for each.
+pub const DECLARATIONS_MAX: usize = 30_000;
 
-/// Protobuf: the extensions in a schema with its references, the fields of a oneof, and the ranges
-/// of a message or an enum. The library searches these lists for each field.
+/// Protobuf: the extensions and the defaults of enum fields in a schema with its references, the
+/// fields of a oneof, and the ranges of a message or an enum. The library searches lists for these.
 pub const LIST_ITEMS_MAX: usize = 1000;
 
 /// Protobuf: the ranges of extensions that share one list of options, which each range copies.
@@ -52,27 +52,31 @@ pub const PARTS_MAX: usize = 24;
 /// Protobuf: the levels of groups, and of `Any` messages. Each level reads its content again.
 pub const WRAPPERS_MAX: usize = 8;
 
-/// JSON Schema: the levels of nesting in the text. The compiler needs much stack for each level.
-pub const SCHEMA_DEPTH_MAX: usize = 64;
-
-/// JSON Schema: the subschemas that the root can reach. Each one is compiled.
+/// JSON Schema: the subschemas that the root can reach.
 pub const SUBSCHEMAS_MAX: usize = 30_000;
+
+/// JSON Schema: the objects in `enum`, `const`, `default` and `examples`. Each has several copies.
+pub const LITERAL_OBJECTS_MAX: usize = 10_000;
 
 /// JSON Schema: the length of a chain of subschemas that apply to the same value, through `$ref`,
 /// `allOf` and similar keywords.
 pub const CHAIN_MAX: usize = 32;
 
-/// JSON Schema: the levels of a value times the longest chain. Validation recurses that deep.
+/// JSON Schema: the subschemas that are applied inside each other. Validation recurses that deep.
 pub const VALIDATION_DEPTH_MAX: usize = 600;
 
-/// JSON Schema: the dynamic and recursive anchors. A subschema is compiled for each set of them.
-pub const DYNAMIC_ANCHORS_MAX: usize = 8;
+/// JSON Schema: the names of dynamic anchors times the resources, in each of which each name is
+/// looked up.
+pub const DYNAMIC_LOOKUPS_MAX: usize = 64;
 
 /// JSON Schema: the number of different regular expressions.
 pub const PATTERNS_MAX: usize = 500;
 
 /// JSON Schema: the length of a regular expression.
 pub const PATTERN_TEXT_BYTES_MAX: usize = 8 << 10;
+
+/// JSON Schema: the levels of groups in a regular expression. Its compiler recurses for each.
+pub const PATTERN_DEPTH_MAX: usize = 24;
 
 /// JSON Schema: the compiled size of one regular expression.
 pub const PATTERN_BYTES_MAX: usize = 1 << 20;
@@ -97,5 +101,5 @@ pub fn avro_steps_max(input_bytes: usize) -> usize {
 /// Returns the steps that the validation of `input_bytes` of JSON may take. Many subschemas can
 /// apply to each value.
 pub fn validation_steps_max(input_bytes: usize) -> usize {
-    input_bytes.saturating_mul(128).saturating_add(1_000_000)
+    input_bytes.saturating_mul(64).saturating_add(200_000)
 }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::avro::AvroSchema;
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::{Checked, DataError, SchemaError, excerpt, refuse};
 use crate::format::{JsonStyle, ReferencedText, SchemaFormat};
 use crate::json::JsonSchema;
@@ -162,11 +162,11 @@ fn check_sizes(text: &str, references: &[ReferencedText]) -> Checked<()> {
     if references.len() > REFERENCES_MAX {
         refuse!("the schema has {} references, and the limit is {REFERENCES_MAX}", references.len());
     }
-    let mut total = Allowance::new(TOTAL_BYTES_MAX, "bytes for a schema with its references");
+    let mut total = InputBudget::new(TOTAL_BYTES_MAX, "bytes for a schema with its references");
     for text in references.iter().map(|reference| reference.text.as_str()).chain([text]) {
-        Allowance::new(TEXT_BYTES_MAX, "bytes for the text of a schema").spend(text.len())?;
+        InputBudget::new(TEXT_BYTES_MAX, "bytes for the text of a schema").spend(text.len())?;
         total.spend(text.len())?;
     }
     let longest_name = references.iter().map(|reference| reference.name.len()).max().unwrap_or(0);
-    Allowance::new(NAME_BYTES_MAX, "bytes for the name of a reference").spend(longest_name)
+    InputBudget::new(NAME_BYTES_MAX, "bytes for the name of a reference").spend(longest_name)
 }

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 
 use self::parser::AvroParser;
 use self::types::{AvroKind, AvroTypes};
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::Checked;
 use crate::format::{JsonStyle, ReferencedText};
 use crate::limits::DEPTH_MAX;
@@ -30,7 +30,7 @@ pub(crate) struct AvroSchema {
 
 impl AvroSchema {
     pub(crate) fn parse(text: &str, references: &[ReferencedText]) -> Checked<Self> {
-        let (mut parser, mut values) = (AvroParser::new(), Allowance::of_values());
+        let (mut parser, mut values) = (AvroParser::new(), InputBudget::of_values());
         let mut read =
             |text: &str| parser.schema(&JsonTree::parse(&without_comments(text, CommentSyntax::Json)?, &mut values)?);
         // Two references can name two types of the same schema.
@@ -40,7 +40,7 @@ impl AvroSchema {
         }
         let (root, canonical) = read(text)?;
         let text = canonical.compact();
-        check_json_size(&text, DEPTH_MAX, &mut Allowance::of_values())?;
+        check_json_size(&text, DEPTH_MAX, &mut InputBudget::of_values())?;
         Ok(Self { types: parser.finish(root), text })
     }
 

@@ -4,8 +4,6 @@ use super::types::PRIMITIVES;
 use crate::error::{Checked, excerpt, refuse};
 use crate::limits::NAME_BYTES_MAX;
 
-const COMPLEX_KINDS: [&str; 6] = ["record", "enum", "array", "map", "union", "fixed"];
-
 /// Returns the namespace, which may be empty, and the simple name.
 pub(super) fn split(full_name: &str) -> (&str, &str) {
     full_name.rsplit_once('.').unwrap_or(("", full_name))
@@ -23,8 +21,7 @@ pub(super) fn qualified(name: &str, namespace: &str) -> Checked<String> {
 /// Returns the shortest name that means `full_name` inside `namespace`.
 pub(super) fn relative(full_name: &str, namespace: &str) -> String {
     let (own_namespace, simple) = split(full_name);
-    let mut kinds = PRIMITIVES.map(|(name, _)| name).into_iter().chain(COMPLEX_KINDS);
-    if own_namespace == namespace && !kinds.any(|kind| kind.eq_ignore_ascii_case(simple)) {
+    if own_namespace == namespace && PRIMITIVES.iter().all(|(primitive, _)| *primitive != simple) {
         simple.to_owned()
     } else if own_namespace.is_empty() && !namespace.is_empty() {
         format!(".{simple}")

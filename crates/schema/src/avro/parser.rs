@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::names::{check_simple, qualified, relative, split};
 use super::types::{AvroEnum, AvroField, AvroKind, AvroRecord, AvroType, AvroTypes, PRIMITIVES};
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
 use crate::text::JsonTree;
 
@@ -28,13 +28,13 @@ pub(super) struct AvroParser {
     named: BTreeMap<String, usize>,
     /// The types that are used but not defined yet. Their entries have only a name.
     undefined: BTreeSet<usize>,
-    names: Allowance,
+    names: InputBudget,
 }
 
 impl AvroParser {
     pub(super) fn new() -> Self {
         let types = PRIMITIVES.into_iter().map(|(name, kind)| AvroType::new(name, kind)).collect();
-        Self { types, named: BTreeMap::new(), undefined: BTreeSet::new(), names: Allowance::of_names() }
+        Self { types, named: BTreeMap::new(), undefined: BTreeSet::new(), names: InputBudget::of_names() }
     }
 
     /// Reads one schema, and returns the position of its type and its canonical form.

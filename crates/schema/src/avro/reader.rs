@@ -3,7 +3,7 @@
 use std::fmt::{self, Write};
 
 use super::types::{AvroKind, AvroRecord, AvroTypes};
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::bytes::{UnreadBytes, utf8};
 use crate::error::{Checked, InputFault, refuse};
 use crate::format::JsonStyle;
@@ -18,7 +18,7 @@ pub(super) fn read(types: &AvroTypes, payload: &[u8], style: Option<JsonStyle>) 
         style,
         out: String::new(),
         out_bytes_max: output_bytes_max(payload.len()),
-        steps: Allowance::new(avro_steps_max(payload.len()), "values for a payload of this size"),
+        steps: InputBudget::new(avro_steps_max(payload.len()), "values for a payload of this size"),
     };
     if types.is_raw() { reader.bytes(payload.len() as u64) } else { reader.value(types.root, 0) }?;
     reader.check_output(0)?;
@@ -34,7 +34,7 @@ struct AvroReader<'a> {
     style: Option<JsonStyle>,
     out: String,
     out_bytes_max: usize,
-    steps: Allowance,
+    steps: InputBudget,
 }
 
 impl<'a> AvroReader<'a> {

@@ -5,7 +5,7 @@
 
 use super::reader::deeper;
 use super::types::{AvroField, AvroKind, AvroRecord, AvroType, AvroTypes};
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::bytes::push_zigzag;
 use crate::error::{Checked, InputFault, excerpt, refuse};
 use crate::limits::{avro_steps_max, output_bytes_max};
@@ -19,11 +19,11 @@ const STEP_BYTES: usize = 32;
 
 /// Returns the payload for the value in `json`.
 pub(super) fn write(types: &AvroTypes, json: &str) -> Checked<Vec<u8>> {
-    let value = JsonTree::parse(json, &mut Allowance::of_values())?;
+    let value = JsonTree::parse(json, &mut InputBudget::of_values())?;
     if let (true, JsonTree::Text(text)) = (types.is_raw(), &value) {
         return bytes_of(text);
     }
-    let steps = Allowance::new(avro_steps_max(json.len()), "steps for a value of this size");
+    let steps = InputBudget::new(avro_steps_max(json.len()), "steps for a value of this size");
     let mut writer = AvroWriter { types, out: Vec::new(), out_bytes_max: output_bytes_max(json.len()), steps };
     writer.value(types.root, &value, 0)?;
     Ok(writer.out)
@@ -33,7 +33,7 @@ struct AvroWriter<'a> {
     types: &'a AvroTypes,
     out: Vec<u8>,
     out_bytes_max: usize,
-    steps: Allowance,
+    steps: InputBudget,
 }
 
 impl AvroWriter<'_> {
@@ -46,6 +46,10 @@ impl AvroWriter<'_> {
             (AvroKind::Record(record), JsonTree::Object(members)) => self.record(record, members, deeper(depth)?),
             _ => self.scalar(&self.types[id], value),
         }?;
+        self.check_output()
+    }
+
+    fn check_output(&self) -> Checked<()> {
         if self.out.len() > self.out_bytes_max {
             refuse!("the limit of {} bytes for a value of this size is exceeded", self.out_bytes_max);
         }
@@ -137,6 +141,7 @@ impl AvroWriter<'_> {
             push_zigzag(&mut self.out, index as i64);
             let Err(fault) = self.value(branches[index], value, depth) else { return Ok(()) };
             self.steps.spend(FAILURE_STEPS)?;
+            self.check_output()?;
             self.out.truncate(start);
             first_fault.get_or_insert(fault);
         }

@@ -4,10 +4,11 @@
 //! incompatible. This module has those for `allOf`, `anyOf`, `oneOf`, `not` and `if`.
 
 use super::constraints::{ARRAY, OBJECT, TypeMask, describe};
-use super::graph::{Subschema, SubschemaGraph};
-use super::patterns::PatternSettings;
+use super::graph::Subschema;
+
 use super::shape::{ANYTHING, PlainShape, SchemaShape, SchemaShapes};
 use super::structures::{ShapeGoal, StructureRules, reads};
+use super::validation::CompiledSchema;
 use crate::comparison::GoalSearch;
 
 /// The branches of a `oneOf` that are all tried for one branch of the writer. Of more branches,
@@ -16,15 +17,16 @@ const TRIED_BRANCHES_MAX: usize = 8;
 
 type ShapeSearch = GoalSearch<ShapeGoal>;
 
-/// Returns the reasons why the first schema may refuse a value that the second one allows.
-pub(super) fn problems(graphs: [&SubschemaGraph; 2], settings: [PatternSettings; 2]) -> Vec<String> {
+/// Returns the reasons why `reader` may refuse a value that `writer` allows.
+pub(super) fn problems(reader: &CompiledSchema, writer: &CompiledSchema) -> Vec<String> {
+    let (graphs, patterns) = ([&reader.graph, &writer.graph], [&reader.patterns, &writer.patterns]);
     if graphs[0] == graphs[1] {
         return Vec::new();
     }
     let empty = Subschema::default();
     let shapes = SchemaShapes::new(graphs, &empty);
     let mut rules =
-        ShapeRules { shapes: &shapes, structures: StructureRules::new(&shapes, settings), disjoint_steps: 0 };
+        ShapeRules { shapes: &shapes, structures: StructureRules::new(&shapes, patterns), disjoint_steps: 0 };
     let [reader, writer] = shapes.roots();
     ShapeSearch::problems(reads(reader, writer), |goal, search| {
         let steps_before = rules.disjoint_steps;
@@ -218,7 +220,7 @@ impl<'a> ShapeRules<'a> {
     fn same(&self, left: usize, right: usize, search: &mut ShapeSearch) {
         let ((left, left_first), (right, right_first)) = (self.shapes.subschema(left), self.shapes.subschema(right));
         let labels = |node: &'a Subschema| node.edges.iter().map(|edge| (edge.keyword, &edge.key));
-        let keywords = |node: &'a Subschema| (node.is_false, node.is_draft_4, &node.assertions);
+        let keywords = |node: &'a Subschema| (node.is_false, node.draft, &node.assertions);
         search.spend(
             left.edges.len() + left.assertions.iter().filter_map(|it| it.1.as_array()).map(Vec::len).sum::<usize>(),
         );

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jsonschema::Draft;
 use serde_json::Value;
 
 use super::graph::Subschema;
@@ -41,8 +42,7 @@ const BOUNDS: [(TypeMask, [&str; 2]); 4] = [
 ];
 
 /// The keywords that can be compared only for equality, and the types to which they apply.
-const EQUAL_ONLY: [(&str, TypeMask); 4] =
-    [("pattern", STRING), ("contentEncoding", STRING), ("contentMediaType", STRING), ("uniqueItems", ARRAY)];
+const EQUAL_ONLY: [(&str, TypeMask); 2] = [("pattern", STRING), ("uniqueItems", ARRAY)];
 
 /// The strength of a bound: the number as a float, the digits that a float would round, and whether
 /// the bound is exclusive. An upper bound is negated, so a greater bound always allows less.
@@ -59,6 +59,8 @@ pub(super) struct ValueConstraints<'a> {
     /// The lower and the upper bound for each entry of [`BOUNDS`].
     bounds: [[BoundStrength; 2]; 4],
     pub(super) required: BTreeSet<&'a str>,
+    /// The steps for reading the listed values.
+    pub(super) value_steps: usize,
 }
 
 impl<'a> ValueConstraints<'a> {
@@ -66,7 +68,8 @@ impl<'a> ValueConstraints<'a> {
         let bounds =
             BOUNDS.map(|(types, keywords)| [0, 1].map(|side| declared_bound(node, types, keywords[side], side)));
         let required = node.get("required").map(texts).unwrap_or_default().into_iter().collect();
-        let mut constraints = Self { node, types: declared_types(node), values: None, bounds, required };
+        let mut constraints =
+            Self { node, types: declared_types(node), values: None, bounds, required, value_steps: 0 };
         if let Some(Value::Array(values)) = node.get("enum") {
             constraints.restrict(values);
         }
@@ -83,13 +86,16 @@ impl<'a> ValueConstraints<'a> {
             *types & self.types != 0 && self.values.as_ref().is_none_or(|it| it.contains_key(text))
         });
         self.types &= allowed.values().fold(0, |all, types| all | types);
+        self.value_steps = allowed.keys().map(|text| text_steps(text)).sum();
         self.values = Some(allowed);
     }
 
     /// Returns the reasons why these constraints refuse values of `types` that `writer` allows.
     pub(super) fn problems(&self, writer: &Self, types: TypeMask) -> Vec<String> {
         let mut problems = Vec::new();
-        if types & !self.types != 0 {
+        if types == ALL_TYPES && self.types != ALL_TYPES {
+            problems.push("the writer allows any value, but the reader does not".to_owned());
+        } else if types & !self.types != 0 {
             problems.push(format!("the writer allows {}, but the reader does not", describe(types & !self.types)));
         }
         let types = types & self.types;
@@ -112,7 +118,8 @@ impl<'a> ValueConstraints<'a> {
 
     /// Returns the work for one comparison with these constraints.
     pub(super) fn size(&self) -> usize {
-        1 + self.required.len() + self.node.edges.len() + self.values.as_ref().map_or(0, BTreeMap::len)
+        let names = self.required.iter().copied().chain(self.node.edges.iter().map(|edge| edge.key.as_str()));
+        1 + self.value_steps + names.map(text_steps).sum::<usize>()
     }
 
     /// Returns whether both list their values, and no value of `types` is in both lists.
@@ -139,7 +146,8 @@ impl<'a> ValueConstraints<'a> {
         missing.map(|(text, _)| format!("the writer allows the value {}, but the reader does not", excerpt(text)))
     }
 
-    /// Returns the declared bound, or the extreme of the listed numbers or strings if it is tighter.
+    /// Returns the declared bound, or the extreme of the listed numbers or strings if it is
+    /// tighter.
     fn effective_bound(&self, index: usize, side: usize) -> BoundStrength {
         let declared = self.bounds[index][side];
         let Some(values) = self.values.as_ref().filter(|_| index < 2) else { return declared };
@@ -160,9 +168,13 @@ impl<'a> ValueConstraints<'a> {
     }
 }
 
+fn text_steps(text: &str) -> usize {
+    1 + text.len() / 64
+}
+
 fn declared_types(node: &Subschema) -> TypeMask {
     let of_name = |name: &str| match TYPE_NAMES.iter().find(|(known, _)| *known == name) {
-        Some(("integer", _)) if node.is_draft_4 => INTEGER,
+        Some(("integer", _)) if node.draft == Draft::Draft4 => INTEGER,
         found => found.map_or(0, |(_, types)| *types),
     };
     match node.get("type") {

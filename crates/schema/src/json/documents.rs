@@ -11,10 +11,10 @@ use std::fmt::Write;
 use jsonschema::{Draft, ReferencingError, Registry, Retrieve, Uri, uri};
 use serde_json::{Map, Value};
 
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
 use crate::format::ReferencedText;
-use crate::limits::{NAME_BYTES_MAX, SCHEMA_DEPTH_MAX};
+use crate::limits::{LITERAL_OBJECTS_MAX, NAME_BYTES_MAX};
 use crate::text::{CommentSyntax, JsonTree, without_comments};
 
 /// The URI of a schema without an `$id`.
@@ -45,11 +45,12 @@ pub(super) struct SchemaDocuments {
 }
 
 impl SchemaDocuments {
-    pub(super) fn new(root: JsonTree, references: &[ReferencedText], values: &mut Allowance) -> Checked<Self> {
+    pub(super) fn new(root: JsonTree, references: &[ReferencedText], values: &mut InputBudget) -> Checked<Self> {
         let default_base = uri::from_str(DEFAULT_BASE).expect("the default base is a URI");
         let id = root.get("$id").or(root.get("id")).and_then(JsonTree::as_str).filter(|id| id.len() <= NAME_BYTES_MAX);
         let own_uri = id.and_then(|id| resolved(&default_base, id)).unwrap_or_else(|| default_base.clone());
-        let mut converter = DocumentConverter { uris: BTreeMap::new(), paths: Allowance::of_names() };
+        let literals = InputBudget::new(LITERAL_OBJECTS_MAX, "objects in literal values");
+        let mut converter = DocumentConverter { uris: BTreeMap::new(), paths: InputBudget::of_names(), literals };
         for ReferencedText { name, .. } in references {
             let Some(uri) = resolved(&own_uri, name).or_else(|| resolved(&default_base, name)) else {
                 refuse!("the name `{}` of a reference is not a URL", excerpt(name));
@@ -105,13 +106,14 @@ enum DocumentPart {
 struct DocumentConverter<'a> {
     /// The URIs of the references by their name.
     uris: BTreeMap<&'a str, String>,
-    /// The library stores the path and the URI of each keyword.
-    paths: Allowance,
+    /// The library builds the paths and the URIs of subschemas.
+    paths: InputBudget,
+    literals: InputBudget,
 }
 
 impl DocumentConverter<'_> {
     fn document(&mut self, tree: JsonTree, uri_bytes: usize) -> Checked<Value> {
-        let mut document = self.value(tree, DocumentPart::Schema, uri_bytes, 0)?;
+        let mut document = self.value(tree, DocumentPart::Schema, uri_bytes)?;
         match &mut document {
             Value::Object(keywords) => drop(keywords.entry("$schema").or_insert_with(|| DEFAULT_DRAFT.into())),
             Value::Bool(_) => {}
@@ -121,10 +123,7 @@ impl DocumentConverter<'_> {
         Ok(document)
     }
 
-    fn value(&mut self, tree: JsonTree, part: DocumentPart, path_bytes: usize, depth: usize) -> Checked<Value> {
-        if depth > SCHEMA_DEPTH_MAX {
-            refuse!("the limit of {SCHEMA_DEPTH_MAX} levels of nesting in a JSON Schema is exceeded");
-        }
+    fn value(&mut self, tree: JsonTree, part: DocumentPart, path_bytes: usize) -> Checked<Value> {
         let id_bytes = tree.get("$id").or(tree.get("id")).and_then(JsonTree::as_str).map_or(0, str::len);
         Ok(match tree {
             JsonTree::Null => Value::Null,
@@ -133,10 +132,10 @@ impl DocumentConverter<'_> {
             JsonTree::Text(text) => Value::String(text),
             JsonTree::Array(items) => {
                 self.paths.spend(if part == DocumentPart::Data { 0 } else { items.len() * path_bytes })?;
-                let items = items.into_iter().map(|item| self.value(item, part, path_bytes, depth + 1));
+                let items = items.into_iter().map(|item| self.value(item, part, path_bytes));
                 Value::Array(items.collect::<Checked<_>>()?)
             }
-            JsonTree::Object(members) => Value::Object(self.object(members, part, path_bytes + id_bytes, depth + 1)?),
+            JsonTree::Object(members) => Value::Object(self.object(members, part, path_bytes + id_bytes)?),
         })
     }
 
@@ -145,8 +144,8 @@ impl DocumentConverter<'_> {
         members: Vec<(String, JsonTree)>,
         part: DocumentPart,
         path_bytes: usize,
-        depth: usize,
     ) -> Checked<Map<String, Value>> {
+        self.literals.spend(usize::from(part == DocumentPart::Data))?;
         let mut object = Map::new();
         for (key, value) in members {
             let inner = match part {
@@ -162,7 +161,7 @@ impl DocumentConverter<'_> {
             };
             // A `$ref` can point into data, which then is a schema.
             self.paths.spend(path_bytes + key.len())?;
-            let value = self.value(value, inner, path_bytes + key.len(), depth)?;
+            let value = self.value(value, inner, path_bytes + key.len())?;
             object.insert(key, value);
         }
         Ok(object)

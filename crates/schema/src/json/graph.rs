@@ -3,7 +3,8 @@
 //! A subschema has only the keywords that take part in validation under its draft. Annotations are
 //! left out, and so are the siblings of a `$ref` before draft 2019-09.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::Arc;
 
 use jsonschema::{Draft, Registry, Uri};
@@ -11,12 +12,12 @@ use serde_json::{Map, Value};
 
 use super::documents::reference_fault;
 use crate::error::{Checked, refuse};
-use crate::limits::{DYNAMIC_ANCHORS_MAX, SUBSCHEMAS_MAX};
+use crate::limits::{CHAIN_MAX, DYNAMIC_LOOKUPS_MAX, SUBSCHEMAS_MAX};
 
 /// The keywords that have no subschemas.
-const ASSERTIONS: &str = "const contentEncoding contentMediaType dependentRequired enum exclusiveMaximum \
-    exclusiveMinimum maxContains maxItems maxLength maxProperties maximum minContains minItems minLength \
-    minProperties minimum multipleOf pattern required type uniqueItems $dynamicAnchor $recursiveAnchor";
+const ASSERTIONS: &str = "const dependentRequired enum exclusiveMaximum exclusiveMinimum maxContains maxItems \
+    maxLength maxProperties maximum minContains minItems minLength minProperties minimum multipleOf pattern \
+    required type uniqueItems";
 
 /// The keywords whose subschemas apply to the same value as their parent.
 const IN_PLACE: &str =
@@ -30,23 +31,28 @@ const DESCENDING: &str = "additionalItems additionalProperties contains items pa
 #[derive(PartialEq)]
 pub(super) struct SubschemaGraph {
     pub(super) nodes: Vec<Subschema>,
+    /// Whether the result of a subschema can depend on the path that led to it.
+    pub(super) has_dynamic_targets: bool,
 }
 
 #[derive(Default, PartialEq)]
 pub(super) struct Subschema {
     /// Whether this is the schema `false`.
     pub(super) is_false: bool,
-    /// In draft 4, `1.0` is not an integer.
-    pub(super) is_draft_4: bool,
+    pub(super) draft: Draft,
+    /// The number of the document, or of the part with its own `$id`, that has the subschema.
+    pub(super) resource: usize,
     pub(super) assertions: Vec<(&'static str, Value)>,
     /// Ordered by keyword, and then by key or index.
     pub(super) edges: Vec<SubschemaEdge>,
+    /// The edges of each keyword.
+    runs: Vec<Range<usize>>,
 }
 
 #[derive(PartialEq)]
 pub(super) struct SubschemaEdge {
     pub(super) keyword: &'static str,
-    /// The name or the pattern of a property, or an empty text.
+    /// The name or the pattern of a property, the fragment of a dynamic reference, or empty.
     pub(super) key: String,
     pub(super) is_in_place: bool,
     pub(super) target: usize,
@@ -60,8 +66,13 @@ impl Subschema {
     /// Returns the edges of `keyword`. Tuples of all drafts have the keyword `prefixItems`, and the
     /// items after them have `items`.
     pub(super) fn edges_of(&self, keyword: &str) -> &[SubschemaEdge] {
-        let start = self.edges.partition_point(|edge| edge.keyword < keyword);
-        &self.edges[start..self.edges.partition_point(|edge| edge.keyword <= keyword)]
+        self.runs().find(|edges| edges[0].keyword == keyword).unwrap_or_default()
+    }
+
+    /// Returns the edges of each keyword. A dynamic reference has its written target first, and
+    /// then each anchor that can replace it.
+    pub(super) fn runs(&self) -> impl Iterator<Item = &[SubschemaEdge]> {
+        self.runs.iter().map(|run| &self.edges[run.clone()])
     }
 
     pub(super) fn child(&self, keyword: &str) -> Option<usize> {
@@ -73,23 +84,72 @@ impl Subschema {
         properties.binary_search_by(|edge| edge.key.as_str().cmp(name)).ok().map(|at| properties[at].target)
     }
 
+    /// Returns whether the items that match `contains` count as evaluated.
+    pub(super) fn contains_evaluates(&self) -> bool {
+        self.draft >= Draft::Draft202012
+    }
+
+    fn order_edges(&mut self) {
+        self.edges.sort_by(|left, right| (left.keyword, &left.key).cmp(&(right.keyword, &right.key)));
+        let mut start = 0;
+        for run in self.edges.chunk_by(|left, right| left.keyword == right.keyword) {
+            self.runs.push(start..start + run.len());
+            start += run.len();
+        }
+    }
+
     /// Returns whether a target of this subschema depends on the path that led to it.
     pub(super) fn is_dynamic(&self) -> bool {
         self.child("$dynamicRef").or(self.child("$recursiveRef")).is_some()
     }
 }
 
+impl SubschemaEdge {
+    fn is_dynamic(&self) -> bool {
+        matches!(self.keyword, "$dynamicRef" | "$recursiveRef")
+    }
+}
+
 impl SubschemaGraph {
     pub(super) fn new(registry: &Registry<'_>, base: &Uri<String>) -> Checked<Self> {
-        let mut builder = GraphBuilder { registry, ids: BTreeMap::new(), places: Vec::new() };
+        let (ids, resources, anchors) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let mut builder = GraphBuilder { registry, ids, places: Vec::new(), resources, anchors };
         builder.follow(&Arc::new(base.clone()), "#")?;
         let mut nodes = Vec::new();
-        while let Some(place) = builder.places.get(nodes.len()).cloned() {
-            nodes.push(builder.subschema(&place)?);
+        while nodes.len() < builder.places.len() {
+            while let Some(place) = builder.places.get(nodes.len()).cloned() {
+                nodes.push(builder.subschema(&place)?);
+            }
+            builder.find_anchors(&nodes)?;
         }
-        add_dynamic_targets(&mut nodes)?;
-        Ok(Self { nodes })
+        for node in &mut nodes {
+            builder.add_dynamic_targets(node);
+            node.order_edges();
+        }
+        let mut chains = vec![0; nodes.len()];
+        (0..nodes.len()).try_for_each(|id| chain(&nodes, id, 1, &mut chains).map(drop))?;
+        Ok(Self { nodes, has_dynamic_targets: builder.anchors.values().any(Option::is_some) })
     }
+}
+
+/// Returns the length of the longest chain of subschemas that apply to the same value, from `id`,
+/// which is at `position` in such a chain. `known` has the lengths that have been found, or 0.
+fn chain(nodes: &[Subschema], id: usize, position: usize, known: &mut [usize]) -> Checked<usize> {
+    // A cycle is a chain without an end.
+    if position + known[id].saturating_sub(1) > CHAIN_MAX {
+        refuse!(
+            "subschemas that apply to the same value, through `$ref` or similar keywords, form a cycle or exceed the \
+             limit of {CHAIN_MAX} levels"
+        );
+    }
+    if known[id] == 0 {
+        let mut longest = 0;
+        for edge in nodes[id].edges.iter().filter(|edge| edge.is_in_place) {
+            longest = longest.max(chain(nodes, edge.target, position + 1, known)?);
+        }
+        known[id] = 1 + longest;
+    }
+    Ok(known[id])
 }
 
 /// A subschema in its document.
@@ -105,6 +165,9 @@ struct GraphBuilder<'a> {
     /// The ids of the subschemas by their address.
     ids: BTreeMap<*const Value, usize>,
     places: Vec<SubschemaPlace<'a>>,
+    resources: BTreeMap<Arc<Uri<String>>, usize>,
+    /// For the fragment of each dynamic reference and each resource, its anchor if it has one.
+    anchors: BTreeMap<(String, usize), Option<usize>>,
 }
 
 impl<'a> GraphBuilder<'a> {
@@ -112,7 +175,9 @@ impl<'a> GraphBuilder<'a> {
         let Value::Object(keywords) = place.value else {
             return Ok(Subschema { is_false: *place.value == false, ..Subschema::default() });
         };
-        let mut node = Subschema { is_draft_4: place.draft == Draft::Draft4, ..Subschema::default() };
+        let count = self.resources.len();
+        let resource = *self.resources.entry(place.base.clone()).or_insert(count);
+        let mut node = Subschema { draft: place.draft, resource, ..Subschema::default() };
         let is_only_reference = place.draft <= Draft::Draft7 && keywords.get("$ref").is_some_and(Value::is_string);
         let applies = |key: &str| if is_only_reference { key == "$ref" } else { place.draft.is_known_keyword(key) };
         for (key, value) in keywords.iter().filter(|(key, _)| applies(key)) {
@@ -125,7 +190,6 @@ impl<'a> GraphBuilder<'a> {
                 self.add_edges(&mut node, place, keyword, false, value)?;
             }
         }
-        node.edges.sort_by(|left, right| (left.keyword, &left.key).cmp(&(right.keyword, &right.key)));
         Ok(node)
     }
 
@@ -140,8 +204,9 @@ impl<'a> GraphBuilder<'a> {
         let mut add =
             |key: &str, target| node.edges.push(SubschemaEdge { keyword, key: key.to_owned(), is_in_place, target });
         match (keyword, value) {
-            ("$ref" | "$dynamicRef" | "$recursiveRef", Value::String(target)) => {
-                add("", self.follow(&place.base, target)?)
+            ("$ref", Value::String(target)) => add("", self.follow(&place.base, target)?),
+            ("$dynamicRef" | "$recursiveRef", Value::String(target)) => {
+                add(target.split_once('#').map_or("", |(_, fragment)| fragment), self.follow(&place.base, target)?);
             }
             ("dependencies" | "dependentSchemas" | "patternProperties" | "properties", Value::Object(members)) => {
                 for (key, member) in members.iter().filter(|(_, member)| !member.is_array()) {
@@ -159,6 +224,41 @@ impl<'a> GraphBuilder<'a> {
             _ => add("", self.descend(place, value)?),
         }
         Ok(())
+    }
+
+    /// Looks for the anchors of all dynamic references in all resources.
+    fn find_anchors(&mut self, nodes: &[Subschema]) -> Checked<()> {
+        let edges = nodes.iter().flat_map(|node| &node.edges).filter(|edge| edge.is_dynamic());
+        let names: BTreeSet<&String> = edges.map(|edge| &edge.key).collect();
+        if names.len() * self.resources.len() > DYNAMIC_LOOKUPS_MAX {
+            refuse!("the names of dynamic anchors times the resources exceed the limit of {DYNAMIC_LOOKUPS_MAX}");
+        }
+        for (base, resource) in self.resources.clone() {
+            for name in &names {
+                let target = format!("#{name}");
+                let found =
+                    self.registry.resolver(Uri::clone(&base)).lookup(&target).ok().map(|found| found.contents());
+                let is_anchor = found.is_some_and(|found| match name.as_str() {
+                    "" => found["$recursiveAnchor"] == true,
+                    name => found["$dynamicAnchor"] == name,
+                });
+                let anchor = is_anchor.then(|| self.follow(&base, &target)).transpose()?;
+                self.anchors.insert(((*name).clone(), resource), anchor);
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a dynamic reference whose written target is an anchor an edge to each such anchor.
+    fn add_dynamic_targets(&self, node: &mut Subschema) {
+        let mut added = Vec::new();
+        for edge in node.edges.iter().filter(|edge| edge.is_dynamic()) {
+            let anchors = self.anchors.iter().filter(|((name, _), _)| *name == edge.key).filter_map(|(_, id)| *id);
+            if anchors.clone().any(|id| id == edge.target) {
+                added.extend(anchors.map(|target| SubschemaEdge { key: edge.key.clone(), target, ..*edge }));
+            }
+        }
+        node.edges.extend(added);
     }
 
     fn follow(&mut self, base: &Arc<Uri<String>>, target: &str) -> Checked<usize> {
@@ -195,25 +295,4 @@ fn uniform_keyword(keyword: &'static str, siblings: &Map<String, Value>) -> Opti
         "additionalItems" => has_tuple.then_some("items"),
         other => Some(other),
     }
-}
-
-/// Gives each dynamic reference an edge to each anchor that can replace its target.
-fn add_dynamic_targets(nodes: &mut [Subschema]) -> Checked<()> {
-    let anchor = |node: &Subschema| node.get("$dynamicAnchor").or(node.get("$recursiveAnchor")).cloned();
-    let anchors: Vec<(usize, Value)> =
-        nodes.iter().enumerate().filter_map(|(id, it)| Some((id, anchor(it)?))).collect();
-    if anchors.len() > DYNAMIC_ANCHORS_MAX {
-        refuse!("the limit of {DYNAMIC_ANCHORS_MAX} dynamic anchors is exceeded");
-    }
-    for node in nodes {
-        for keyword in ["$dynamicRef", "$recursiveRef"] {
-            let Some((first, name)) = anchors.iter().find(|(id, _)| Some(*id) == node.child(keyword)) else { continue };
-            for (target, _) in anchors.iter().filter(|(id, other)| id != first && other == name) {
-                let at = node.edges.partition_point(|edge| edge.keyword <= keyword);
-                node.edges
-                    .insert(at, SubschemaEdge { keyword, key: String::new(), is_in_place: true, target: *target });
-            }
-        }
-    }
-    Ok(())
 }

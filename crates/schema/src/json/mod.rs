@@ -1,55 +1,53 @@
-//! JSON Schema, from draft 4 to 2020-12, validated by the `jsonschema` crate.
+//! JSON Schema, from draft 4 to 2020-12, on top of the `jsonschema` crate.
 //!
-//! `documents` prepares a schema and its references for the library. `graph` resolves them into a
-//! table of subschemas, on which `cost` checks the limits before the library compiles or validates.
-//! For a comparison, `shape` reduces that table to a few kinds of nodes with `constraints`, and
-//! `compatibility` and `structures` have the rules.
+//! `documents` prepares a schema and its references, `metaschemas` checks it, and `graph` resolves
+//! it into a table of subschemas. `validation` applies that table to data, with compiled
+//! `assertions` and `patterns`, and reports a `mismatch`. For a comparison, `shape` reduces two
+//! tables to a few kinds of nodes with `constraints`. `compatibility` and `structures` have the
+//! rules.
 
+mod assertions;
 mod compatibility;
 mod constraints;
-mod cost;
+
 mod documents;
 mod graph;
+mod metaschemas;
+mod mismatch;
 mod patterns;
 mod shape;
 mod structures;
+mod validation;
 
-use jsonschema::{ValidationError, Validator};
 use serde_json::Value;
 
-use self::cost::ValidationCost;
 use self::documents::SchemaDocuments;
 use self::graph::SubschemaGraph;
-use self::patterns::PatternSettings;
-use crate::budget::Allowance;
+use self::validation::CompiledSchema;
+use crate::budget::InputBudget;
 use crate::bytes::utf8;
 use crate::error::{Checked, InputFault};
 use crate::format::ReferencedText;
+use crate::limits::DEPTH_MAX;
 use crate::text::{CommentSyntax, JsonTree, check_json_size, minified, without_comments};
 
 /// A valid JSON Schema with its references.
 pub(crate) struct JsonSchema {
     text: String,
     title: Option<String>,
-    graph: SubschemaGraph,
-    cost: ValidationCost,
-    patterns: PatternSettings,
-    validator: Validator,
+    compiled: CompiledSchema,
 }
 
 impl JsonSchema {
     pub(crate) fn parse(text: &str, references: &[ReferencedText]) -> Checked<Self> {
-        let (text, mut values) = (without_comments(text, CommentSyntax::Json)?, Allowance::of_values());
+        let (text, mut values) = (without_comments(text, CommentSyntax::Json)?, InputBudget::of_values());
         let tree = JsonTree::parse(&text, &mut values)?;
         let title = tree.get("title").and_then(JsonTree::as_str).map(str::to_owned);
         let documents = SchemaDocuments::new(tree, references, &mut values)?;
-        let registry = documents.registry()?;
-        let graph = SubschemaGraph::new(&registry, &documents.base)?;
-        let patterns = PatternSettings::new(&graph)?;
-        let cost = ValidationCost::new(&graph, patterns.backtracks())?;
-        let options = patterns.options().with_registry(&registry).with_base_uri(documents.base.as_str());
-        let validator = options.build(&documents.root).map_err(|error| fault_of(&error))?;
-        Ok(Self { text: minified(&text), title, graph, cost, patterns, validator })
+        metaschemas::check(&documents.root, text.len())?;
+        let graph = SubschemaGraph::new(&documents.registry()?, &documents.base)?;
+        drop(documents);
+        Ok(Self { text: minified(&text), title, compiled: CompiledSchema::new(graph)? })
     }
 
     pub(crate) fn text(&self) -> &str {
@@ -61,21 +59,17 @@ impl JsonSchema {
     }
 
     pub(crate) fn problems_reading(&self, writer: &JsonSchema) -> Vec<String> {
-        compatibility::problems([&self.graph, &writer.graph], [self.patterns, writer.patterns])
+        compatibility::problems(&self.compiled, &writer.compiled)
     }
 
     pub(crate) fn check(&self, payload: &[u8]) -> Checked<()> {
         let json = utf8(payload)?;
-        check_json_size(json, self.cost.depth_max, &mut Allowance::of_values())?;
+        check_json_size(json, DEPTH_MAX, &mut InputBudget::of_values())?;
         let invalid = |error| InputFault::reported(format_args!("invalid JSON: {error}"));
         let mut value: Value = serde_json::from_str(json).map_err(invalid)?;
         // The first error must not depend on whether `serde_json` keeps the order of keys.
         value.sort_all_objects();
-        self.cost.check(&self.graph, &value, json.len())?;
-        if self.validator.is_valid(&value) {
-            return Ok(());
-        }
-        self.validator.validate(&value).map_err(|error| fault_of(&error))
+        self.compiled.validate(&value, json.len())
     }
 
     /// Checks `payload`, and returns it on one line.
@@ -83,14 +77,4 @@ impl JsonSchema {
         self.check(payload)?;
         utf8(payload).map(minified)
     }
-}
-
-fn fault_of(error: &ValidationError<'_>) -> InputFault {
-    let pointer = error.instance_path().as_str();
-    pointer.split('/').skip(1).collect::<Vec<_>>().iter().rfold(InputFault::reported(error), |fault, step| {
-        match step.parse() {
-            Ok(index) => fault.at_index(index),
-            Err(_) => fault.inside(&step.replace("~1", "/").replace("~0", "~")),
-        }
-    })
 }

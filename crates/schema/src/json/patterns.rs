@@ -1,63 +1,122 @@
-//! The engine and the limits for the regular expressions of a schema.
+//! The compiled regular expressions of a schema.
 //!
-//! The engine takes linear time, unless a pattern has lookaround or a backreference.
+//! A match takes linear time, unless the pattern has lookaround or a backreference.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use jsonschema::{PatternOptions, ValidationOptions, Validator};
+use jsonschema::error::ValidationErrorKind;
+use jsonschema::{Draft, PatternOptions, Validator};
 use serde_json::{Value, json};
 
 use super::graph::SubschemaGraph;
-use crate::budget::Allowance;
-use crate::error::Checked;
-use crate::limits::{BACKTRACKS_MAX, PATTERN_BYTES_MAX, PATTERN_TEXT_BYTES_MAX, PATTERNS_BYTES_MAX, PATTERNS_MAX};
+use crate::budget::InputBudget;
+use crate::error::{Checked, InputFault, excerpt, refuse};
+use crate::limits::{
+    BACKTRACKS_MAX, PATTERN_BYTES_MAX, PATTERN_DEPTH_MAX, PATTERN_TEXT_BYTES_MAX, PATTERNS_BYTES_MAX, PATTERNS_MAX,
+};
 
-/// How the patterns of one schema are compiled.
-#[derive(Clone, Copy)]
-pub(super) struct PatternSettings {
+/// The patterns of a schema by their text.
+pub(super) struct CompiledPatterns(BTreeMap<String, CompiledPattern>);
+
+pub(super) struct CompiledPattern {
+    /// A schema with only this pattern. The library translates ECMAScript's syntax.
+    validator: Validator,
+    text_bytes: usize,
     backtracks: bool,
-    /// The compiled size of each pattern.
-    bytes_max: usize,
 }
 
-impl PatternSettings {
+impl CompiledPatterns {
     pub(super) fn new(graph: &SubschemaGraph) -> Checked<Self> {
         let mut patterns = BTreeSet::new();
         for node in &graph.nodes {
             patterns.extend(node.get("pattern").and_then(Value::as_str));
             patterns.extend(node.edges_of("patternProperties").iter().map(|edge| edge.key.as_str()));
         }
-        let longest = patterns.iter().map(|pattern| pattern.len()).max().unwrap_or(0);
-        Allowance::new(PATTERN_TEXT_BYTES_MAX, "bytes for a pattern").spend(longest)?;
         // The engine compiles the parts before, in and after each lookaround separately.
         let programs: usize = patterns.iter().map(|pattern| 1 + 2 * backtracking_parts(pattern)).sum();
-        Allowance::new(PATTERNS_MAX, "patterns").spend(programs)?;
-        Ok(Self {
-            backtracks: programs > patterns.len(),
-            bytes_max: PATTERN_BYTES_MAX.min(PATTERNS_BYTES_MAX / programs.max(1)),
-        })
+        InputBudget::new(PATTERNS_MAX, "patterns").spend(programs)?;
+        let bytes_max = PATTERN_BYTES_MAX.min(PATTERNS_BYTES_MAX / programs.max(1));
+        let compiled = patterns.into_iter().map(|text| Ok((text.to_owned(), CompiledPattern::new(text, bytes_max)?)));
+        compiled.collect::<Checked<_>>().map(Self)
     }
 
-    pub(super) fn backtracks(self) -> bool {
-        self.backtracks
+    /// Returns a pattern of the schema.
+    pub(super) fn get(&self, pattern: &str) -> &CompiledPattern {
+        &self.0[pattern]
     }
+}
 
-    /// Returns the options for a validator. `format` is an annotation in all drafts.
-    pub(super) fn options<'a>(self) -> ValidationOptions<'a> {
-        let (options, bytes) = (jsonschema::options().offline().should_validate_formats(false), self.bytes_max);
-        if self.backtracks {
+impl CompiledPattern {
+    fn new(text: &str, bytes_max: usize) -> Checked<Self> {
+        InputBudget::new(PATTERN_TEXT_BYTES_MAX, "bytes for a pattern").spend(text.len())?;
+        InputBudget::new(PATTERN_DEPTH_MAX, "levels of groups in a pattern").spend(depth(text))?;
+        let (options, backtracks) = (jsonschema::options().with_draft(Draft::Draft7), backtracking_parts(text) > 0);
+        let options = if backtracks {
             let engine = PatternOptions::fancy_regex().backtrack_limit(BACKTRACKS_MAX);
-            options.with_pattern_options(engine.size_limit(bytes).dfa_size_limit(bytes))
+            options.with_pattern_options(engine.size_limit(bytes_max).dfa_size_limit(bytes_max))
         } else {
-            options.with_pattern_options(PatternOptions::regex().size_limit(bytes).dfa_size_limit(bytes))
+            options.with_pattern_options(PatternOptions::regex().size_limit(bytes_max).dfa_size_limit(bytes_max))
+        };
+        let Ok(validator) = options.build(&json!({"pattern": text})) else {
+            refuse!("the pattern `{}` is invalid, or exceeds the limit of {bytes_max} compiled bytes", excerpt(text));
+        };
+        Ok(Self { validator, text_bytes: text.len(), backtracks })
+    }
+
+    /// Returns the steps as which a match counts. A lookaround can read the rest of the text at
+    /// each position.
+    pub(super) fn steps(&self, bytes: usize) -> usize {
+        let backtracking = BACKTRACKS_MAX / 16 + bytes * bytes.min(BACKTRACKS_MAX) / 512;
+        (1 + bytes / 4) * (1 + self.text_bytes / 256) + if self.backtracks { backtracking } else { 0 }
+    }
+
+    /// Returns whether the string `text` matches.
+    pub(super) fn matches(&self, text: &Value) -> Checked<bool> {
+        if !self.backtracks {
+            return Ok(self.validator.is_valid(text));
+        }
+        match self.validator.validate(text) {
+            Ok(()) => Ok(true),
+            Err(error) if matches!(error.kind(), ValidationErrorKind::Pattern { .. }) => Ok(false),
+            Err(_) => {
+                Err(InputFault::new(format!("a pattern exceeds the limit of {BACKTRACKS_MAX} backtracking steps")))
+            }
         }
     }
+}
 
-    /// Returns a validator for the strings that match one pattern of the schema.
-    pub(super) fn matcher(self, pattern: &str) -> Option<Validator> {
-        let schema = json!({"$schema": "http://json-schema.org/draft-07/schema#", "pattern": pattern});
-        self.options().build(&schema).ok()
+/// Returns an upper bound for the levels of groups in `pattern`, or `usize::MAX` if it stacks
+/// quantifiers, which also nest.
+fn depth(pattern: &str) -> usize {
+    const QUANTIFIERS_MAX: usize = 3;
+    // The flag `x`, which ECMAScript lacks, allows comments with any brackets.
+    let mut flags = pattern.split("(?").skip(1).flat_map(|rest| rest.bytes().take_while(u8::is_ascii_alphabetic));
+    if flags.any(|flag| flag == b'x') {
+        return usize::MAX;
     }
+    // The end of an unusual class depends on the dialect. No group counts as ended after it.
+    let mut is_doubtful = pattern.contains("(?#") || pattern.contains("[]") || pattern.contains("[^]");
+    let (mut bytes, mut depth, mut deepest) = (pattern.bytes(), 0_usize, 0);
+    let (mut quantifiers, mut is_in_class, mut is_in_braces) = (0, false, false);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => drop(bytes.next()),
+            b'[' => (is_doubtful, is_in_class) = (is_doubtful || is_in_class, true),
+            b']' => is_in_class = false,
+            _ if is_in_class && !is_doubtful => continue,
+            b'(' => depth += 1,
+            b')' if !is_doubtful => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        quantifiers = match byte {
+            b'*' | b'+' | b'?' | b'{' => quantifiers + 1,
+            b'0'..=b'9' | b',' | b'}' if is_in_braces => quantifiers,
+            _ => 0,
+        };
+        is_in_braces = byte == b'{' || (is_in_braces && byte != b'}');
+        deepest = deepest.max(if quantifiers > QUANTIFIERS_MAX { usize::MAX } else { depth });
+    }
+    deepest
 }
 
 /// Returns an upper bound for the number of lookarounds and backreferences in `pattern`.

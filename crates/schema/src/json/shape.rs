@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::constraints::{ALL_TYPES, OBJECT, TypeMask, ValueConstraints};
 use super::graph::{Subschema, SubschemaGraph};
+use crate::limits::COMPARISON_STEPS_MAX;
 
 /// The shape that allows each value.
 pub(super) const ANYTHING: usize = 0;
@@ -86,16 +87,16 @@ impl<'a> SchemaShapes<'a> {
 
     fn are_disjoint_at(&self, [left, right]: [usize; 2], types: TypeMask, depth: usize, steps: &mut usize) -> bool {
         let types = types & self.types[left] & self.types[right];
-        if types == 0 || depth > DISJOINT_DEPTH_MAX || *steps > crate::limits::COMPARISON_STEPS_MAX {
+        if types == 0 || depth > DISJOINT_DEPTH_MAX || *steps > COMPARISON_STEPS_MAX {
             return types == 0;
         }
         let (left, right) = (self.plain_parts(left, steps), self.plain_parts(right, steps));
         left.iter().flat_map(|left| right.iter().map(move |right| [*left, *right])).any(|[left, right]| {
-            *steps += 1 + left.constraints.size().min(right.constraints.size());
+            *steps += 1 + left.constraints.value_steps;
             let mut required = left.constraints.required.union(&right.constraints.required);
             let differ = |name: &&str| {
                 let pair = [left, right].map(|shape| shape.known_property(name));
-                *steps += 1;
+                *steps += 1 + name.len() / 64;
                 self.are_disjoint_at(pair, ALL_TYPES, depth + 1, steps)
             };
             left.constraints.shares_no_value(&right.constraints, types) || (types == OBJECT && required.any(differ))
@@ -121,7 +122,8 @@ impl<'a> SchemaShapes<'a> {
     fn conjunction(&mut self, id: usize, node: &'a Subschema, first: usize) -> SchemaShape<'a> {
         let targets = |keyword| node.edges_of(keyword).iter().map(|edge| first + edge.target).collect::<Vec<_>>();
         let child = |keyword| node.child(keyword).map(|target| first + target);
-        // Without other subschemas for the same value, `unevaluated` means the same as `additional`.
+        // Without other subschemas for the same value, `unevaluated` means the same as
+        // `additional`.
         let is_alone = !node.edges.iter().any(|edge| edge.is_in_place || edge.keyword == "contains");
         let has_unevaluated = child("unevaluatedItems").or(child("unevaluatedProperties")).is_some();
         let is_plain = |keyword: &str| keyword.starts_with("depende");

@@ -1,18 +1,14 @@
 //! The rules for the members of objects and the items of arrays.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use jsonschema::Validator;
 use serde_json::Value;
 
-use super::constraints::{ALL_TYPES, STRING, TypeMask, texts};
-use super::patterns::PatternSettings;
+use super::constraints::{ALL_TYPES, OBJECT, STRING, TypeMask, texts};
+use super::patterns::CompiledPatterns;
 use super::shape::{ANYTHING, PlainShape, SchemaShapes};
 use crate::comparison::GoalSearch;
 use crate::error::excerpt;
-
-/// The steps as which one match of a pattern counts.
-const MATCH_STEPS: usize = 32;
 
 /// A statement about shapes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,8 +25,8 @@ pub(super) enum ShapeGoal {
 /// Compares plain shapes.
 pub(super) struct StructureRules<'a> {
     shapes: &'a SchemaShapes<'a>,
-    settings: [PatternSettings; 2],
-    matchers: BTreeMap<String, Option<Validator>>,
+    /// The patterns of the reader and of the writer.
+    patterns: [&'a CompiledPatterns; 2],
 }
 
 /// Returns the goal that `reader` reads all values of `writer`.
@@ -39,16 +35,11 @@ pub(super) fn reads(reader: usize, writer: usize) -> ShapeGoal {
 }
 
 impl<'a> StructureRules<'a> {
-    pub(super) fn new(shapes: &'a SchemaShapes<'a>, settings: [PatternSettings; 2]) -> Self {
-        Self { shapes, settings, matchers: BTreeMap::new() }
+    pub(super) fn new(shapes: &'a SchemaShapes<'a>, patterns: [&'a CompiledPatterns; 2]) -> Self {
+        Self { shapes, patterns }
     }
 
-    pub(super) fn objects(
-        &mut self,
-        reader: &PlainShape<'_>,
-        writer: &PlainShape<'_>,
-        search: &mut GoalSearch<ShapeGoal>,
-    ) {
+    pub(super) fn objects(&self, reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
         for name in reader.constraints.required.difference(&writer.constraints.required) {
             search.fail(name, "the reader requires the property, but the writer does not".to_owned());
         }
@@ -65,7 +56,7 @@ impl<'a> StructureRules<'a> {
     }
 
     fn property(
-        &mut self,
+        &self,
         name: &str,
         reader: &PlainShape<'_>,
         writer: &PlainShape<'_>,
@@ -95,25 +86,19 @@ impl<'a> StructureRules<'a> {
     }
 
     /// Returns all shapes that apply to the property `name`. There is at least one.
-    fn shapes_of(
-        &mut self,
-        name: &str,
-        object: &PlainShape<'_>,
-        search: &mut GoalSearch<ShapeGoal>,
-    ) -> Option<Vec<usize>> {
+    fn shapes_of(&self, name: &str, object: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) -> Option<Vec<usize>> {
         let mut shapes = Vec::from_iter(object.keyed("properties", name));
-        let settings = self.settings[usize::from(object.first == self.shapes.roots()[1])];
-        for (pattern, shape) in object.children("patternProperties") {
-            let steps = if settings.backtracks() { MATCH_STEPS * MATCH_STEPS } else { MATCH_STEPS };
-            search.spend(steps * (1 + name.len() / 64) + pattern.len() / 64).then_some(())?;
-            let matcher = self.matchers.entry(pattern.to_owned()).or_insert_with(|| settings.matcher(pattern));
-            shapes.extend(matcher.as_ref()?.is_valid(&name.into()).then_some(shape));
+        let patterns = self.patterns[usize::from(object.first == self.shapes.roots()[1])];
+        for (text, shape) in object.children("patternProperties") {
+            let pattern = patterns.get(text);
+            search.spend(pattern.steps(name.len())).then_some(())?;
+            shapes.extend(pattern.matches(&name.into()).ok()?.then_some(shape));
         }
         Some(if shapes.is_empty() { vec![object.other_properties] } else { shapes })
     }
 
-    fn dependencies(&mut self, reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
-        let mut is_possible = |name: &str, search: &mut GoalSearch<ShapeGoal>| {
+    fn dependencies(&self, reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
+        let is_possible = |name: &str, search: &mut GoalSearch<ShapeGoal>| {
             let types = &self.shapes.types;
             self.shapes_of(name, writer, search).is_none_or(|shapes| shapes.iter().all(|shape| types[*shape] != 0))
         };
@@ -130,7 +115,7 @@ impl<'a> StructureRules<'a> {
             for (name, expected) in reader.children(keyword) {
                 let written = writer.keyed("dependencies", name).or(writer.keyed("dependentSchemas", name));
                 if is_possible(name, search) {
-                    let goal = ShapeGoal::Reads(expected, written.unwrap_or(ANYTHING), super::constraints::OBJECT);
+                    let goal = ShapeGoal::Reads(expected, written.unwrap_or(ANYTHING), OBJECT);
                     search.need(&format!("[dependency of {}]", excerpt(name)), goal);
                 }
             }

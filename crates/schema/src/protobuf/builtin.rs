@@ -68,7 +68,8 @@ const GOOGLE_TYPES: [(&str, &str); 17] = [
 ];
 
 const CONFLUENT_META: &str = r#"import "google/protobuf/descriptor.proto";
-    message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+    message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+    message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
     extend google.protobuf.FileOptions { Meta file_meta = 1088; }
     extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
     extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
@@ -87,8 +88,12 @@ pub(super) fn descriptor(path: &str) -> Option<FileDescriptorProto> {
 pub(super) fn text(path: &str) -> Option<String> {
     let (package, declarations) = match path {
         "confluent/meta.proto" => ("confluent", CONFLUENT_META),
-        // The client for Python has the second path.
-        "confluent/type/decimal.proto" | "confluent/types/decimal.proto" => ("confluent.type", CONFLUENT_DECIMAL),
+        "confluent/type/decimal.proto" => ("confluent.type", CONFLUENT_DECIMAL),
+        "confluent/type/variant.proto" => {
+            ("confluent.type", "message Variant { bytes metadata = 1; bytes value = 2; }")
+        }
+        // The client for Python also has this path.
+        "confluent/types/decimal.proto" => ("confluent.type", r#"import public "confluent/type/decimal.proto";"#),
         _ => {
             let name = path.strip_prefix("google/type/")?.strip_suffix(".proto")?;
             ("google.type", GOOGLE_TYPES.iter().find(|(known, _)| *known == name)?.1)

@@ -11,7 +11,7 @@ use prost_reflect::prost_types::{
 use prost_reflect::{DescriptorPool, Kind, MessageDescriptor};
 
 use super::names::scoped;
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::{Checked, excerpt, refuse};
 use crate::limits::{LIST_ITEMS_MAX, NAME_BYTES_MAX, PARTS_MAX};
 use crate::text::string_end;
@@ -28,16 +28,18 @@ macro_rules! uninterpreted {
 
 /// What the files of one schema have used so far.
 pub(super) struct DescriptorGuard {
-    pub(super) names: Allowance,
-    extensions: Allowance,
+    pub(super) names: InputBudget,
+    extensions: InputBudget,
+    enum_defaults: InputBudget,
     /// The custom options, by the simple name of the message that they extend and their number.
     custom_options: BTreeSet<(String, i32)>,
 }
 
 impl DescriptorGuard {
     pub(super) fn new() -> Self {
-        let extensions = Allowance::new(LIST_ITEMS_MAX, "extensions");
-        Self { names: Allowance::of_names(), extensions, custom_options: BTreeSet::new() }
+        let extensions = InputBudget::new(LIST_ITEMS_MAX, "extensions");
+        let enum_defaults = InputBudget::new(LIST_ITEMS_MAX, "defaults of fields with an enum");
+        Self { names: InputBudget::of_names(), extensions, enum_defaults, custom_options: BTreeSet::new() }
     }
 
     pub(super) fn file(&mut self, file: &FileDescriptorProto) -> Checked<()> {
@@ -71,6 +73,7 @@ impl DescriptorGuard {
         if field.type_name().len().max(field.json_name().len()).max(field.extendee().len()) > NAME_BYTES_MAX {
             refuse!("a name in the field `{}` exceeds the limit of {NAME_BYTES_MAX} bytes", excerpt(field.name()));
         }
+        self.enum_defaults.spend(usize::from(field.default_value.is_some() && field.type_name.is_some()))?;
         self.declare(scope, field.name(), uninterpreted!(field)).map(drop)
     }
 
@@ -137,7 +140,7 @@ fn check_message(name: &str, message: &DescriptorProto) -> Checked<()> {
 
 /// Checks ranges whose ends are exclusive.
 fn check_ranges(mut ranges: Vec<(i64, i64)>) -> Checked<()> {
-    Allowance::new(LIST_ITEMS_MAX, "ranges of numbers").spend(ranges.len())?;
+    InputBudget::new(LIST_ITEMS_MAX, "ranges of numbers").spend(ranges.len())?;
     ranges.sort_unstable();
     if ranges.iter().any(|(start, end)| start >= end) || ranges.windows(2).any(|pair| pair[0].1 > pair[1].0) {
         refuse!("ranges of numbers must not be empty or overlap");

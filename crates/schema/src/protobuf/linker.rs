@@ -6,14 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost_reflect::prost::Message;
-use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::prost_types::{FileDescriptorProto, SourceCodeInfo};
 use prost_reflect::{DescriptorError, DescriptorPool, FileDescriptor};
 
 use super::builtin::{self, DESCRIPTOR_FILE};
 use super::guard::DescriptorGuard;
 use super::source::{self, ProtoSource};
 use super::wire;
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
 use crate::format::ReferencedText;
 use crate::limits::DECLARATIONS_MAX;
@@ -51,27 +51,8 @@ pub(super) fn link(text: &str, references: &[ReferencedText]) -> Checked<LinkedF
     let own = linker.read(text)?;
     let imports = imports_of(&own.descriptor);
     linker.add_imports(&imports)?;
-    if let Err(error) = linker.add(OWN_NAME, own, false)? {
-        return Err(located(error, text, references));
-    }
+    linker.add(OWN_NAME, own)?;
     Ok(LinkedFile { file: linker.pool.get_file_by_name(OWN_NAME).expect("the file has been added"), imports })
-}
-
-/// Returns `error` with its line and column. The first attempt to link has no positions, because
-/// the library takes quadratic time to update them in a valid file.
-fn located(error: DescriptorError, text: &str, references: &[ReferencedText]) -> InputFault {
-    let mut linker = ProtoLinker::new(references);
-    let repeated = linker.read(text).and_then(|own| {
-        linker.add_imports(&imports_of(&own.descriptor))?;
-        linker.add(OWN_NAME, own, true)
-    });
-    let error = repeated.ok().and_then(Result::err).unwrap_or(error);
-    match error.line().zip(error.column()) {
-        Some((line, column)) => {
-            InputFault::reported(format_args!("{error} at line {} column {}", line + 1, column + 1))
-        }
-        None => InputFault::reported(error),
-    }
 }
 
 struct ProtoLinker<'a> {
@@ -79,7 +60,7 @@ struct ProtoLinker<'a> {
     pool: DescriptorPool,
     /// For each file of the pool, the files that it makes visible through public imports.
     exports: BTreeMap<String, BTreeSet<String>>,
-    declarations: Allowance,
+    declarations: InputBudget,
     guard: DescriptorGuard,
 }
 
@@ -89,7 +70,7 @@ impl<'a> ProtoLinker<'a> {
             references: references.iter().map(|it| (it.name.as_str(), it.text.as_str())).collect(),
             pool: DescriptorPool::new(),
             exports: BTreeMap::new(),
-            declarations: Allowance::new(DECLARATIONS_MAX, "declarations"),
+            declarations: InputBudget::new(DECLARATIONS_MAX, "declarations"),
             guard: DescriptorGuard::new(),
         }
     }
@@ -121,8 +102,7 @@ impl<'a> ProtoLinker<'a> {
                 if !is_ready {
                     refuse!("`{}` imports itself, directly or indirectly", excerpt(&path));
                 }
-                let added = self.add(&path, source, false).and_then(|added| added.map_err(InputFault::reported));
-                added.map_err(|fault| fault.in_reference(&path))?;
+                self.add(&path, source).map_err(|fault| fault.in_reference(&path))?;
             } else if !self.exports.contains_key(&path) {
                 let source = self.open(&path)?;
                 stack.push((path.clone(), true));
@@ -133,11 +113,12 @@ impl<'a> ProtoLinker<'a> {
         Ok(())
     }
 
-    /// Adds a file whose imports are in the pool. The inner result is that of the library.
-    fn add(&mut self, path: &str, source: ProtoSource, has_positions: bool) -> Checked<Result<(), DescriptorError>> {
-        let ProtoSource { descriptor, encoded } = source;
+    /// Adds a file whose imports are in the pool.
+    fn add(&mut self, path: &str, ProtoSource { mut descriptor, encoded }: ProtoSource) -> Checked<()> {
+        // The library would search all positions for each option and for each error.
+        let positions = descriptor.source_code_info.take().unwrap_or_default();
         let (name, dependency) = (Some(path.to_owned()), self.expand_imports(path, &descriptor)?);
-        Ok(match encoded {
+        let added = match encoded {
             Some(encoded) => {
                 let header = FileDescriptorProto { name, dependency, ..FileDescriptorProto::default() };
                 self.pool.decode_file_descriptor_proto(&with_header(&encoded, &header)[..])
@@ -147,10 +128,11 @@ impl<'a> ProtoLinker<'a> {
                 dependency,
                 public_dependency: Vec::new(),
                 weak_dependency: Vec::new(),
-                source_code_info: descriptor.source_code_info.filter(|_| has_positions),
+
                 ..descriptor
             }),
-        })
+        };
+        added.map_err(|error| located(&error, &positions))
     }
 
     /// Returns all files that `file` can see, and records those that it makes visible.
@@ -173,6 +155,17 @@ impl<'a> ProtoLinker<'a> {
         }
         self.exports.insert(path.to_owned(), exported);
         Ok(visible.into_iter().collect())
+    }
+}
+
+/// Returns `error` with the line and the column of its declaration, if the file is a text.
+fn located(error: &DescriptorError, positions: &SourceCodeInfo) -> InputFault {
+    let around = positions.location.iter().filter(|it| error.path().is_some_and(|path| path.starts_with(&it.path)));
+    match around.max_by_key(|location| location.path.len()).map(|location| &location.span[..]) {
+        Some([line, column, ..]) => {
+            InputFault::reported(format_args!("{error} at line {} column {}", line + 1, column + 1))
+        }
+        _ => InputFault::reported(error),
     }
 }
 

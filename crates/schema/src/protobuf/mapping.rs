@@ -9,7 +9,7 @@ use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Ser
 
 use super::layout::MessageLayouts;
 use super::wire::{self, ANY_URL_FIELD, ANY_VALUE_FIELD};
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::bytes::utf8;
 use crate::error::{Checked, InputFault, refuse};
 use crate::limits::{DEPTH_MAX, WRAPPERS_MAX, output_bytes_max};
@@ -20,28 +20,28 @@ const TYPE_KEY: &str = "@type";
 
 /// Returns the JSON of the message `id`. It includes the fields that have their default value.
 pub(super) fn decode(layouts: &MessageLayouts, id: usize, message: &[u8]) -> Checked<String> {
-    let mut decoder = BoundedDecoder { layouts, values: Allowance::of_values(), wrappers: 0 };
+    let mut decoder = BoundedDecoder { layouts, values: InputBudget::of_values(), wrappers: 0 };
     let tree = decoder.decode(id, Bytes::copy_from_slice(message), 0)?;
-    let bytes = Allowance::new(output_bytes_max(message.len()), "bytes of JSON for a payload of this size");
+    let bytes = InputBudget::new(output_bytes_max(message.len()), "bytes of JSON for a payload of this size");
     let mut out = BoundedJson { text: Vec::new(), bytes };
     let options = SerializeOptions::new().skip_default_fields(false);
     tree.serialize_with_options(&mut serde_json::Serializer::new(&mut out), &options).map_err(InputFault::reported)?;
     drop(tree);
-    let mut json = JsonTree::parse(utf8(&out.text)?, &mut Allowance::of_values())?;
+    let mut json = JsonTree::parse(utf8(&out.text)?, &mut InputBudget::of_values())?;
     FieldOrder { layouts, positions: BTreeMap::new() }.message(&layouts.all[id].descriptor, &mut json);
     Ok(json.compact())
 }
 
 /// Returns the bytes of the message `id` that `json` describes.
 pub(super) fn encode(layouts: &MessageLayouts, id: usize, json: &str) -> Checked<Vec<u8>> {
-    if any_levels(&JsonTree::parse(json, &mut Allowance::of_values())?) > WRAPPERS_MAX {
+    if any_levels(&JsonTree::parse(json, &mut InputBudget::of_values())?) > WRAPPERS_MAX {
         refuse!("the limit of {WRAPPERS_MAX} levels of `Any` is exceeded");
     }
     let mut input = serde_json::Deserializer::from_str(json);
     let tree = DynamicMessage::deserialize(layouts.all[id].descriptor.clone(), &mut input);
     let encoded = tree.map_err(InputFault::reported)?.encode_to_vec();
     // The library does not check required fields.
-    BoundedDecoder { layouts, values: Allowance::of_values(), wrappers: 0 }.decode(id, encoded.clone().into(), 0)?;
+    BoundedDecoder { layouts, values: InputBudget::of_values(), wrappers: 0 }.decode(id, encoded.clone().into(), 0)?;
     Ok(wire::with_sorted_maps(layouts, id, &encoded))
 }
 
@@ -56,7 +56,7 @@ fn any_levels(json: &JsonTree) -> usize {
 /// Decodes a message if it is within the limits, together with the content of each `Any`.
 struct BoundedDecoder<'a> {
     layouts: &'a MessageLayouts,
-    values: Allowance,
+    values: InputBudget,
     /// The `Any` messages around the current one.
     wrappers: usize,
 }
@@ -111,7 +111,7 @@ impl BoundedDecoder<'_> {
 
 struct BoundedJson {
     text: Vec<u8>,
-    bytes: Allowance,
+    bytes: InputBudget,
 }
 
 impl io::Write for BoundedJson {

@@ -11,13 +11,16 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use super::builtin::DESCRIPTOR_FILE;
 use super::layout::MessageLayouts;
 use super::wire;
-use crate::budget::Allowance;
-use crate::error::{Checked, InputFault, refuse};
+use crate::budget::InputBudget;
+use crate::error::{Checked, InputFault, excerpt, refuse};
 use crate::limits::{NAME_BYTES_MAX, SHARING_RANGES_MAX};
 use crate::text::{CommentSyntax, string_end, without_comments};
 
 /// The name under which protox parses a text. Its messages begin with this name.
 const PARSED_NAME: &str = "text";
+
+/// The field of a descriptor with its comments and positions.
+const SOURCE_INFO_FIELD: u32 = 9;
 
 const NO_EDITIONS: &str = "Protobuf editions are not supported: use the syntax proto2 or proto3";
 
@@ -29,7 +32,7 @@ pub(super) struct ProtoSource {
 }
 
 /// Reads `text`, and spends its declarations before a library builds them.
-pub(super) fn read(text: &str, declarations: &mut Allowance) -> Checked<ProtoSource> {
+pub(super) fn read(text: &str, declarations: &mut InputBudget) -> Checked<ProtoSource> {
     let content = text.trim_start_matches('\u{feff}').trim();
     if content.is_empty() {
         refuse!("the text is empty");
@@ -42,7 +45,7 @@ pub(super) fn read(text: &str, declarations: &mut Allowance) -> Checked<ProtoSou
     }
 }
 
-fn read_text(text: &str, declarations: &mut Allowance) -> Checked<ProtoSource> {
+fn read_text(text: &str, declarations: &mut InputBudget) -> Checked<ProtoSource> {
     if text.trim_start().starts_with("edition") {
         refuse!("{NO_EDITIONS}");
     }
@@ -61,7 +64,7 @@ fn read_text(text: &str, declarations: &mut Allowance) -> Checked<ProtoSource> {
 }
 
 /// Counts the declarations of a text, and refuses the parts that the parser would copy many times.
-fn scan(text: &[u8], declarations: &mut Allowance) -> Checked<()> {
+fn scan(text: &[u8], declarations: &mut InputBudget) -> Checked<()> {
     let (mut at, mut commas, mut name_bytes, mut previous) = (0, 0, 0, b' ');
     while let Some(&byte) = text.get(at) {
         let is_in_name = byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'.';
@@ -92,7 +95,7 @@ fn scan(text: &[u8], declarations: &mut Allowance) -> Checked<()> {
     Ok(())
 }
 
-fn read_base64(text: &str, declarations: &mut Allowance) -> Checked<ProtoSource> {
+fn read_base64(text: &str, declarations: &mut InputBudget) -> Checked<ProtoSource> {
     static LAYOUTS: LazyLock<MessageLayouts> = LazyLock::new(|| {
         MessageLayouts::new(&DescriptorPool::global().get_file_by_name(DESCRIPTOR_FILE).expect("the file is built in"))
     });
@@ -101,14 +104,15 @@ fn read_base64(text: &str, declarations: &mut Allowance) -> Checked<ProtoSource>
     };
     let given =
         STANDARD_NO_PAD.decode(text.replace(['\r', '\n'], "").trim_end_matches('=')).map_err(|it| invalid(&it))?;
-    let encoded = wire::without_fields(&given, &[wire::SOURCE_INFO_FIELD]).map_err(|it| invalid(&it))?;
+    let encoded = wire::without_fields(&given, &[SOURCE_INFO_FIELD]).map_err(|it| invalid(&it))?;
     let id = LAYOUTS.named("google.protobuf.FileDescriptorProto").expect("the message is built in");
     let size = wire::check(&LAYOUTS, id, &encoded, 0).map_err(|it| invalid(&it))?;
     // A field has up to 16 values. The unknown bytes are custom options, which are decoded later.
     declarations.spend(size.values / 16 + size.unknown_bytes / 8)?;
     let descriptor = FileDescriptorProto::decode(&encoded[..]).map_err(|it| invalid(&it))?;
-    if descriptor.syntax() == "editions" {
-        refuse!("{NO_EDITIONS}");
+    match descriptor.syntax.as_deref() {
+        None | Some("proto2" | "proto3") => Ok(ProtoSource { descriptor, encoded: Some(encoded) }),
+        Some("editions") => refuse!("{NO_EDITIONS}"),
+        Some(other) => refuse!("the syntax `{}` is unknown", excerpt(other)),
     }
-    Ok(ProtoSource { descriptor, encoded: Some(encoded) })
 }

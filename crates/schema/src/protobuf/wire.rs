@@ -10,9 +10,6 @@ use crate::bytes::{UnreadBytes, utf8};
 use crate::error::{Checked, excerpt, refuse};
 use crate::limits::{DEPTH_MAX, OBJECT_VALUES, WRAPPERS_MAX};
 
-/// The field of a file's descriptor with its comments and positions.
-pub(super) const SOURCE_INFO_FIELD: u32 = 9;
-
 /// The fields of `google.protobuf.Any`.
 pub(super) const ANY_URL_FIELD: u32 = 1;
 pub(super) const ANY_VALUE_FIELD: u32 = 2;
@@ -98,7 +95,8 @@ fn check_message(
     depth: usize,
     size: &mut MessageSize,
 ) -> Checked<()> {
-    size.values += if layout.is_map_entry { 0 } else { OBJECT_VALUES };
+    // The conversion to JSON also visits the fields that are absent.
+    size.values += if layout.is_map_entry { 0 } else { OBJECT_VALUES + layout.fields.len() / 16 };
     let mut present = Vec::new();
     for occurrence in occurrences(message) {
         let occurrence = occurrence?;
@@ -174,9 +172,14 @@ pub(super) fn without_fields(message: &[u8], numbers: &[u32]) -> Checked<Vec<u8>
 /// Returns a message that prost-reflect has encoded, with the entries of each map in the order of
 /// their bytes. The library writes them in a random order. No length changes.
 pub(super) fn with_sorted_maps(layouts: &MessageLayouts, id: usize, message: &[u8]) -> Vec<u8> {
+    sorted_at(layouts, id, message, 0)
+}
+
+fn sorted_at(layouts: &MessageLayouts, id: usize, message: &[u8], depth: usize) -> Vec<u8> {
     let layout = &layouts.all[id];
-    // A schema can declare its own `Any`, whose bytes need not be a message.
-    let Ok(all) = occurrences(message).collect::<Checked<Vec<_>>>() else { return message.to_vec() };
+    // The bytes of an `Any` in an option are given as they are, and can be anything.
+    let all = occurrences(message).collect::<Checked<Vec<_>>>().ok().filter(|_| depth <= DEPTH_MAX);
+    let Some(all) = all else { return message.to_vec() };
     let url = all.iter().find(|occurrence| occurrence.number == ANY_URL_FIELD && layout.is_any());
     let content = url.and_then(|url| layouts.of_type_url(str::from_utf8(url.value).ok()?));
     let mut sorted = Vec::with_capacity(message.len());
@@ -186,7 +189,7 @@ pub(super) fn with_sorted_maps(layouts: &MessageLayouts, id: usize, message: &[u
             _ => content.filter(|_| run[0].number == ANY_VALUE_FIELD),
         };
         let rewrite = |it: &FieldOccurrence<'_>| match inner {
-            Some(id) => [it.head, &with_sorted_maps(layouts, id, it.value), it.tail].concat(),
+            Some(id) => [it.head, &sorted_at(layouts, id, it.value, depth + 1), it.tail].concat(),
             None => [it.head, it.value, it.tail].concat(),
         };
         let mut parts: Vec<Vec<u8>> = run.iter().map(rewrite).collect();

@@ -1,12 +1,12 @@
 //! Passes over a JSON text that build no tree.
 
 use super::comments::string_end;
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::{Checked, refuse};
 use crate::limits::OBJECT_VALUES;
 
 /// Checks the depth of `json`, and spends its values. The text need not be valid.
-pub(crate) fn check_json_size(json: &str, depth_max: usize, values: &mut Allowance) -> Checked<()> {
+pub(crate) fn check_json_size(json: &str, depth_max: usize, values: &mut InputBudget) -> Checked<()> {
     let (bytes, mut at, mut depth, mut count) = (json.as_bytes(), 0, 0_usize, 1);
     while let Some(&byte) = bytes.get(at) {
         match byte {

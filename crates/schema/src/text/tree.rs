@@ -10,7 +10,7 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor}
 use serde_json::Number;
 
 use super::size::check_json_size;
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt};
 use crate::limits::DEPTH_MAX;
 
@@ -30,7 +30,7 @@ pub(crate) enum JsonTree {
 
 impl JsonTree {
     /// Parses `json`. A repeated key keeps its first position and its last value.
-    pub(crate) fn parse(json: &str, values: &mut Allowance) -> Checked<JsonTree> {
+    pub(crate) fn parse(json: &str, values: &mut InputBudget) -> Checked<JsonTree> {
         check_json_size(json, DEPTH_MAX, values)?;
         serde_json::from_str(json).map_err(|error| InputFault::reported(format_args!("invalid JSON: {error}")))
     }

@@ -2,7 +2,7 @@
 
 use prost_reflect::{DynamicMessage, EnumDescriptor, FileDescriptor, Syntax};
 
-use crate::budget::Allowance;
+use crate::budget::InputBudget;
 use crate::error::Checked;
 use crate::limits::TOTAL_BYTES_MAX;
 use crate::protobuf::names::ProtoNames;
@@ -22,13 +22,13 @@ pub(super) struct ProtoOutput {
     order: DeclarationOrder,
     text: String,
     level: usize,
-    bytes: Allowance,
+    bytes: InputBudget,
 }
 
 impl ProtoOutput {
     pub(super) fn new(file: &FileDescriptor, order: DeclarationOrder) -> Self {
         let (names, is_proto3) = (ProtoNames::new(file), file.syntax() == Syntax::Proto3);
-        let bytes = Allowance::new(TOTAL_BYTES_MAX, "bytes for printing a schema");
+        let bytes = InputBudget::new(TOTAL_BYTES_MAX, "bytes for printing a schema");
         Self { names, is_proto3, order, text: String::new(), level: 0, bytes }
     }
 

@@ -1,13 +1,13 @@
 //! Administers ACLs and roles.
 
 use ailurus_security::acl::{Acl, AclFilter, Caller, Operation, ResourceType, codes};
-use ailurus_wire::ApiKey;
 use ailurus_wire::alter_roles::AlterRolesRequest;
 use ailurus_wire::create_acls::{AclCreation, CreateAclsRequest};
 use ailurus_wire::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use ailurus_wire::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource};
 use ailurus_wire::describe_roles::{DescribeRolesRequest, DescribedRole};
 use ailurus_wire::explain_access::{ExplainAccessRequest, ExplainAccessResponse};
+use ailurus_wire::{ApiKey, ErrorCode};
 
 use crate::client::{Client, Target, incomplete};
 use crate::error::{ClientError, check};
@@ -18,6 +18,20 @@ const ENTRIES_MAX: usize = 1000;
 impl Client {
     /// Returns the ACLs that `filter` selects, in their order.
     pub async fn describe_acls(&self, filter: AclFilter<'_>) -> Result<Vec<Acl>, ClientError> {
+        let mut acls = self.describe_acls_once(filter).await?;
+        // For brokers, any type means any of Kafka's types.
+        if filter.resource_type.is_none() {
+            match self.describe_acls_once(AclFilter { resource_type: Some(ResourceType::Subject), ..filter }).await {
+                // A broker that does not know the type has no such ACLs.
+                Err(error) if error.code() == Some(ErrorCode::InvalidRequest) => {}
+                of_subjects => acls.extend(of_subjects?),
+            }
+        }
+        acls.sort();
+        Ok(acls)
+    }
+
+    async fn describe_acls_once(&self, filter: AclFilter<'_>) -> Result<Vec<Acl>, ClientError> {
         let request = DescribeAclsRequest {
             resource_type_filter: filter.resource_type.map_or(codes::ANY, ResourceType::code),
             resource_name_filter: filter.name.map(Into::into),
@@ -35,9 +49,7 @@ impl Client {
         let resources = self.retry(&what(), attempt).await?;
         let acls = resources.iter().flat_map(|resource| resource.acls.iter().map(|entry| acl_of(resource, entry)));
         let acls: Option<Vec<Acl>> = acls.collect();
-        let mut acls = acls.ok_or_else(|| incomplete(ApiKey::DescribeAcls, "ACLs of known kinds"))?;
-        acls.sort();
-        Ok(acls)
+        acls.ok_or_else(|| incomplete(ApiKey::DescribeAcls, "ACLs of known kinds"))
     }
 
     /// Adds the ACLs that do not exist yet. After an error, some of them may have been added.

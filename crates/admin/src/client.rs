@@ -1,7 +1,7 @@
-//! Sends a GET request over HTTP or HTTPS, and returns a small document.
+//! Sends requests over HTTP or HTTPS, and returns small documents.
 //!
-//! Each request has a thread of its own, so that it blocks neither a shard nor the thread pool,
-//! and does not delay the end of the process. Redirects are not followed.
+//! Each [`Get`] and each [`HttpSession`] has a thread of its own, so that it blocks neither a shard
+//! nor the thread pool, and does not delay the end of the process. Redirects are not followed.
 
 use std::error::Error;
 use std::io;
@@ -11,13 +11,14 @@ use std::time::Duration;
 use ailurus_rt::TlsError;
 use ailurus_security::tls::{ClientOptions, client_config};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Empty, Limited};
-use hyper::header::{ACCEPT, AUTHORIZATION, HOST, USER_AGENT};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::client::conn::http1::SendRequest;
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -30,6 +31,9 @@ const BYTES_MAX: usize = 1 << 20;
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
+/// An open connection to a server.
+type HttpConnection = SendRequest<Full<Bytes>>;
+
 /// A request for a JSON document.
 #[derive(Clone, Default)]
 pub struct Get {
@@ -40,6 +44,20 @@ pub struct Get {
     /// The certificate authorities of an HTTPS server. `None` for those of the system, or those in
     /// the file that `SSL_CERT_FILE` names.
     pub trusted: Option<Vec<CertificateDer<'static>>>,
+}
+
+/// Requests to one server, which are sent one after the other over a connection that stays open.
+/// They have no time limit. A request that the server never answers delays all later ones.
+pub struct HttpSession {
+    calls: mpsc::Sender<SessionCall>,
+}
+
+/// A request that waits for the thread of its session.
+struct SessionCall {
+    method: &'static str,
+    target: String,
+    body: Bytes,
+    response: oneshot::Sender<Result<Document, AnyError>>,
 }
 
 /// A response with any status.
@@ -96,19 +114,21 @@ impl Get {
 
     async fn in_time(&self, tls: Option<Arc<ClientConfig>>, bytes_max: usize) -> Result<Document, AnyError> {
         let late = |_| format!("no complete answer within {} s", TIME_MAX.as_secs());
-        tokio::time::timeout(TIME_MAX, self.connect_and_ask(tls, bytes_max)).await.map_err(late)?
+        let answer = async { self.ask(&mut self.connect(tls).await?, "GET", "", Bytes::new(), bytes_max).await };
+        tokio::time::timeout(TIME_MAX, answer).await.map_err(late)?
     }
 
-    async fn connect_and_ask(&self, tls: Option<Arc<ClientConfig>>, bytes_max: usize) -> Result<Document, AnyError> {
+    async fn connect(&self, tls: Option<Arc<ClientConfig>>) -> Result<HttpConnection, AnyError> {
         let url: Uri = self.url.parse()?;
         let host = url.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
         let is_plain = url.scheme_str() == Some("http");
         let socket = TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
+        socket.set_nodelay(true)?;
         if is_plain {
-            return self.ask(socket, &url, bytes_max).await;
+            return handshake(socket).await;
         }
         let connector = tls.map_or_else(|| self.connector(), |tls| Ok(tls.into()))?;
-        self.ask(connector.connect(host.to_owned().try_into()?, socket).await.map_err(explain)?, &url, bytes_max).await
+        handshake(connector.connect(host.to_owned().try_into()?, socket).await.map_err(explain)?).await
     }
 
     /// The system's certificates are read for each request, so that a change needs no restart.
@@ -130,23 +150,87 @@ impl Get {
         Ok(client_config(&options, ailurus_rt::unix_ms)?.into())
     }
 
+    /// Sends a request for the URL with `target` appended. `body` is JSON, or empty.
     async fn ask(
         &self,
-        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        url: &Uri,
+        connection: &mut HttpConnection,
+        method: &str,
+        target: &str,
+        body: Bytes,
         bytes_max: usize,
     ) -> Result<Document, AnyError> {
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(connection);
-        let request = Request::get(url.path_and_query().map_or("/", |path| path.as_str()))
+        let url: Uri = format!("{}{target}", self.url).parse()?;
+        let request = Request::builder()
+            .method(method)
+            .uri(url.path_and_query().map_or("/", |path| path.as_str()))
             .header(HOST, url.authority().map_or("", |authority| authority.as_str()))
             .header(ACCEPT, "application/json")
             .header(USER_AGENT, "ailurus");
+        let request = if body.is_empty() { request } else { request.header(CONTENT_TYPE, "application/json") };
         let request = self.authorization.iter().fold(request, |request, value| request.header(AUTHORIZATION, value));
-        let response = sender.send_request(request.body(Empty::<Bytes>::new())?).await?;
+        let response = connection.send_request(request.body(Full::new(body))?).await?;
         let status = response.status().as_u16();
         Ok(Document { status, body: Limited::new(response.into_body(), bytes_max).collect().await?.to_bytes().into() })
     }
+}
+
+impl HttpSession {
+    /// Starts the thread for requests below `url`, whose responses have at most `bytes_max` bytes.
+    /// It connects for the first request, and ends when the session is dropped.
+    pub fn start(
+        url: String,
+        authorization: Option<String>,
+        tls: Option<Arc<ClientConfig>>,
+        bytes_max: usize,
+    ) -> io::Result<HttpSession> {
+        let (calls, waiting) = mpsc::channel(1);
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let server = Get { url, authorization, trusted: None };
+        ailurus_rt::start_thread("http-client", move || runtime.block_on(send_all(server, tls, waiting, bytes_max)))?;
+        Ok(HttpSession { calls })
+    }
+
+    /// Sends a request, and waits for the response. `target` is appended to the session's URL, and
+    /// `body` is JSON or empty.
+    pub async fn send(&self, method: &'static str, target: &str, body: Bytes) -> Result<Document, GetError> {
+        let ended = || GetError("the thread for HTTP has ended".into());
+        let (response, answer) = oneshot::channel();
+        self.calls
+            .send(SessionCall { method, target: target.to_owned(), body, response })
+            .await
+            .map_err(|_| ended())?;
+        answer.await.map_err(|_| ended())?.map_err(GetError)
+    }
+}
+
+/// Sends the requests of a session, and connects again whenever the server has closed.
+async fn send_all(
+    server: Get,
+    tls: Option<Arc<ClientConfig>>,
+    mut calls: mpsc::Receiver<SessionCall>,
+    bytes_max: usize,
+) {
+    let mut kept: Option<HttpConnection> = None;
+    while let Some(SessionCall { method, target, body, response }) = calls.recv().await {
+        let answer = async {
+            let is_open = if let Some(connection) = &mut kept { connection.ready().await.is_ok() } else { false };
+            let mut connection = match kept.take().filter(|_| is_open) {
+                Some(connection) => connection,
+                None => server.connect(tls.clone()).await?,
+            };
+            let document = server.ask(&mut connection, method, &target, body, bytes_max).await?;
+            kept = Some(connection);
+            Ok(document)
+        };
+        // The caller may have stopped waiting.
+        _ = response.send(answer.await);
+    }
+}
+
+async fn handshake(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<HttpConnection, AnyError> {
+    let (sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(connection);
+    Ok(sender)
 }
 
 /// Returns the error of a handshake with its remedy.

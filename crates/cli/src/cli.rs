@@ -7,7 +7,7 @@ use crate::args::flags::Global;
 use crate::commands::cluster::balance;
 use crate::commands::{
     acl, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, pages, partition, probe, produce,
-    profile, quota, role, security, start, storage, topic, transaction, user,
+    profile, quota, role, schema, security, start, storage, topic, transaction, user,
 };
 use crate::version::RELEASE;
 
@@ -72,9 +72,12 @@ pub(crate) enum CliCommand {
     #[command(subcommand, visible_alias = "roles", arg_required_else_help = true)]
     Role(role::RoleCommand),
     /// Write records to a topic, from standard input or a file.
-    Produce(produce::Produce),
+    Produce(Box<produce::Produce>),
     /// Read records from topics, alone or as a member of a consumer group.
-    Consume(consume::Consume),
+    Consume(Box<consume::Consume>),
+    /// List, register, check and compare schemas, and import another registry.
+    #[command(subcommand, visible_alias = "schemas", arg_required_else_help = true)]
+    Schema(Box<schema::SchemaCommand>),
     /// Check the health of a cluster, show its moves, and drain or remove its brokers.
     #[command(subcommand, arg_required_else_help = true)]
     Cluster(cluster::Cluster),

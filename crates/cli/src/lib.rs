@@ -47,6 +47,7 @@ pub fn run() -> ExitCode {
         CliCommand::Role(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Schema(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Storage(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),

@@ -7,6 +7,7 @@ mod interface;
 mod lists;
 mod names;
 mod profiles;
+mod schemas;
 mod scripts;
 mod secured;
 

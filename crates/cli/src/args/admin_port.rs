@@ -34,15 +34,20 @@ pub(crate) fn parse_admin_address(text: &str) -> Result<(bool, String), CommandE
     Ok((secure.is_some(), format!("{host}:{port}")))
 }
 
+/// Returns the value of HTTP's header `Authorization` for the login in `options`.
+pub(crate) fn authorization(options: &ClientProperties) -> Option<String> {
+    let basic = options.get("sasl.username").zip(options.get("sasl.password")).map(|(user, password)| {
+        format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
+    });
+    basic.or_else(|| options.get("sasl.token").map(|token| format!("Bearer {token}")))
+}
+
 impl AdminPort {
     /// Takes the credentials and, for `https://`, the options of TLS from `options`.
     pub(crate) fn new(address: &str, options: &ClientProperties) -> Result<AdminPort, CommandError> {
         let (has_tls, address) = parse_admin_address(address)?;
-        let basic = options.get("sasl.username").zip(options.get("sasl.password")).map(|(user, password)| {
-            format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))
-        });
-        let authorization = basic.or_else(|| options.get("sasl.token").map(|token| format!("Bearer {token}")));
-        Ok(AdminPort { address, tls: has_tls.then(|| options.tls()).transpose()?, authorization })
+        let tls = has_tls.then(|| options.tls()).transpose()?;
+        Ok(AdminPort { address, tls, authorization: authorization(options) })
     }
 
     /// Returns the response for `path`, which may have at most `bytes_max` bytes.

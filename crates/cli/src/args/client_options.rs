@@ -371,10 +371,15 @@ fn read(file: &str) -> Result<Vec<u8>, CommandError> {
     bytes.map_err(|error| CommandError::local(format!("cannot read {file}: {}", plain(&error))))
 }
 
+/// Reads a text file as editors save it: in UTF-8 or UTF-16, with any line ends.
+pub(crate) fn read_text(file: &str) -> Result<String, CommandError> {
+    text::decode(&read(file)?).map_err(|error| CommandError::usage(format!("{file}: {error}")))
+}
+
 /// Reads a file that holds a password or a token. The end of the line and blank lines after it
 /// are no part of it.
 fn read_secret(file: &str) -> Result<String, CommandError> {
-    let text = text::decode(&read(file)?).map_err(|error| CommandError::usage(format!("{file}: {error}")))?;
+    let text = read_text(file)?;
     let end = text.trim_end().len();
     Ok(text[..text[end..].find('\n').map_or(text.len(), |spaces| end + spaces)].to_owned())
 }

@@ -4,6 +4,7 @@
 //! [`connection`] joins them with one of the [`profiles`], for brokers or for an [`admin_port`].
 //! [`units`] parses times and durations, and [`position`] places in a partition, which [`resolve`]
 //! turns into offsets. [`names`] finds the topics and groups that a name or a pattern means.
+//! [`registry`] selects a schema registry, and [`subjects`] parses the names in it.
 
 pub(crate) mod admin_port;
 pub(crate) mod client_options;
@@ -12,5 +13,7 @@ pub(crate) mod flags;
 pub(crate) mod names;
 pub(crate) mod position;
 pub(crate) mod profiles;
+pub(crate) mod registry;
 pub(crate) mod resolve;
+pub(crate) mod subjects;
 pub(crate) mod units;

@@ -42,6 +42,9 @@ struct Resources {
     /// A transactional id, or '*' for all of them. May be repeated.
     #[arg(long, value_name = "ID")]
     transactional_id: Vec<String>,
+    /// A subject of the schema registry, or '*' for all subjects. May be repeated.
+    #[arg(long, value_name = "NAME")]
+    subject: Vec<String>,
     /// The cluster itself.
     #[arg(long)]
     cluster: bool,
@@ -74,17 +77,18 @@ struct AclArgs {
 #[command(after_help = "Examples:\n  \
     ailurus acl add --allow User:shop --producer --topic orders\n  \
     ailurus acl add --allow Role:billing --consumer --topic orders --group bills\n  \
+    ailurus acl add --allow User:shop --operation write --subject orders-value\n  \
     ailurus acl add --deny 'User:*' --operation delete --topic prod- --prefixed")]
 #[command(group(ArgGroup::new("principals").args(["allow", "deny"]).multiple(true).required(true)))]
 #[command(group(ArgGroup::new("rights").args(["operation", "producer", "consumer"]).multiple(true).required(true)))]
 pub(crate) struct Add {
     #[command(flatten)]
     rules: AclArgs,
-    /// The operations of a producer: write and create on the topics, and write on the
-    /// transactional ids.
+    /// The operations of a producer: write and create on the topics, write on the transactional
+    /// ids, and read and write on the subjects.
     #[arg(long, requires = "topic")]
     producer: bool,
-    /// The operations of a consumer: read on the topics and groups.
+    /// The operations of a consumer: read on the topics, groups and subjects.
     #[arg(long, requires = "topic")]
     consumer: bool,
 }
@@ -164,13 +168,15 @@ impl Resources {
             (ResourceType::Topic, &self.topic),
             (ResourceType::Group, &self.group),
             (ResourceType::TransactionalId, &self.transactional_id),
+            (ResourceType::Subject, &self.subject),
         ];
         let named = named.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.as_str())));
         named.chain(self.cluster.then_some((ResourceType::Cluster, CLUSTER_NAME))).collect()
     }
 
     fn at_least_one(&self) -> Result<Vec<(ResourceType, &str)>, CommandError> {
-        let missing = || CommandError::usage("name a resource with --topic, --group, --transactional-id or --cluster");
+        let missing =
+            || CommandError::usage("name a resource with --topic, --group, --transactional-id, --subject or --cluster");
         Some(self.all()).filter(|all| !all.is_empty()).ok_or_else(missing)
     }
 }
@@ -256,14 +262,17 @@ impl Add {
 
     /// Returns those of the requested operations that exist for resources of this type.
     fn operations(&self, resource_type: ResourceType) -> Result<Vec<Operation>, CommandError> {
-        use ResourceType::{Group, Topic, TransactionalId};
+        use ResourceType::{Group, Subject, Topic, TransactionalId};
         let mut operations = self.rules.operation.clone();
         operations.retain(|operation| *operation == Operation::All || resource_type.operations().contains(*operation));
-        operations
-            .extend((self.producer && matches!(resource_type, Topic | TransactionalId)).then_some(Operation::Write));
+        operations.extend(
+            (self.producer && matches!(resource_type, Topic | TransactionalId | Subject)).then_some(Operation::Write),
+        );
         // As in Kafka's tool, so that a producer can have its topic created automatically.
         operations.extend((self.producer && resource_type == Topic).then_some(Operation::Create));
         operations.extend((self.consumer && matches!(resource_type, Topic | Group)).then_some(Operation::Read));
+        // Serializers look schemas up, too.
+        operations.extend(((self.producer || self.consumer) && resource_type == Subject).then_some(Operation::Read));
         operations.sort();
         operations.dedup();
         match operations.is_empty() {

@@ -4,6 +4,7 @@
 //! - The broker: [`start`]; [`doctor`] checks a machine for it.
 //! - Containers: [`probe`] for health checks and hooks, [`kubernetes`] for init containers.
 //! - Records: [`topic`], [`partition`], [`produce`], [`consume`], [`group`], [`transaction`].
+//! - [`schema`] works with a schema registry.
 //! - The cluster: [`cluster`], [`config`], [`quota`], [`log_level`], [`storage`].
 //! - [`profile`] stores the options for a cluster, and [`bundle`] collects facts for support.
 //! - Security: [`user`], [`acl`], [`role`], and [`security`] for certificates.
@@ -27,6 +28,7 @@ pub(crate) mod produce;
 pub(crate) mod profile;
 pub(crate) mod quota;
 pub(crate) mod role;
+pub(crate) mod schema;
 pub(crate) mod security;
 pub(crate) mod start;
 pub(crate) mod storage;

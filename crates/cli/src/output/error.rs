@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use ailurus_base::text::escaped;
 use ailurus_client::ClientError;
+use ailurus_client::schemas::RegistryFailure;
 use ailurus_wire::ErrorCode;
 
 /// What every command says if most of the brokers are missing.
@@ -154,6 +155,22 @@ impl From<ClientError> for CommandError {
             None => sentence(&error),
         };
         CommandError { class, sentence, hint: hint(&error).map(str::to_owned), missing, code }
+    }
+}
+
+impl From<RegistryFailure> for CommandError {
+    fn from(failure: RegistryFailure) -> Self {
+        let fault = CommandError::refused(&failure);
+        match failure {
+            // Brokers close the connection if they do not know a request.
+            RegistryFailure::Client(error @ ClientError::Lost { .. }) => CommandError::from(error)
+                .hint("Kafka and older releases of Ailurus have no schema registry; --registry names another one"),
+            RegistryFailure::Client(error) => error.into(),
+            RegistryFailure::Unreachable(_) => CommandError { class: Class::Unreachable, ..fault },
+            RegistryFailure::Refused { code: 40401, .. } => fault.hint("`ailurus schema list` shows all subjects"),
+            RegistryFailure::Refused { code: 40402, .. } => fault.hint("`ailurus schema versions` shows all versions"),
+            RegistryFailure::Refused { .. } | RegistryFailure::Malformed(_) | RegistryFailure::Unusable(_) => fault,
+        }
     }
 }
 

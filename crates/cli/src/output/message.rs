@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_client::schemas::{DecodedRecord, key_text};
+use ailurus_schema::SchemaKey;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
@@ -57,6 +59,20 @@ pub(crate) fn to_json(message: &ConsumedRecord) -> Value {
     Value::Object(object)
 }
 
+/// Adds to the JSON of a record the schemas that it names, and why they cannot decode it.
+pub(crate) fn add_schemas(json: &mut Value, decoded: &DecodedRecord) {
+    for (side, field) in decoded.fields() {
+        let side = side.name();
+        match field.schema {
+            SchemaKey::Id(id) => json[format!("{side}_schema_id")] = id.into(),
+            SchemaKey::Guid(_) => json[format!("{side}_schema_guid")] = key_text(field.schema).into(),
+        }
+        if let Err(why) = &field.json {
+            json[format!("{side}_error")] = why.as_str().into();
+        }
+    }
+}
+
 fn put_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&Bytes>) {
     match bytes.map(|bytes| std::str::from_utf8(bytes).map_err(|_| BASE64.encode(bytes))) {
         None => object.insert(name.into(), Value::Null),
@@ -76,7 +92,9 @@ pub(crate) fn from_json(line: &str) -> Result<InputRecord, String> {
     const AS_TEXT: &str = "to write whole lines as values, leave out -f json";
     let object: Object =
         serde_json::from_str(line).map_err(|error| format!("this is not a JSON object on one line: {error}"))?;
-    if let Some(unknown) = object.keys().find(|name| !FIELDS.contains(&&name[..])) {
+    if let Some(unknown) =
+        object.keys().find(|name| !FIELDS.contains(&&name[..]) && !SCHEMA_FIELDS.contains(&&name[..]))
+    {
         return Err(format!("`{unknown}` is not a field of a record; {AS_TEXT}"));
     }
     if !object.contains_key("value") && !object.contains_key("value_base64") {
@@ -103,6 +121,10 @@ pub(crate) fn from_json(line: &str) -> Result<InputRecord, String> {
 /// The fields that [`to_json`] writes.
 const FIELDS: [&str; 9] =
     ["topic", "partition", "offset", "timestamp", "key", "key_base64", "value", "value_base64", "headers"];
+
+/// The fields that [`add_schemas`] writes. They are ignored, because ids differ between registries.
+const SCHEMA_FIELDS: [&str; 6] =
+    ["key_schema_id", "key_schema_guid", "key_error", "value_schema_id", "value_schema_guid", "value_error"];
 
 /// An object whose values are still text. Parsing them would round their numbers.
 type Object<'a> = BTreeMap<String, &'a RawValue>;

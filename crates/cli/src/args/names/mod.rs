@@ -72,7 +72,7 @@ pub(crate) fn selects(word: &str, topic: &TopicMetadata, internal: bool) -> bool
 
 /// Returns whether `name` matches `pattern`, in which `*` stands for any characters and `?` for
 /// one.
-fn matches(pattern: &str, name: &str) -> bool {
+pub(crate) fn matches(pattern: &str, name: &str) -> bool {
     let (pattern, name) = (pattern.as_bytes(), name.as_bytes());
     let (mut at, mut from) = (0, 0);
     // The position at which to continue if the text after the last star does not match. The star

@@ -1,5 +1,6 @@
 //! `ailurus produce`: writes records from standard input or a file to a topic.
 
+mod encoding;
 mod text;
 
 use std::cell::RefCell;
@@ -27,6 +28,7 @@ use crate::output::message::{Header, InputRecord, from_json};
 use crate::output::report::{Output, ProgressUnit, Section, print, tell};
 use crate::output::template::{InputTemplate, ReadError, parse_header, unescape};
 use crate::session::Session;
+use encoding::{AddressedRecord, EncodingFlags, RecordEncoding};
 use text::{ForeignEncoding, MARK, Text};
 
 /// The maximum number of records that are read before they are sent.
@@ -43,6 +45,7 @@ const BUFFER_BYTES: usize = 256 << 10;
     ailurus produce orders -K '\\t' < pairs.tsv      a tab between key and value\n  \
     ailurus produce orders --whole -k order-17 -H source=web < order.json\n  \
     ailurus produce orders -f '%k %p %s\\n' --file records.txt\n  \
+    ailurus produce orders --encode < orders.jsonl  with schema orders-value\n  \
     ailurus consume orders -f json -e | ailurus produce copy -f json\n\n\
     Formats for -f:\n  \
     json, with one object per line like those that `consume -f json` prints; or\n  \
@@ -97,6 +100,8 @@ pub(crate) struct Produce {
     /// Print the partition and offset of every batch.
     #[arg(long)]
     report: bool,
+    #[command(flatten)]
+    encoding: EncodingFlags,
 }
 
 fn parse_codec(text: &str) -> Result<Codec, String> {
@@ -264,6 +269,7 @@ impl ProduceInput {
 impl Produce {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (cutter, input) = (self.cutter()?, self.open()?);
+        let encoding = Box::pin(self.encoding.load(session, self.topic.as_deref())).await?;
         let size = file_size(&input);
         if size.is_some() && cutter.has_partitions() && self.partition.is_none() && !self.ignore_partitions {
             self.check_partitions(session, &input, cutter.clone()).await?;
@@ -293,7 +299,7 @@ impl Produce {
             let unit = if self.whole { "the record" } else { "one record per line" };
             tell(&format!("type {unit}; Ctrl-D ends the input"));
         }
-        let sent = self.pump(source, producer).await;
+        let sent = self.pump(source, &encoding, producer).await;
         bar.finish_and_clear();
         let tally = tally.borrow();
         let line = tally.line(self.acks);
@@ -361,8 +367,13 @@ impl Produce {
 
     /// Reads the input in a blocking thread and sends the records. Records read before the end of
     /// the input or a fault are always sent.
-    async fn pump(&self, source: ProduceInput, mut producer: Producer) -> Result<(), CommandError> {
-        let taken = self.take_all(source, &mut producer).await;
+    async fn pump(
+        &self,
+        source: ProduceInput,
+        encoding: &RecordEncoding,
+        mut producer: Producer,
+    ) -> Result<(), CommandError> {
+        let taken = self.take_all(source, encoding, &mut producer).await;
         let flushed = producer.flush().await;
         // The first fault is the cause. Faults of the last batches follow from it or happen after
         // it.
@@ -370,9 +381,15 @@ impl Produce {
     }
 
     /// Passes the records to the producer until the end of the input or a fault.
-    async fn take_all(&self, mut source: ProduceInput, producer: &mut Producer) -> Result<(), CommandError> {
+    async fn take_all(
+        &self,
+        mut source: ProduceInput,
+        encoding: &RecordEncoding,
+        producer: &mut Producer,
+    ) -> Result<(), CommandError> {
         let mut has_warned = false;
         loop {
+            let first = source.records as usize + 1;
             let (back, haul) = rt::run_blocking(move || {
                 let haul = source.haul();
                 (source, haul)
@@ -382,8 +399,9 @@ impl Produce {
             if source.reader.get_ref().has_kept_return() && !std::mem::replace(&mut has_warned, true) {
                 tell(&"warning: the input contains binary data, so its carriage returns are kept, as with --binary");
             }
-            for draft in haul.drafts {
-                let (topic, record) = self.record(draft)?;
+            let records = haul.drafts.into_iter().map(|draft| self.record(draft)).collect();
+            for record in encoding.apply(records, first).await {
+                let (topic, record) = record?;
                 producer.send(&topic, record).await.map_err(|error| self.refusal(error))?;
                 rt::yield_if_needed().await;
             }
@@ -406,7 +424,7 @@ impl Produce {
         }
     }
 
-    fn record(&self, draft: InputRecord) -> Result<(String, ProducerRecord), CommandError> {
+    fn record(&self, draft: InputRecord) -> AddressedRecord {
         // The topic and partition on the command line take precedence, so that records can be
         // copied from topic to topic.
         let topic = self.topic.clone().or(draft.topic).ok_or_else(missing_topic)?;

@@ -1,30 +1,36 @@
 //! `ailurus consume`: writes records of topics to standard output, alone or as a member of a group.
 
+mod decoding;
+
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::pin::pin;
+use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
 use ailurus_base::text::escaped_json;
 use ailurus_client::error::plain;
+use ailurus_client::schemas::DecodedRecord;
 use ailurus_client::{
     ClientError, ConnectionChange, Fetched, Fetcher, FetcherConfig, Isolation, Member, MemberConfig, Sign,
     TopicPartition, When,
 };
 use ailurus_filter::Filter;
+use ailurus_record::Record;
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use clap::{Args, ValueEnum};
 use indicatif::ProgressBar;
 
+use self::decoding::{DecodingFlags, RecordDecoding};
 use crate::args::names;
 use crate::args::position::{Position, Range};
 use crate::args::resolve::{Offsets, bounds, partitions_of, resolve, tell_replaced};
 use crate::args::units::show_time_beside;
 use crate::output::error::CommandError;
-use crate::output::message::{ConsumedRecord, to_json};
+use crate::output::message::{ConsumedRecord, add_schemas, to_json};
 use crate::output::report::{Output, ProgressUnit, tell};
 use crate::output::template::Template;
 use crate::session::Session;
@@ -42,6 +48,7 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
     ailurus consume orders -o @-1h:@-30m      a range of time\n  \
     ailurus consume orders -g billing         as a member of a group\n  \
     ailurus consume orders --filter 'value.user.id = 7'\n  \
+    ailurus consume orders --decode           Avro or Protobuf as JSON\n  \
     ailurus consume orders -f json            one JSON object per line\n  \
     ailurus consume orders -f '%T{iso} %k=%s\\n'\n\n\
     Conditions for --filter, combined with and, or, not and parentheses:\n  \
@@ -96,6 +103,8 @@ pub(crate) struct Consume {
     /// Which records of transactions to read.
     #[arg(long, value_enum, default_value = "read_uncommitted")]
     isolation: IsolationArg,
+    #[command(flatten)]
+    decoding: DecodingFlags,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -122,6 +131,7 @@ impl Consume {
         let now = rt::unix_ms();
         let range = Range::parse(&self.offset, now).map_err(CommandError::usage)?;
         let filter = self.filter.as_deref().map(parse_filter).transpose()?;
+        let decoding = self.decoding.open(session)?;
         self.tell_times(range, now);
         self.topics = names::expand(&session.client, &self.topics, false).await?;
         let printer = Printer::new(&self, session)?;
@@ -132,9 +142,9 @@ impl Consume {
         };
         let fetcher = Fetcher::new(session.client.clone(), config);
         let (printed, done) = (Offsets::new(), Offsets::new());
-        let notices = Notices::new(session);
+        let (notices, left) = (Notices::new(session), self.count);
         let mut reading =
-            ConsumeState { session, fetcher, filter, printer, notices, left: self.count, printed, done, stops: None };
+            ConsumeState { session, fetcher, decoding, filter, printer, notices, left, printed, done, stops: None };
         if reading.left == Some(0) {
             return Ok(());
         }
@@ -142,7 +152,7 @@ impl Consume {
             None => self.alone(&mut reading, range).await,
             Some(group) => self.in_group(&mut reading, range, group).await,
         };
-        outcome.and(reading.printer.finish())
+        outcome.and(reading.printer.finish()).and(reading.decoding.as_ref().map_or(Ok(()), RecordDecoding::finish))
     }
 
     /// Shows how times were interpreted, also in a script: a wrong zone may select no records.
@@ -334,6 +344,7 @@ fn parse_filter(text: &str) -> Result<Filter, CommandError> {
 struct ConsumeState<'a> {
     session: &'a Session,
     fetcher: Fetcher,
+    decoding: Option<RecordDecoding>,
     filter: Option<Filter>,
     printer: Printer,
     notices: Notices,
@@ -369,7 +380,12 @@ impl ConsumeState<'_> {
         let mut is_idle = true;
         for fetched in self.fetcher.poll().await? {
             is_idle &= fetched.records.is_empty();
-            self.take(fetched)?;
+            if self.decoding.is_some() {
+                Box::pin(self.take_decoded(fetched)).await?;
+            } else {
+                let mut records = fetched.records.into_iter().map(|record| (record, None));
+                self.take((fetched.topic, fetched.partition), &mut records, fetched.next)?;
+            }
             rt::yield_if_needed().await;
         }
         if is_idle && !self.is_done() {
@@ -387,25 +403,53 @@ impl ConsumeState<'_> {
         Ok(())
     }
 
-    fn take(&mut self, fetched: Fetched) -> Result<(), CommandError> {
-        let place = (fetched.topic, fetched.partition);
+    /// Decodes and prints records in parts. The command can be stopped between two of them.
+    async fn take_decoded(&mut self, fetched: Fetched) -> Result<(), CommandError> {
+        let (place, records) = ((fetched.topic, fetched.partition), Arc::<[Record]>::from(fetched.records));
+        let mut first = 0;
+        while let Some(decoding) = &self.decoding
+            && !self.is_done()
+            && self.stops.as_ref().is_none_or(|stops| stops.contains_key(&place))
+        {
+            let decoded = decoding.decode(&records, first).await?;
+            let end = first + decoded.len();
+            let mut part =
+                records[first..end].iter().zip(decoded).map(|(it, decoded)| (decoded.applied_to(it), Some(decoded)));
+            self.take(place.clone(), &mut part, records.get(end).map_or(fetched.next, |record| record.offset.0))?;
+            if end == records.len() {
+                break;
+            }
+            first = end;
+        }
+        Ok(())
+    }
+
+    /// Prints the records of a partition that match. `next` is the offset after them.
+    fn take(
+        &mut self,
+        place: TopicPartition,
+        records: &mut dyn Iterator<Item = (Record, Option<DecodedRecord>)>,
+        mut next: i64,
+    ) -> Result<(), CommandError> {
         let stop = self.stops.as_ref().and_then(|stops| stops.get(&place).copied());
         if self.stops.is_some() && stop.is_none() {
             return Ok(());
         }
-        let mut next = fetched.next;
         let mut skipped = 0;
-        for record in fetched.records {
+        for (record, decoded) in records {
             if self.left == Some(0) || self.printer.unread || stop.is_some_and(|stop| record.offset.0 >= stop) {
                 next = record.offset.0;
                 break;
+            }
+            if let Some((decoding, decoded)) = self.decoding.as_mut().zip(decoded.as_ref()) {
+                decoding.note(&place, record.offset.0, decoded);
             }
             if self.filter.as_ref().is_some_and(|filter| !filter.matches(place.1, &record)) {
                 skipped += 1;
                 continue;
             }
             let message = message(&place, record);
-            self.printer.print(&message)?;
+            self.printer.print(&message, decoded.as_ref())?;
             self.left = self.left.map(|left| left - 1);
         }
         self.printer.skip(skipped);
@@ -423,7 +467,7 @@ impl ConsumeState<'_> {
     }
 }
 
-fn message(place: &TopicPartition, record: ailurus_record::Record) -> ConsumedRecord {
+fn message(place: &TopicPartition, record: Record) -> ConsumedRecord {
     let headers = record.headers.iter().map(|(name, value)| (String::from_utf8_lossy(&name).into_owned(), value));
     ConsumedRecord {
         topic: place.0.clone(),
@@ -532,13 +576,15 @@ impl Printer {
         self.bar.inc(records);
     }
 
-    fn print(&mut self, message: &ConsumedRecord) -> Result<(), CommandError> {
+    fn print(&mut self, message: &ConsumedRecord, decoded: Option<&DecodedRecord>) -> Result<(), CommandError> {
         self.line.clear();
         match &self.shape {
             RecordFormat::Template(template) => template.render(message, &self.null, &mut self.line),
             RecordFormat::Escaped(template) => template.render_escaped(message, &self.null, &mut self.line),
             RecordFormat::Json => {
-                self.line.extend_from_slice(escaped_json(&to_json(message).to_string()).as_bytes());
+                let mut json = to_json(message);
+                decoded.into_iter().for_each(|decoded| add_schemas(&mut json, decoded));
+                self.line.extend_from_slice(escaped_json(&json.to_string()).as_bytes());
                 self.line.push(b'\n');
             }
         }

@@ -1,0 +1,240 @@
+//! `ailurus schema`, and `produce` and `consume` with schemas.
+
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::secured::Home;
+use super::{WITH_ACLS, text, words};
+use crate::support::interface::check_json;
+use crate::support::{Broker, fresh};
+
+const WITH_REGISTRY: &str = "--set=registry.listener=127.0.0.1:0";
+const ID: &str = r#"{"name":"id","type":"long"}"#;
+const NOTE: &str = r#"{"name":"note","type":"string","default":""}"#;
+const TOTAL: &str = r#"{"name":"total","type":"double"}"#;
+const MONEY: &str = "syntax = \"proto3\";\nmessage Money { int32 cents = 1; }\n";
+const BILL: &str = "syntax = \"proto3\";\nimport \"money.proto\";\n\
+    message Bill { Money sum = 1; }\nmessage Refund { Money back = 1; }\n";
+
+fn start(name: &str) -> Broker {
+    Broker::start(&fresh(name), &[&WITH_ACLS[..], &[WITH_REGISTRY]].concat())
+}
+
+fn order(fields: &[&str]) -> String {
+    format!(r#"{{"type":"record","name":"Order","fields":[{}]}}"#, fields.join(","))
+}
+
+/// Registers a schema with the words after `schema register`, and returns the answer.
+fn register(broker: &Broker, line: &str, schema: &str) -> Value {
+    serde_json::from_str(&broker.feed(&words(&format!("schema register {line} --format json")), schema)).unwrap()
+}
+
+/// Runs a command line that must end with `code` and print `part` on one of its outputs.
+#[track_caller]
+fn says(broker: &Broker, line: &str, input: &str, code: i32, part: &str) {
+    let output = broker.run(&words(line), input);
+    let said = format!("{}{}", text(&output.stdout), text(&output.stderr));
+    assert!(output.status.code() == Some(code) && said.contains(part), "{line}: {output:?}");
+}
+
+/// Runs a command that must succeed, and compares its JSON with the list of the interface.
+#[track_caller]
+fn listed(broker: &Broker, command: &str, rest: &str) -> Value {
+    let json = broker.json(&words(&format!("{command} {rest}")));
+    check_json(command, &[&json]);
+    json
+}
+
+fn url_of(broker: &Broker) -> &str {
+    broker.banner["registry"].as_str().unwrap()
+}
+
+fn guid_of(broker: &Broker, subject: &str) -> [u8; 16] {
+    let (mut socket, mut reply) = (TcpStream::connect(url_of(broker)).unwrap(), String::new());
+    write!(socket, "GET /subjects/{subject}/versions/1 HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
+        .unwrap();
+    socket.read_to_string(&mut reply).unwrap();
+    let version: Value = serde_json::from_str(reply.split_once("\r\n\r\n").unwrap().1).unwrap();
+    u128::from_str_radix(&version["guid"].as_str().unwrap().replace('-', ""), 16).unwrap().to_be_bytes()
+}
+
+#[test]
+fn schemas_are_registered_checked_compared_and_deleted() {
+    let broker = start("schemas");
+    says(&broker, "schema register s -", &order(&[ID]), 2, "add --type avro");
+    says(&broker, "schema register s - --type avro", "{", 2, "standard input: ");
+    says(&broker, "schema check s - --type avro", "{", 2, "standard input: ");
+    says(&broker, "schema check s - --type avro", &order(&[ID]), 0, "has no version");
+    check_json("schema register", &[&register(&broker, "s - --type avro", &order(&[ID]))]);
+    says(&broker, "schema diff s", "", 1, "only one version");
+    says(&broker, "schema register s -", &order(&[ID, NOTE]), 0, "as version 2, with the id 2");
+    says(&broker, "schema check s -", &order(&[ID, TOTAL]), 1, "total");
+    says(&broker, "schema register s -", &order(&[ID, TOTAL]), 1, "`ailurus schema diff`");
+    let checked = broker.run(&words("schema check s - --format json"), &order(&[TOTAL]));
+    check_json("schema check", &[&serde_json::from_slice(&checked.stdout).unwrap()]);
+
+    says(&broker, "schema diff s", "", 0, "\n+      \"name\": \"note\",\n");
+    says(&broker, "schema diff s --file -", &order(&[ID, NOTE]), 0, "do not differ");
+    assert_eq!(listed(&broker, "schema compatibility", "s --set none")["compatibility"], "NONE");
+    register(&broker, "s -", &order(&[TOTAL]));
+    assert_ne!(listed(&broker, "schema diff", "s 1 3")["backward_problems"], json!([]));
+    says(&broker, "schema compatibility s --unset", "", 0, "BACKWARD, which it inherits");
+    says(&broker, "schema register s -", &broker.out(&words("schema show --id 2")), 0, "as version 2");
+    assert_eq!(listed(&broker, "schema mode", "s --set read-only")["mode"], "READONLY");
+    says(&broker, "schema delete s --dry-run", "", 1, "READONLY");
+    broker.out(&words("schema mode s --unset"));
+
+    register(&broker, "money - --type protobuf", MONEY);
+    register(&broker, "a/b?c - --type protobuf --reference money.proto=money", BILL);
+    assert_eq!(listed(&broker, "schema show", "a/b?c")["references"][0]["version"], 1);
+    assert_eq!(listed(&broker, "schema versions", "a/b?c")["versions"][0]["type"], "PROTOBUF");
+    says(&broker, "schema delete money --dry-run", "", 1, "is referenced");
+    says(&broker, "schema delete s --permanent", "", 2, "add --yes");
+    assert_eq!(listed(&broker, "schema delete", "s 3")["versions"], json!([3]));
+    says(&broker, "schema delete s 3", "", 1, "already deleted");
+    assert_eq!(listed(&broker, "schema list", "s*")[0]["version"], 2);
+    broker.out(&words("schema delete s --permanent --yes"));
+    says(&broker, "schema show s", "", 1, "`ailurus schema list`");
+
+    assert_eq!(listed(&broker, "schema take-over", "--give-back --yes")["managed"], false);
+    says(&broker, "schema list", "", 1, "`ailurus schema take-over`");
+    says(&broker, "schema take-over", "", 2, "add --yes");
+    broker.out(&words("schema take-over --yes"));
+    says(&broker, "schema list", "", 0, "money");
+}
+
+#[test]
+fn a_file_gets_the_same_id_however_it_is_saved() {
+    let (broker, dir) = (start("schemas-files"), Home::new("schemas-files-home").dir);
+    let windows = format!("\u{feff}{}", MONEY.replace('\n', "\r\n"));
+    let wide: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (name, bytes) in [("a.proto", MONEY.as_bytes()), ("b.PROTO", windows.as_bytes()), ("c.txt", &wide)] {
+        std::fs::write(dir.join(name), bytes).unwrap();
+        assert_eq!(broker.json(&["schema", "register", "money", dir.join(name).to_str().unwrap()])["id"], 1);
+    }
+    says(&broker, "schema register money -", " \n", 2, "is empty");
+    says(&broker, "schema register money missing.proto", "", 5, "cannot read missing.proto");
+}
+
+#[test]
+fn records_are_encoded_decoded_and_filtered() {
+    let broker = start("schemas-records");
+    says(&broker, "produce t --encode", "", 1, "t-value");
+    register(&broker, "t-value - --type avro", &order(&[ID]));
+    register(&broker, "t-key - --type avro", "\"string\"");
+    broker.feed(&words("produce t --encode"), "\u{feff}{\"id\":1}\r\n\r\n");
+    broker.feed(&words("produce t --encode=both -K | -Z"), "\"k\"|{\"id\":2}\n\"k\"|\n");
+    says(
+        &broker,
+        "produce t --value-schema-id 1",
+        "{\"id\":3}\n{\"id\":\"x\"}\n",
+        2,
+        "the value of record 2 does not fit",
+    );
+    assert_eq!(broker.out(&words("consume t -n 1 -f %s{hex}")), "000000000102");
+    assert_eq!(broker.out(&words("consume t -e --decode -f %k=%s,")), r#"={"id":1},"k"={"id":2},"k"=,={"id":3},"#);
+    assert_eq!(broker.out(&words("consume t -g g -n 1 --decode --filter value.id>1 -f %o")), "1");
+    assert_eq!(broker.out(&words("consume t -g g -e --decode -f %o")), "23");
+    let decoded = broker.out(&words("consume t -e --decode -f json"));
+    broker.feed(&words("produce copy -f json --value-subject t-value --key-subject t-key"), &decoded);
+    let stored = |topic: &str| broker.out(&words(&format!("consume {topic} -e -f %k{{hex}}=%s{{hex}},")));
+    assert_eq!(stored("copy"), stored("t"));
+
+    register(&broker, "money - --type protobuf", MONEY);
+    register(&broker, "p-value - --type protobuf --reference money.proto=money@1", BILL);
+    broker.feed(&words("produce p --value-message Refund"), "{\"back\":{\"cents\":5}}\n");
+    assert_eq!(broker.out(&words("consume p -e --decode --filter value.back.cents=5 -f %o")), "0");
+
+    // The id in a header; no id; a key of eight bytes; an id that does not exist; too few bytes.
+    let input = r#"{"value_base64":"Dg==","headers":[{"name":"__value_schema_id","value_base64":"AAAAAAE="}]}
+        {"value":"plain","key_base64":"AAAAAAAAAAU="}
+        {"value_base64":"AAAAAGMC"}
+        {"value_base64":"AAAAAAE="}"#;
+    broker.feed(&words("produce odd -f json"), input);
+    assert_eq!(broker.out(&words("consume odd -n 2 --decode")), "{\"id\":7}\nplain\n");
+    says(&broker, "consume odd -e --decode --filter value.id=7", "", 1, "2 records could not be decoded");
+    says(&broker, "consume odd -e --decode -f json", "", 1, r#""value_schema_id":99,"value_error":"Schema 99 not"#);
+
+    // The header has the GUID, and the indexes of the second message.
+    let header = STANDARD.encode([&[1][..], &guid_of(&broker, "p-value"), &[2, 2]].concat());
+    let headers = json!([{ "name": "__value_schema_id", "value_base64": header }]);
+    let record = json!({ "value_base64": STANDARD.encode([10, 2, 8, 6]), "headers": headers });
+    broker.feed(&words("produce p -f json"), &record.to_string());
+    let by_guid = broker.json(&words("consume p -o 1 -n 1 --decode"));
+    assert!(by_guid["value"] == r#"{"back":{"cents":6}}"# && by_guid["value_schema_guid"].is_string(), "{by_guid}");
+    check_json("consume --decode", &[&by_guid, &broker.json(&words("consume t -o 1 -n 1 --decode"))]);
+}
+
+#[test]
+fn an_import_keeps_ids_continues_and_never_overwrites() {
+    let (origin, target) = (start("schemas-origin"), start("schemas-target"));
+    register(&origin, "gone - --type avro", "\"int\"");
+    register(&origin, "money - --type protobuf", MONEY);
+    register(&origin, "bill - --type protobuf --reference money.proto=money", BILL);
+    register(&origin, "s - --type avro", &order(&[ID]));
+    register(&origin, "s -", &order(&[ID, NOTE]));
+    register(&origin, ":.test:s - --type json", r#"{"type":"object"}"#);
+    for line in
+        ["delete gone --permanent --yes", "delete s 1", "compatibility s --set full", "compatibility --set none"]
+    {
+        origin.out(&words(&format!("schema {line}")));
+    }
+    let from = format!("--from {}", url_of(&origin));
+    says(&target, &format!("schema import {from} --dry-run"), "", 0, "5 new versions");
+    says(&target, &format!("schema import {from}"), "", 2, "add --yes");
+    target.out(&words("schema mode --set readonly"));
+    assert_eq!(listed(&target, "schema import", &format!("{from} --yes"))["present"], 0);
+    for line in ["list", "versions s", "show bill", "show :.test:s", "compatibility"] {
+        let line = format!("schema {line} --format json");
+        assert_eq!(target.out(&words(&line)), origin.out(&words(&line)), "{line}");
+    }
+    assert_eq!(guid_of(&target, "bill"), guid_of(&origin, "bill"));
+    says(&target, "schema mode", "", 0, "READONLY");
+
+    // An import that is killed leaves this mode, and lacks some versions.
+    target.out(&words("schema mode --set import --force"));
+    register(&origin, "later - --type avro", "\"long\"");
+    let through_http = format!("schema import {from} --yes --registry {}", url_of(&target));
+    says(&origin, &through_http, "", 0, "verified: 1 new version, 5 present");
+    says(&target, "schema mode", "", 0, "READWRITE");
+    says(&target, &format!("schema import {from}"), "", 0, "complete: 0 new versions");
+
+    register(&origin, "one - --type avro", "\"float\"");
+    register(&target, "other - --type avro", "\"double\"");
+    says(&target, &format!("schema import {from} --yes"), "", 1, "of subject one is another schema");
+    says(&target, "schema show one", "", 1, "not found");
+
+    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+    let line = format!("schema list --timeout 200ms --registry {}", silent.local_addr().unwrap());
+    says(&target, &line, "", 4, "took longer");
+    drop(silent);
+    says(&target, &line, "", 3, "no schema registry responds");
+}
+
+#[test]
+fn subjects_have_acls_and_a_registry_at_a_url_has_its_own_credentials() {
+    let home = Home::new("schemas-rights");
+    let (broker, secured) = home.start_broker(&[WITH_REGISTRY]);
+    register(&broker, "open - --type avro", "\"int\"");
+    register(&broker, "closed - --type avro", "\"long\"");
+    broker.feed(&words("user create ann --password-stdin"), "XYZZY-ann");
+    std::fs::write(home.dir.join("right"), "XYZZY-ann\r\n").unwrap();
+    std::fs::write(home.dir.join("wrong"), "XYZZY").unwrap();
+    broker.out(&words("acl add --allow User:ann --consumer --topic t --subject open"));
+    assert_eq!(broker.json(&words("acl list"))[1]["resource_type"], "Subject");
+
+    let ann = format!("-b {secured} --sasl-user ann --sasl-password-file right");
+    let at_url = format!("--registry {} --registry-user ann --registry-password-file", url_of(&broker));
+    for flags in [ann.clone(), format!("{at_url} right")] {
+        assert_eq!(home.json(&format!("schema list {flags}")).as_array().unwrap().len(), 1);
+        home.says(&format!("schema show closed {flags}"), 1, "lacks the right Read");
+    }
+    home.says(&format!("schema list {at_url} wrong"), 1, "needs valid credentials");
+    home.says("schema list --registry http://ann:XYZZY@127.0.0.1", 2, "--registry-password-file");
+    says(&broker, "acl remove --allow User:ann --yes", "", 0, "2 removed");
+    home.says(&format!("schema show open {ann}"), 1, "lacks the right Read");
+}

@@ -1,0 +1,45 @@
+//! The arguments that name subjects, versions and the sides of records that have a schema.
+
+use ailurus_client::schemas::SchemaSide;
+use clap::ValueEnum;
+
+/// The parts of records that `--encode` or `--decode` concerns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum SidesArg {
+    Key,
+    Value,
+    Both,
+}
+
+impl SidesArg {
+    pub(crate) fn sides(self) -> &'static [SchemaSide] {
+        match self {
+            SidesArg::Key => &[SchemaSide::Key],
+            SidesArg::Value => &[SchemaSide::Value],
+            SidesArg::Both => SchemaSide::BOTH,
+        }
+    }
+}
+
+/// Refuses the empty name. In a path of the registry's API, it would mean the whole registry.
+pub(crate) fn parse_subject(text: &str) -> Result<String, String> {
+    if text.is_empty() { Err("the name of a subject is not empty".to_owned()) } else { Ok(text.to_owned()) }
+}
+
+/// Parses a version or an id.
+pub(crate) fn parse_number(text: &str) -> Result<i32, String> {
+    match text.parse() {
+        Ok(number @ 1..) => Ok(number),
+        _ if text == "latest" => Err("write a number; `ailurus schema versions` shows them".to_owned()),
+        _ => Err("versions and ids are numbers from 1 on".to_owned()),
+    }
+}
+
+/// Returns a context as the beginning of its subjects, with or without its marks: `:.test:`.
+pub(crate) fn parse_context(text: &str) -> Result<String, String> {
+    match text.trim_matches(':').trim_start_matches('.') {
+        "" => Ok(String::new()),
+        name if name.contains(':') => Err("the name of a context has no colon".to_owned()),
+        name => Ok(format!(":.{name}:")),
+    }
+}

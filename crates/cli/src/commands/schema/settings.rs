@@ -1,0 +1,155 @@
+//! `ailurus schema compatibility`, `mode` and `take-over`.
+
+use ailurus_client::admin::{ConfigUpdate, Resource};
+use ailurus_client::schemas::RegistrySetting;
+use clap::Args;
+use serde_json::json;
+
+use crate::args::registry::RegistryFlags;
+use crate::args::subjects::parse_subject;
+use crate::output::consent::Consent;
+use crate::output::error::CommandError;
+use crate::output::report::Section;
+use crate::session::Session;
+
+const LEVELS: [&str; 7] =
+    ["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"];
+const MODES: [&str; 3] = ["READWRITE", "READONLY", "IMPORT"];
+
+/// The topic in which a registry keeps its state.
+const TOPIC: &str = "_schemas";
+/// The setting of that topic that says whether the brokers write it.
+const MANAGED: &str = "registry.managed";
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    ailurus schema compatibility                    the level of the registry\n  \
+    ailurus schema compatibility orders-value --set full\n  \
+    ailurus schema compatibility orders-value --unset")]
+pub(crate) struct CompatibilityArgs {
+    /// A subject [default: the whole registry].
+    #[arg(value_parser = parse_subject)]
+    subject: Option<String>,
+    /// The new level: none, backward, forward or full; the last three also with -transitive.
+    #[arg(long, value_name = "LEVEL", value_parser = |text: &str| one_of(&LEVELS, text))]
+    set: Option<String>,
+    /// Let the subject follow the registry again.
+    #[arg(long, requires = "subject", conflicts_with = "set")]
+    unset: bool,
+    #[command(flatten)]
+    registry: RegistryFlags,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    ailurus schema mode\n  \
+    ailurus schema mode orders-value --set readonly")]
+pub(crate) struct RegistryModeArgs {
+    /// A subject [default: the whole registry].
+    #[arg(value_parser = parse_subject)]
+    subject: Option<String>,
+    /// The new mode: readwrite, readonly, or import, in which clients choose ids and versions.
+    #[arg(long, value_name = "MODE", value_parser = parse_mode)]
+    set: Option<String>,
+    /// Set the mode import although schemas exist.
+    #[arg(long, requires = "set")]
+    force: bool,
+    /// Let the subject follow the registry again.
+    #[arg(long, requires = "subject", conflicts_with = "set")]
+    unset: bool,
+    #[command(flatten)]
+    registry: RegistryFlags,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    ailurus schema take-over\n  \
+    ailurus schema take-over --give-back\n\n\
+    Stop the other registry first. Afterwards it cannot write the topic _schemas.")]
+pub(crate) struct TakeOverArgs {
+    /// Stop serving the topic, so that another registry can write it again.
+    #[arg(long)]
+    give_back: bool,
+    #[command(flatten)]
+    consent: Consent,
+}
+
+pub(super) fn parse_mode(text: &str) -> Result<String, String> {
+    one_of(&MODES, text)
+}
+
+/// Returns the name in the API's spelling. The text may have any case and any separators.
+fn one_of(names: &[&str], text: &str) -> Result<String, String> {
+    let letters = |text: &str| text.replace(['-', '_'], "").to_ascii_uppercase();
+    let found = names.iter().find(|name| letters(name) == letters(text));
+    found.map(|name| (*name).to_owned()).ok_or_else(|| format!("use one of {}", names.join(", ")))
+}
+
+/// What a command does with a setting before it shows it.
+struct SettingRequest {
+    setting: RegistrySetting,
+    subject: Option<String>,
+    set: Option<String>,
+    is_forced: bool,
+    unset: bool,
+}
+
+impl CompatibilityArgs {
+    pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        let CompatibilityArgs { subject, set, unset, registry } = self;
+        let setting = RegistrySetting::Compatibility;
+        SettingRequest { setting, subject, set, is_forced: false, unset }.run(session, &registry).await
+    }
+}
+
+impl RegistryModeArgs {
+    pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        let RegistryModeArgs { subject, set, force, unset, registry } = self;
+        let setting = RegistrySetting::Mode;
+        SettingRequest { setting, subject, set, is_forced: force, unset }.run(session, &registry).await
+    }
+}
+
+impl SettingRequest {
+    async fn run(self, session: &Session, flags: &RegistryFlags) -> Result<(), CommandError> {
+        let (registry, setting, subject) = (flags.open(session)?, self.setting, self.subject.as_deref());
+        let (value, is_inherited) = match (self.set, subject) {
+            (Some(value), _) => {
+                registry.set(setting, subject, &value, self.is_forced).await.map(|()| (value, false))?
+            }
+            (None, None) => (registry.global(setting).await?, false),
+            (None, Some(subject)) => {
+                if self.unset {
+                    registry.unset(setting, subject).await?;
+                }
+                (registry.effective(setting, subject).await?, registry.own(setting, subject).await?.is_none())
+            }
+        };
+        let name = if setting == RegistrySetting::Mode { "mode" } else { "compatibility" };
+        let owner = subject.map_or("the registry".to_owned(), |subject| format!("subject {subject}"));
+        let origin = if is_inherited { ", which it inherits" } else { "" };
+        let line = Section::line(format!("{owner} has the {name} {value}{origin}"));
+        session.output.show(&json!({ "subject": subject, name: value, "inherited": is_inherited }), &[line])
+    }
+}
+
+impl TakeOverArgs {
+    pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        let (topic, is_managed) = (Resource::Topic(TOPIC.to_owned()), !self.give_back);
+        let change = [ConfigUpdate::Set(MANAGED.to_owned(), is_managed.to_string())];
+        let action = match is_managed {
+            true => format!("take the topic {TOPIC} over, so that no other registry can write it"),
+            false => format!("give the topic {TOPIC} back, so that the brokers serve no schemas"),
+        };
+        session.client.alter_configs(&topic, &change, true).await?;
+        let line = if self.consent.dry_run {
+            format!("would {action}")
+        } else {
+            self.consent.ask(&action, &[]).await?;
+            session.client.alter_configs(&topic, &change, false).await?;
+            format!("the topic {TOPIC} belongs to {}", if is_managed { "the brokers" } else { "another registry" })
+        };
+        let json = json!({ "topic": TOPIC, "managed": is_managed, "dry_run": self.consent.dry_run });
+        session.output.show(&json, &[Section::Line(line)])
+    }
+}

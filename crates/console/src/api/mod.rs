@@ -8,6 +8,7 @@ mod offsets;
 mod overview;
 mod records;
 pub(crate) mod reports;
+mod schemas;
 mod security;
 mod session;
 mod topics;
@@ -41,6 +42,7 @@ fn routes() -> ApiRoutes {
         groups::routes(),
         overview::routes(),
         records::routes(),
+        schemas::routes(),
         security::routes(),
         topics::routes(),
         transactions::routes(),

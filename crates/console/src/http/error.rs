@@ -1,6 +1,7 @@
 //! The errors of the API, and the status for each of Kafka's error codes.
 
 use ailurus_client::ClientError;
+use ailurus_client::schemas::RegistryFailure;
 use ailurus_rt::CallRefused;
 use ailurus_wire::ErrorCode;
 use axum::http::StatusCode;
@@ -99,6 +100,21 @@ impl From<ClientError> for ApiError {
             ClientError::Refused { code, .. } => ApiError::of_code(code, message),
             // A request cannot be encoded if a name in it is too long.
             ClientError::Malformed { .. } => ApiError::invalid(message),
+            _ => ApiError::unavailable(message),
+        }
+    }
+}
+
+impl From<RegistryFailure> for ApiError {
+    fn from(failure: RegistryFailure) -> Self {
+        let message = failure.to_string();
+        match (failure.status(), failure) {
+            (_, RegistryFailure::Client(error)) => error.into(),
+            // Asking again does not help, as without an authorizer.
+            (_, failure) if failure.is_off() => ApiError::conflict(message),
+            (401 | 403, _) => ApiError::forbidden(message),
+            (404, _) => ApiError::not_found(message),
+            (..500, _) => ApiError::invalid(message),
             _ => ApiError::unavailable(message),
         }
     }

@@ -7,6 +7,7 @@ export const AREAS = [
   { id: "overview", label: "Overview" },
   { id: "cores", label: "Cores" },
   { id: "topics", label: "Topics" },
+  { id: "schemas", label: "Schemas" },
   { id: "groups", label: "Groups" },
   { id: "transactions", label: "Transactions" },
   { id: "security", label: "Security" },

@@ -1,26 +1,28 @@
 //! Decides which records of a fetch match the filter.
 //!
 //! A regular expression can take seconds for one large record, and would delay the clients of the
-//! shard. Such a filter is evaluated beforehand, on the pool for blocking work.
+//! shard. Such a filter is evaluated beforehand, on the pool for blocking work. So is every filter
+//! on records that are decoded by their schemas.
 
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
+use ailurus_client::schemas::{Registry, RegistryFailure};
 use ailurus_filter::Filter;
 use ailurus_record::Record;
 use ailurus_rt as rt;
 
+use super::decoding::{DecodedMatches, DecodedSelection};
 use super::fetched::FetchedBatches;
-use super::shown::size_of_record;
+use super::pool::PoolThread;
+use super::shown::{ShownExtent, ShownRecord, size_of_record};
 
 /// Memory of the records that are decoded for one evaluation beforehand.
 const CANDIDATES_BYTES_MAX: usize = 2 << 20;
 /// Size of the records in one job of the pool. The time is looked at between jobs.
 const JOB_BYTES: usize = 32 << 10;
-/// Pause before another attempt to get the pool's thread.
-const THREAD_POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// Decoded matches after which an evaluation ends: as many as one response takes.
+const DECODED_MATCHES_MAX: usize = 500;
 
 /// The test for the records of one fetch.
 pub(super) enum RecordMatcher<'a> {
@@ -28,6 +30,8 @@ pub(super) enum RecordMatcher<'a> {
     Filter(&'a Filter),
     /// The matching offsets, in ascending order.
     Offsets(Vec<i64>),
+    /// The matches, with their decoded keys and values.
+    Decoded(DecodedMatches),
 }
 
 impl<'a> RecordMatcher<'a> {
@@ -64,12 +68,45 @@ impl<'a> RecordMatcher<'a> {
         RecordMatcher::Offsets(matching)
     }
 
-    pub(super) fn matches(&self, partition: i32, record: &Record) -> bool {
-        match self {
+    /// Like [`RecordMatcher::prepare`], for a search that decodes records with these schemas.
+    pub(super) async fn decode(
+        registry: &Registry,
+        selection: DecodedSelection,
+        fetched: &mut FetchedBatches,
+        offsets: Range<i64>,
+        deadline: rt::Instant,
+    ) -> Result<RecordMatcher<'a>, RegistryFailure> {
+        let (jobs, next) = candidates(fetched.clone(), offsets.clone(), deadline).await;
+        fetched.evaluated = offsets.start..next;
+        let (mut matches, mut is_enough) = (DecodedMatches::default(), false);
+        for mut job in jobs {
+            while let Some(record) = job.first() {
+                if is_enough {
+                    fetched.evaluated.end = record.offset.0;
+                    return Ok(RecordMatcher::Decoded(matches));
+                }
+                selection.step(registry, &mut job, &mut matches).await?;
+                let is_full = matches.records.len() >= DECODED_MATCHES_MAX || matches.weight >= CANDIDATES_BYTES_MAX;
+                is_enough = is_full || rt::now() >= deadline;
+            }
+        }
+        Ok(RecordMatcher::Decoded(matches))
+    }
+
+    /// Returns whether the records were evaluated beforehand.
+    pub(super) fn is_evaluated(&self) -> bool {
+        matches!(self, RecordMatcher::Offsets(_) | RecordMatcher::Decoded(_))
+    }
+
+    /// Returns a record as it is shown, if it matches.
+    pub(super) fn select(&self, partition: i32, record: &Record, extent: ShownExtent) -> Option<ShownRecord> {
+        let is_match = match self {
             RecordMatcher::All => true,
             RecordMatcher::Filter(filter) => filter.matches(partition, record),
             RecordMatcher::Offsets(offsets) => offsets.binary_search(&record.offset.0).is_ok(),
-        }
+            RecordMatcher::Decoded(matches) => return matches.records.get(&record.offset.0).cloned(),
+        };
+        is_match.then(|| ShownRecord::new(partition, record, extent))
     }
 }
 
@@ -93,25 +130,4 @@ async fn candidates(fetched: FetchedBatches, offsets: Range<i64>, deadline: rt::
     };
     let next = fetched.read(offsets, deadline, collect).await.next;
     (jobs, next)
-}
-
-/// The permission to use a thread of the pool. The pool also serves files and sign-ins, so all
-/// searches of the process share one thread. A job keeps it even if its request has ended.
-struct PoolThread(());
-
-static IS_THREAD_TAKEN: AtomicBool = AtomicBool::new(false);
-
-impl PoolThread {
-    async fn acquire() -> PoolThread {
-        while IS_THREAD_TAKEN.swap(true, Ordering::Acquire) {
-            rt::sleep(THREAD_POLL_INTERVAL).await;
-        }
-        PoolThread(())
-    }
-}
-
-impl Drop for PoolThread {
-    fn drop(&mut self) {
-        IS_THREAD_TAKEN.store(false, Ordering::Release);
-    }
 }

@@ -7,7 +7,8 @@
 //! - `shown`: a record as JSON.
 //! - `fetched`: the records in the bytes of a fetch, decoded in bounded memory.
 //! - `source`: offsets and fetches from the leaders of a topic.
-//! - `matcher`: applies the filter, on another thread if it is slow.
+//! - `decoding`: keys and values that name a schema, as JSON.
+//! - `matcher`: applies the filter. Slow filters and decoding run on a thread of the `pool`.
 //! - `cursor`: where a search continues.
 //! - `scan`: the search of one partition, forwards or backwards.
 //! - `query`: the request and the response of a search.
@@ -15,8 +16,10 @@
 //! - `write`: producing and replaying.
 
 mod cursor;
+mod decoding;
 mod fetched;
 mod matcher;
+mod pool;
 mod query;
 mod scan;
 mod search;
@@ -25,13 +28,15 @@ mod source;
 mod write;
 
 use ailurus_client::Isolation;
+use ailurus_client::schemas::Registry;
+use ailurus_rt as rt;
 use utoipa_axum::routes;
 
-use self::query::{RecordSearch, RecordSearchPage};
+use self::query::{RecordReading, RecordSearch, RecordSearchPage};
 use self::shown::{ShownExtent, ShownRecord};
 use self::source::{ReaderQueue, TopicReader};
 use self::write::{NewRecord, RecordPlace, Replay, Replayed};
-use crate::http::{ApiCaller, ApiError, ApiRoutes, Json, JsonBody, Path};
+use crate::http::{ApiCaller, ApiError, ApiRoutes, Json, JsonBody, Path, Query};
 use crate::shard::WorkContext;
 
 pub(super) fn routes() -> ApiRoutes {
@@ -57,20 +62,25 @@ async fn find(
 /// Returns one whole record, also if its transaction is open or was aborted.
 #[utoipa::path(get, path = "/topics/{name}/records/{partition}/{offset}", tag = "records",
     operation_id = "read_record",
-    params(("name" = String, Path), ("partition" = i32, Path, minimum = 0), ("offset" = i64, Path, minimum = 0)),
+    params(("name" = String, Path), ("partition" = i32, Path, minimum = 0), ("offset" = i64, Path, minimum = 0),
+        RecordReading),
     responses((status = 200, description = "The record.", body = ShownRecord)))]
 async fn read(
     caller: ApiCaller,
     Path((name, partition, offset)): Path<(String, i32, i64)>,
+    Query(RecordReading { decode }): Query<RecordReading>,
 ) -> Result<Json<ShownRecord>, ApiError> {
     let work = async move |context: WorkContext| {
         let _turn = context.shard.part::<ReaderQueue>().turn().await;
         let source = TopicReader::open(&context.client, &name, Isolation::ReadUncommitted).await?;
         let mut records = source.records_at(&[(partition, offset)]).await?;
-        Ok(records.remove(&(partition, offset)).expect("all wanted records are returned"))
+        let record = records.remove(&(partition, offset)).expect("all wanted records are returned");
+        Ok(match decode {
+            true => decoding::whole(&Registry::of(context.client), partition, record).await?,
+            false => rt::run_blocking(move || ShownRecord::new(partition, &record, ShownExtent::Whole)).await,
+        })
     };
-    let record = caller.run(work).await?;
-    Ok(Json(ShownRecord::new(partition, &record, ShownExtent::Whole)))
+    caller.run(work).await.map(Json)
 }
 
 /// Writes one record.
@@ -80,10 +90,15 @@ async fn read(
 async fn produce(
     caller: ApiCaller,
     Path(name): Path<String>,
-    JsonBody(record): JsonBody<NewRecord>,
+    JsonBody(mut record): JsonBody<NewRecord>,
 ) -> Result<Json<RecordPlace>, ApiError> {
-    let draft = record.decode().map_err(ApiError::invalid)?;
-    caller.run(async move |context: WorkContext| write::produce(&context.client, &name, draft).await).await.map(Json)
+    let schemas = [record.key_schema.take(), record.value_schema.take()];
+    let mut draft = record.decode().map_err(ApiError::invalid)?;
+    let work = async move |context: WorkContext| {
+        draft.encode(&Registry::of(context.client.clone()), schemas).await?;
+        write::produce(&context.client, &name, draft).await
+    };
+    caller.run(work).await.map(Json)
 }
 
 /// Writes copies of records to the same or another topic.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_client::Isolation;
 use ailurus_filter::Filter;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use super::cursor::SearchCursor;
 use super::shown::{ShownExtent, ShownRecord};
@@ -41,11 +41,23 @@ pub(super) struct RecordSearch {
     /// Whether to return all bytes. Otherwise keys and values are cut at 4096 bytes.
     #[serde(default)]
     whole: bool,
+    /// Whether keys and values that name a schema are decoded. The filter then sees their JSON.
+    #[serde(default)]
+    decode: bool,
     /// Makes the search follow new records, and wait this long for a match. Not with `newest`.
     #[schema(minimum = 0, maximum = 10000)]
     wait_ms: Option<u64>,
     /// The cursor of the previous response.
     cursor: Option<String>,
+}
+
+/// The way in which one record is read.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct RecordReading {
+    /// Whether a key or a value that names a schema is decoded.
+    #[serde(default)]
+    pub(super) decode: bool,
 }
 
 /// Where a search starts. From `newest` it reads backwards; from all others it reads forwards.
@@ -123,6 +135,7 @@ pub(super) struct SearchQuery {
     pub(super) limit: usize,
     pub(super) isolation: Isolation,
     pub(super) extent: ShownExtent,
+    pub(super) decodes: bool,
     pub(super) wait: Option<Duration>,
     pub(super) cursor: Option<SearchCursor>,
 }
@@ -154,8 +167,9 @@ impl RecordSearch {
             SearchIsolation::ReadUncommitted => Isolation::ReadUncommitted,
         };
         let extent = if self.whole { ShownExtent::Whole } else { ShownExtent::Listed };
-        let wait = self.wait_ms.map(Duration::from_millis);
-        Ok(SearchQuery { start, partitions, filter: filter.map(Arc::new), limit, isolation, extent, wait, cursor })
+        let (wait, decodes) = (self.wait_ms.map(Duration::from_millis), self.decode);
+        let filter = filter.map(Arc::new);
+        Ok(SearchQuery { start, partitions, filter, limit, isolation, extent, decodes, wait, cursor })
     }
 
     fn checked_start(&self) -> Result<StartPoint, &'static str> {

@@ -290,7 +290,6 @@ impl Selection<'_> {
     fn select(&self, partition: i32, record: &Record, scanned: &mut ScanCounts) -> Option<ShownRecord> {
         scanned.records += 1;
         scanned.bytes += record.key.iter().chain(&record.value).map(|bytes| bytes.len() as u64).sum::<u64>();
-        let is_match = self.matcher.matches(partition, record);
-        is_match.then(|| ShownRecord::new(partition, record, self.extent))
+        self.matcher.select(partition, record, self.extent)
     }
 }

@@ -4,14 +4,18 @@
 //! timestamps that the scans have reached. The order is exact if timestamps rise in each partition.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
 
+use ailurus_client::schemas::Registry;
 use ailurus_client::{ClientError, Isolation};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 
 use super::cursor::{ScanPosition, SearchCursor};
+use super::decoding::{DecodedMatches, DecodedSelection};
+use super::fetched::FetchedBatches;
 use super::matcher::RecordMatcher;
 use super::query::{RecordSearchPage, SearchOutcome, SearchProgress, SearchQuery, StartPoint};
 use super::scan::{Allowance, PartitionScan, ScanCounts, Selection, window_bytes};
@@ -43,6 +47,7 @@ const NOTES_MAX: usize = 3;
 pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery) -> Result<RecordSearchPage, ApiError> {
     let began = rt::now();
     let mut search = TopicSearch::new(TopicReader::open(&context.client, topic, query.isolation).await?, query)?;
+    search.registry = query.decodes.then(|| Registry::of(context.client.clone()));
     loop {
         search.locate().await?;
         // A search that does not follow keeps these ends, even if a transaction commits meanwhile.
@@ -69,6 +74,8 @@ pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery)
 struct TopicSearch<'a> {
     source: TopicReader,
     query: &'a SearchQuery,
+    /// The source of the schemas, if the search decodes records.
+    registry: Option<Registry>,
     /// The cursor without its positions, which are in `scans`.
     cursor: SearchCursor,
     scans: BTreeMap<i32, PartitionScan>,
@@ -102,8 +109,20 @@ impl<'a> TopicSearch<'a> {
         };
         let positions = std::mem::take(&mut cursor.positions).into_iter().filter(is_wanted);
         let scans = positions.map(|at| (at.partition, PartitionScan::new(at, cursor.is_backwards))).collect();
-        let (failed, records, scanned, first_ends, notes) = Default::default();
-        Ok(TopicSearch { source, query, cursor, scans, failed, records, records_weight: 0, scanned, first_ends, notes })
+        let (registry, failed, records, scanned, first_ends, notes) = Default::default();
+        Ok(TopicSearch {
+            source,
+            query,
+            registry,
+            cursor,
+            scans,
+            failed,
+            records,
+            records_weight: 0,
+            scanned,
+            first_ends,
+            notes,
+        })
     }
 
     /// Finds the offsets of partitions that have none yet, and the new ends if the search follows.
@@ -219,7 +238,7 @@ impl<'a> TopicSearch<'a> {
         let begun = rt::now();
         let mut answers = self.source.fetch(due).await;
         let fetches_in_time = SCAN_TIME.div_duration_f64(begun.elapsed());
-        let (filter, extent, deadline) = (self.query.filter.as_ref(), self.query.extent, rt::now() + SCAN_TIME);
+        let (extent, deadline) = (self.query.extent, rt::now() + SCAN_TIME);
         let share = self.even_share(self.ranks().count());
         // One partition may have most of the records, so the one whose turn it is gets more.
         let for_next = Allowance { matches: self.room(), bytes: share.bytes.max(NEXT_BYTES_MIN) };
@@ -230,10 +249,9 @@ impl<'a> TopicSearch<'a> {
                 Ok((mut fetched, share_bytes)) => {
                     let window_bytes = window_bytes(share_bytes, fetched.bytes.len(), fetches_in_time);
                     let offsets = offset..self.scans[&partition].end();
-                    let matcher = RecordMatcher::prepare(filter, partition, &mut fetched, offsets, deadline).await;
+                    let matcher = self.matcher(partition, &mut fetched, offsets, deadline).await?;
                     // Records that were matched in advance are kept even after the deadline.
-                    let deadline =
-                        if let RecordMatcher::Offsets(_) = matcher { rt::now() + SCAN_TIME } else { deadline };
+                    let deadline = if matcher.is_evaluated() { rt::now() + SCAN_TIME } else { deadline };
                     let selection = Selection { matcher, extent, allowance, window_bytes, deadline };
                     let scan = self.scans.get_mut(&partition).expect("a due partition has a scan");
                     for (offsets, why) in scan.read(fetched, &selection, &mut self.scanned).await.skipped {
@@ -249,6 +267,26 @@ impl<'a> TopicSearch<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the test for the records at `offsets`, as [`RecordMatcher::prepare`] does.
+    async fn matcher(
+        &mut self,
+        partition: i32,
+        fetched: &mut FetchedBatches,
+        offsets: Range<i64>,
+        deadline: rt::Instant,
+    ) -> Result<RecordMatcher<'a>, ApiError> {
+        let SearchQuery { filter, extent, .. } = self.query;
+        let Some(registry) = &self.registry else {
+            return Ok(RecordMatcher::prepare(filter.as_ref(), partition, fetched, offsets, deadline).await);
+        };
+        let selection = DecodedSelection { partition, filter: filter.clone(), extent: *extent };
+        let matcher = Box::pin(RecordMatcher::decode(registry, selection, fetched, offsets, deadline)).await?;
+        if let RecordMatcher::Decoded(DecodedMatches { failure: Some(why), .. }) = &matcher {
+            self.note(format!("Records of partition {partition} were filtered as they are stored, because {why}."));
+        }
+        Ok(matcher)
     }
 
     /// Moves a scan past records that retention has deleted since the search began.

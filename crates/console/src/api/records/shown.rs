@@ -1,6 +1,8 @@
 //! A record as JSON. Keys and values are always strings, so that no JSON parser rounds a number.
 
+use ailurus_client::schemas::{DecodedField, DecodedRecord};
 use ailurus_record::Record;
+use ailurus_schema::SchemaKey;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::Serialize;
@@ -25,7 +27,7 @@ pub(super) enum ShownExtent {
 }
 
 /// A record.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 pub(super) struct ShownRecord {
     pub(super) partition: i32,
     pub(super) offset: i64,
@@ -39,17 +41,33 @@ pub(super) struct ShownRecord {
     /// Null for a tombstone.
     value: Option<RecordField>,
     headers: Vec<RecordHeader>,
+    /// Present if decoding was asked for, and the key names a schema.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decoded_key: Option<Box<ShownDecoding>>,
+    /// Present if decoding was asked for, and the value names a schema.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    decoded_value: Option<Box<ShownDecoding>>,
+}
+
+/// A key or a value as its schema reads it. It has either `json` or `error`.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+struct ShownDecoding {
+    /// The id of the schema; null if a header names it by its GUID.
+    schema_id: Option<i32>,
+    json: Option<RecordField>,
+    /// Why it cannot be decoded.
+    error: Option<String>,
 }
 
 /// A header of a record.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 struct RecordHeader {
     key: RecordField,
     value: Option<RecordField>,
 }
 
 /// A key or a value. It has `text` if its bytes are UTF-8, and `base64` otherwise.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, ToSchema)]
 struct RecordField {
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<String>,
@@ -81,10 +99,25 @@ impl ShownRecord {
             key: record.key.as_ref().map(|key| RecordField::new(key, field_max)),
             value: record.value.as_ref().map(|value| RecordField::new(value, field_max)),
             headers: headers.collect(),
+            decoded_key: None,
+            decoded_value: None,
         };
         let is_cut = shown.fields().any(|field| field.truncated);
         shown.truncated = is_cut || record.headers.len() > headers_max;
         shown
+    }
+
+    /// Adds the JSON that the schemas have made of the key and the value.
+    pub(super) fn with(mut self, decoded: DecodedRecord, extent: ShownExtent) -> ShownRecord {
+        let bytes_max = if extent == ShownExtent::Listed { LISTED_FIELD_BYTES_MAX } else { usize::MAX };
+        let shown = |DecodedField { schema, json }| {
+            let schema_id = if let SchemaKey::Id(id) = schema { Some(id) } else { None };
+            let field = json.as_ref().ok().map(|json| RecordField::new(json.as_bytes(), bytes_max));
+            Box::new(ShownDecoding { schema_id, json: field, error: json.err() })
+        };
+        (self.decoded_key, self.decoded_value) = (decoded.key.map(shown), decoded.value.map(shown));
+        self.truncated = self.truncated || self.fields().any(|field| field.truncated);
+        self
     }
 
     /// Returns the memory that this value takes, in bytes.
@@ -95,7 +128,8 @@ impl ShownRecord {
 
     fn fields(&self) -> impl Iterator<Item = &RecordField> {
         let of_headers = self.headers.iter().flat_map(|header| [&header.key].into_iter().chain(&header.value));
-        self.key.iter().chain(&self.value).chain(of_headers)
+        let decoded = self.decoded_key.iter().chain(&self.decoded_value).flat_map(|decoded| &decoded.json);
+        self.key.iter().chain(&self.value).chain(of_headers).chain(decoded)
     }
 }
 

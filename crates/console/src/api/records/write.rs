@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_client::schemas::{Registry, SchemaChoice, SchemaSide};
 use ailurus_client::{Client, ClientError, Isolation, partition_of_key};
 use ailurus_model::Acks;
 use ailurus_record::{BatchBuilder, Codec};
@@ -38,6 +39,23 @@ pub(super) struct NewRecord {
     /// By default, the partition that Java's producer chooses for the key, or any without a key.
     #[schema(minimum = 0)]
     partition: Option<i32>,
+    /// If present, the key is JSON, and is encoded with this schema.
+    pub(super) key_schema: Option<WritingSchema>,
+    /// If present, the value is JSON, and is encoded with this schema.
+    pub(super) value_schema: Option<WritingSchema>,
+}
+
+/// A schema of the registry with which a key or a value is written.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(super) struct WritingSchema {
+    #[schema(min_length = 1)]
+    subject: String,
+    /// By default, the latest.
+    #[schema(minimum = 1)]
+    version: Option<i32>,
+    /// The name of a Protobuf message. By default, the first of the schema.
+    message: Option<String>,
 }
 
 /// A header of a record to write.
@@ -131,6 +149,24 @@ impl Replay {
 }
 
 impl Draft {
+    /// Encodes the JSON in the key and in the value with their schemas. Null stays null.
+    pub(super) async fn encode(
+        &mut self,
+        registry: &Registry,
+        schemas: [Option<WritingSchema>; 2],
+    ) -> Result<(), ApiError> {
+        for ((side, field), schema) in SchemaSide::BOTH.iter().zip([&mut self.key, &mut self.value]).zip(schemas) {
+            let Some((json, WritingSchema { subject, version, message })) = field.clone().zip(schema) else { continue };
+            if subject.is_empty() {
+                return Err(ApiError::invalid(format!("Name the subject of the {}.", side.name())));
+            }
+            let encoder = registry.encoder(&SchemaChoice::Version(subject, version), message.as_deref()).await?;
+            let misfit = |why| ApiError::invalid(format!("The {} does not fit its schema: {why}.", side.name()));
+            *field = Some(rt::run_blocking(move || encoder.encode(&json)).await.map_err(misfit)?);
+        }
+        Ok(())
+    }
+
     fn size(&self) -> usize {
         let of_headers = self.headers.iter().flat_map(|(key, value)| [key].into_iter().chain(value));
         self.key.iter().chain(&self.value).chain(of_headers).map(Bytes::len).sum()

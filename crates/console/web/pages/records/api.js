@@ -4,19 +4,23 @@
 
 /**
  * @typedef {{text?: string, base64?: string, size_bytes: number, truncated: boolean}} Field
+ * @typedef {{schema_id: number | null, json: Field | null, error: string | null}} Decoded
  * @typedef {{partition: number, offset: number}} Place
  * @typedef {{partition: number, offset: number, timestamp_ms: number | null, size_bytes: number, truncated: boolean,
- *   key: Field | null, value: Field | null, headers: {key: Field, value: Field | null}[]}} TopicRecord
+ *   key: Field | null, value: Field | null, headers: {key: Field, value: Field | null}[],
+ *   decoded_key?: Decoded, decoded_value?: Decoded}} TopicRecord
  * @typedef {{start: string, offset?: number, timestamp_ms?: number, partitions?: number[], filter?: string,
- *   isolation?: string, whole?: boolean, wait_ms?: number}} Search
+ *   isolation?: string, whole?: boolean, decode?: boolean, wait_ms?: number}} Search
  * @typedef {{scanned_records: number, scanned_bytes: number, offsets_total: number, offsets_left: number}} Progress
  * @typedef {{records: TopicRecord[], outcome: "limit" | "budget" | "end" | "unavailable", cursor: string,
  *   progress: Progress, notes: string[]}} Page
- * @typedef {{view: View, name: string}} Topic
+ * @typedef {{view: View, name: string, subjects: string[], decodes: boolean}} Topic
  */
 
 /** The largest number of records in one response, and in one replay. */
 export const PAGE_RECORDS_MAX = 500;
+/** Time for which the first search waits to learn whether its topic has schemas. */
+const SUBJECTS_WAIT_MS = 2000;
 
 /** @param {Topic} topic */
 export function recordsPath(topic) {
@@ -66,5 +70,24 @@ export async function* searchPages(topic, search, { count, cursor, signal }) {
  * @returns {Promise<TopicRecord>}
  */
 export function loadWhole(topic, place) {
-  return topic.view.get(`${recordsPath(topic)}/${place.partition}/${place.offset}`);
+  return topic.view.get(`${recordsPath(topic)}/${place.partition}/${place.offset}`, { decode: topic.decodes || null });
+}
+
+/**
+ * Returns those of the subjects TOPIC-key and TOPIC-value that exist. A broker without a registry has none.
+ * @param {View} view
+ * @param {string} topic
+ * @returns {Promise<string[]>}
+ */
+export async function subjectsOf(view, topic) {
+  try {
+    const signal = AbortSignal.timeout(SUBJECTS_WAIT_MS);
+    /** @type {{subjects: {name: string}[]}} */
+    const { subjects } = await view.get("/schemas/subjects", { topic }, { signal });
+    return subjects.map(({ name }) => name);
+  } catch {
+    // The subjects only preselect choices that the page shows. A search that decodes reports the failure.
+    view.signal.throwIfAborted();
+    return [];
+  }
 }

@@ -1,11 +1,13 @@
 // The dialog that shows one record as text, JSON or hexadecimal bytes.
 
-import { badge, button, copyButton, dialog, facts, fill, format, h, plainTable, segmented } from "../../kit/index.js";
+import {
+  badge, button, copyButton, dialog, facts, fill, format, h, href, link, notice, plainTable, segmented,
+} from "../../kit/index.js";
 import { idOf, loadWhole } from "./api.js";
 import { bytesOf, hexDump, toHex, visible } from "./bytes.js";
 import { replayDialog } from "./replay.js";
 
-/** @import { Field, Topic, TopicRecord } from "./api.js" */
+/** @import { Decoded, Field, Topic, TopicRecord } from "./api.js" */
 
 /** Characters of a key or value in a row of a table. */
 const PREVIEW_CHARACTERS_MAX = 240;
@@ -13,11 +15,20 @@ const PREVIEW_CHARACTERS_MAX = 240;
 const PREVIEW_BYTES_MAX = 48;
 
 /**
+ * Returns a key or value for one line, as its schema reads it if it has one.
+ * @param {Field | null} field
+ * @param {Decoded} [decoded]
+ */
+export function decodedPreview(field, decoded) {
+  return [decoded?.error && [badge("not decoded", "warn"), " "], preview(decoded?.json ?? field)];
+}
+
+/**
  * Returns a key or value for one line.
  * @param {Field | null} field
  * @param {number} [length] The largest number of characters.
  */
-export function preview(field, length = PREVIEW_CHARACTERS_MAX) {
+function preview(field, length = PREVIEW_CHARACTERS_MAX) {
   if (field === null || field.size_bytes === 0) return absence(field);
   if (field.text !== undefined) {
     const isCut = field.truncated || field.text.length > length;
@@ -57,7 +68,8 @@ export function recordDialog(topic, record, onWritten) {
     ];
     const summary = facts([["Time", format.instant(shown.timestamp_ms)], ["Size", format.bytes(shown.size_bytes)]]);
     const top = h("div", { class: "spread" }, summary, h("div", { class: "row" }, actions));
-    fill(body, top, viewer("Key", shown.key), viewer("Value", shown.value), headersOf(shown));
+    const parts = [viewer("Key", shown.key, shown.decoded_key), viewer("Value", shown.value, shown.decoded_value)];
+    fill(body, top, parts, headersOf(shown));
   }
 
   show(record);
@@ -71,13 +83,16 @@ export function recordDialog(topic, record, onWritten) {
 /**
  * @param {string} label
  * @param {Field | null} field
+ * @param {Decoded} [decoded]
  */
-function viewer(label, field) {
+function viewer(label, field, decoded) {
   const title = h("h3", null, label);
-  if (field === null || field.size_bytes === 0) {
+  if (field === null || (field.size_bytes === 0 && !decoded)) {
     return h("section", { class: "row records-part", "aria-label": label }, title, absence(field));
   }
-  const json = field.text === undefined || field.truncated ? null : format.json(field.text);
+  const content = decoded?.json ?? field;
+  const whole = content.text === undefined || content.truncated ? null : format.json(content.text);
+  const json = whole ?? decoded?.json?.text ?? null;
   /** @type {Record<string, () => string>} */
   const views = {
     ...(json !== null && { JSON: () => visible(json) }),
@@ -90,14 +105,19 @@ function viewer(label, field) {
     block.textContent = views[name]();
     block.classList.toggle("records-hex", name === "Hex");
   }
-  const first = field.text === undefined ? "Hex" : Object.keys(views)[0];
+  const first = content.text === undefined ? "Hex" : Object.keys(views)[0];
   choose(first);
   const size = format.bytes(field.size_bytes);
-  const extent = field.truncated ? badge(`Only the beginning of ${size}`, "warn") : h("span", { class: "muted" }, size);
-  const copy = copyButton(field.text ?? field.base64 ?? "", field.text === undefined ? "Copy as Base64" : "Copy");
-  const tools = [segmented(`${label} as`, Object.keys(views), first, choose), !field.truncated && copy];
-  const head = [h("div", { class: "row" }, title, extent), h("div", { class: "row" }, tools)];
-  return h("section", { class: "records-part", "aria-label": label }, h("div", { class: "spread" }, head), block);
+  const isCut = field.truncated || content.truncated;
+  const extent = isCut ? badge(`Only the beginning of ${size}`, "warn") : h("span", { class: "muted" }, size);
+  const copy = copyButton(content.text ?? content.base64 ?? "", content.text === undefined ? "Copy as Base64" : "Copy");
+  const id = decoded?.schema_id;
+  const schema = id && link(href(["schemas"], { id }), `Schema ${id}`);
+  const problem = decoded?.error && notice("warn", `This cannot be decoded: ${visible(decoded.error)}.`);
+  const tools = [segmented(`${label} as`, Object.keys(views), first, choose), !isCut && copy];
+  const head = [h("div", { class: "row" }, title, extent, schema), h("div", { class: "row" }, tools)];
+  const bar = h("div", { class: "spread" }, head);
+  return h("section", { class: "records-part", "aria-label": label }, bar, problem, block);
 }
 
 /** @param {TopicRecord} record */

@@ -3,7 +3,7 @@
 import {
   badge, button, card, empty, failure, fill, format, h, meter, notice, report, tabs, topicTabs,
 } from "../../kit/index.js";
-import { loadWhole } from "./api.js";
+import { loadWhole, subjectsOf } from "./api.js";
 import { recordDialog } from "./detail.js";
 import { exportDialog } from "./export.js";
 import { recordList } from "./list.js";
@@ -21,9 +21,10 @@ const TOO_FAST = "Records arrived too fast to show them all. A filter helps.";
 
 /** @param {View} view */
 export async function render(view) {
-  const topic = { view, name: view.path[1] };
+  const name = view.path[1];
+  const topic = { view, name, subjects: await subjectsOf(view, name), decodes: false };
   const results = new Results(topic);
-  const form = searchForm(view, () => results.begin(form.commit()));
+  const form = searchForm(view, topic.subjects.length > 0, () => results.begin(form.commit()));
   const produce = async () => void ((await produceDialog(topic)) && results.showWritten());
   view.heading({
     title: topic.name,
@@ -67,6 +68,7 @@ class Results {
   begin(search) {
     this.#session?.stop();
     this.#list.clear();
+    this.topic.decodes = search.decode === true;
     const session = new SearchSession(this.topic, search, (records) => {
       if (session.isLive) this.#list.prepend(records, TAIL_RECORDS_MAX);
       else this.#list.append(records);

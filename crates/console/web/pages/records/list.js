@@ -2,7 +2,7 @@
 
 import { format, h } from "../../kit/index.js";
 import { idOf } from "./api.js";
-import { preview } from "./detail.js";
+import { decodedPreview } from "./detail.js";
 
 /** @import { TopicRecord } from "./api.js" */
 
@@ -55,8 +55,8 @@ export function recordList({ onOpen, onSelect }) {
       h("td", { class: "records-partition" }, record.partition),
       h("td", { class: "records-offset" }, opener),
       h("td", { class: "records-time" }, format.instant(record.timestamp_ms)),
-      h("td", { class: "records-key" }, preview(record.key)),
-      h("td", { class: "records-value" }, preview(record.value)),
+      h("td", { class: "records-key" }, decodedPreview(record.key, record.decoded_key)),
+      h("td", { class: "records-value" }, decodedPreview(record.value, record.decoded_value)),
       h("td", { class: "records-size" }, format.bytes(record.size_bytes)),
     );
     row.addEventListener("click", ({ target }) => {

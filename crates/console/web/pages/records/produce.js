@@ -9,6 +9,7 @@ import { hexToBase64 } from "./bytes.js";
 const TEXT = { value: "text", label: "Text" };
 const JSON_TEXT = { value: "json", label: "JSON" };
 const HEX = { value: "hex", label: "Hex" };
+const BY_SCHEMA = { value: "schema", label: "JSON by schema" };
 const NULL = { value: "null", label: "Null" };
 
 /**
@@ -17,16 +18,20 @@ const NULL = { value: "null", label: "Null" };
  */
 export function produceDialog(topic) {
   const keyInput = input({ class: "mono" });
-  const key = bytesEditor("Key", keyInput, [NULL, TEXT, JSON_TEXT, HEX]);
+  const key = bytesEditor("Key", keyInput, [NULL, TEXT, JSON_TEXT, BY_SCHEMA, HEX]);
+  const keySchema = schemaChooser("Key", key, topic);
   const valueInput = textarea({ class: "mono", rows: 8 });
-  const value = bytesEditor("Value", valueInput, [TEXT, JSON_TEXT, HEX, { ...NULL, label: "Null (tombstone)" }]);
+  const tombstone = { ...NULL, label: "Null (tombstone)" };
+  const value = bytesEditor("Value", valueInput, [TEXT, JSON_TEXT, BY_SCHEMA, HEX, tombstone]);
+  const valueSchema = schemaChooser("Value", value, topic);
   const partition = input({ type: "number", min: 0, max: 2 ** 31 - 1, placeholder: "Chosen by the key" });
   const headers = headersEditor();
 
   async function onSubmit() {
     const record = { key: key.read(), value: value.read(), headers: headers.read() };
+    const schemas = { key_schema: keySchema(), value_schema: valueSchema() };
     const chosen = partition.value === "" ? null : Number(partition.value);
-    const stored = await topic.view.post(recordsPath(topic), { ...record, partition: chosen });
+    const stored = await topic.view.post(recordsPath(topic), { ...record, ...schemas, partition: chosen });
     toast(`Stored at offset ${stored.offset} of partition ${stored.partition}.`);
   }
 
@@ -55,7 +60,31 @@ function bytesEditor(label, control, encodings) {
     if (encoding.value === NULL.value) control.value = "";
   });
   const element = h("div", { class: "records-editor" }, field(label, control), field(`${label} as`, encoding));
-  return { element, read: () => encode(label.toLowerCase(), control.value, encoding.value) };
+  return { element, encoding, read: () => encode(label.toLowerCase(), control.value, encoding.value) };
+}
+
+/**
+ * Adds the choice of a schema to an editor, and returns the function that reads it. If the topic has the usual
+ * subject, the editor begins with it.
+ * @param {string} label
+ * @param {{element: HTMLElement, encoding: HTMLSelectElement}} editor
+ * @param {Topic} topic
+ */
+function schemaChooser(label, { element, encoding }, topic) {
+  const subject = input({ class: "mono", required: true, value: `${topic.name}-${label.toLowerCase()}` });
+  const version = input({ type: "number", min: 1, max: 2 ** 31 - 1, placeholder: "The latest" });
+  const message = input({ class: "mono", placeholder: "The first" });
+  const fields = h("div", { class: "records-schema" },
+    field("Subject", subject), field("Version", version), field("Protobuf message", message));
+  const isChosen = () => encoding.value === BY_SCHEMA.value;
+  const show = () => (isChosen() ? element.append(fields) : fields.remove());
+  encoding.addEventListener("change", show);
+  if (topic.subjects.includes(subject.value)) encoding.value = BY_SCHEMA.value;
+  show();
+  return () => {
+    const number = version.value === "" ? null : Number(version.value);
+    return isChosen() ? { subject: subject.value, version: number, message: message.value.trim() || null } : undefined;
+  };
 }
 
 /**
@@ -65,7 +94,8 @@ function bytesEditor(label, control, encodings) {
  */
 function encode(what, text, encoding) {
   if (encoding === NULL.value) return null;
-  if (encoding === JSON_TEXT.value && format.json(text) === null) throw new Error(`The ${what} is not valid JSON.`);
+  const isJson = encoding === JSON_TEXT.value || encoding === BY_SCHEMA.value;
+  if (isJson && format.json(text) === null) throw new Error(`The ${what} is not valid JSON.`);
   if (encoding !== HEX.value) return { text };
   const base64 = hexToBase64(text);
   if (base64 === null) throw new Error(`The ${what} must consist of pairs of hexadecimal digits, such as 00 ff.`);

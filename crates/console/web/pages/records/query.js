@@ -24,9 +24,10 @@ const EXAMPLES = [
 
 /**
  * @param {View} view
+ * @param {boolean} hasSchemas Whether records are decoded unless the address says otherwise.
  * @param {() => void} onSubmit
  */
-export function searchForm(view, onSubmit) {
+export function searchForm(view, hasSchemas, onSubmit) {
   const { params } = view;
   const start = select(STARTS);
   const implied = ["offset", "time"].find((name) => params.has(name)) ?? "newest";
@@ -41,6 +42,8 @@ export function searchForm(view, onSubmit) {
   const filter = input({ class: "mono", placeholder: '"text" or value.user.id = 7' });
   filter.value = params.get("filter") ?? "";
   const uncommitted = checkbox("Include aborted and open transactions", { checked: params.has("uncommitted") });
+  const decode = checkbox("Decode by schema");
+  decode.input.checked = params.has("decode") ? params.get("decode") === "1" : hasSchemas;
   const positions = [
     { name: "offset", control: offset, element: field("Offset", offset) },
     { name: "time", control: time, element: field("Time", time) },
@@ -52,6 +55,7 @@ export function searchForm(view, onSubmit) {
 
   const submit = button("Search", () => {}, { kind: "primary", icon: "search" });
   submit.setAttribute("type", "submit");
+  const options = h("div", { class: "records-choices" }, decode.element, uncommitted.element);
   const element = h(
     "form",
     { class: "records-form", role: "search", "aria-label": "Records" },
@@ -64,7 +68,7 @@ export function searchForm(view, onSubmit) {
       h("div", { class: "records-filter" }, field("Filter", filter)),
       submit,
     ),
-    h("div", { class: "records-options small" }, filterHelp(), uncommitted.element),
+    h("div", { class: "records-options small" }, filterHelp(), options),
   );
   element.addEventListener("submit", (event) => {
     event.preventDefault();
@@ -74,7 +78,7 @@ export function searchForm(view, onSubmit) {
     showPosition();
     element.requestSubmit();
   });
-  uncommitted.input.addEventListener("change", () => element.requestSubmit());
+  options.addEventListener("change", () => element.requestSubmit());
   showPosition();
 
   /**
@@ -89,6 +93,7 @@ export function searchForm(view, onSubmit) {
       partitions: partitions.value.match(/\d+/g)?.map(Number),
       filter: filter.value.trim() === "" ? undefined : filter.value,
       isolation: uncommitted.input.checked ? "read_uncommitted" : undefined,
+      decode: decode.input.checked || undefined,
     };
     view.setParams({
       start: start.value === "newest" ? null : start.value,
@@ -98,6 +103,7 @@ export function searchForm(view, onSubmit) {
       partitions: search.partitions?.join(",") ?? null,
       filter: search.filter ?? null,
       uncommitted: search.isolation ? "1" : null,
+      decode: decode.input.checked === hasSchemas ? null : Number(decode.input.checked),
     });
     return search;
   }

@@ -21,6 +21,7 @@ export const RESOURCE_TYPES = [
   { value: "Topic", label: "Topic" },
   { value: "Group", label: "Group" },
   { value: "TransactionalId", label: "Transactional id" },
+  { value: "Subject", label: "Subject" },
   { value: "Cluster", label: "Cluster" },
 ];
 
@@ -29,6 +30,7 @@ const OPERATIONS = {
   Topic: ["Read", "Write", "Create", "Delete", "Alter", "Describe", "DescribeConfigs", "AlterConfigs"],
   Group: ["Read", "Delete", "Describe", "DescribeConfigs", "AlterConfigs"],
   TransactionalId: ["Write", "Describe"],
+  Subject: ["Read", "Write", "Delete", "Describe", "DescribeConfigs", "AlterConfigs"],
   Cluster: ["Create", "Alter", "Describe", "ClusterAction", "DescribeConfigs", "AlterConfigs", "IdempotentWrite"],
 };
 

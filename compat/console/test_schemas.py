@@ -1,0 +1,74 @@
+"""Schemas: the page with versions and differences, and records that are written and found by schema."""
+
+import os
+import subprocess
+from collections.abc import Callable
+
+from harness import MARKUP, Cluster, Console, unique
+from playwright.sync_api import expect
+
+ORDER = '{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "long"}%s]}'
+NOTE = ', {"name": "note", "type": "string", "default": ""}'
+
+
+def ailurus(cluster: Cluster, *words: str, text: str = "") -> None:
+    command = [os.environ["CONSOLE_BIN"], *words, "--bootstrap", cluster.bootstrap, "--profile", "none"]
+    command += ["--sasl-user", "admin", "--sasl-mechanism", "SCRAM-SHA-256"]
+    environment = {"AILURUS_SASL_PASSWORD": cluster.password("admin")}
+    subprocess.run(command, input=text, text=True, env=environment, timeout=60, check=True)
+
+
+def test_a_record_is_written_found_and_traced_to_its_schema(
+    start_cluster: Callable[..., Cluster], open_console: Callable[..., Console]
+) -> None:
+    broker = start_cluster(settings={"registry.listener": "127.0.0.1:0"}, secured=True)
+    topic = broker.create_topic(unique("orders"))
+    subject = f"{topic}-value"
+    for fields in ("", NOTE):
+        ailurus(broker, "schema", "register", subject, "-", "--type", "avro", text=ORDER % fields)
+    ailurus(broker, "schema", "register", MARKUP, "-", "--type", "avro", text='"int"')
+    many = "".join(f'{{"id": {number}}}\n' for number in range(100, 1300))
+    ailurus(broker, "produce", topic, "--value-version", "1", text=many)
+    broker.produce(topic, [b"\0\0\0\0\x63unknown"])
+    for start in ("newest", "oldest"):
+        search = {"start": start, "decode": True, "filter": "value.id >= 1290"}
+        assert len(broker.api().search_page(topic, search)["records"]) == 10
+
+    console = open_console(broker)
+    page = console.page
+    console.goto(f"#/topics/{topic}/records")
+    expect(console.row("not decoded")).to_have_count(1)
+    page.get_by_role("button", name="Produce record").click()
+    console.dialog.get_by_label("Value", exact=True).fill('{"id": "seven"}')
+    console.dialog.get_by_role("button", name="Produce").click()
+    expect(console.dialog.get_by_role("alert")).to_contain_text("does not fit its schema")
+    console.check()
+    console.screenshot("schemas-produce")
+    console.dialog.get_by_label("Value", exact=True).fill('{"id": 7, "note": "fragile"}')
+    console.dialog.get_by_role("button", name="Produce").click()
+    console.toast("Stored at offset 1201")
+    page.get_by_label("Filter", exact=True).fill('value.note = "fragile"')
+    page.get_by_role("button", name="Search").click()
+    expect(page.get_by_text("were filtered as they are stored")).to_be_visible()
+    console.row('"id":7').click()
+    console.screenshot("schemas-record")
+    console.dialog.get_by_role("link", name="Schema 2").click()
+    page.get_by_role("link", name=subject).click()
+    expect(page.locator("pre")).to_contain_text('"name": "note"')
+    console.check()
+    page.get_by_label("Compare with").select_option("1")
+    expect(page.locator("ins", has_text='"name": "note"')).to_be_visible()
+    expect(page.get_by_text("version 2 can read all data of version 1")).to_be_visible()
+    console.check()
+    console.screenshot("schemas-difference")
+    console.goto("#/schemas")
+    expect(console.row(MARKUP)).to_have_count(1)
+    console.check()
+
+    reader = broker.add_user("reader")
+    broker.allow(reader, "topic", topic, "read")
+    api = broker.api(reader)
+    assert api.get("/schemas/subjects")["total"] == 0
+    assert api.refused("GET", "/schemas/version", subject=subject).status == 403
+    decoded = api.get(f"/topics/{topic}/records/0/0", decode=True)["decoded_value"]
+    assert decoded["json"] is None and "lacks the right" in decoded["error"]

@@ -1,0 +1,76 @@
+//! Decodes records by their schemas, so that a search filters and shows their content as JSON.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ailurus_client::schemas::{Registry, RegistryFailure, SchemaDecoder, SchemaSide};
+use ailurus_filter::Filter;
+use ailurus_record::Record;
+use ailurus_rt as rt;
+
+use super::pool::PoolThread;
+use super::shown::{ShownExtent, ShownRecord};
+
+/// The way in which the records of one partition are decoded and selected.
+#[derive(Clone)]
+pub(super) struct DecodedSelection {
+    pub(super) partition: i32,
+    pub(super) filter: Option<Arc<Filter>>,
+    pub(super) extent: ShownExtent,
+}
+
+/// The outcome for some records.
+#[derive(Default)]
+pub(super) struct DecodedMatches {
+    /// The records that match, by their offsets.
+    pub(super) records: BTreeMap<i64, ShownRecord>,
+    /// The memory that they take, in bytes.
+    pub(super) weight: usize,
+    /// Why the filter has seen a record as it is stored, for the first such record.
+    pub(super) failure: Option<String>,
+}
+
+impl DecodedSelection {
+    /// Decodes the first of `records`, at least one, and removes them. Adds those that match to
+    /// `matches`.
+    pub(super) async fn step(
+        &self,
+        registry: &Registry,
+        records: &mut Vec<Record>,
+        matches: &mut DecodedMatches,
+    ) -> Result<(), RegistryFailure> {
+        let decoder = registry.decoder("", SchemaSide::BOTH, records).await?;
+        let thread = PoolThread::acquire().await;
+        let (selection, mut rest, mut found) = (self.clone(), std::mem::take(records), std::mem::take(matches));
+        let select = move || {
+            let _thread = thread;
+            selection.select(&decoder, &mut rest, &mut found);
+            (rest, found)
+        };
+        (*records, *matches) = rt::run_blocking(select).await;
+        Ok(())
+    }
+
+    fn select(&self, decoder: &SchemaDecoder, records: &mut Vec<Record>, matches: &mut DecodedMatches) {
+        let decoded = decoder.decode(records);
+        for (record, decoded) in records.drain(..decoded.len()).zip(decoded) {
+            if let Some(filter) = &self.filter {
+                matches.failure = matches.failure.take().or_else(|| decoded.failure());
+                if !filter.matches(self.partition, &decoded.applied_to(&record)) {
+                    continue;
+                }
+            }
+            let shown = ShownRecord::new(self.partition, &record, self.extent).with(decoded, self.extent);
+            matches.weight += shown.weight();
+            matches.records.insert(record.offset.0, shown);
+        }
+    }
+}
+
+/// Returns one record with all its bytes, and with all that its schemas decode.
+pub(super) async fn whole(registry: &Registry, partition: i32, record: Record) -> Result<ShownRecord, RegistryFailure> {
+    let selection = DecodedSelection { partition, filter: None, extent: ShownExtent::Whole };
+    let mut matches = DecodedMatches::default();
+    selection.step(registry, &mut vec![record], &mut matches).await?;
+    Ok(matches.records.into_values().next().expect("without a filter, the record matches"))
+}

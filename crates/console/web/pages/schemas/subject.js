@@ -1,0 +1,95 @@
+// One subject: the text of a version, or its differences from another version.
+
+import { badge, card, code, copyButton, facts, field, h, href, link, live, notice, select } from "../../kit/index.js";
+import { visible } from "../records/bytes.js";
+import { differenceCard } from "./difference.js";
+
+/** @import { View } from "../../kit/index.js" */
+/** @import { Difference } from "./difference.js" */
+
+/**
+ * @typedef {{version: number, deleted: boolean}} VersionState
+ * @typedef {{name: string, subject: string, version: number}} Reference
+ * @typedef {{version: number, id: number, format: string, text: string, problem: string | null,
+ *   references: Reference[]}} Version
+ */
+
+/** @type {Record<string, string>} */
+const FORMATS = { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON Schema" };
+
+/** @param {string} format */
+export function formatBadge(format) {
+  return badge(FORMATS[format] ?? format);
+}
+
+/**
+ * @param {View} view
+ * @param {string} subject
+ */
+export async function renderSubject(view, subject) {
+  const heading = { title: visible(subject), crumbs: [{ label: "Schemas", href: "#/schemas" }] };
+  view.heading(heading);
+  /** @type {{compatibility: string, versions: VersionState[]}} */
+  const { compatibility, versions } = await view.get("/schemas/subject", { subject });
+  view.heading({ ...heading, badges: badge(`Compatibility: ${compatibility}`, "info") });
+  const { shown, compared } = versionChoices(view, versions);
+
+  /** @returns {Promise<{version: Version} | {difference: Difference, pair: number[]}>} */
+  async function load() {
+    const version = shown.value;
+    if (compared.value === "") return { version: await view.get("/schemas/version", { subject, version }) };
+    const pair = [Number(compared.value), Number(version)].sort((a, b) => a - b);
+    return { difference: await view.get("/schemas/difference", { subject, old: pair[0], new: pair[1] }), pair };
+  }
+
+  const content = live(view, {
+    load,
+    render: (data) => ("version" in data ? versionCard(data.version) : differenceCard(data.difference, data.pair)),
+  });
+  const choices = h("div", { class: "schemas-choices" }, field("Version", shown), field("Compare with", compared));
+  choices.addEventListener("change", () => {
+    view.setParams({ version: shown.value, compare: compared.value });
+    return content.refresh();
+  });
+  view.root.append(choices, content.element);
+}
+
+/**
+ * Returns the lists of versions, the newest first, with the choices of the address.
+ * @param {View} view
+ * @param {VersionState[]} versions
+ */
+function versionChoices({ params }, versions) {
+  const all = versions.map(({ version, deleted }) => {
+    return { value: String(version), label: deleted ? `${version} (deleted)` : String(version) };
+  }).reverse();
+  // A version that the address names stays a choice, so that the page says that it does not exist.
+  for (const value of new Set([params.get("version"), params.get("compare")])) {
+    if (value && !all.some((choice) => choice.value === value)) all.push({ value, label: value });
+  }
+  const latest = versions.filter(({ deleted }) => !deleted).at(-1) ?? versions.at(-1);
+  return {
+    shown: select(all, { value: params.get("version") || String(latest?.version) }),
+    compared: select([{ value: "", label: "No other version" }, ...all], { value: params.get("compare") ?? "" }),
+  };
+}
+
+/** @param {Version} version */
+function versionCard({ version, id, format, text, problem, references }) {
+  return card(
+    { title: `Version ${version}`, actions: copyButton(text, "Copy") },
+    facts([
+      ["Id", link(href(["schemas"], { id }), id)],
+      ["Format", formatBadge(format)],
+      references.length > 0 && ["References", references.map(referenceLine)],
+    ]),
+    problem && notice("warn", `The schema is shown as it is stored: ${visible(problem)}.`),
+    code(visible(text)),
+  );
+}
+
+/** @param {Reference} reference */
+function referenceLine({ name, subject, version }) {
+  const target = link(href(["schemas"], { subject, version }), `${visible(subject)}, version ${version}`);
+  return h("div", { class: "break" }, h("code", null, visible(name)), " is ", target);
+}

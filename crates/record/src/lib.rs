@@ -29,7 +29,6 @@
 //!   time.
 //! - [`verify`](mod@verify): verifies a batch that a client sent.
 //! - [`record`]: the records of a batch, and searches by timestamp.
-//! - `view`: the keys, values and headers of a verified batch, without copies.
 //! - `builder`: creates new batches.
 //! - `marker`: the control batch that ends a transaction.
 //! - `recompress`: gives a batch another codec.
@@ -49,7 +48,6 @@ pub mod stamp;
 mod stream;
 mod varint;
 pub mod verify;
-mod view;
 mod workspace;
 
 pub use batches::{Batches, crc_ok};
@@ -60,11 +58,11 @@ pub use header::{BatchHeader, HEADER_LEN};
 pub use marker::{MarkerRecord, TransactionOutcome};
 pub use recompress::recompress;
 pub use record::{
-    Record, RecordHeaders, RecordIter, RecordTime, find_by_time, find_max_timestamp, read_records, records,
+    Record, RecordHeaders, RecordIter, RecordTime, RecordView, WholeRecords, find_by_time, find_max_timestamp,
+    read_records, records,
 };
 pub use retain::{Judge, Retained, retain};
 pub use stamp::{BatchTime, stamp};
 pub use stream::{RecordFacts, RecordStream};
-pub use verify::{VerifiedBatch, verify, verify_in};
-pub use view::{RecordView, WholeRecords, all_records};
+pub use verify::{VerifiedBatch, verify, verify_and_show, verify_in};
 pub use workspace::{Unlimited, Workspace, at_once};

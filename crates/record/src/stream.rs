@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use crate::codec::Decompressor;
 use crate::error::RecordFault;
-use crate::layout::{SliceSource, walk};
+use crate::layout::{RecordLayout, SliceSource, walk};
 use crate::{BatchHeader, Codec, HEADER_LEN, Limits, RecordError, Workspace, varint};
 
 /// Number of decompressed bytes after which other tasks may run.
@@ -103,8 +103,21 @@ impl<'a, W: Workspace> RecordStream<'a, W> {
     /// Returns the next record. Calls `key` with the bytes of its key, in one or more pieces. No
     /// records are returned after an error.
     #[inline]
-    pub async fn next(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Option<RecordFacts>, RecordError> {
-        if let Some(record) = self.next_here(key)? {
+    pub fn next(
+        &mut self,
+        key: &mut impl FnMut(&[u8]),
+    ) -> impl Future<Output = Result<Option<RecordFacts>, RecordError>> {
+        self.next_shown(key, |_, _| ())
+    }
+
+    /// Like [`RecordStream::next`]. Also calls `whole` with a record that fits the window.
+    #[inline]
+    pub(crate) async fn next_shown(
+        &mut self,
+        key: &mut impl FnMut(&[u8]),
+        mut whole: impl FnMut(&[u8], &RecordLayout),
+    ) -> Result<Option<RecordFacts>, RecordError> {
+        if let Some(record) = self.next_here(key, &mut whole)? {
             return Ok(Some(record));
         }
         let index = self.index;
@@ -113,21 +126,25 @@ impl<'a, W: Workspace> RecordStream<'a, W> {
         }
         // No record is returned after an error, or after a call whose future was dropped.
         self.index = i32::MAX;
-        let fields = self.bytes.fields(key).await.map_err(|broken| broken.at(index))?;
+        let fields = self.bytes.fields(key, &mut whole).await.map_err(|broken| broken.at(index))?;
         self.take(index, &fields).map(Some)
     }
 
-    /// Like [`RecordStream::next`], but returns `None` if that would need a pause or more
+    /// Like [`RecordStream::next_shown`], but returns `None` if that would need a pause or more
     /// decompressed bytes. Reading most records with this method avoids the cost of a future for
     /// each record.
     #[inline]
-    pub(crate) fn next_here(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Option<RecordFacts>, RecordError> {
+    pub(crate) fn next_here(
+        &mut self,
+        key: &mut impl FnMut(&[u8]),
+        whole: &mut impl FnMut(&[u8], &RecordLayout),
+    ) -> Result<Option<RecordFacts>, RecordError> {
         let index = self.index;
         if index >= self.header.records_count || self.bytes.position() >= self.bytes.pause_at {
             return Ok(None);
         }
         self.index = i32::MAX;
-        match self.bytes.fields_here(key) {
+        match self.bytes.fields_here(key, whole) {
             Ok(Some(fields)) => self.take(index, &fields).map(Some),
             Ok(None) => {
                 self.index = index;
@@ -316,13 +333,17 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
 
     /// Reads one record.
     #[inline]
-    async fn fields(&mut self, key: &mut impl FnMut(&[u8])) -> Result<StreamedFields, StreamError> {
+    async fn fields(
+        &mut self,
+        key: &mut impl FnMut(&[u8]),
+        whole: &mut impl FnMut(&[u8], &RecordLayout),
+    ) -> Result<StreamedFields, StreamError> {
         self.pause_if_due().await;
-        if let Some(fields) = self.fields_here(key)? {
+        if let Some(fields) = self.fields_here(key, whole)? {
             return Ok(fields);
         }
         self.fill(usize::MAX).await?;
-        match self.fields_here(key)? {
+        match self.fields_here(key, whole)? {
             Some(fields) => Ok(fields),
             None => self.fields_in_pieces(key).await,
         }
@@ -330,7 +351,11 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
 
     /// Reads one record if it is completely available; `None` if more bytes must be decompressed.
     #[inline]
-    fn fields_here(&mut self, key: &mut impl FnMut(&[u8])) -> Result<Option<StreamedFields>, RecordFault> {
+    fn fields_here(
+        &mut self,
+        key: &mut impl FnMut(&[u8]),
+        whole: &mut impl FnMut(&[u8], &RecordLayout),
+    ) -> Result<Option<StreamedFields>, RecordFault> {
         let here = self.here();
         let layout = match walk(&mut SliceSource::new(here, 0)) {
             Ok(layout) => layout,
@@ -340,6 +365,7 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
         if let Some(range) = &layout.key {
             key(&here[range.clone()]);
         }
+        whole(here, &layout);
         self.at += layout.whole.end;
         Ok(Some(StreamedFields {
             timestamp_delta: layout.timestamp_delta,

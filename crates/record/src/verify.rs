@@ -6,8 +6,9 @@ use bytes::Bytes;
 use crate::batches::crc;
 use crate::error::RecordFault;
 use crate::header::{CONTROL_BIT, DELETE_HORIZON_BIT};
+use crate::layout::RecordLayout;
 use crate::workspace::at_once;
-use crate::{BatchHeader, Codec, Limits, RecordError, RecordStream, Unlimited, Workspace, varint};
+use crate::{BatchHeader, Codec, Limits, RecordError, RecordStream, RecordView, Unlimited, Workspace, varint};
 
 /// A verified batch: exactly one batch of format v2 with a correct CRC32C. The number of records
 /// matches the header, each record is well-formed, and the offsets have no gaps. Control batches
@@ -41,10 +42,30 @@ pub fn verify(bytes: Bytes, limits: &Limits) -> Result<VerifiedBatch, RecordErro
 
 /// Verifies that `bytes` is one batch that may be stored. Reads every record. Compressed records
 /// are decompressed within `limits`, one window at a time, with memory and pauses from `workspace`.
-pub async fn verify_in(
+pub fn verify_in(
     bytes: Bytes,
     limits: &Limits,
     workspace: &impl Workspace,
+) -> impl Future<Output = Result<VerifiedBatch, RecordError>> {
+    verify_with(bytes, limits, workspace, |_, _| ())
+}
+
+/// Like [`verify_in`], and passes the records to `show` on the way, so that a caller need not
+/// decompress them again. A compressed record that is larger than the window may be left out.
+pub fn verify_and_show(
+    bytes: Bytes,
+    limits: &Limits,
+    workspace: &impl Workspace,
+    mut show: impl FnMut(RecordView<'_>),
+) -> impl Future<Output = Result<VerifiedBatch, RecordError>> {
+    verify_with(bytes, limits, workspace, move |bytes, layout| show(RecordView::new(bytes, layout)))
+}
+
+async fn verify_with(
+    bytes: Bytes,
+    limits: &Limits,
+    workspace: &impl Workspace,
+    whole: impl FnMut(&[u8], &RecordLayout),
 ) -> Result<VerifiedBatch, RecordError> {
     let header = BatchHeader::parse(&bytes)?;
     check_extent(&header, bytes.len())?;
@@ -57,7 +78,7 @@ pub async fn verify_in(
     if limits.record_bytes_max < Limits::PRODUCE.record_bytes_max && codec != Codec::None {
         Box::pin(check_sizes(header, &bytes, limits, workspace)).await?;
     }
-    let facts = check_records(RecordStream::open_with(header, &bytes, limits, workspace, 0).await?).await?;
+    let facts = check_records(RecordStream::open_with(header, &bytes, limits, workspace, 0).await?, whole).await?;
     let RecordsSummary { min_timestamp, max_timestamp, first_null_key } = facts;
     Ok(VerifiedBatch { header, bytes, codec, min_timestamp, max_timestamp, first_null_key })
 }
@@ -124,14 +145,17 @@ struct RecordsSummary {
     first_null_key: Option<i32>,
 }
 
-async fn check_records(mut records: RecordStream<'_, impl Workspace>) -> Result<RecordsSummary, RecordError> {
+async fn check_records(
+    mut records: RecordStream<'_, impl Workspace>,
+    mut whole: impl FnMut(&[u8], &RecordLayout),
+) -> Result<RecordsSummary, RecordError> {
     let mut facts = RecordsSummary { min_timestamp: (i64::MAX, 0), max_timestamp: (i64::MIN, 0), first_null_key: None };
     let header = *records.header();
     let mut index = 0;
     loop {
-        let record = match records.next_here(&mut |_| ())? {
+        let record = match records.next_here(&mut |_| (), &mut whole)? {
             Some(record) => record,
-            None => match records.next(&mut |_| ()).await? {
+            None => match records.next_shown(&mut |_| (), &mut whole).await? {
                 Some(record) => record,
                 None => break,
             },

@@ -5,7 +5,7 @@ use ailurus_model::{Offset, Term, TimestampType};
 use ailurus_record::header::sequence_plus;
 use ailurus_record::{
     BatchHeader, BatchTime, Batches, Limits, Record, RecordStream, RecordTime, Unlimited, at_once, crc_ok,
-    find_by_time, find_max_timestamp, read_records, stamp, verify,
+    find_by_time, find_max_timestamp, read_records, stamp, verify, verify_and_show,
 };
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -44,6 +44,14 @@ proptest! {
         let null_key = records.iter().position(|r| r.key.is_none()).map(|at| at as i32);
         prop_assert_eq!(verified.first_null_key, null_key);
         prop_assert_eq!(verified.time(TimestampType::CreateTime, NOW), BatchTime::AsSent);
+    }
+
+    #[test]
+    fn a_verification_shows_each_record_once(codec in codec(), records in plains(30)) {
+        let (bytes, mut shown) = (batch(codec, &records), Vec::new());
+        let show = |it: ailurus_record::RecordView<'_>| shown.push(it.value.map(<[u8]>::to_vec));
+        at_once(verify_and_show(bytes, &Limits::PRODUCE, &Unlimited, show)).unwrap();
+        prop_assert_eq!(shown, records.iter().map(|it| it.value.as_deref().map(<[u8]>::to_vec)).collect::<Vec<_>>());
     }
 
     #[test]

@@ -5,9 +5,8 @@ use bytes::Bytes;
 use crate::codec::{Codec, Limits};
 use crate::error::{RecordError, RecordFault};
 use crate::header::{BatchHeader, HEADER_LEN};
-use crate::layout::{SliceSource, field, walk};
+use crate::layout::{RecordLayout, SliceSource, field, walk};
 use crate::stream::RecordStream;
-use crate::verify::VerifiedBatch;
 use crate::workspace::Workspace;
 
 /// The key, the value and the headers of a record.
@@ -26,8 +25,15 @@ impl<'a> RecordView<'a> {
     fn read(bytes: &'a [u8], at: &mut usize) -> Result<Self, RecordFault> {
         let layout = walk(&mut SliceSource::new(bytes, *at))?;
         *at = layout.whole.end;
+        Ok(RecordView::new(bytes, &layout))
+    }
+
+    /// Returns the record that has `layout` in `bytes`.
+    #[inline]
+    pub(crate) fn new(bytes: &'a [u8], layout: &RecordLayout) -> Self {
         let slice = |range| &bytes[range];
-        Ok(RecordView { key: layout.key.map(slice), value: layout.value.map(slice), headers: slice(layout.headers) })
+        let (key, value) = (layout.key.clone().map(slice), layout.value.clone().map(slice));
+        RecordView { key, value, headers: slice(layout.headers.clone()) }
     }
 
     /// Returns the value of the last header with this name, unless it is null.
@@ -42,14 +48,6 @@ impl<'a> RecordView<'a> {
         }
         found.map(|value| &self.headers[value])
     }
-}
-
-/// Returns whether a batch is uncompressed and `test` is true for all of its records.
-#[inline]
-pub fn all_records(batch: &VerifiedBatch, mut test: impl FnMut(RecordView<'_>) -> bool) -> bool {
-    let (bytes, mut at) = (&batch.bytes[..], HEADER_LEN);
-    batch.codec == Codec::None
-        && (0..batch.header.records_count).all(|_| RecordView::read(bytes, &mut at).is_ok_and(&mut test))
 }
 
 /// Reads the records of a batch with any codec, one at a time.

@@ -1,10 +1,13 @@
-//! The records of a batch, and searches by timestamp.
+//! The records of a batch, and searches by timestamp. `view` has records as borrowed slices.
+
+mod view;
 
 use std::ops::Range;
 
 use ailurus_model::{Offset, TimestampType};
 use bytes::Bytes;
 
+pub use self::view::{RecordView, WholeRecords};
 use crate::header::{HEADER_LEN, NO_TIMESTAMP};
 use crate::layout::{RecordLayout, SliceSource, walk};
 use crate::stream::check_delta;

@@ -1,6 +1,7 @@
 //! The refusals of schemas and of data. Their messages are short, whatever the input is.
 
 use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// The characters of a name or a value that a message quotes.
 const EXCERPT_CHARS_MAX: usize = 80;
@@ -56,6 +57,12 @@ impl InputFault {
         self
     }
 
+    /// Replaces the reason if it contains `part`, and if the fault is in a field with this `name`.
+    pub(crate) fn reworded(self, name: &str, part: &str, reason: &str) -> Self {
+        let is_meant = self.path.rsplit('.').next() == Some(name) && self.reason.contains(part);
+        if is_meant { Self { reason: reason.to_owned(), ..self } } else { self }
+    }
+
     /// Adds the item of an array in which the fault is.
     pub(crate) fn at_index(self, index: usize) -> Self {
         self.inside(&format!("[{index}]"))
@@ -81,6 +88,13 @@ impl fmt::Display for InputFault {
     }
 }
 
+/// Runs `work`, and turns a panic into a refusal. The libraries get input from clients, which would
+/// send it to one broker after the other. A schema never changes, so a panic cannot damage one.
+pub(crate) fn contained<T>(work: impl FnOnce() -> Checked<T>) -> Checked<T> {
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|_| refuse!("this input has met a bug in the parser; please report it"))
+}
+
 /// Returns the path that consists of two parts, each of which may be empty.
 fn joined(outer: &str, inner: &str) -> String {
     let dot = if outer.is_empty() || inner.is_empty() || inner.starts_with('[') { "" } else { "." };
@@ -101,4 +115,14 @@ fn shortened(text: &str, chars_max: usize) -> String {
     let head = text.char_indices().nth(chars_max / 2).map_or(0, |(at, _)| at);
     let tail = text.char_indices().nth_back(chars_max / 2 - 4).map_or(head, |(at, _)| at);
     format!("{}...{}", printable(&text[..head]), printable(&text[tail..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_of_a_library_becomes_a_refusal() {
+        assert!(contained::<()>(|| panic!("a bug")).is_err_and(|fault| fault.to_string().contains("please report")));
+    }
 }

@@ -42,11 +42,11 @@ pub struct ReferencedText {
     pub text: String,
 }
 
-/// The way in which decoded JSON shows the unions of Avro. The other formats have one JSON form.
+/// The way in which decoded JSON shows the unions of Avro and the large integers of Protobuf.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum JsonStyle {
-    /// Avro's JSON encoding, with unions as `{"type": value}`, as Confluent's proxy gives it.
+    /// The standard forms: unions as `{"type": value}`, and integers of 64 bits as strings.
     Tagged,
-    /// Unions as their bare value, for people and filters.
+    /// Unions as their bare value, and all integers as numbers, for people and filters.
     Plain,
 }

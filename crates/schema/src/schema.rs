@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::avro::AvroSchema;
 use crate::budget::InputBudget;
-use crate::error::{Checked, DataError, SchemaError, excerpt, refuse};
+use crate::error::{Checked, DataError, SchemaError, contained, excerpt, refuse};
 use crate::format::{JsonStyle, ReferencedText, SchemaFormat};
 use crate::json::JsonSchema;
 use crate::limits::{NAME_BYTES_MAX, REFERENCES_MAX, TEXT_BYTES_MAX, TOTAL_BYTES_MAX};
@@ -31,11 +31,11 @@ impl Schema {
     /// its users.
     pub fn parse(format: SchemaFormat, text: &str, references: &[ReferencedText]) -> Result<Schema, SchemaError> {
         check_sizes(text, references).map_err(SchemaError)?;
-        let parsed = match format {
+        let parsed = contained(|| match format {
             SchemaFormat::Avro => AvroSchema::parse(text, references).map(Arc::new).map(ParsedSchema::Avro),
             SchemaFormat::Protobuf => ProtobufSchema::parse(text, references).map(Arc::new).map(ParsedSchema::Protobuf),
             SchemaFormat::Json => JsonSchema::parse(text, references).map(Arc::new).map(ParsedSchema::Json),
-        };
+        });
         let schema = Schema(parsed.map_err(SchemaError)?);
         // The canonical text can be longer than the given one, and must be accepted as well.
         check_sizes(schema.text(), references).map_err(SchemaError)?;
@@ -121,33 +121,33 @@ impl Schema {
 
     /// Checks that `payload` is exactly one value of the schema.
     pub fn check(&self, payload: &[u8]) -> Result<(), DataError> {
-        match &self.0 {
+        contained(|| match &self.0 {
             ParsedSchema::Avro(schema) => schema.check(payload),
             ParsedSchema::Protobuf(schema) => schema.check(payload),
             ParsedSchema::Json(schema) => schema.check(payload),
-        }
+        })
         .map_err(DataError)
     }
 
     /// Returns `payload` as JSON on one line. Fields of Avro and Protobuf are in the order of the
     /// schema.
     pub fn decode(&self, payload: &[u8], style: JsonStyle) -> Result<String, DataError> {
-        match &self.0 {
+        contained(|| match &self.0 {
             ParsedSchema::Avro(schema) => schema.decode(payload, style),
-            ParsedSchema::Protobuf(schema) => schema.decode(payload),
+            ParsedSchema::Protobuf(schema) => schema.decode(payload, style),
             ParsedSchema::Json(schema) => schema.minified(payload),
-        }
+        })
         .map_err(DataError)
     }
 
     /// Returns the payload for the value in `json`. For Protobuf, `message` names its message, and
     /// the default is the first one. The other formats do not use `message`.
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, DataError> {
-        match &self.0 {
+        contained(|| match &self.0 {
             ParsedSchema::Avro(schema) => schema.encode(json),
             ParsedSchema::Protobuf(schema) => schema.encode(json, message),
             ParsedSchema::Json(schema) => schema.minified(json.as_bytes()).map(String::into_bytes),
-        }
+        })
         .map_err(DataError)
     }
 }

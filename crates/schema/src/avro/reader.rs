@@ -103,7 +103,13 @@ impl<'a> AvroReader<'a> {
         if matches!(branch.kind, AvroKind::Null) {
             return self.value(id, depth);
         }
-        let is_tagged = self.style == Some(JsonStyle::Tagged);
+        // Without its tag, an object could be taken for another branch, or for the tag of one.
+        let is_ambiguous = || {
+            let mut others = branches.iter().filter(|other| **other != id);
+            matches!(branch.kind, AvroKind::Record(_) | AvroKind::Map(_))
+                && others.any(|other| !matches!(self.types[*other].kind, AvroKind::Null))
+        };
+        let is_tagged = self.style.is_some_and(|style| style == JsonStyle::Tagged || is_ambiguous());
         if is_tagged {
             self.push("{");
             self.push_quoted(&branch.name);

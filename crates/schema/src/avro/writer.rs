@@ -161,20 +161,34 @@ impl AvroWriter<'_> {
 }
 
 /// Returns the branches that `value` may belong to, the best first, each with the value for it.
-fn readings<'a>(types: &AvroTypes, branches: &[usize], value: &'a JsonTree) -> Vec<(usize, &'a JsonTree)> {
-    let branches = || branches.iter().map(|id| &types[*id]).enumerate();
+fn readings<'a>(types: &AvroTypes, ids: &[usize], value: &'a JsonTree) -> Vec<(usize, &'a JsonTree)> {
+    let branches = || ids.iter().map(|id| &types[*id]).enumerate();
     let mut readings = Vec::new();
     if let [(tag, inner)] = value.members() {
         readings.extend(branches().find(|(_, branch)| branch.name == *tag).map(|(index, _)| (index, inner)));
     }
     readings
         .extend(branches().filter(|(_, branch)| is_written_as(&branch.kind, value)).map(|(index, _)| (index, value)));
+    if let JsonTree::Number(number) = value {
+        readings.sort_by_key(|(index, _)| rounds(&types[ids[*index]].kind, number));
+    }
     // A string such as "NaN" is a number only if no branch takes it as a string.
     if value.as_str().is_some() && float_of(value).is_some() {
         let floats = branches().filter(|(_, branch)| matches!(branch.kind, AvroKind::Float | AvroKind::Double));
         readings.extend(floats.map(|(index, _)| (index, value)));
     }
     readings
+}
+
+/// Returns whether a type would give back another number.
+fn rounds(kind: &AvroKind, number: &serde_json::Number) -> bool {
+    let Some(double) = number.as_f64() else { return false };
+    let rounds_as_double = number.as_i64().is_some_and(|whole| double as i128 != i128::from(whole));
+    match kind {
+        AvroKind::Float => rounds_as_double || (double as f32).to_string().parse() != Ok(double),
+        AvroKind::Double => rounds_as_double,
+        _ => false,
+    }
 }
 
 fn is_written_as(kind: &AvroKind, value: &JsonTree) -> bool {

@@ -27,7 +27,8 @@ pub(super) fn check(document: &Value, bytes: usize) -> Checked<()> {
     let draft = Draft::Draft7.detect(document);
     let position = DRAFTS.iter().position(|(known, _)| *known == draft).expect("a prepared document has a known draft");
     let metaschema = COMPILED[position].get_or_init(|| compile(DRAFTS[position].1).expect("a metaschema is valid"));
-    metaschema.validate(document, bytes)
+    const TYPES: &str = "expected null, boolean, integer, number, string, array or object, or a list of these";
+    metaschema.validate(document, bytes).map_err(|fault| fault.reworded("type", "`anyOf`", TYPES))
 }
 
 fn compile(uri: &str) -> Checked<CompiledSchema> {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor};
+use prost_reflect::{Cardinality, ExtensionDescriptor, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor};
 
 use super::layout::declared_oneof;
 use crate::error::{InputFault, excerpt};
@@ -30,6 +30,34 @@ pub(super) fn problems(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<
         comparison.oneofs(&expected, &written);
     }
     comparison.reasons
+}
+
+/// The properties of a field or an extension that decide its encoding.
+struct FieldShape {
+    name: String,
+    kind: Kind,
+    is_repeated: bool,
+    is_group: bool,
+}
+
+impl From<&FieldDescriptor> for FieldShape {
+    fn from(it: &FieldDescriptor) -> Self {
+        let is_repeated = it.cardinality() == Cardinality::Repeated;
+        FieldShape { name: it.full_name().to_owned(), kind: it.kind(), is_repeated, is_group: it.is_group() }
+    }
+}
+
+impl From<&ExtensionDescriptor> for FieldShape {
+    fn from(it: &ExtensionDescriptor) -> Self {
+        let is_repeated = it.cardinality() == Cardinality::Repeated;
+        FieldShape { name: it.full_name().to_owned(), kind: it.kind(), is_repeated, is_group: it.is_group() }
+    }
+}
+
+/// Returns the fields and the extensions of a message by their numbers.
+fn shapes(message: &MessageDescriptor) -> BTreeMap<u32, FieldShape> {
+    let extensions = message.extensions().map(|it| (it.number(), FieldShape::from(&it)));
+    message.fields().map(|it| (it.number(), FieldShape::from(&it))).chain(extensions).collect()
 }
 
 #[derive(Default)]
@@ -59,9 +87,10 @@ impl MessageComparison {
             if is_required(&expected) && !written.as_ref().is_some_and(is_required) {
                 self.report(expected.full_name(), "the reader requires the field, but the writer does not".to_owned());
             }
-            if let Some(written) = written {
-                self.field(&expected, &written);
-            }
+        }
+        let written = shapes(writer);
+        for (number, expected) in shapes(reader) {
+            written.get(&number).into_iter().for_each(|written| self.field(&expected, written));
         }
         for written in writer.fields().filter(|field| reader.get_field(field.number()).is_none()) {
             if is_required(&written) {
@@ -72,16 +101,14 @@ impl MessageComparison {
         }
     }
 
-    fn field(&mut self, reader: &FieldDescriptor, writer: &FieldDescriptor) {
-        let (expected, written) = (reader.kind(), writer.kind());
-        let is_repeated = |field: &FieldDescriptor| field.cardinality() == Cardinality::Repeated;
-        if !can_read(&expected, &written) || reader.is_group() != writer.is_group() {
+    fn field(&mut self, reader: &FieldShape, writer: &FieldShape) {
+        if !can_read(&reader.kind, &writer.kind) || reader.is_group != writer.is_group {
             let (expected, written) = (describe(reader), describe(writer));
-            self.report(reader.full_name(), format!("the reader expects {expected}, but the writer has {written}"));
-        } else if let (Kind::Message(expected), Kind::Message(written)) = (&expected, written) {
-            self.enqueue(expected.clone(), written);
-        } else if is_repeated(reader) != is_repeated(writer) && !matches!(expected, Kind::String | Kind::Bytes) {
-            self.report(reader.full_name(), "a field with numbers is repeated in only one of the schemas".to_owned());
+            self.report(&reader.name, format!("the reader expects {expected}, but the writer has {written}"));
+        } else if let (Kind::Message(expected), Kind::Message(written)) = (&reader.kind, &writer.kind) {
+            self.enqueue(expected.clone(), written.clone());
+        } else if reader.is_repeated != writer.is_repeated && !matches!(reader.kind, Kind::String | Kind::Bytes) {
+            self.report(&reader.name, "a field with numbers is repeated in only one of the schemas".to_owned());
         }
     }
 
@@ -125,10 +152,10 @@ fn can_read(reader: &Kind, writer: &Kind) -> bool {
     }
 }
 
-fn describe(field: &FieldDescriptor) -> String {
-    match field.kind() {
-        Kind::Message(_) if field.is_map() => "a map".to_owned(),
-        Kind::Message(group) if field.is_group() => format!("the group `{}`", excerpt(group.full_name())),
+fn describe(field: &FieldShape) -> String {
+    match &field.kind {
+        Kind::Message(entry) if entry.is_map_entry() => "a map".to_owned(),
+        Kind::Message(group) if field.is_group => format!("the group `{}`", excerpt(group.full_name())),
         Kind::Message(message) => format!("the message `{}`", excerpt(message.full_name())),
         Kind::Enum(declared) => format!("the enum `{}`", excerpt(declared.full_name())),
         scalar => format!("the type `{scalar:?}`"),

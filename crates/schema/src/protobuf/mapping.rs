@@ -12,6 +12,7 @@ use super::wire::{self, ANY_URL_FIELD, ANY_VALUE_FIELD};
 use crate::budget::InputBudget;
 use crate::bytes::utf8;
 use crate::error::{Checked, InputFault, refuse};
+use crate::format::JsonStyle;
 use crate::limits::{DEPTH_MAX, WRAPPERS_MAX, output_bytes_max};
 use crate::text::JsonTree;
 
@@ -19,12 +20,13 @@ use crate::text::JsonTree;
 const TYPE_KEY: &str = "@type";
 
 /// Returns the JSON of the message `id`. It includes the fields that have their default value.
-pub(super) fn decode(layouts: &MessageLayouts, id: usize, message: &[u8]) -> Checked<String> {
+pub(super) fn decode(layouts: &MessageLayouts, id: usize, message: &[u8], style: JsonStyle) -> Checked<String> {
     let mut decoder = BoundedDecoder { layouts, values: InputBudget::of_values(), wrappers: 0 };
     let tree = decoder.decode(id, Bytes::copy_from_slice(message), 0)?;
     let bytes = InputBudget::new(output_bytes_max(message.len()), "bytes of JSON for a payload of this size");
     let mut out = BoundedJson { text: Vec::new(), bytes };
-    let options = SerializeOptions::new().skip_default_fields(false);
+    let options =
+        SerializeOptions::new().skip_default_fields(false).stringify_64_bit_integers(style == JsonStyle::Tagged);
     tree.serialize_with_options(&mut serde_json::Serializer::new(&mut out), &options).map_err(InputFault::reported)?;
     drop(tree);
     let mut json = JsonTree::parse(utf8(&out.text)?, &mut InputBudget::of_values())?;

@@ -24,7 +24,7 @@ use self::layout::MessageLayouts;
 use self::linker::LinkedFile;
 use self::printer::DeclarationOrder;
 use crate::error::{Checked, InputFault};
-use crate::format::ReferencedText;
+use crate::format::{JsonStyle, ReferencedText};
 use crate::limits::TEXT_BYTES_MAX;
 
 /// A valid Protobuf file with its imports.
@@ -78,9 +78,9 @@ impl ProtobufSchema {
         wire::check(&self.layouts, id, message, 0).map(drop)
     }
 
-    pub(crate) fn decode(&self, payload: &[u8]) -> Checked<String> {
+    pub(crate) fn decode(&self, payload: &[u8], style: JsonStyle) -> Checked<String> {
         let (id, message) = self.layouts.split_indexes(payload)?;
-        mapping::decode(&self.layouts, id, message)
+        mapping::decode(&self.layouts, id, message, style)
     }
 
     pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Checked<Vec<u8>> {

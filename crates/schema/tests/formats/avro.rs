@@ -161,6 +161,20 @@ fn unions_are_tagged_or_bare_and_defaults_are_filled_in() {
 }
 
 #[test]
+fn bare_unions_keep_their_branch_and_their_number() {
+    let events = r#"[{"type":"record","name":"A","fields":[]},{"type":"record","name":"B","fields":[]}]"#;
+    for (schema, json) in [
+        (events, r#"{"B":{}}"#),
+        (r#"["null","string",{"type":"map","values":"string"}]"#, r#"{"map":{"string":"x"}}"#),
+        (r#"["null",{"type":"map","values":"string"}]"#, r#"{"k":"x"}"#),
+        (r#"["float","double","long"]"#, "0.123456789012"),
+        (r#"["float","double","long"]"#, "9007199254740993"),
+    ] {
+        assert_eq!(round_trip(&parse(Avro, schema), json, Plain), json);
+    }
+}
+
+#[test]
 fn invalid_payloads_are_refused() {
     let schema = parse(Avro, &record(r#"{"name":"a","type":{"type":"array","items":["int","string","boolean"]}}"#));
     for (payload, part) in [

@@ -35,6 +35,8 @@ fn each_draft_has_its_own_keywords() {
         (r##""$ref":"#/definitions/a","type":"null","definitions":{"a":{"type":"integer"}}"##.into(), "1.0", "null"),
         (r#""$schema":"https://example.org/own","items":[true],"additionalItems":false"#.into(), "[1]", "[1,2]"),
         (r#""format":"email","pattern":"^(?!x)\\w+$""#.into(), r#""a""#, r#""x""#),
+        (r#""pattern":"^[\\w-.]+@([\\w-]+\\.)+[\\w-]{2,4}$""#.into(), r#""a-b@c.de""#, r#""a,b@c.de""#),
+        (r#""pattern":"^{[^]{2}}$""#.into(), r#""{a\n}""#, r#""{a}""#),
         (r#""dependencies":{"a":["b"],"b":{"required":["c"]}}"#.into(), r#"{"b":1,"c":1}"#, r#"{"a":1}"#),
         (
             format!(r#"{DRAFT_2020},"prefixItems":[true],"contains":{{"const":2}},"unevaluatedItems":false"#),
@@ -84,6 +86,7 @@ fn invalid_schemas_are_refused() {
         ("[]", "must be an object or a boolean"),
         ("{,}", "line 1 column 2"),
         (r#"{"properties":{"a":{"type":"text"}}}"#, "at properties.a.type:"),
+        (r#"{"properties":{"a":{"type":"int"}}}"#, "expected null, boolean, integer"),
         (r#"{"pattern":"("}"#, "the pattern `(` is invalid"),
         (r##"{"$ref":"#/nothing"}"##, "/nothing"),
         (r#"{"$ref":"other.json"}"#, "refers to `other.json`, which is not among its references"),

@@ -1,6 +1,6 @@
 //! Protobuf: texts, descriptors, verdicts and data.
 
-use ailurus_schema::JsonStyle::Plain;
+use ailurus_schema::JsonStyle::{Plain, Tagged};
 use ailurus_schema::Schema;
 use ailurus_schema::SchemaFormat::Protobuf;
 use base64::Engine;
@@ -114,6 +114,15 @@ fn verdicts_follow_the_encoding_of_fields() {
 }
 
 #[test]
+fn extensions_are_compared_like_fields() {
+    let extended =
+        |kind| parse(Protobuf, &format!("message M {{ extensions 9; }} extend M {{ optional {kind} a = 9; }}"));
+    assert_verdict(&extended("int64"), &extended("int32"), "");
+    assert_verdict(&extended("string"), &extended("int32"), "At a, the reader expects the type `string`");
+    assert_verdict(&parse(Protobuf, "message M { optional string a = 9; }"), &extended("int32"), "At M.a,");
+}
+
+#[test]
 fn imported_messages_are_compared() {
     let with = |text| try_parse(Protobuf, "import 'n'; message M { optional N n = 1; }", &[("n", text)]).unwrap();
     assert_verdict(
@@ -153,7 +162,8 @@ fn json_and_bytes_have_a_fixed_order() {
         r#"{"z":"0","atTime":"2024-02-29T12:00:00Z","any":{"@type":"x/N","m":{"a":"AA==","b":"","c":"","d":""},"#,
         r#""b":false},"s":{"a":[1.5],"b":null,"c":{"x":"1","y":"2"},"d":true}}"#
     );
-    assert_eq!(round_trip(&schema, json, Plain), json);
+    assert_eq!(round_trip(&schema, json, Tagged), json);
+    assert_eq!(round_trip(&schema, r#"{"z":"9007199254740993"}"#, Plain), r#"{"z":9007199254740993}"#);
     assert!((0..5).all(|_| schema.encode(json, None) == schema.encode(json, None)));
     assert_refused(schema.encode(r#"{"other":1}"#, None), "unrecognized field name 'other'");
     assert_refused(schema.decode(b"\0\x1a\x05\x0a\x03x/X", Plain), "lacks the type `x/X`");

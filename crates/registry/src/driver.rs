@@ -40,7 +40,8 @@ pub(crate) fn begin(partition: Rc<Partition>, attention: Rc<Notify>) -> Rc<Regis
 
 async fn load(runtime: Rc<RegistryRuntime>) {
     let began = rt::now();
-    let Some(state) = runtime.read_log(RegistryState::default).await else { return };
+    let Some(mut state) = runtime.read_log(RegistryState::default).await else { return };
+    state.end_load();
     tracing::info!(versions = state.counts().versions, took = ?began.elapsed(), "the schema registry is loaded");
     runtime.serve(state);
     let kept = decide(&runtime, |state, records| {
@@ -64,7 +65,11 @@ pub(crate) fn decide<T, E: From<StmError>>(
     rule: impl FnOnce(&RegistryState, &mut Vec<RegistryRecord>) -> Result<T, E>,
 ) -> Result<T, E> {
     check_current(runtime)?;
-    let decided = runtime.carry_out(|state, _, records| rule(state, records));
+    let decided = runtime.carry_out(|state, _, records| {
+        let reply = rule(state, records);
+        state.spellings.copy_tombstones(records);
+        reply
+    });
     runtime.sink.end.set(runtime.log().end());
     decided?
 }
@@ -86,11 +91,8 @@ impl Stm for RegistryState {
     type EffectSink = RegistryTerm;
     type Error = StmError;
 
-    /// No registry writes transactions.
     fn load(&mut self, _: Now, loaded: Loaded<RegistryRecord>) {
-        if let Loaded::Record(record) = loaded {
-            self.replay(record);
-        }
+        self.load_entry(loaded);
     }
 
     fn take_records(effects: &mut Vec<RegistryRecord>) -> Vec<RegistryRecord> {

@@ -1,10 +1,11 @@
 //! Access to the registry from any shard, for the Kafka API.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
-use ailurus_record::{VerifiedBatch, Workspace};
+use ailurus_record::{Limits, VerifiedBatch, Workspace, verify_and_show};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 use ailurus_stm::StmError;
 use ailurus_stm::routing::{self, LeaderService};
@@ -16,9 +17,13 @@ use crate::error::{RegistryError, RegistryRefusal};
 use crate::service::RegistryService;
 use crate::session::{RegistrySession, RegistryUser};
 use crate::state::RegistryCounts;
-use crate::validation::batch;
+use crate::validation::batch::{self, FirstLook};
 use crate::validation::lookup::{LookupAnswer, SchemaLookup};
 use crate::validation::rules::{SchemaRules, ValidationFailure};
+
+/// Longest time for which the batches of a request wait for the registry. It is longer than a
+/// failover usually takes.
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The registry's answer to a request.
 #[derive(Debug)]
@@ -89,27 +94,35 @@ impl SchemaRegistry {
         })
     }
 
-    /// Checks that the records of a batch meet the rules of their topic.
+    /// Verifies a batch as [`ailurus_record::verify_in`] does, and checks that its records meet the
+    /// rules of their topic. Its request was `received` at this time.
     ///
     /// # Errors
     /// [`ValidationFailure`]
-    pub async fn validate(
+    pub async fn verify(
         self,
         rules: &SchemaRules,
-        batch: &VerifiedBatch,
+        records: Bytes,
+        limits: &Limits,
+        received: rt::Instant,
         workspace: &impl Workspace,
-    ) -> Result<(), ValidationFailure> {
+    ) -> Result<VerifiedBatch, ValidationFailure> {
         let local = self.parts.local();
-        if batch::is_known_valid(&local.accepted, rules, batch) {
-            return Ok(());
+        let mut look = FirstLook::new(&local.accepted, rules);
+        let batch = verify_and_show(records, limits, workspace, |record| look.at(record)).await?;
+        if !look.has_cleared(&batch) {
+            let (ask, deadline) = (move |lookup| self.ask_leader(lookup), received + LOOKUP_TIME_MAX);
+            Box::pin(batch::check(&local.accepted, &ask, rules, &batch, deadline, workspace)).await?;
         }
-        Box::pin(batch::check(&local.accepted, &move |lookup| self.ask_leader(lookup), rules, batch, workspace)).await
+        Ok(batch)
     }
 
     fn ask_leader(self, lookup: SchemaLookup) -> LocalBoxFuture<LookupAnswer> {
+        let local = self.parts.local();
+        // A stop must wait for the question, even if no request waits for it any more.
+        let pass = local.gate().enter();
         Box::pin(async move {
-            let local = self.parts.local();
-            let Ok(_pass) = local.gate().enter() else { return LookupAnswer::Unavailable };
+            let Ok(_pass) = pass else { return LookupAnswer::Unavailable };
             if self.partition().is_none() && !local.cluster().catch_up().await {
                 return LookupAnswer::Unavailable;
             }

@@ -20,7 +20,8 @@
 //! Reading order:
 //! - `error`: refusals with Confluent's codes; `subject`: the names of subjects and contexts.
 //! - `stored`: the values in the log and their records; `state`: the state and its decisions.
-//! - `driver`: the state machine on a log; `session`: one request's access to it.
+//! - `driver`: the state machine on a log; `session`: one request's access to it; `worker`:
+//!   the thread pool.
 //! - `api`: the routes and their handlers; `validation`: the check of produced records.
 //! - `service`: the part on each shard; `handle`: the interface for the Kafka API.
 
@@ -34,6 +35,7 @@ mod state;
 mod stored;
 mod subject;
 mod validation;
+mod worker;
 
 pub use api::call::{RegistryCall, Right};
 pub use error::RegistryRefusal;

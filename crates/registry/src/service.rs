@@ -12,10 +12,11 @@ use ailurus_stm::routing::{self, LeaderService};
 use ailurus_stm::{Runtimes, StmError};
 
 use crate::driver;
-use crate::session::{RegistrySession, RegistryUser, SchemaWorker};
+use crate::session::{RegistrySession, RegistryUser};
 use crate::state::{RegistryCounts, RegistryState};
 use crate::validation::accepted::AcceptedSchemas;
 use crate::validation::lookup::{ANSWER_BYTES_MAX, LookupAnswer, SchemaLookup};
+use crate::worker::SchemaWorker;
 
 /// The shards together remember accepted schemas in `registry.memory.bytes` divided by this number.
 const ACCEPTED_PART: usize = 4;
@@ -25,7 +26,7 @@ pub(crate) struct RegistryService {
     cluster: Rc<ClusterShard>,
     runtimes: Runtimes<RegistryState>,
     worker: SchemaWorker,
-    pub(crate) accepted: AcceptedSchemas,
+    pub(crate) accepted: Rc<AcceptedSchemas>,
     reconciler: Cell<Option<rt::Task<()>>>,
     gate: rt::Gate,
 }
@@ -37,7 +38,7 @@ impl RegistryService {
             runtimes: Runtimes::new(cluster.clone(), SCHEMAS_TOPIC),
             cluster,
             worker: SchemaWorker::new(),
-            accepted: AcceptedSchemas::new(accepted_bytes / usize::from(rt::shard_count())),
+            accepted: Rc::new(AcceptedSchemas::new(accepted_bytes / usize::from(rt::shard_count()))),
             reconciler: Cell::new(None),
             gate: rt::Gate::new(),
         }

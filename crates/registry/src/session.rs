@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ailurus_base::sync::{Semaphore, Units};
+use ailurus_base::sync::Units;
 use ailurus_cluster::ClusterShard;
 use ailurus_rt::{self as rt, Limit};
 use ailurus_schema::{Schema, SchemaError};
@@ -18,6 +18,7 @@ use crate::error::{RefusalCode, RegistryError, RegistryRefusal};
 use crate::state::RegistryState;
 use crate::stored::record::RegistryRecord;
 use crate::stored::schema::{SchemaGuid, StoredSchema};
+use crate::worker::SchemaWorker;
 
 /// The client of a request.
 #[derive(Clone, Debug)]
@@ -26,21 +27,6 @@ pub struct RegistryUser {
     pub principal: Principal,
     /// The client's address.
     pub host: IpAddr,
-}
-
-/// Runs the work of one shard on the thread pool, one piece at a time. Files need the pool too.
-#[derive(Clone)]
-pub(crate) struct SchemaWorker(Rc<Semaphore>);
-
-impl SchemaWorker {
-    pub(crate) fn new() -> Self {
-        SchemaWorker(Semaphore::new(1))
-    }
-
-    pub(crate) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        let _turn = self.0.acquire(1).await;
-        rt::run_blocking(work).await
-    }
 }
 
 /// One request on the shard that leads `_schemas`.
@@ -54,7 +40,7 @@ pub(crate) struct RegistrySession {
     /// The subject on which the right to read was decisive, unless the request names it.
     read_subject: RefCell<Option<String>>,
     /// Whether the answer is right even if another broker leads by now.
-    is_certain: Cell<bool>,
+    needs_no_confirmation: Cell<bool>,
 }
 
 impl RegistrySession {
@@ -70,7 +56,7 @@ impl RegistrySession {
             worker,
             user,
             read_subject: RefCell::default(),
-            is_certain: Cell::new(false),
+            needs_no_confirmation: Cell::new(false),
         }
     }
 
@@ -108,7 +94,7 @@ impl RegistrySession {
         driver::decide(runtime, |state, records| {
             let reply = rule(state, records)?;
             // The commit of a new record proves that this broker leads.
-            self.is_certain.set(!records.is_empty());
+            self.needs_no_confirmation.set(!records.is_empty());
             Ok(reply)
         })
     }
@@ -140,9 +126,9 @@ impl RegistrySession {
         self.read_subject.replace(Some(subject.to_owned()));
     }
 
-    /// Notes that the answer cannot become wrong.
-    pub(crate) fn note_certain(&self) {
-        self.is_certain.set(true);
+    /// Notes that the answer is right even if another broker leads by now.
+    pub(crate) fn skip_confirmation(&self) {
+        self.needs_no_confirmation.set(true);
     }
 
     /// Parses a stored schema of a context, and passes the result to `work` on the thread pool.
@@ -194,7 +180,7 @@ impl RegistrySession {
                 runtime.until_acked(&mut committed).await;
             }
             committed?;
-            if !self.is_certain.get() && !runtime.confirm_leadership().await {
+            if !self.needs_no_confirmation.get() && !runtime.confirm_leadership().await {
                 return Err(StmError::NotLeader);
             }
         }

@@ -48,6 +48,8 @@ pub enum Loaded<R> {
     Pending(i64, R),
     /// The end of the open transaction of the producer with this id.
     Marker(i64, TransactionOutcome),
+    /// At most this many records are damaged or cannot be decoded, and are skipped.
+    Lost(i64),
 }
 
 /// The writer in whose name records are appended.
@@ -206,6 +208,7 @@ impl StmLog {
                 Err(PartitionReadError::Damaged { from, to }) => {
                     let partition = self.partition.id();
                     tracing::error!(%partition, %from, %to, "coordinator state is damaged: the changes stored there are lost");
+                    take(Loaded::Lost(to.0 - next.0));
                     next = to;
                     continue;
                 }
@@ -214,6 +217,7 @@ impl StmLog {
             if read.batches.is_empty() {
                 if read.high_watermark >= end {
                     // The last records were damaged and have been removed.
+                    take(Loaded::Lost(end.0 - next.0));
                     break;
                 }
                 // The remaining records are not committed yet.
@@ -250,12 +254,14 @@ impl StmLog {
                 // unavailable.
                 Err(error) => {
                     tracing::error!(%partition, offset = %record.offset, %error, "a record of coordinator state is unreadable and ignored");
+                    take(Loaded::Lost(1));
                 }
             }
         });
         if let Err(error) = read.await {
             let offset = header.base_offset;
             tracing::error!(%partition, offset, %error, "ignored the unreadable end of a batch of coordinator state");
+            take(Loaded::Lost(header.records_count.into()));
         }
         Ok(())
     }

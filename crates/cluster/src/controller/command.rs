@@ -404,9 +404,15 @@ fn changes_of_configs(
             rules::check(&name, was_tiered, &config, &settings.config(), state.format_level())
                 .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
             let released = release_for_factor(state, topic, &config)?;
-            let settled =
-                registry_topic::settle(&name, topic.partitions.len(), &topic.configs, altered.texts().clone())
-                    .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
+            let has_store = settings.config().remote_storage_url.is_some();
+            let settled = registry_topic::settle(
+                &name,
+                topic.partitions.len(),
+                has_store,
+                &topic.configs,
+                altered.texts().clone(),
+            )
+            .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
             Ok(differences(&topic.configs, &settled).map(change).chain(released).collect())
         }
         ConfigResource::Broker(node) => {

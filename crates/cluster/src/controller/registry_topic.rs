@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::SCHEMAS_TOPIC;
-use crate::metadata::state::{REGISTRY_SETTING as MANAGED, Topic, is_registry};
+use crate::metadata::state::{REGISTRY_SETTING as MANAGED, Topic, is_registry, is_set};
 
 /// The settings that the topic does not take from clients or from the broker's defaults.
 const FIXED: [(&str, &str); 4] = [
@@ -20,6 +20,13 @@ const FIXED: [(&str, &str); 4] = [
     ("write.caching", "false"),
 ];
 
+/// The setting that makes a topic tiered.
+const IS_TIERED: &str = "remote.storage.enable";
+
+/// The settings that the topic begins with if the brokers have an object store, so that a restore
+/// brings the schemas back.
+const TIERED: [(&str, &str); 3] = [(IS_TIERED, "true"), ("local.retention.bytes", "-2"), ("local.retention.ms", "-2")];
+
 /// Checks the settings that a topic is to get, and adds those that the registry needs. `old` are
 /// its present settings.
 ///
@@ -28,6 +35,7 @@ const FIXED: [(&str, &str); 4] = [
 pub(crate) fn settle(
     name: &str,
     partitions: usize,
+    has_store: bool,
     old: &BTreeMap<String, String>,
     mut new: BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, String> {
@@ -52,6 +60,12 @@ pub(crate) fn settle(
         if new.insert(setting.to_owned(), value.to_owned()).is_some_and(|wanted| was_managed && wanted != value) {
             return Err(format!("{setting} of {name} must be {value}, because the topic holds the schema registry"));
         }
+    }
+    if has_store && !was_managed {
+        TIERED.into_iter().for_each(|(setting, value)| _ = new.entry(setting.to_owned()).or_insert(value.to_owned()));
+    }
+    if is_set(old, IS_TIERED) && !is_set(&new, IS_TIERED) {
+        return Err(format!("{IS_TIERED} of {name} must stay true, because some schemas may be only in the store"));
     }
     Ok(new)
 }

@@ -246,7 +246,9 @@ pub fn create_topic(
         (sets, factor)
     };
     defaults.check_partition_counts(state, &topic.name, &replicas)?;
-    let configs = registry_topic::settle(&topic.name, replicas.len(), &BTreeMap::new(), overrides.texts().clone());
+    let has_store = defaults.broker.remote_storage_url.is_some();
+    let configs =
+        registry_topic::settle(&topic.name, replicas.len(), has_store, &BTreeMap::new(), overrides.texts().clone());
     let configs = configs.map_err(TopicRefusal::InvalidConfig)?.into_iter().collect();
     let replication_factor = u16::try_from(factor).ok();
     let mut changes = vec![Change::TopicCreated { id: id.0, name: topic.name.clone(), replication_factor, configs }];

@@ -204,12 +204,16 @@ pub fn is_internal(name: &str) -> bool {
 }
 
 /// The setting with which `_schemas` is one of the broker's own topics.
-pub(crate) const REGISTRY_SETTING: &str = "registry.managed";
+pub const REGISTRY_SETTING: &str = "registry.managed";
 
 /// Returns whether a topic with this name and these settings holds the brokers' schema registry.
 pub(crate) fn is_registry(name: &str, configs: &BTreeMap<String, String>) -> bool {
-    name == crate::SCHEMAS_TOPIC
-        && configs.get(REGISTRY_SETTING).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    name == crate::SCHEMAS_TOPIC && is_set(configs, REGISTRY_SETTING)
+}
+
+/// Returns whether the own settings of a topic have `setting` with the value true.
+pub(crate) fn is_set(configs: &BTreeMap<String, String>, setting: &str) -> bool {
+    configs.get(setting).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 impl ClusterState {

@@ -453,18 +453,12 @@ impl ClusterShard {
         internal_topic(crate::TRANSACTIONS_TOPIC, partitions, factor, settings.transaction_state_log_segment_bytes)
     }
 
-    /// Returns the topic for the schema registry. It has as many replicas as that for groups. If
-    /// there is an object store, it is tiered, so that a restore brings the schemas back.
+    /// Returns the topic for the schema registry. It has as many replicas as that for groups.
     pub fn schemas_topic(&self) -> NewTopic {
         let settings = self.settings();
         let (factor, segment_bytes) = (settings.offsets_topic_replication_factor, settings.offsets_topic_segment_bytes);
         let mut topic = internal_topic(crate::SCHEMAS_TOPIC, 1, factor, segment_bytes);
         topic.configs.insert(crate::metadata::state::REGISTRY_SETTING.to_owned(), "true".to_owned());
-        if settings.remote_storage_url.is_some() {
-            let tiered =
-                [("remote.storage.enable", "true"), ("local.retention.ms", "-2"), ("local.retention.bytes", "-2")];
-            topic.configs.extend(tiered.map(|(name, value)| (name.to_owned(), value.to_owned())));
-        }
         topic
     }
 

@@ -91,6 +91,7 @@ impl Stm for GroupStm {
             Loaded::Record(record) => GroupStm::load(self, now, &record),
             Loaded::Pending(producer_id, record) => self.replay_pending(producer_id, record),
             Loaded::Marker(producer_id, outcome) => self.end_transaction(producer_id, outcome),
+            Loaded::Lost(_) => {}
         }
     }
 

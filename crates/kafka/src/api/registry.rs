@@ -150,6 +150,10 @@ fn check_may_begin(request: &RequestContext) -> Result<(), String> {
              run `ailurus schema take-over`."
         ));
     }
+    if state.is_restoring() {
+        // The restore may still bring the topic, whose ids new schemas must not get.
+        return Err("The schema registry waits until `ailurus storage restore --finish` has run.".to_owned());
+    }
     match request.shard().settings().registry_listener {
         Some(_) => Ok(()),
         None => Err("The schema registry is off. Start the brokers with the setting registry.listener.".to_owned()),

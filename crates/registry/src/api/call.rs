@@ -166,6 +166,9 @@ impl RegistryCall {
         let segments = path.trim_matches('/').split('/').map(decode).collect::<Result<Vec<_>, _>>()?;
         let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
         let (context, segments) = match &segments[..] {
+            ["contexts", name, _, ..] if name.trim_matches(':').contains(':') => {
+                return Err(RefusalCode::InvalidSubject.because("The name of a context must not contain a colon."));
+            }
             ["contexts", name, rest @ ..] if !rest.is_empty() => (Some(prefix_of(name)), rest),
             all => (None, all),
         };
@@ -312,9 +315,10 @@ mod tests {
         #[test]
         fn any_target_is_refused_or_has_a_qualified_subject(
             method in proptest::sample::select(&METHODS[..]),
-            target in "(/(contexts|subjects|config|versions|schemas|ids|[:.*aé1%2F]{0,7})){0,6}(\\?(subject|limit)=[-:.a1%]{0,5})?",
+            context in "(/contexts/[:.a]{0,5})?",
+            target in "/(subjects|config)/[:.*aé%2F]{0,7}(/versions)?(\\?(subject|limit)=[-:.a1%]{0,5})?",
         ) {
-            if let Ok(call) = RegistryCall::parse(method, &target) {
+            if let Ok(call) = RegistryCall::parse(method, &(context + &target)) {
                 prop_assert_eq!(qualified("", &call.subject), call.subject);
             }
         }

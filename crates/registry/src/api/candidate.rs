@@ -32,6 +32,8 @@ pub(super) struct SchemaCandidate {
     /// The fingerprints of the schema without its data contract: as it would be stored, and as it
     /// was sent. They differ if it was normalized.
     pub(super) fingerprints: [SchemaGuid; 2],
+    /// The text as it was sent.
+    pub(super) sent: Box<str>,
     /// The id, the version and the GUID that the request gives.
     pub(super) id: Option<i32>,
     pub(super) number: Option<i32>,
@@ -83,6 +85,7 @@ impl SchemaCandidate {
             },
             parsed,
             fingerprints: [as_stored, as_sent],
+            sent: text.into(),
             id: body.id.filter(|id| *id > 0),
             number: body.version.filter(|number| *number > 0),
             guid: guid.transpose()?,

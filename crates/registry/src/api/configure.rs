@@ -19,7 +19,7 @@ const BODY_BYTES_MAX: usize = 16 << 10;
 pub(super) fn config(session: &RegistrySession, subject: &str, query: &RegistryQuery) -> Result<Bytes, RegistryError> {
     session.ask(|state| match state.own_config(subject) {
         _ if subject.is_empty() || query.default_to_global => Ok(to_json(&state.config(subject))),
-        Some(own) => Ok(to_json(own)),
+        Some(own) => Ok(to_json(&SubjectConfig { level: state.config(subject).level, ..own.clone() })),
         None => Err(RefusalCode::NoCompatibility
             .because(format_args!("Subject '{subject}' does not have subject-level compatibility configured"))),
     })

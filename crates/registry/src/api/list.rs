@@ -18,7 +18,7 @@ use crate::stored::record::to_json;
 use crate::subject::{bare, context_name, context_of};
 
 /// The number of subjects in one step.
-const STEP_SUBJECTS: usize = 256;
+pub(super) const STEP_SUBJECTS: usize = 256;
 
 /// Maximum size of the names and texts in a list, in bytes.
 const LIST_BYTES_MAX: usize = 8 << 20;
@@ -63,7 +63,7 @@ async fn scan(
 }
 
 /// The items of the requested page of a list.
-struct ListPage<'a, T> {
+pub(super) struct ListPage<'a, T> {
     query: &'a RegistryQuery,
     seen: usize,
     items: Vec<T>,
@@ -71,12 +71,12 @@ struct ListPage<'a, T> {
 }
 
 impl<'a, T> ListPage<'a, T> {
-    fn new(query: &'a RegistryQuery) -> Self {
+    pub(super) fn new(query: &'a RegistryQuery) -> Self {
         ListPage { query, seen: 0, items: Vec::new(), bytes: 0 }
     }
 
     /// Adds the next item of the list, which has about `bytes`. Breaks if no more are needed.
-    fn push(&mut self, bytes: usize, item: impl FnOnce() -> T) -> ControlFlow<()> {
+    pub(super) fn push(&mut self, bytes: usize, item: impl FnOnce() -> T) -> ControlFlow<()> {
         if self.seen >= self.query.offset {
             self.items.push(item());
             self.bytes += bytes;
@@ -89,7 +89,7 @@ impl<'a, T> ListPage<'a, T> {
         }
     }
 
-    fn into_items(self) -> Result<Vec<T>, RegistryError> {
+    pub(super) fn into_items(self) -> Result<Vec<T>, RegistryError> {
         if self.bytes > LIST_BYTES_MAX {
             let message = format!("The list has more than {LIST_BYTES_MAX} bytes; read it with `offset` and `limit`.");
             return Err(RefusalCode::TooLarge.because(message).into());

@@ -1,10 +1,11 @@
 //! Confluent's REST API. `docs/operations/schema-registry.md` lists the routes.
 //!
 //! `call` reads the method and the target of a request, and says which right it needs. The handlers
-//! are in `register` (requests that bring a schema), `read`, `list` and `configure`. `bodies` has
-//! the JSON forms of schemas, and `candidate` parses the schema of a request.
+//! are in `register` (requests that bring a schema), `by_key`, `read`, `list` and `configure`.
+//! `bodies` has the JSON forms of schemas, and `candidate` parses the schema of a request.
 
 mod bodies;
+mod by_key;
 pub(crate) mod call;
 mod candidate;
 mod configure;
@@ -34,7 +35,7 @@ pub(crate) async fn handle(
         Contexts => list::contexts(session, query).await,
         Subjects => list::subjects(session, query).await,
         Schemas => list::schemas(session, query).await,
-        ByKey(key, part) => read::by_key(session, key, part, query).await,
+        ByKey(key, part) => by_key::show(session, key, part, query).await,
         Versions => read::versions(session, subject, query),
         Version(choice) => read::version(session, subject, choice, query).await,
         VersionText(choice) => read::version_text(session, subject, choice, query).await,

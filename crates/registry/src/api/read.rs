@@ -1,111 +1,16 @@
-//! Handles the requests that read one schema or one subject.
+//! Handles the requests that read one subject.
 
 use std::collections::BTreeSet;
 
-use ailurus_schema::SchemaKey;
-use ailurus_security::acl::Operation;
 use bytes::Bytes;
-use serde_json::{Value, json};
 
-use super::bodies::{ShownSchema, formatted, show_version};
-use super::call::{RegistryQuery, SchemaPart};
-use crate::error::{RegistryError, RegistryRefusal, no_schema};
+use super::bodies::{formatted, show_version};
+use super::call::RegistryQuery;
+use crate::error::{RegistryError, no_schema};
 use crate::session::RegistrySession;
 use crate::state::rules::VersionChoice;
-use crate::state::{RegistryState, VersionName};
 use crate::stored::record::{SubjectVersion, to_json};
-use crate::stored::schema::SchemaGuid;
-use crate::subject::{bare, context_name, context_of};
-
-/// Returns the versions that have the schema with `key`. An id belongs to the context of `subject`.
-/// If that is the default context and lacks the id, it belongs to the first context in which a
-/// subject of this name has it.
-fn versions_with<'a>(
-    state: &'a RegistryState,
-    key: SchemaKey,
-    subject: &str,
-) -> Box<dyn Iterator<Item = &'a VersionName> + 'a> {
-    let id = match key {
-        SchemaKey::Guid(guid) => return Box::new(state.with_guid(SchemaGuid(guid), "")),
-        SchemaKey::Id(id) => id,
-    };
-    let mut context = context_of(subject);
-    if context.is_empty() && state.schema(context, id).is_none() {
-        let has_it =
-            |context: &&str| state.uses(context, id, "").any(|(of, _)| subject.is_empty() || bare(of) == subject);
-        context = state.contexts().find(has_it).unwrap_or_default();
-    }
-    Box::new(state.uses(context, id, ""))
-}
-
-/// Returns a version with the schema of `key` that the user may read, with its subject.
-fn readable(
-    session: &RegistrySession,
-    state: &RegistryState,
-    key: SchemaKey,
-    subject: &str,
-) -> Result<(String, SubjectVersion), RegistryRefusal> {
-    let shown = || match key {
-        SchemaKey::Id(id) => id.to_string(),
-        SchemaKey::Guid(guid) => SchemaGuid(guid).to_string(),
-    };
-    let first = versions_with(state, key, subject).next().ok_or_else(|| no_schema(&shown()))?;
-    let found = versions_with(state, key, subject).find(|(of, _)| session.allows(Operation::Read, of));
-    session.note_read(&found.unwrap_or(first).0);
-    let denied = || RegistryRefusal::forbidden(Operation::Read, format_args!("any subject of the schema {}", shown()));
-    found.map(|name| (name.0.to_string(), state.indexed(name).clone())).ok_or_else(denied)
-}
-
-pub(super) async fn by_key(
-    session: &RegistrySession,
-    key: SchemaKey,
-    part: SchemaPart,
-    query: &RegistryQuery,
-) -> Result<Bytes, RegistryError> {
-    let (subject, version) = session.ask(|state| readable(session, state, key, &query.subject))?;
-    if !matches!(part, SchemaPart::Whole | SchemaPart::Text) {
-        return Ok(session.look(|state| to_json(&query.page(uses(session, state, key, part, query))))?);
-    }
-    let context = context_of(&subject);
-    let max_id = query.fetch_max_id.then(|| session.look(|state| state.highest_id(context))).transpose()?;
-    // A later leader may have the id in the context that the request names.
-    if max_id.is_none() && (context == context_of(&query.subject) || matches!(key, SchemaKey::Guid(_))) {
-        session.note_certain();
-    }
-    let schema = formatted(session, context, version.schema, query).await?;
-    let mut shown = ShownSchema::new(&schema);
-    shown.max_id = max_id;
-    Ok(if part == SchemaPart::Text { schema.text.to_string().into() } else { to_json(&shown) })
-}
-
-/// Returns the subjects, the versions or the ids that have the schema with `key`.
-fn uses(
-    session: &RegistrySession,
-    state: &RegistryState,
-    key: SchemaKey,
-    part: SchemaPart,
-    query: &RegistryQuery,
-) -> Vec<Value> {
-    let is_shown = |name: &&VersionName| {
-        (query.deleted || part == SchemaPart::Ids || !state.indexed(name).is_deleted)
-            && session.allows(Operation::Describe, &name.0)
-    };
-    let all = versions_with(state, key, &query.subject).filter(is_shown);
-    match part {
-        SchemaPart::Subjects => {
-            all.map(|(subject, _)| &**subject).collect::<BTreeSet<_>>().into_iter().map(Value::from).collect()
-        }
-        SchemaPart::Ids => {
-            let ids: BTreeSet<_> =
-                all.map(|name| (context_name(context_of(&name.0)), state.indexed(name).id)).collect();
-            ids.into_iter().map(|(context, id)| json!({ "context": context, "id": id })).collect()
-        }
-        _ => all
-            .take(query.page_end())
-            .map(|(subject, number)| json!({ "subject": &**subject, "version": number }))
-            .collect(),
-    }
-}
+use crate::subject::context_of;
 
 pub(super) fn versions(
     session: &RegistrySession,

@@ -47,7 +47,7 @@ async fn add(
     mut candidate: SchemaCandidate,
 ) -> Result<Numbered, RegistryError> {
     session.ask(|state| state.check_new_version(subject, candidate.id.is_some()))?;
-    let (id, number) = (candidate.id, candidate.number);
+    let (id, number, sent) = (candidate.id, candidate.number, std::mem::take(&mut candidate.sent));
     let schema = match id {
         Some(id) => imported(session, context_of(subject), id, candidate).await?,
         None => {
@@ -65,8 +65,13 @@ async fn add(
         }
     };
     session.check_memory(schema.bytes())?;
-    let hashed = schema.clone();
-    let guids = [schema.guid, session.worker.run(move || SchemaGuid::of_text(&hashed)).await];
+    // The schemas of another registry are indexed by their exact texts.
+    let it = schema.clone();
+    let hash = move || {
+        let as_sent = StoredSchema { text: sent, ..(*it).clone() };
+        [it.guid, SchemaGuid::of_text(&it), SchemaGuid::of_text(&as_sent)]
+    };
+    let guids = session.worker.run(hash).await;
     session.decide(|state, records| state.register(subject, NewVersion { schema, guids, id, number }, records))
 }
 
@@ -77,18 +82,25 @@ async fn imported(
     id: i32,
     candidate: SchemaCandidate,
 ) -> Result<Arc<StoredSchema>, RegistryError> {
-    let Some(present) = session.look(|state| state.schema(context, id).cloned())? else {
-        // A fingerprint must be that of its schema, or equal schemas would get the id of another.
-        let guid = candidate.guid.filter(|guid| !guid.is_fingerprint()).unwrap_or(candidate.stored.guid);
-        return Ok(Arc::new(StoredSchema { guid, ..candidate.stored }));
-    };
-    let is_equal = session.fingerprint(context, &present).await?.is_some_and(|it| candidate.fingerprints.contains(&it));
-    match is_equal && present.contract == candidate.stored.contract {
-        true => Ok(present),
-        false => Err(RefusalCode::NotPermitted
-            .because(format_args!("Overwrite new schema with id {id} is not permitted."))
-            .into()),
+    // A fingerprint must be that of its schema, or equal schemas would get the id of another.
+    let guid = candidate.guid.filter(|guid| !guid.is_fingerprint());
+    let (with_id, with_guid) = session.look(|state| {
+        let named = guid.and_then(|guid| state.with_guid(guid, "").next());
+        let with_guid = named.map(|name| (context_of(&name.0).to_owned(), state.indexed(name).schema.clone()));
+        (state.schema(context, id).cloned(), with_guid)
+    })?;
+    let known = with_id.clone().map(|schema| (context.to_owned(), schema)).or(with_guid);
+    if let Some((context, schema)) = known {
+        let is_equal =
+            session.fingerprint(&context, &schema).await?.is_some_and(|it| candidate.fingerprints.contains(&it));
+        if !is_equal || schema.contract != candidate.stored.contract {
+            let key = if with_id.is_some() { format!("id {id}") } else { format!("GUID {}", schema.guid) };
+            let message = format!("Overwrite new schema with {key} is not permitted.");
+            return Err(RefusalCode::NotPermitted.because(message).into());
+        }
     }
+    Ok(with_id
+        .unwrap_or_else(|| Arc::new(StoredSchema { guid: guid.unwrap_or(candidate.stored.guid), ..candidate.stored })))
 }
 
 /// Gives a schema the fields of the latest version's data contract that it lacks.
@@ -108,6 +120,7 @@ pub(super) async fn look_up(
     body: Bytes,
 ) -> Result<Bytes, RegistryError> {
     session.ask(|state| state.find(subject, VersionChoice::Latest, query.deleted).map(drop))?;
+    let _place = session.worker.place().await;
     let candidate = SchemaCandidate::read(session, subject, query, body).await?;
     let found = find(session, subject, &candidate, query.deleted).await?.ok_or_else(|| no_schema(""))?;
     show_version(session, subject, found, query).await
@@ -152,6 +165,7 @@ pub(super) async fn compare(
     query: &RegistryQuery,
     body: Bytes,
 ) -> Result<Bytes, RegistryError> {
+    let _place = session.worker.place().await;
     let problems = match SchemaCandidate::read(session, subject, query, body).await {
         Ok(candidate) => problems(session, subject, &candidate.parsed, choice).await?,
         Err(RegistryError::Refused(refusal)) if query.verbose && refusal.code == RefusalCode::InvalidSchema => {

@@ -1,10 +1,12 @@
 //! The state of the registry: the versions of all subjects, their indexes, and the settings.
 //!
-//! Only [`RegistryState::replay`] changes the state. `rules` has the decisions that produce its
-//! records, and `references` follows the references between schemas.
+//! Only the log changes the state. `rules` has the decisions that produce its records,
+//! `references` follows the references between schemas, and `spellings` has the unusual keys of
+//! another registry.
 
 pub(crate) mod references;
 pub(crate) mod rules;
+mod spellings;
 #[cfg(test)]
 mod tests;
 
@@ -13,6 +15,10 @@ use std::ops::Bound;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use ailurus_partition::TransactionOutcome;
+use ailurus_stm::Loaded;
+
+use self::spellings::KeySpellings;
 use crate::stored::record::{RegistryRecord, SubjectVersion};
 use crate::stored::schema::{SchemaGuid, StoredSchema};
 use crate::stored::settings::{RegistryMode, SubjectConfig};
@@ -81,6 +87,12 @@ pub(crate) struct RegistryState {
     referrers: BTreeSet<(VersionName, VersionName)>,
     configs: BTreeMap<String, SubjectConfig>,
     modes: BTreeMap<String, RegistryMode>,
+    pub(crate) spellings: KeySpellings,
+    /// While the state loads, the records of open transactions by producer. No registry writes
+    /// transactions, but a mirror does.
+    pending: BTreeMap<i64, Vec<RegistryRecord>>,
+    /// While the state loads, the number of records that could not be read.
+    unread: i64,
     versions_count: usize,
     /// The memory of all versions and names, in bytes. A schema counts for each of its versions.
     bytes: usize,
@@ -105,7 +117,33 @@ impl RegistryState {
                 let ids = self.context_mut(&context);
                 (ids.highest, ids.highest_stored) = (ids.highest.max(id), id);
             }
+            RegistryRecord::Spelled(spelling, record) => {
+                self.spellings.note(spelling, &record);
+                self.replay(*record);
+            }
         }
+    }
+
+    /// Applies an entry of the log while the state loads.
+    pub(crate) fn load_entry(&mut self, loaded: Loaded<RegistryRecord>) {
+        match loaded {
+            Loaded::Record(record) => self.replay(record),
+            Loaded::Pending(producer, record) => self.pending.entry(producer).or_default().push(record),
+            Loaded::Marker(producer, outcome) => {
+                let records = self.pending.remove(&producer).filter(|_| outcome == TransactionOutcome::Commit);
+                records.into_iter().flatten().for_each(|record| self.replay(record));
+            }
+            Loaded::Lost(records) => self.unread += records,
+        }
+    }
+
+    /// Ends the load. Leaves out one id for each record that is damaged or in an open transaction,
+    /// because it may have assigned one.
+    pub(crate) fn end_load(&mut self) {
+        let pending: usize = std::mem::take(&mut self.pending).values().map(Vec::len).sum();
+        let skipped = i32::try_from(std::mem::take(&mut self.unread) + pending as i64).unwrap_or(i32::MAX);
+        self.context_mut("");
+        self.contexts.values_mut().for_each(|ids| ids.highest = ids.highest.saturating_add(skipped));
     }
 
     fn insert_version(&mut self, subject: &str, number: i32, mut version: SubjectVersion) {
@@ -154,7 +192,8 @@ impl RegistryState {
 
     /// Returns the size of the state.
     pub(crate) fn counts(&self) -> RegistryCounts {
-        RegistryCounts { subjects: self.subjects.len(), versions: self.versions_count, bytes: self.bytes }
+        let bytes = self.bytes + self.spellings.bytes();
+        RegistryCounts { subjects: self.subjects.len(), versions: self.versions_count, bytes }
     }
 
     /// Iterates over the subjects from `start` on, in the order of their names.

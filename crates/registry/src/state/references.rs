@@ -28,7 +28,7 @@ impl Dependencies {
 
 impl RegistryState {
     /// Returns the dependencies of a schema in `context`. Of two references with the same name, the
-    /// first one counts. So the cycles that an import can create end too.
+    /// first one counts. This also ends cycles, which an import can create.
     pub(crate) fn dependencies(
         &self,
         context: &str,

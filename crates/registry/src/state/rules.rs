@@ -12,7 +12,7 @@ use crate::stored::schema::{SchemaGuid, StoredSchema};
 use crate::stored::settings::{RegistryMode, SubjectConfig};
 use crate::subject::{bare, context_of};
 
-type Decided<T> = Result<T, RegistryRefusal>;
+type Ruling<T> = Result<T, RegistryRefusal>;
 
 /// The version that a request names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,7 +34,7 @@ impl fmt::Display for VersionChoice {
 pub(crate) struct NewVersion {
     pub(crate) schema: Arc<StoredSchema>,
     /// The GUIDs under which an equal schema may be known.
-    pub(crate) guids: [SchemaGuid; 2],
+    pub(crate) guids: [SchemaGuid; 3],
     /// The id that the request gives. If the id is in use, `schema` is the one that has it.
     pub(crate) id: Option<i32>,
     /// The number of the version that the request gives.
@@ -43,7 +43,7 @@ pub(crate) struct NewVersion {
 
 impl RegistryState {
     /// Returns the chosen version with its number. Soft-deleted ones count only if `deleted`.
-    pub(crate) fn find(&self, subject: &str, choice: VersionChoice, deleted: bool) -> Decided<(i32, &SubjectVersion)> {
+    pub(crate) fn find(&self, subject: &str, choice: VersionChoice, deleted: bool) -> Ruling<(i32, &SubjectVersion)> {
         let found = match choice {
             VersionChoice::Latest => self.versions(subject, deleted).next_back(),
             VersionChoice::Number(number) => {
@@ -57,7 +57,7 @@ impl RegistryState {
     }
 
     /// Checks that the mode of a subject allows a new version, with or without a given id.
-    pub(crate) fn check_new_version(&self, subject: &str, has_id: bool) -> Decided<()> {
+    pub(crate) fn check_new_version(&self, subject: &str, has_id: bool) -> Ruling<()> {
         self.check_writable(subject)?;
         match (self.mode(subject) == RegistryMode::Import, has_id) {
             (true, false) => {
@@ -74,11 +74,12 @@ impl RegistryState {
         subject: &str,
         new: NewVersion,
         records: &mut Vec<RegistryRecord>,
-    ) -> Decided<(i32, SubjectVersion)> {
+    ) -> Ruling<(i32, SubjectVersion)> {
         self.check_new_version(subject, new.id.is_some())?;
         let next = self.versions(subject, true).next_back().map_or(Some(1), |(last, _)| last.checked_add(1));
         let number = new.number.or(next).ok_or_else(|| not_permitted("The subject has used all version numbers."))?;
         match self.version(subject, number) {
+            Some(present) if Some(present.id) == new.id && present.is_deleted => {}
             Some(present) if Some(present.id) == new.id => return Ok((number, present.clone())),
             Some(present) if new.id.is_some() => {
                 return Err(not_permitted(format_args!("Version {number} of {subject} has the id {}.", present.id)));
@@ -94,7 +95,7 @@ impl RegistryState {
     }
 
     /// Gives a schema the id of the request, or else that of an equal schema, or else a new one.
-    fn with_id(&self, context: &str, NewVersion { schema, guids, id, .. }: NewVersion) -> Decided<SubjectVersion> {
+    fn with_id(&self, context: &str, NewVersion { schema, guids, id, .. }: NewVersion) -> Ruling<SubjectVersion> {
         let in_context = |guid| {
             let from = self.with_guid(guid, context).take_while(|(subject, _)| subject.starts_with(context));
             from.into_iter().find(|(subject, _)| context_of(subject) == context)
@@ -117,7 +118,7 @@ impl RegistryState {
         choice: VersionChoice,
         is_permanent: bool,
         records: &mut Vec<RegistryRecord>,
-    ) -> Decided<i32> {
+    ) -> Ruling<i32> {
         let (number, version) = self.find(subject, choice, is_permanent || choice != VersionChoice::Latest)?;
         self.check_writable(subject)?;
         let name = format!("Subject '{subject}' Version {number}");
@@ -141,7 +142,7 @@ impl RegistryState {
         subject: &str,
         is_permanent: bool,
         records: &mut Vec<RegistryRecord>,
-    ) -> Decided<Vec<i32>> {
+    ) -> Ruling<Vec<i32>> {
         let (last, _) = self.find(subject, VersionChoice::Latest, true)?;
         self.check_writable(subject)?;
         let name = format!("Subject '{subject}'");
@@ -156,7 +157,8 @@ impl RegistryState {
         }
         if is_permanent {
             records.extend(self.keep_highest_id(context_of(subject)));
-            // A version may refer to an earlier one, and the log may take only the first records.
+            // A version may refer to an earlier one, and an append may store only the first
+            // records.
             records
                 .extend(numbers.iter().rev().map(|number| RegistryRecord::Version(subject.to_owned(), *number, None)));
             records.extend(self.own_config(subject).map(|_| RegistryRecord::Config(subject.to_owned(), None)));
@@ -176,7 +178,7 @@ impl RegistryState {
         subject: &str,
         change: Option<&SubjectConfig>,
         records: &mut Vec<RegistryRecord>,
-    ) -> Decided<()> {
+    ) -> Ruling<()> {
         self.check_writable(subject)?;
         let old = self.own_config(subject).cloned().unwrap_or_default();
         let merged = |new: &SubjectConfig| SubjectConfig {
@@ -195,7 +197,7 @@ impl RegistryState {
         mode: Option<RegistryMode>,
         is_forced: bool,
         records: &mut Vec<RegistryRecord>,
-    ) -> Decided<()> {
+    ) -> Ruling<()> {
         let is_covered = |name: &str| name == subject || (bare(subject).is_empty() && context_of(name) == subject);
         let from = self.subjects_from(Bound::Included(subject)).take_while(|(name, _)| name.starts_with(subject));
         let begins_import = mode == Some(RegistryMode::Import) && self.mode(subject) != RegistryMode::Import;
@@ -209,8 +211,8 @@ impl RegistryState {
         Ok(())
     }
 
-    /// Stores the highest ids that only deleted records prove. The log of another registry may have
-    /// such records until it is compacted.
+    /// Stores the highest ids that appear only in deleted records. The log of another registry may
+    /// have such records until it is compacted.
     pub(crate) fn keep_deleted_ids(&self, records: &mut Vec<RegistryRecord>) {
         let is_unused = |ids: &ContextIds| ids.uses.last().is_none_or(|(id, _)| *id < ids.highest);
         let contexts = self.contexts.iter().filter(|(_, ids)| is_unused(ids));
@@ -223,7 +225,7 @@ impl RegistryState {
         Some(RegistryRecord::HighestId(context.to_owned(), ids.highest))
     }
 
-    fn check_writable(&self, subject: &str) -> Decided<()> {
+    fn check_writable(&self, subject: &str) -> Ruling<()> {
         match (self.mode(subject), subject) {
             (RegistryMode::ReadWrite | RegistryMode::Import, _) => Ok(()),
             (_, "") => Err(not_permitted("The registry is in read-only mode.")),
@@ -239,7 +241,7 @@ impl RegistryState {
         number: i32,
         is_permanent: bool,
         goes_too: impl Fn(&VersionName) -> bool,
-    ) -> Decided<()> {
+    ) -> Ruling<()> {
         let needs_it = |name: &&VersionName| !goes_too(name) && (is_permanent || !self.indexed(name).is_deleted);
         self.referrers(subject, number).find(needs_it).map_or(Ok(()), |name| {
             let id = self.indexed(name).id;

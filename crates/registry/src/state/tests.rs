@@ -10,7 +10,7 @@ use proptest::prelude::*;
 
 use super::RegistryState;
 use super::rules::{NewVersion, VersionChoice};
-use crate::stored::record::RegistryRecord;
+use crate::stored::record::{RegistryRecord, SubjectVersion};
 use crate::stored::schema::{SchemaGuid, StoredSchema};
 use crate::subject::context_of;
 
@@ -39,7 +39,7 @@ fn new_version(text: &str) -> NewVersion {
     let guid = SchemaGuid::fingerprint(SchemaFormat::Avro, text, &[]);
     let schema =
         StoredSchema { format: SchemaFormat::Avro, text: text.into(), references: [].into(), contract: None, guid };
-    NewVersion { schema: Arc::new(schema), guids: [guid; 2], id: None, number: None }
+    NewVersion { schema: Arc::new(schema), guids: [guid; 3], id: None, number: None }
 }
 
 proptest! {
@@ -87,7 +87,9 @@ fn the_records_have_the_usual_form() {
     let expected = log_of(&[
         (
             r#"{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}"#,
-            Some(r#"{"subject":"s","version":1,"id":1,"md5":"MD5","schema":"\"int\"","deleted":false}"#),
+            Some(
+                r#"{"subject":"s","version":1,"id":1,"md5":"v6PVfyegG2r3w3QSaMn4ow==","schema":"\"int\"","deleted":false}"#,
+            ),
         ),
         (r#"{"keytype":"DELETE_SUBJECT","subject":"s","magic":0}"#, None),
         (r#"{"keytype":"MODE","magic":0}"#, Some(r#"{"mode":"READWRITE"}"#)),
@@ -116,4 +118,45 @@ fn the_log_of_another_registry_is_read_and_its_deleted_ids_are_kept() {
     assert!(state.config("s").level.unwrap().is_forward() && !version.schema.is_plain());
     state.keep_deleted_ids(&mut records);
     assert_eq!(records, [RegistryRecord::HighestId(String::new(), 8)]);
+}
+
+#[test]
+fn a_load_keeps_committed_transactions_and_skips_the_ids_of_unread_records() {
+    use ailurus_partition::TransactionOutcome::{Abort, Commit};
+    use ailurus_stm::Loaded::{Lost, Marker, Pending};
+    let version = |subject: &str, id| {
+        let version = SubjectVersion { id, is_deleted: false, schema: new_version(subject).schema };
+        RegistryRecord::Version(subject.to_owned(), 1, Some(version))
+    };
+    let mut state = RegistryState::default();
+    let entries = [
+        Lost(2),
+        Pending(7, version("a", 1)),
+        Pending(8, version("b", 2)),
+        Marker(7, Commit),
+        Marker(8, Abort),
+        Pending(8, version("c", 2)),
+    ];
+    entries.into_iter().for_each(|entry| state.load_entry(entry));
+    state.end_load();
+    assert_eq!((state.counts().versions, state.version("a", 1).unwrap().id, state.highest_id("")), (1, 1, 4));
+}
+
+#[test]
+fn a_deletion_outlasts_compaction_however_its_keys_were_spelled() {
+    let mut log = log_of(&[
+        (r#"{"subject":"s","version":1,"magic":1,"keytype":"SCHEMA"}"#, Some(r#"{"id":1,"schema":"1"}"#)),
+        (r#"{"keytype": "SCHEMA", "subject": "s", "version": 1}"#, Some(r#"{"id":1,"schema":"1","deleted":true}"#)),
+        (r#"{"subject":"s","magic":0,"keytype":"CONFIG"}"#, Some(r#"{"compatibilityLevel":"FULL"}"#)),
+    ]);
+    let (mut state, mut records) = (load(&log), Vec::new());
+    state.delete_subject("s", true, &mut records).unwrap();
+    state.spellings.copy_tombstones(&mut records);
+    log.extend(records.iter().map(LogRecord::encode));
+    records.into_iter().for_each(|record| state.replay(record));
+    assert_eq!(
+        compact(&log),
+        log_of(&[(r#"{"keytype":"NOOP","subject":":.:","magic":0}"#, Some(r#"{"highestId":1}"#))])
+    );
+    assert_eq!(load(&compact(&log)), state);
 }

@@ -39,6 +39,8 @@ pub(crate) enum RegistryRecord {
     Mode(String, Option<RegistryMode>),
     /// The highest id that the context with this prefix has had. Other registries skip the record.
     HighestId(String, i32),
+    /// A record whose key has these bytes, which are not the ones that this registry would write.
+    Spelled(Box<[u8]>, Box<RegistryRecord>),
 }
 
 /// The fields are in the order in which other registries write them, so that compaction sees equal
@@ -88,7 +90,7 @@ impl<'a> VersionValue<'a> {
             id: stored.id,
             md5: Some(STANDARD.encode(schema.guid.0)),
             schema_type: (schema.format != SchemaFormat::Avro).then(|| schema.format.name().into()),
-            references: (!schema.references.is_empty()).then(|| Cow::Borrowed(&*schema.references)),
+            references: (!schema.references.is_empty()).then_some(Cow::Borrowed(&*schema.references)),
             metadata,
             rule_set,
             schema: Cow::Borrowed(&schema.text),
@@ -114,8 +116,16 @@ impl<'a> VersionValue<'a> {
 }
 
 impl RegistryRecord {
-    fn key(&self) -> RecordKey<'static> {
+    /// Returns whether the record removes what its key names.
+    pub(crate) fn is_tombstone(&self) -> bool {
+        use RegistryRecord::*;
+        matches!(self, Version(_, _, None) | DeleteSubject(_, None) | Config(_, None) | Mode(_, None))
+    }
+
+    /// Returns the bytes of the key.
+    pub(crate) fn key(&self) -> Bytes {
         let (keytype, subject, version) = match self {
+            RegistryRecord::Spelled(key, _) => return Bytes::copy_from_slice(key),
             RegistryRecord::Version(subject, version, _) => ("SCHEMA", &**subject, Some(*version)),
             RegistryRecord::DeleteSubject(subject, _) => ("DELETE_SUBJECT", &**subject, None),
             RegistryRecord::Config(subject, _) => ("CONFIG", &**subject, None),
@@ -125,7 +135,7 @@ impl RegistryRecord {
             RegistryRecord::HighestId(context, _) => ("NOOP", &**context, None),
         };
         let subject = (!subject.is_empty() || version.is_some()).then(|| subject.to_owned());
-        RecordKey { keytype: keytype.into(), subject, version, magic: version.is_some().into() }
+        to_json(&RecordKey { keytype: keytype.into(), subject, version, magic: version.is_some().into() })
     }
 
     fn value(&self) -> Option<Bytes> {
@@ -143,6 +153,7 @@ impl RegistryRecord {
             RegistryRecord::Config(subject, config) => with_subject(subject, json!(config.as_ref()?)),
             RegistryRecord::Mode(subject, mode) => with_subject(subject, json!({ "mode": (*mode)? })),
             RegistryRecord::HighestId(_, id) => to_json(&json!({ "highestId": id })),
+            RegistryRecord::Spelled(_, record) => record.value()?,
         })
     }
 }
@@ -151,18 +162,18 @@ impl LogRecord for RegistryRecord {
     type Error = serde_json::Error;
 
     fn encode(&self) -> (Bytes, Option<Bytes>) {
-        (to_json(&self.key()), self.value())
+        (self.key(), self.value())
     }
 
-    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, serde_json::Error> {
-        let key: RecordKey<'_> = serde_json::from_slice(key)?;
+    fn decode(spelling: &[u8], value: Option<&[u8]>) -> Result<Option<Self>, serde_json::Error> {
+        let key: RecordKey<'_> = serde_json::from_slice(spelling)?;
         let subject = qualified("", key.subject.as_deref().unwrap_or_default());
         let value = value.filter(|value| !value.is_empty());
         let field = |name: &str| -> Result<Value, serde_json::Error> {
             let fields: Option<Value> = value.map(serde_json::from_slice).transpose()?;
             Ok(fields.and_then(|fields| fields.get(name).cloned()).unwrap_or_default())
         };
-        Ok(match (&*key.keytype, key.version) {
+        let record = match (&*key.keytype, key.version) {
             ("SCHEMA", Some(version)) => {
                 let value = value.map(|value| serde_json::from_slice::<VersionValue<'_>>(value)?.into_version());
                 Some(RegistryRecord::Version(subject, version, value.transpose()?))
@@ -179,7 +190,8 @@ impl LogRecord for RegistryRecord {
             ("MODE", _) => Some(RegistryRecord::Mode(subject, Option::deserialize(field("mode")?)?)),
             ("NOOP", _) => Option::deserialize(field("highestId")?)?.map(|id| RegistryRecord::HighestId(subject, id)),
             _ => None,
-        })
+        };
+        Ok(record.map(|it| if it.key() == spelling { it } else { RegistryRecord::Spelled(spelling.into(), it.into()) }))
     }
 }
 

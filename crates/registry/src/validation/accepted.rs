@@ -6,20 +6,19 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_base::sync::Semaphore;
+use ailurus_base::sync::{Semaphore, oneshot};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_schema::{ReferencedText, Schema, SchemaKey};
 
 use super::lookup::{LookupAnswer, SchemaLookup};
 use super::rules::PartRule;
-use crate::session::SchemaWorker;
+use crate::worker::SchemaWorker;
 
 /// The time after which the registry is asked again. A deleted version is accepted for this long.
 const FRESH_TIME: Duration = Duration::from_secs(30);
-/// Longest wait for the registry about a schema that it has accepted before.
+/// Longest wait for the registry about a schema that it has accepted before. A later answer still
+/// counts for later batches.
 const REFRESH_TIME_MAX: Duration = Duration::from_millis(100);
-/// Longest wait for the registry about another schema. It is longer than a failover usually takes.
-const LOOKUP_TIME_MAX: Duration = Duration::from_secs(5);
 /// The pause before a question is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
@@ -66,32 +65,41 @@ impl AcceptedSchemas {
         self.with_entry(rule, key, |entry| entry.checked_at.elapsed() < FRESH_TIME) == Some(true)
     }
 
-    /// Checks that the schema with `key` meets a rule. Returns the schema if the rule decodes.
+    /// Checks that the schema with `key` meets a rule, and waits for the registry until `deadline`
+    /// at most. Returns the schema if the rule decodes.
     pub(crate) async fn accept(
-        &self,
+        self: &Rc<Self>,
         ask: AskLeader<'_>,
         rule: &PartRule,
         key: SchemaKey,
+        deadline: Instant,
     ) -> Result<Option<Schema>, NotAccepted> {
-        let is_fresh = self.is_fresh(rule, key);
-        let renew = |entry: &mut AcceptedSchema| {
-            if !is_fresh {
-                entry.checked_at = rt::now();
-            }
-            entry.parsed.clone()
-        };
-        let Some(known) = self.with_entry(rule, key, renew) else {
-            let learned = rt::timeout(LOOKUP_TIME_MAX, self.learn(ask, rule, key)).await;
+        let Some(known) = self.with_entry(rule, key, |entry| entry.parsed.clone()) else {
+            let learned = rt::timeout(deadline - rt::now(), self.learn(ask, rule, key)).await;
             return learned.unwrap_or(Err(NotAccepted::Unavailable));
         };
-        if !is_fresh
-            && let Ok(LookupAnswer::Refused(reason)) =
-                rt::timeout(REFRESH_TIME_MAX, ask(SchemaLookup::new(rule, key, None))).await
+        if !self.is_fresh(rule, key)
+            && let Ok(Ok(reason)) = rt::timeout(REFRESH_TIME_MAX, self.refresh(ask, rule.clone(), key)).await
         {
-            self.remove(rule, key);
             return Err(NotAccepted::Refused(reason));
         }
         Ok(known)
+    }
+
+    /// Asks about an accepted schema again, in the background. The result gets the reason of a
+    /// refusal.
+    fn refresh(self: &Rc<Self>, ask: AskLeader<'_>, rule: PartRule, key: SchemaKey) -> oneshot::Receiver<String> {
+        self.with_entry(&rule, key, |entry| entry.checked_at = rt::now());
+        let (this, answer, (sender, refusal)) =
+            (self.clone(), ask(SchemaLookup::new(&rule, key, None)), oneshot::channel());
+        let wait = async move {
+            if let LookupAnswer::Refused(reason) = answer.await {
+                this.remove(&rule, key);
+                _ = sender.send(reason);
+            }
+        };
+        rt::spawn(rt::TaskClass::Kafka, wait).detach();
+        refusal
     }
 
     async fn learn(&self, ask: AskLeader<'_>, rule: &PartRule, key: SchemaKey) -> Result<Option<Schema>, NotAccepted> {

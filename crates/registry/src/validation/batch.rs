@@ -1,15 +1,26 @@
-//! Checks the records of one batch.
+//! Checks the records of one batch, in three steps: finds the schemas that they name, asks whether
+//! these are accepted, and decodes the records. So no memory for decompression is held while the
+//! registry is asked.
 
-use ailurus_record::{Limits, RecordView, VerifiedBatch, WholeRecords, Workspace, all_records};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use ailurus_record::{Limits, RecordError, RecordView, VerifiedBatch, WholeRecords, Workspace};
 use ailurus_rt as rt;
 use ailurus_schema::{Schema, SchemaKey, framing};
 
 use super::accepted::{AcceptedSchemas, AskLeader, NotAccepted};
-use super::rules::{PartRule, RecordPart, SchemaRules, ValidationFailure};
+use super::rules::{CheckedPart, SchemaRules, ValidationFailure};
+use crate::worker::SchemaWorker;
 
-/// The sizes of compressed records for which memory is taken, in bytes. Few batches need the second
-/// one. A larger record is refused.
-const RECORD_BYTES_MAX: [usize; 2] = [256 << 10, 16 << 20];
+/// The size of compressed records for which memory is taken at first, in bytes. A batch with a
+/// larger record is read again with twice as much.
+const RECORD_BYTES_FIRST: usize = 256 << 10;
+/// Maximum size of a record in a compressed batch, in bytes.
+const RECORD_BYTES_MAX: usize = 16 << 20;
+
+/// Maximum number of schemas that the records of one batch name.
+const SCHEMAS_MAX: usize = 10_000;
 
 /// Records are decoded together until they have this many bytes.
 const DECODE_BYTES: usize = 256 << 10;
@@ -23,8 +34,8 @@ struct FramedPart<'a> {
 /// Finds the schema of a part of a record, in a header or else in its first bytes. A part that is
 /// null needs none.
 #[inline]
-fn framed<'a>(record: &RecordView<'a>, part: RecordPart) -> Result<Option<FramedPart<'a>>, &'static str> {
-    let Some(bytes) = (if part == RecordPart::Key { record.key } else { record.value }) else { return Ok(None) };
+fn framed<'a>(record: &RecordView<'a>, part: CheckedPart) -> Result<Option<FramedPart<'a>>, &'static str> {
+    let Some(bytes) = (if part == CheckedPart::Key { record.key } else { record.value }) else { return Ok(None) };
     let (prefixed, rest, fault) = match record.last_header(part.header()) {
         Some(header) => (header, bytes, "its header names no schema"),
         None => (bytes, &[][..], "it does not begin with the id of a schema"),
@@ -32,104 +43,139 @@ fn framed<'a>(record: &RecordView<'a>, part: RecordPart) -> Result<Option<Framed
     framing::split(prefixed).map(|(key, first)| Some(FramedPart { key, data: [first, rest] })).ok_or(fault)
 }
 
-/// Returns whether an uncompressed batch meets all rules, as far as that is known without waiting.
-pub(crate) fn is_known_valid(accepted: &AcceptedSchemas, rules: &SchemaRules, batch: &VerifiedBatch) -> bool {
-    rules.0.iter().all(|rule| {
-        let mut last = None;
-        let is_valid = |record: RecordView<'_>| match framed(&record, rule.part) {
-            Ok(Some(FramedPart { key, .. })) => last.replace(key) == Some(key) || accepted.is_fresh(rule, key),
-            Ok(None) => true,
-            Err(_) => false,
-        };
-        !rule.decodes && all_records(batch, is_valid)
-    })
+/// The check of a batch while it is verified, with the schemas that the shard remembers. Nearly all
+/// batches need no other.
+pub(crate) struct FirstLook<'a> {
+    accepted: &'a AcceptedSchemas,
+    rules: &'a SchemaRules,
+    /// The latest schema that was found to be accepted, by the place of its rule.
+    latest: [Option<SchemaKey>; 2],
+    valid_records: i32,
 }
 
-/// Checks each record of a batch, and returns the first fault.
+impl<'a> FirstLook<'a> {
+    pub(crate) fn new(accepted: &'a AcceptedSchemas, rules: &'a SchemaRules) -> Self {
+        FirstLook { accepted, rules, latest: [None; 2], valid_records: 0 }
+    }
+
+    /// Counts the record if it is known to meet all rules.
+    #[inline]
+    pub(crate) fn at(&mut self, record: RecordView<'_>) {
+        let is_valid =
+            self.rules.0.iter().zip(&mut self.latest).all(|(rule, latest)| match framed(&record, rule.part) {
+                Ok(Some(FramedPart { key, .. })) if *latest == Some(key) => true,
+                Ok(Some(FramedPart { key, .. })) => {
+                    *latest = (!rule.decodes && self.accepted.is_fresh(rule, key)).then_some(key);
+                    latest.is_some()
+                }
+                Ok(None) => true,
+                Err(_) => false,
+            });
+        self.valid_records += i32::from(is_valid);
+    }
+
+    /// Returns whether each record of `batch` is known to be valid.
+    pub(crate) fn has_cleared(&self, batch: &VerifiedBatch) -> bool {
+        self.valid_records == batch.header.records_count
+    }
+}
+
+/// Checks each record of a batch, and waits for the registry until `deadline` at most.
 pub(crate) async fn check(
-    accepted: &AcceptedSchemas,
+    accepted: &Rc<AcceptedSchemas>,
     ask: AskLeader<'_>,
     rules: &SchemaRules,
     batch: &VerifiedBatch,
+    deadline: rt::Instant,
     workspace: &impl Workspace,
 ) -> Result<(), ValidationFailure> {
-    let check = async |bytes_max| {
-        let mut records = WholeRecords::open(&batch.bytes, &Limits::PRODUCE, bytes_max, workspace).await?;
-        let mut check = BatchCheck { accepted, ask, last: [None, None], undecoded: Vec::new(), undecoded_bytes: 0 };
-        let mut index = 0;
-        while let Some(record) = records.next().await? {
-            for rule in &rules.0 {
-                check.part(index, &record, rule).await?;
+    let mut bytes_max = RECORD_BYTES_FIRST;
+    let open = async |bytes_max| WholeRecords::open(&batch.bytes, &Limits::PRODUCE, bytes_max, workspace).await;
+    let named = loop {
+        match named_schemas(open(bytes_max).await?, rules).await {
+            Err(ValidationFailure::Unreadable(RecordError::TooLarge { .. })) if bytes_max < RECORD_BYTES_MAX => {
+                bytes_max *= 2;
             }
-            index += 1;
-            rt::yield_if_needed().await;
+            named => break named?,
         }
-        check.decode().await
     };
-    match check(RECORD_BYTES_MAX[0]).await {
-        Err(ValidationFailure::Unreadable(_)) => check(RECORD_BYTES_MAX[1]).await,
-        checked => checked,
+    let mut parsed = BTreeMap::new();
+    for ((place, key), index) in named {
+        let rule = &rules.0[place];
+        match accepted.accept(ask, rule, key, deadline).await {
+            Ok(schema) => parsed.extend(schema.map(|schema| (key, schema))),
+            Err(NotAccepted::Refused(reason)) => return Err(invalid(index, rule.part, &reason)),
+            Err(NotAccepted::Unavailable) => return Err(ValidationFailure::Unavailable),
+        }
+    }
+    if parsed.is_empty() { Ok(()) } else { decode(open(bytes_max).await?, rules, &parsed, &accepted.worker).await }
+}
+
+/// Returns the schemas that the records name, by the place of their rule. Each comes with the first
+/// record that names it.
+async fn named_schemas(
+    mut records: WholeRecords<'_, impl Workspace>,
+    rules: &SchemaRules,
+) -> Result<BTreeMap<(usize, SchemaKey), i32>, ValidationFailure> {
+    let (mut named, mut index) = (BTreeMap::new(), 0);
+    while let Some(record) = records.next().await? {
+        for (place, rule) in rules.0.iter().enumerate() {
+            if let Some(part) = framed(&record, rule.part).map_err(|reason| invalid(index, rule.part, reason))? {
+                named.entry((place, part.key)).or_insert(index);
+            }
+            if named.len() > SCHEMAS_MAX {
+                return Err(invalid(index, rule.part, &format!("a batch may name {SCHEMAS_MAX} schemas")));
+            }
+        }
+        index += 1;
+        rt::yield_if_needed().await;
+    }
+    Ok(named)
+}
+
+/// Decodes the parts of the records with their schemas, on the thread pool.
+async fn decode(
+    mut records: WholeRecords<'_, impl Workspace>,
+    rules: &SchemaRules,
+    schemas: &BTreeMap<SchemaKey, Schema>,
+    worker: &SchemaWorker,
+) -> Result<(), ValidationFailure> {
+    let (mut parts, mut bytes, mut index) = (Vec::new(), 0, 0);
+    while let Some(record) = records.next().await? {
+        for rule in &rules.0 {
+            if let Ok(Some(FramedPart { key, data })) = framed(&record, rule.part) {
+                let part = UndecodedPart { index, part: rule.part, schema: schemas[&key].clone(), data: data.concat() };
+                bytes += size_of_val(&part) + part.data.len();
+                parts.push(part);
+            }
+        }
+        if bytes >= DECODE_BYTES {
+            let full = std::mem::take(&mut parts);
+            worker.run(move || full.iter().try_for_each(UndecodedPart::check)).await?;
+            bytes = 0;
+        }
+        index += 1;
+    }
+    worker.run(move || parts.iter().try_for_each(UndecodedPart::check)).await
+}
+
+/// A copy of a key or a value, for the thread pool.
+struct UndecodedPart {
+    /// The place of the record in its batch.
+    index: i32,
+    part: CheckedPart,
+    schema: Schema,
+    data: Vec<u8>,
+}
+
+impl UndecodedPart {
+    fn check(&self) -> Result<(), ValidationFailure> {
+        let refusal = |error| invalid(self.index, self.part, &format!("it does not fit its schema: {error}"));
+        self.schema.check(&self.data).map_err(refusal)
     }
 }
 
-/// The check of one batch.
-struct BatchCheck<'a> {
-    accepted: &'a AcceptedSchemas,
-    ask: AskLeader<'a>,
-    /// The schemas of the previous key and the previous value.
-    last: [Option<(SchemaKey, Option<Schema>)>; 2],
-    /// The data that is still to be decoded, with the place of its record in the batch.
-    undecoded: Vec<(i32, RecordPart, Schema, Vec<u8>)>,
-    undecoded_bytes: usize,
-}
-
-impl BatchCheck<'_> {
-    async fn part(&mut self, index: i32, record: &RecordView<'_>, rule: &PartRule) -> Result<(), ValidationFailure> {
-        let FramedPart { key, data } = match framed(record, rule.part) {
-            Ok(Some(framed)) => framed,
-            Ok(None) => return Ok(()),
-            Err(reason) => return self.refuse(index, rule.part, reason).await,
-        };
-        let last = rule.part as usize;
-        if self.last[last].as_ref().is_none_or(|(known, _)| *known != key) {
-            self.last[last] = match Box::pin(self.accepted.accept(self.ask, rule, key)).await {
-                Ok(parsed) => Some((key, parsed)),
-                Err(NotAccepted::Refused(reason)) => return self.refuse(index, rule.part, &reason).await,
-                Err(NotAccepted::Unavailable) => return Err(ValidationFailure::Unavailable),
-            };
-        }
-        if let Some((_, Some(schema))) = &self.last[last] {
-            let entry = (index, rule.part, schema.clone(), data.concat());
-            self.undecoded_bytes += size_of_val(&entry) + entry.3.len();
-            self.undecoded.push(entry);
-        }
-        if self.undecoded_bytes >= DECODE_BYTES { self.decode().await } else { Ok(()) }
-    }
-
-    /// Refuses a record, unless an earlier one does not decode.
-    async fn refuse(&mut self, index: i32, part: RecordPart, reason: &str) -> Result<(), ValidationFailure> {
-        self.decode().await?;
-        Err(invalid(index, part, reason))
-    }
-
-    async fn decode(&mut self) -> Result<(), ValidationFailure> {
-        if self.undecoded.is_empty() {
-            return Ok(());
-        }
-        self.undecoded_bytes = 0;
-        let undecoded = std::mem::take(&mut self.undecoded);
-        let decode = move || {
-            undecoded.iter().try_for_each(|(index, part, schema, data)| {
-                schema
-                    .check(data)
-                    .map_err(|error| invalid(*index, *part, &format!("it does not fit its schema: {error}")))
-            })
-        };
-        Box::pin(self.accepted.worker.run(decode)).await
-    }
-}
-
-fn invalid(index: i32, part: RecordPart, reason: &str) -> ValidationFailure {
+fn invalid(index: i32, part: CheckedPart, reason: &str) -> ValidationFailure {
     ValidationFailure::Invalid(
         index,
         format!("the {} of record {index} of the batch is refused: {reason}", part.name()),

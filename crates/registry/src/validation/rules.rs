@@ -9,24 +9,24 @@ use crate::subject::prefix_of;
 
 /// The part of a record that a schema describes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(crate) enum RecordPart {
+pub(crate) enum CheckedPart {
     Key,
     Value,
 }
 
-impl RecordPart {
+impl CheckedPart {
     pub(crate) fn name(self) -> &'static str {
         match self {
-            RecordPart::Key => "key",
-            RecordPart::Value => "value",
+            CheckedPart::Key => "key",
+            CheckedPart::Value => "value",
         }
     }
 
     /// Returns the header in which a record may name the schema of this part.
     pub(crate) fn header(self) -> &'static [u8] {
         match self {
-            RecordPart::Key => framing::KEY_HEADER.as_bytes(),
-            RecordPart::Value => framing::VALUE_HEADER.as_bytes(),
+            CheckedPart::Key => framing::KEY_HEADER.as_bytes(),
+            CheckedPart::Value => framing::VALUE_HEADER.as_bytes(),
         }
     }
 }
@@ -57,7 +57,7 @@ impl NameStrategy {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(crate) struct PartRule {
     pub(crate) topic: String,
-    pub(crate) part: RecordPart,
+    pub(crate) part: CheckedPart,
     pub(crate) strategy: NameStrategy,
     /// The prefix of the context of the subjects.
     pub(crate) context: String,
@@ -77,8 +77,8 @@ impl SchemaRules {
 
     fn new(topic: &str, config: &TopicConfig) -> SchemaRules {
         let parts = [
-            (RecordPart::Key, config.key_schema_validation, &config.key_subject_name_strategy),
-            (RecordPart::Value, config.value_schema_validation, &config.value_subject_name_strategy),
+            (CheckedPart::Key, config.key_schema_validation, &config.key_subject_name_strategy),
+            (CheckedPart::Value, config.value_schema_validation, &config.value_subject_name_strategy),
         ];
         let rule = |(part, _, strategy): (_, _, &String)| PartRule {
             topic: topic.to_owned(),

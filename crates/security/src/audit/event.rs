@@ -105,6 +105,7 @@ impl AuditEvent<'_> {
             AuditAction::Authentication { failure: None, .. } => Category::Authentication,
             AuditAction::Authentication { .. } => Category::FailedAuthentication,
             AuditAction::Authorization(.., AccessDecision::Denied | AccessDecision::WouldDeny) => Category::Refusal,
+            AuditAction::Authorization(Operation::Write, ResourceType::Subject, ..) => Category::Management,
             AuditAction::Authorization(operation, ..) => match operation {
                 Operation::Read => Category::Consume,
                 Operation::Write | Operation::IdempotentWrite | Operation::TwoPhaseCommit => Category::Produce,

@@ -185,3 +185,10 @@ proptest! {
         prop_assert_eq!((ids.len(), backlog.unreported(), backlog.next_work()), (records.len(), 0, None));
     }
 }
+
+#[test]
+fn the_registration_of_a_schema_is_management() {
+    let write = |of| AuditAction::Authorization(Operation::Write, of, "a", AccessDecision::Allowed);
+    let category = |of| event(&Principal::ANONYMOUS, write(of)).category();
+    assert_eq!([ResourceType::Subject, ResourceType::Topic].map(category), [Category::Management, Category::Produce]);
+}

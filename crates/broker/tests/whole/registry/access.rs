@@ -4,6 +4,7 @@ use ailurus_security::acl::Operation::{self, *};
 use ailurus_security::acl::{CLUSTER_NAME, ResourceType, codes};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::describe_acls::DescribeAclsRequest;
+use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
 use ailurus_wire::schema_registry::SchemaRegistryRequest;
 
 use super::*;
@@ -86,8 +87,16 @@ fn lists_and_references_show_only_what_a_user_may_see() {
         user.grant(AlterConfigs, ResourceType::Cluster, CLUSTER_NAME).await;
         assert_eq!(call_as(&user, "PUT /mode/own", &json!({ "mode": "READONLY" })).await.0, 200);
 
+        user.grant(All, ResourceType::Topic, "*").await;
+        let config =
+            AlterableConfig { name: "registry.managed".into(), value: Some("false".into()), ..Default::default() };
+        let resources =
+            vec![AlterConfigsResource { resource_type: 2, resource_name: "_schemas".into(), configs: vec![config] }];
+        let altered = user.call(1, &IncrementalAlterConfigsRequest { resources, ..Default::default() }).await;
+        assert_eq!(altered.responses[0].error_code, ErrorCode::ClusterAuthorizationFailed);
+
         // Kafka's tools ask for any type, and fail on one that they do not know.
-        for (resource_type_filter, count) in [(codes::ANY, 1), (ResourceType::Subject.code(), 2)] {
+        for (resource_type_filter, count) in [(codes::ANY, 2), (ResourceType::Subject.code(), 2)] {
             let (pattern_type_filter, operation, permission_type) = (codes::ANY, codes::ANY, codes::ANY);
             let (resource_name_filter, principal_filter, host_filter) = (None, None, None);
             let request = DescribeAclsRequest {

@@ -101,6 +101,7 @@ fn a_long_list_has_each_subject_once() {
             register(&client, name, "\"int\"").await;
         }
         assert_eq!(get(&client, "/subjects").await, json!(names));
+        assert_eq!(get(&client, "/schemas/ids/1/subjects").await, json!(names));
         assert_eq!(get(&client, "/subjects?offset=255&limit=2").await, json!(names[255..257]));
     });
 }

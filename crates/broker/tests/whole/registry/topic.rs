@@ -67,20 +67,16 @@ fn the_topic_of_an_outside_registry_is_taken_over_only_on_request() {
     with_registry(async |broker| {
         let client = client_of("localhost");
         broker.create(TOPIC, 1, &[]).await;
-        write_version(
-            &client,
-            "s",
-            41,
-            r#"{"fields": [{"default": 0, "type": {"type": "int"}, "name": "a"}], "name": "R", "type": "record"}"#,
-        )
-        .await
-        .unwrap();
+        let text =
+            r#"{"fields": [{"default": 0, "type": {"type": "int"}, "name": "a"}], "name": "R", "type": "record"}"#;
+        write_version(&client, "s", 41, text).await.unwrap();
         let (status, answer) = call(&client, "POST /subjects/s/versions", &json!({ "schema": "\"int\"" })).await;
         assert!(status == 503 && answer["message"].as_str().unwrap().contains("take-over"), "{answer}");
 
         alter(&client, TOPIC, set("registry.managed", "true")).await.unwrap();
         assert!(!broker.at_owner(TOPIC, 0, |it| it.config().cleanup_policy.delete).await);
         assert_eq!(register(&client, "s", &record("a")).await, 41, "another spelling of the schema is found");
+        assert_eq!(register(&client, "s2", text).await, 41, "the same text is found in another subject");
         assert_eq!(register(&client, "s", &record("b")).await, 42);
 
         alter(&client, TOPIC, set("registry.managed", "false")).await.unwrap();
@@ -139,5 +135,51 @@ fn a_replaced_leader_gives_no_old_answer() {
         assert!(!matches!(stale.await, Ok(Ok(response)) if response.body == "[1]"));
         trio.heal();
         assert_eq!(get(&client(old), "/subjects/s/versions").await, json!([1, 2]));
+    });
+}
+
+#[test]
+fn the_id_of_an_unreadable_record_is_not_given_again() {
+    with_registry(async |broker| {
+        let client = client_of("localhost");
+        broker.create(TOPIC, 1, &[]).await;
+        write_version(&client, "s", 1, "\"int\"").await.unwrap();
+        let key = br#"{"keytype":"SCHEMA","subject":"t","version":1,"magic":1}"#;
+        broker.produce(TOPIC, 0, &[(Some(key), br#"{"id":2,"schemaType":"THRIFT","schema":""}"#)]).await;
+        alter(&client, TOPIC, set("registry.managed", "true")).await.unwrap();
+        assert_eq!(register(&client, "u", "\"long\"").await, 3);
+    });
+}
+
+#[test]
+fn a_repeated_deletion_of_the_latest_version_deletes_one() {
+    /// Loses the answer to the first deletion.
+    struct Lossy(Broker, std::cell::Cell<bool>);
+    impl ailurus_client::RequestTransport for Lossy {
+        fn exchange(
+            &self,
+            _: Option<i32>,
+            request: bytes::Bytes,
+        ) -> rt::BorrowingFuture<'_, Result<bytes::Bytes, String>> {
+            Box::pin(async move {
+                let is_lost = request.windows(6).any(|word| word == b"DELETE") && !self.1.replace(true);
+                let client = ailurus_kafka::testing::InProcessClient::new(ailurus_security::Principal::ANONYMOUS);
+                let frame = [&(request.len() as u32).to_be_bytes()[..], &request].concat();
+                let parts = client.answer(self.0.shards.local(), frame.into()).await.unwrap();
+                if is_lost {
+                    Err("the answer is lost".to_owned())
+                } else {
+                    Ok(bytes::Bytes::from(parts.concat()).slice(4..))
+                }
+            })
+        }
+    }
+    with_registry(async |broker| {
+        let client = Client::over(std::rc::Rc::new(Lossy(broker, false.into())), ClientConfig::default());
+        for field in ["a", "b", "c"] {
+            register(&client, "s", &record(field)).await;
+        }
+        call(&client, "DELETE /subjects/s/versions/latest", &Value::Null).await;
+        assert_eq!(get(&client, "/subjects/s/versions").await, json!([1, 2]));
     });
 }

@@ -364,6 +364,11 @@ fn the_schemas_of_a_lost_cluster_come_back_with_their_ids() {
     use crate::registry::{get, record, register};
     const REGISTRY: Settings = &[("registry.listener", "localhost:8081")];
     let ((), bucket) = live(1, REGISTRY, &Bucket::new(), async |broker| {
+        broker.create("_schemas", 1, &[]).await;
+        broker.alter("_schemas", "registry.managed", "true").await;
+        let off = [("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")];
+        let off = off.map(|(name, value)| ConfigUpdate::Set(name.to_owned(), value.to_owned()));
+        assert!(client().alter_configs(&Resource::Topic("_schemas".to_owned()), &off, false).await.is_err());
         for field in ["a", "b"] {
             register(&client(), "s", &record(field)).await;
         }

@@ -5,6 +5,7 @@
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigRefusal, ConfigResource, HowToAlter, Reply};
 use ailurus_cluster::controller::topics::check_name;
 use ailurus_cluster::metadata::resource_configs::NamedKind;
+use ailurus_cluster::metadata::state::REGISTRY_SETTING;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_security::acl;
@@ -86,6 +87,16 @@ fn check_authorizer_mode(request: &RequestContext, change: &ConfigChange) -> Res
         }
     };
     if is_changed { request.check_cluster(acl::Operation::Alter).map_err(errors::explained) } else { Ok(()) }
+}
+
+/// Checks that a client that names [`REGISTRY_SETTING`] has the right to change ACLs. With this
+/// setting, rights on the topic of the registry would give all rights on its subjects.
+fn check_registry_setting(request: &RequestContext, change: &ConfigChange) -> Result<(), Explained> {
+    let is_named = match &change.how {
+        HowToAlter::Incremental(alterations) => alterations.iter().any(|it| it.name == REGISTRY_SETTING),
+        HowToAlter::Replace(settings) => settings.iter().any(|(name, _)| name == REGISTRY_SETTING),
+    };
+    if is_named { request.check_cluster(acl::Operation::Alter).map_err(errors::explained) } else { Ok(()) }
 }
 
 /// Returns the resource to which a request refers.
@@ -311,6 +322,7 @@ impl AlteredResource {
                 _ => refusal,
             })?;
             let change = ConfigChange { resource: named.admit(request.shard(), resource)?, how };
+            check_registry_setting(request, &change)?;
             check_authorizer_mode(request, &change).map(|()| ResourceChange::Stored(change))
         };
         AlteredResource { change: change(), kind, name }

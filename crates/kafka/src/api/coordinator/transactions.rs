@@ -115,7 +115,7 @@ pub(crate) async fn add_partitions_to_txn(
 /// Checks that the client may add a topic to a transaction. As in Kafka, nobody may add an internal
 /// one: that would bypass the right on the group.
 fn check_addition(request: &RequestContext, topic: &str) -> Result<(), ErrorCode> {
-    match is_internal(topic) {
+    match is_internal(topic) || request.cluster().state().topic(topic).is_some_and(|it| it.is_registry()) {
         true => Err(ErrorCode::TopicAuthorizationFailed),
         false => request.check_topic(Operation::Write, topic),
     }

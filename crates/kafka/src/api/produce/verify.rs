@@ -7,7 +7,7 @@ use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{Acks, FormatLevel, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::TransactionConfirmed;
 use ailurus_record::{BatchHeader, Codec, Limits, RecordError, VerifiedBatch, Workspace, verify_in};
-use ailurus_registry::SchemaRules;
+use ailurus_registry::{SchemaRules, ValidationFailure};
 use ailurus_rt::{self as rt, Limit, Permit};
 use ailurus_security::acl::Operation;
 use ailurus_security::audit;
@@ -58,14 +58,7 @@ pub(crate) async fn accept(
             let place = (topic, partition);
             let accepted = match acks {
                 None if !is_denied(&found) => Err(AppendFailure::of(ErrorCode::InvalidRequiredAcks)),
-                _ => accept_batch(request.version(), &found, data.index, data.records).await,
-            };
-            let accepted = match (accepted, &found) {
-                (Ok(accepted), Ok(TargetTopic { schema_rules: Some(rules), .. })) => {
-                    let valid = Box::pin(request.shard().registry().validate(rules, &accepted.1, &ForProducer)).await;
-                    valid.map(|()| accepted).map_err(AppendFailure::from)
-                }
-                (accepted, _) => accepted,
+                _ => accept_batch(request, &found, data.index, data.records).await,
             };
             match accepted {
                 Ok((target, batch)) => {
@@ -168,12 +161,12 @@ fn topic_for(
 }
 
 async fn accept_batch(
-    version: i16,
+    request: &RequestContext,
     found: &Result<TargetTopic, ErrorCode>,
     index: i32,
     records: Option<Bytes>,
 ) -> Result<(TopicIdPartition, VerifiedBatch), AppendFailure> {
-    let TargetTopic { topic, partitions, bytes_max, record_bytes_max, level, .. } =
+    let TargetTopic { topic, partitions, bytes_max, record_bytes_max, level, schema_rules, .. } =
         found.as_ref().map_err(|code| AppendFailure::of(*code))?;
     if !(0..*partitions as i32).contains(&index) {
         return Err(AppendFailure::of(ErrorCode::UnknownTopicOrPartition));
@@ -190,8 +183,18 @@ async fn accept_batch(
     if *level < FormatLevel::SECOND {
         limits.bytes_max = FIRST_LEVEL_DECOMPRESSED_BYTES_MAX;
     }
-    let batch = verify_in(records, &limits, &ForProducer).await.map_err(|error| refused(error, *level))?;
-    if version < 7 && batch.codec == Codec::Zstd {
+    let batch = match schema_rules {
+        None => verify_in(records, &limits, &ForProducer).await.map_err(|error| refused(error, *level))?,
+        Some(rules) => {
+            let registry = request.shard().registry();
+            let valid = Box::pin(registry.verify(rules, records, &limits, request.received(), &ForProducer)).await;
+            valid.map_err(|failure| match failure {
+                ValidationFailure::Unreadable(error) => refused(error, *level),
+                failure => failure.into(),
+            })?
+        }
+    };
+    if request.version() < 7 && batch.codec == Codec::Zstd {
         return Err(AppendFailure::because(
             ErrorCode::UnsupportedCompressionType,
             "zstd needs Produce version 7 or above",

@@ -82,6 +82,9 @@ fn schemas_are_registered_checked_compared_and_deleted() {
     assert_eq!(listed(&broker, "schema compatibility", "s --set none")["compatibility"], "NONE");
     register(&broker, "s -", &order(&[TOTAL]));
     assert_ne!(listed(&broker, "schema diff", "s 1 3")["backward_problems"], json!([]));
+    broker.out(&words("schema compatibility s --set backward"));
+    says(&broker, "schema check s -", &order(&[ID]), 0, "already version 1");
+    says(&broker, "schema register bill - --type protobuf", BILL, 2, "--reference");
     says(&broker, "schema compatibility s --unset", "", 0, "BACKWARD, which it inherits");
     says(&broker, "schema register s -", &broker.out(&words("schema show --id 2")), 0, "as version 2");
     assert_eq!(listed(&broker, "schema mode", "s --set read-only")["mode"], "READONLY");
@@ -135,6 +138,7 @@ fn records_are_encoded_decoded_and_filtered() {
         2,
         "the value of record 2 does not fit",
     );
+    says(&broker, "produce t --encode", "{\n  \"id\": 4\n}\n", 2, "--whole");
     assert_eq!(broker.out(&words("consume t -n 1 -f %s{hex}")), "000000000102");
     assert_eq!(broker.out(&words("consume t -e --decode -f %k=%s,")), r#"={"id":1},"k"={"id":2},"k"=,={"id":3},"#);
     assert_eq!(broker.out(&words("consume t -g g -n 1 --decode --filter value.id>1 -f %o")), "1");
@@ -148,6 +152,13 @@ fn records_are_encoded_decoded_and_filtered() {
     register(&broker, "p-value - --type protobuf --reference money.proto=money@1", BILL);
     broker.feed(&words("produce p --value-message Refund"), "{\"back\":{\"cents\":5}}\n");
     assert_eq!(broker.out(&words("consume p -e --decode --filter value.back.cents=5 -f %o")), "0");
+
+    // The id 1 is another schema in this context.
+    register(&broker, ":.c:own-value - --type avro", &order(&[TOTAL]));
+    broker.out(&words("topic create own --config confluent.schema.validation.context.name=c"));
+    broker.feed(&words("produce own --encode"), "{\"total\":0.5}\n");
+    assert_eq!(broker.out(&words("consume own -e --decode")), "{\"total\":0.5}\n");
+    says(&broker, "schema show --id 1 --schema-context c", "", 0, "total");
 
     // The id in a header; no id; a key of eight bytes; an id that does not exist; too few bytes.
     let input = r#"{"value_base64":"Dg==","headers":[{"name":"__value_schema_id","value_base64":"AAAAAAE="}]}
@@ -213,6 +224,23 @@ fn an_import_keeps_ids_continues_and_never_overwrites() {
     says(&target, &line, "", 4, "took longer");
     drop(silent);
     says(&target, &line, "", 3, "no schema registry responds");
+}
+
+#[test]
+fn an_import_leaves_no_id_of_the_origin_to_another_schema() {
+    let (origin, target) = (start("schemas-ids-origin"), start("schemas-ids-target"));
+    for (subject, schema) in [("a", "\"int\""), ("b", "\"long\""), ("c", "\"float\"")] {
+        register(&origin, &format!("{subject} - --type avro"), schema);
+    }
+    origin.out(&words("schema delete c --permanent --yes"));
+    let import = format!("schema import --from {} --yes", url_of(&origin));
+    target.out(&words("schema mode b --set readonly"));
+    says(&target, &import, "", 1, "keeps the mode IMPORT");
+    says(&target, "schema register new - --type avro", "\"double\"", 1, "import mode");
+    target.out(&words("schema mode b --unset"));
+    says(&target, &import, "", 0, "verified: 1 new version");
+    assert_eq!(register(&target, "new - --type avro", "\"double\"")["id"], 4);
+    assert_eq!(listed(&target, "schema list", "--deleted").as_array().unwrap().len(), 3);
 }
 
 #[test]

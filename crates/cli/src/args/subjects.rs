@@ -1,6 +1,6 @@
 //! The arguments that name subjects, versions and the sides of records that have a schema.
 
-use ailurus_client::schemas::SchemaSide;
+use ailurus_client::schemas::{SchemaSide, context_prefix};
 use clap::ValueEnum;
 
 /// The parts of records that `--encode` or `--decode` concerns.
@@ -37,9 +37,8 @@ pub(crate) fn parse_number(text: &str) -> Result<i32, String> {
 
 /// Returns a context as the beginning of its subjects, with or without its marks: `:.test:`.
 pub(crate) fn parse_context(text: &str) -> Result<String, String> {
-    match text.trim_matches(':').trim_start_matches('.') {
-        "" => Ok(String::new()),
-        name if name.contains(':') => Err("the name of a context has no colon".to_owned()),
-        name => Ok(format!(":.{name}:")),
+    match text.trim_matches(':').contains(':') {
+        true => Err("the name of a context has no colon".to_owned()),
+        false => Ok(context_prefix(text)),
     }
 }

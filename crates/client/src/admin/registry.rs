@@ -31,6 +31,26 @@ impl Client {
     ) -> BorrowingFuture<'a, Result<RegistryResponse, ClientError>> {
         let request =
             SchemaRegistryRequest { method: method.to_owned().into(), target: target.to_owned().into(), body };
+        let versions = versions_before_deletion(method, target);
+        Box::pin(async move {
+            let Some((versions, query)) = versions else { return self.send_to_registry(request).await };
+            // A second attempt to delete the latest version would delete another one.
+            let has_deleted = query.to_ascii_lowercase().contains("permanent=true");
+            let listed = self.call_registry("GET", &format!("{versions}?deleted={has_deleted}"), Bytes::new()).await?;
+            let numbers: Vec<i32> = serde_json::from_slice(&listed.body).unwrap_or_default();
+            let Some(latest) = numbers.last() else { return Ok(listed) };
+            self.send_to_registry(SchemaRegistryRequest {
+                target: format!("{versions}/{latest}?{query}").into(),
+                ..request
+            })
+            .await
+        })
+    }
+
+    fn send_to_registry(
+        &self,
+        request: SchemaRegistryRequest,
+    ) -> BorrowingFuture<'_, Result<RegistryResponse, ClientError>> {
         Box::pin(async move {
             let what = || "the schema registry".to_owned();
             let attempt = async || {
@@ -44,4 +64,14 @@ impl Client {
             self.retry(&what(), attempt).await
         })
     }
+}
+
+/// If a request deletes the latest version of a subject, returns the path of its versions, and the
+/// query.
+fn versions_before_deletion(method: &str, target: &str) -> Option<(String, String)> {
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    let (versions, version) = path.trim_end_matches('/').rsplit_once('/')?;
+    let is_latest = version.eq_ignore_ascii_case("latest") || version == "-1";
+    let is_version = versions.rsplit('/').step_by(2).take(2).eq(["versions", "subjects"]);
+    (method == "DELETE" && is_latest && is_version).then(|| (versions.to_owned(), query.to_owned()))
 }

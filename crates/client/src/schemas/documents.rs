@@ -104,6 +104,14 @@ pub fn context_of(subject: &str) -> &str {
     }
 }
 
+/// Returns the beginning of the subjects of a context. Its name may have these marks already.
+pub fn context_prefix(name: &str) -> String {
+    match name.trim_matches(':').trim_start_matches('.') {
+        "" => String::new(),
+        name => format!(":.{name}:"),
+    }
+}
+
 /// Returns the full name of a subject that a schema in `context` refers to.
 pub fn qualified(context: &str, subject: &str) -> String {
     match subject.strip_prefix(":.:") {

@@ -11,8 +11,8 @@
 //! # Reading order
 //!
 //! `failure`, `documents` (the JSON of the API), `transport`, `registry` (the requests), `cache`,
-//! `loading` (from an id or a version to a parsed schema), `records` (decoding and encoding), and
-//! `difference` (the comparison of two versions).
+//! `loading` (from an id or a version to a parsed schema), `records` (decoding and encoding),
+//! `topic` (the context of a topic's ids), and `difference` (the comparison of two versions).
 
 mod cache;
 mod difference;
@@ -21,11 +21,15 @@ mod failure;
 mod loading;
 mod records;
 mod registry;
+mod topic;
 mod transport;
 
 pub use difference::{DifferenceLine, LineChange, SchemaDifference};
-pub use documents::{RegisteredVersion, SchemaReference, SchemaSource, context_of, key_text, qualified};
+pub use documents::{
+    RegisteredVersion, SchemaReference, SchemaSource, context_of, context_prefix, key_text, qualified,
+};
 pub use failure::RegistryFailure;
 pub use records::{DecodedField, DecodedRecord, FieldEncoder, SchemaChoice, SchemaDecoder, SchemaSide};
 pub use registry::{RegistryClient as Registry, RegistrySetting, SoftDeleted};
+pub use topic::{context_of_setting, context_of_topic};
 pub use transport::RegistryTransport;

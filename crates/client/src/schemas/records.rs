@@ -58,8 +58,8 @@ pub struct SchemaDecoder {
 /// The schema with which keys or values are written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SchemaChoice {
-    /// The schema with this id in the default context.
-    Id(i32),
+    /// The schema with this id in this context.
+    Id(String, i32),
     /// A version of a subject, or with `None` its latest one.
     Version(String, Option<i32>),
 }
@@ -206,7 +206,7 @@ impl RegistryClient {
     /// Loads a schema for writing. `message` names a message of Protobuf other than the first.
     pub async fn encoder(&self, choice: &SchemaChoice, message: Option<&str>) -> Result<FieldEncoder, RegistryFailure> {
         let (id, schema) = match choice {
-            SchemaChoice::Id(id) => (*id, self.schema(SchemaKey::Id(*id)).await?),
+            SchemaChoice::Id(context, id) => (*id, self.schema_in(context, SchemaKey::Id(*id)).await?),
             SchemaChoice::Version(subject, version) => self.version(subject, *version).await?,
         };
         if message.is_some() && schema.format() != SchemaFormat::Protobuf {

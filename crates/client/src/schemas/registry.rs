@@ -82,9 +82,8 @@ impl RegistryClient {
     pub async fn contexts(&self) -> Result<Vec<String>, RegistryFailure> {
         // Registries without contexts do not know the path.
         let Some(json) = if_found(self.get("/contexts".to_owned()).await)? else { return Ok(Vec::new()) };
-        let names = documents::texts(&json)?;
-        let names = names.iter().map(|name| name.trim_matches(':').trim_start_matches('.'));
-        Ok(names.filter(|name| !name.is_empty()).map(|name| format!(":.{name}:")).collect())
+        let prefixes = documents::texts(&json)?.into_iter().map(|name| documents::context_prefix(&name));
+        Ok(prefixes.filter(|prefix| !prefix.is_empty()).collect())
     }
 
     /// Returns the subjects that begin with `prefix`, in their order.
@@ -111,9 +110,16 @@ impl RegistryClient {
         }
     }
 
-    /// Returns the subjects that have the schema with this id.
-    pub async fn subjects_with(&self, id: i32) -> Result<Vec<String>, RegistryFailure> {
-        documents::texts(&self.get(format!("/schemas/ids/{id}/subjects")).await?)
+    /// Returns the subjects that have the schema with this id in `context`, also soft-deleted ones.
+    pub async fn subjects_with(&self, context: &str, id: i32) -> Result<Vec<String>, RegistryFailure> {
+        documents::texts(&self.get(format!("/schemas/ids/{id}/subjects?deleted=true{}", within(context))).await?)
+    }
+
+    /// Returns the highest id that `context` has had, if the registry tells it. `known` is any id
+    /// of the context.
+    pub async fn highest_id(&self, context: &str, known: i32) -> Result<Option<i32>, RegistryFailure> {
+        let json = self.get(format!("/schemas/ids/{known}?fetchMaxId=true{}", within(context))).await?;
+        (!json["maxId"].is_null()).then(|| documents::number(&json, "maxId")).transpose()
     }
 
     /// Returns the numbers of a subject's versions in ascending order, each with whether it is
@@ -285,6 +291,11 @@ impl RegistryClient {
             json.map_err(|error| RegistryFailure::Malformed(format!("is not JSON: {error}")))
         })
     }
+}
+
+/// Returns the further parameter that selects the context of an id.
+fn within(context: &str) -> String {
+    if context.is_empty() { String::new() } else { format!("&subject={}", escaped(context)) }
 }
 
 /// Without the parameter, the setting of the subject decides.

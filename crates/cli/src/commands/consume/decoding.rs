@@ -1,9 +1,10 @@
 //! Decodes the keys and values that name a schema, and reports those that cannot be decoded.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ailurus_client::TopicPartition;
-use ailurus_client::schemas::{DecodedRecord, Registry, SchemaSide};
+use ailurus_client::schemas::{DecodedRecord, Registry, SchemaSide, context_of_topic};
 use ailurus_record::Record;
 use ailurus_rt as rt;
 use clap::Args;
@@ -25,7 +26,7 @@ pub(super) struct DecodingFlags {
     /// Print and filter keys and values that name a schema as JSON [default: both].
     #[arg(long, value_enum, value_name = "PART", num_args = 0..=1, require_equals = true, default_missing_value = "both")]
     decode: Option<SidesArg>,
-    /// The context of the registry to which the ids of the records belong.
+    /// The context of the registry to which the ids of the records belong [default: the topic's].
     #[arg(long, value_name = "NAME", value_parser = parse_context, requires = "decode")]
     schema_context: Option<String>,
     #[command(flatten)]
@@ -35,7 +36,10 @@ pub(super) struct DecodingFlags {
 /// The decoding of a command's records.
 pub(super) struct RecordDecoding {
     registry: Registry,
-    context: String,
+    /// The context that the flags name.
+    given: Option<String>,
+    /// The context of each topic that was read.
+    contexts: BTreeMap<String, String>,
     sides: &'static [SchemaSide],
     /// The number of records that could not be decoded.
     failures: i64,
@@ -48,9 +52,9 @@ impl DecodingFlags {
             None if self.registry.is_given() => Err(CommandError::usage("--registry has no effect without --decode")),
             None => Ok(None),
             Some(part) => {
-                let (registry, context) =
-                    (self.registry.open(session)?, self.schema_context.clone().unwrap_or_default());
-                Ok(Some(RecordDecoding { registry, context, sides: part.sides(), failures: 0 }))
+                let (registry, given, contexts) =
+                    (self.registry.open(session)?, self.schema_context.clone(), BTreeMap::new());
+                Ok(Some(RecordDecoding { registry, given, contexts, sides: part.sides(), failures: 0 }))
             }
         }
     }
@@ -59,11 +63,17 @@ impl DecodingFlags {
 impl RecordDecoding {
     /// Decodes the records from `first` on: at least one, and as many more as suit one step.
     pub(super) async fn decode(
-        &self,
+        &mut self,
+        session: &Session,
+        topic: &str,
         records: &Arc<[Record]>,
         first: usize,
     ) -> Result<Vec<DecodedRecord>, CommandError> {
-        let decoder = self.registry.decoder(&self.context, self.sides, &records[first..]).await?;
+        if self.given.is_none() && !self.contexts.contains_key(topic) {
+            self.contexts.insert(topic.to_owned(), context_of_topic(&session.client, topic).await?);
+        }
+        let context = self.given.as_ref().unwrap_or_else(|| &self.contexts[topic]);
+        let decoder = self.registry.decoder(context, self.sides, &records[first..]).await?;
         let records = records.clone();
         Ok(rt::run_blocking(move || decoder.decode(&records[first..])).await)
     }

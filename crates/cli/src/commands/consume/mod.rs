@@ -407,11 +407,11 @@ impl ConsumeState<'_> {
     async fn take_decoded(&mut self, fetched: Fetched) -> Result<(), CommandError> {
         let (place, records) = ((fetched.topic, fetched.partition), Arc::<[Record]>::from(fetched.records));
         let mut first = 0;
-        while let Some(decoding) = &self.decoding
-            && !self.is_done()
+        while !self.is_done()
             && self.stops.as_ref().is_none_or(|stops| stops.contains_key(&place))
+            && let Some(decoding) = &mut self.decoding
         {
-            let decoded = decoding.decode(&records, first).await?;
+            let decoded = decoding.decode(self.session, &place.0, &records, first).await?;
             let end = first + decoded.len();
             let mut part =
                 records[first..end].iter().zip(decoded).map(|(it, decoded)| (decoded.applied_to(it), Some(decoded)));

@@ -1,7 +1,7 @@
 //! Encodes keys and values that the input has as JSON with schemas of a registry.
 
 use ailurus_client::ProducerRecord;
-use ailurus_client::schemas::{FieldEncoder, Registry, SchemaChoice, SchemaSide};
+use ailurus_client::schemas::{FieldEncoder, Registry, SchemaChoice, SchemaSide, context_of_topic};
 use ailurus_rt as rt;
 use clap::Args;
 
@@ -57,7 +57,7 @@ impl EncodingFlags {
     pub(super) async fn load(&self, session: &Session, topic: Option<&str>) -> Result<RecordEncoding, CommandError> {
         let (registry, mut encoders) = (self.registry.open(session)?, Vec::new());
         for side in SchemaSide::BOTH.iter().copied() {
-            encoders.extend(self.encoder(&registry, side, topic).await?.map(|encoder| (side, encoder)));
+            encoders.extend(self.encoder(session, &registry, side, topic).await?.map(|encoder| (side, encoder)));
         }
         if encoders.is_empty() && self.registry.is_given() {
             return Err(CommandError::usage("--registry has no effect without a schema").hint("add --encode"));
@@ -67,6 +67,7 @@ impl EncodingFlags {
 
     async fn encoder(
         &self,
+        session: &Session,
         registry: &Registry,
         side: SchemaSide,
         topic: Option<&str>,
@@ -77,11 +78,15 @@ impl EncodingFlags {
         };
         let is_wanted =
             version.is_some() || message.is_some() || self.encode.is_some_and(|it| it.sides().contains(&side));
+        let context = async || match topic {
+            Some(topic) => context_of_topic(&session.client, topic).await,
+            None => Ok(String::new()),
+        };
         let choice = match (id, subject, topic) {
-            (Some(id), _, _) => SchemaChoice::Id(id),
+            (Some(id), _, _) => SchemaChoice::Id(context().await?, id),
             (None, Some(subject), _) => SchemaChoice::Version(subject.clone(), version),
             (None, None, _) if !is_wanted => return Ok(None),
-            (None, None, Some(topic)) => SchemaChoice::Version(side.subject_of(topic), version),
+            (None, None, Some(topic)) => SchemaChoice::Version(context().await? + &side.subject_of(topic), version),
             (None, None, None) => {
                 let flag = format!("--{}-subject", side.name());
                 return Err(CommandError::usage(format!("without a topic on the command line, add {flag}")));
@@ -118,11 +123,15 @@ impl RecordEncoding {
         let (topic, mut record) = record?;
         for (side, encoder) in &self.0 {
             let field = if *side == SchemaSide::Key { &mut record.key } else { &mut record.value };
-            let misfit = |why| {
+            let misfit = |why: String| {
                 let (side, id) = (side.name(), encoder.id());
                 let fault =
                     CommandError::usage(format!("the {side} of record {number} does not fit schema {id}: {why}"));
-                if number > 1 { fault.hint("the records before it were sent") } else { fault }
+                match number {
+                    2.. => fault.hint("the records before it were sent"),
+                    _ if why.contains("EOF") => fault.hint("each line is one record; --whole reads all input as one"),
+                    _ => fault,
+                }
             };
             *field = field.as_deref().map(|json| encoder.encode(json)).transpose().map_err(misfit)?;
             // A copied header would name another schema than the one in front of the data.

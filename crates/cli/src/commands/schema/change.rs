@@ -103,17 +103,20 @@ impl CheckSchemaArgs {
             Err(failure) if failure.status() == 404 && self.against.is_none() => true,
             stored => stored.map(|_| false)?,
         };
-        let reasons = match is_new {
+        let present =
+            if is_new || self.against.is_some() { None } else { registry.look_up(subject, &source, false).await? };
+        let reasons = match is_new || present.is_some() {
             true => Vec::new(),
             false => {
                 registry.incompatibilities(subject, self.against, &source).await.map_err(|it| about_file(file, it))?
             }
         };
         let level = registry.effective(RegistrySetting::Compatibility, subject).await?;
-        let verdict = match reasons.is_empty() {
+        let verdict = match (present, reasons.is_empty()) {
+            (Some(present), _) => format!("{file} is already version {} of subject {subject}", present.version),
             _ if is_new => format!("{file} is valid, and subject {subject} has no version to compare it with"),
-            true => format!("{file} is compatible with subject {subject} at the level {level}"),
-            false => format!("{file} is not compatible with subject {subject} at the level {level}"),
+            (_, true) => format!("{file} is compatible with subject {subject} at the level {level}"),
+            (_, false) => format!("{file} is not compatible with subject {subject} at the level {level}"),
         };
         let sections =
             Vec::from_iter([Section::Line(verdict)].into_iter().chain(reasons.iter().cloned().map(Section::Text)));
@@ -127,7 +130,13 @@ impl CheckSchemaArgs {
 /// Returns the failure of a request about a file. An invalid schema is wrong input.
 pub(super) fn about_file(file: &str, failure: RegistryFailure) -> CommandError {
     match (failure.status(), failure.code()) {
-        (_, 42201) => CommandError::usage(format!("{}: {failure}", shown(file))),
+        (_, 42201) => {
+            let fault = CommandError::usage(format!("{}: {failure}", shown(file)));
+            match ["not defined", "reference", "$ref"].iter().any(|words| failure.to_string().contains(words)) {
+                true => fault.hint("--reference NAME=SUBJECT names a schema that the file uses"),
+                false => fault,
+            }
+        }
         (409, _) => CommandError::from(failure)
             .hint("`ailurus schema diff` shows the changes, and `ailurus schema compatibility` sets the level"),
         _ => failure.into(),

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::args::names;
 use crate::args::registry::RegistryFlags;
-use crate::args::subjects::{parse_number, parse_subject};
+use crate::args::subjects::{parse_context, parse_number, parse_subject};
 use crate::args::units::counted;
 use crate::output::error::CommandError;
 use crate::output::report::{ProgressUnit, Section, print, tell};
@@ -56,6 +56,9 @@ pub(crate) struct ShowSchemaArgs {
     /// The id of a schema, as records have it.
     #[arg(long, value_name = "ID", value_parser = parse_number, conflicts_with = "subject")]
     id: Option<i32>,
+    /// The context of the registry to which the id belongs.
+    #[arg(long, value_name = "NAME", value_parser = parse_context, conflicts_with = "subject")]
+    schema_context: Option<String>,
     #[command(flatten)]
     registry: RegistryFlags,
 }
@@ -125,6 +128,7 @@ impl ListVersionsArgs {
 impl ShowSchemaArgs {
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let registry = self.registry.open(session)?;
+        let context = self.subject.as_deref().map(context_of).or(self.schema_context.as_deref()).unwrap_or_default();
         let (id, version, source) = match (&self.subject, self.id) {
             (Some(subject), _) => {
                 let stored = registry.stored(subject, self.number).await?;
@@ -132,7 +136,7 @@ impl ShowSchemaArgs {
             }
             (None, id) => {
                 let id = id.expect("clap requires a subject or an id");
-                (id, None, registry.source("", SchemaKey::Id(id)).await?)
+                (id, None, registry.source(context, SchemaKey::Id(id)).await?)
             }
         };
         if session.output.is_json() {
@@ -143,7 +147,7 @@ impl ShowSchemaArgs {
             });
             return session.output.show(&json, &[]);
         }
-        let text = match registry.parse(self.subject.as_deref().map_or("", context_of), &source).await {
+        let text = match registry.parse(context, &source).await {
             Ok(schema) => schema.pretty_text(),
             Err(failure) if failure.is_of_one_schema() => {
                 tell(&format!("warning: the schema is shown as it is stored: {failure}"));

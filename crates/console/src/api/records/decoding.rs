@@ -3,13 +3,26 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ailurus_client::schemas::{Registry, RegistryFailure, SchemaDecoder, SchemaSide};
+use ailurus_client::Client;
+use ailurus_client::schemas::{Registry, RegistryFailure, SchemaDecoder, SchemaSide, context_of_topic};
 use ailurus_filter::Filter;
 use ailurus_record::Record;
 use ailurus_rt as rt;
 
 use super::pool::PoolThread;
 use super::shown::{ShownExtent, ShownRecord};
+
+/// The source of the schemas of one topic.
+pub(super) struct TopicSchemas {
+    registry: Registry,
+    context: String,
+}
+
+impl TopicSchemas {
+    pub(super) async fn open(client: &Client, topic: &str) -> Result<Self, RegistryFailure> {
+        Ok(TopicSchemas { registry: Registry::of(client.clone()), context: context_of_topic(client, topic).await? })
+    }
+}
 
 /// The way in which the records of one partition are decoded and selected.
 #[derive(Clone)]
@@ -35,11 +48,11 @@ impl DecodedSelection {
     /// `matches`.
     pub(super) async fn step(
         &self,
-        registry: &Registry,
+        schemas: &TopicSchemas,
         records: &mut Vec<Record>,
         matches: &mut DecodedMatches,
     ) -> Result<(), RegistryFailure> {
-        let decoder = registry.decoder("", SchemaSide::BOTH, records).await?;
+        let decoder = schemas.registry.decoder(&schemas.context, SchemaSide::BOTH, records).await?;
         let thread = PoolThread::acquire().await;
         let (selection, mut rest, mut found) = (self.clone(), std::mem::take(records), std::mem::take(matches));
         let select = move || {
@@ -68,9 +81,13 @@ impl DecodedSelection {
 }
 
 /// Returns one record with all its bytes, and with all that its schemas decode.
-pub(super) async fn whole(registry: &Registry, partition: i32, record: Record) -> Result<ShownRecord, RegistryFailure> {
+pub(super) async fn whole(
+    schemas: &TopicSchemas,
+    partition: i32,
+    record: Record,
+) -> Result<ShownRecord, RegistryFailure> {
     let selection = DecodedSelection { partition, filter: None, extent: ShownExtent::Whole };
     let mut matches = DecodedMatches::default();
-    selection.step(registry, &mut vec![record], &mut matches).await?;
+    selection.step(schemas, &mut vec![record], &mut matches).await?;
     Ok(matches.records.into_values().next().expect("without a filter, the record matches"))
 }

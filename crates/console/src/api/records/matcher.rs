@@ -7,12 +7,12 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use ailurus_client::schemas::{Registry, RegistryFailure};
+use ailurus_client::schemas::RegistryFailure;
 use ailurus_filter::Filter;
 use ailurus_record::Record;
 use ailurus_rt as rt;
 
-use super::decoding::{DecodedMatches, DecodedSelection};
+use super::decoding::{DecodedMatches, DecodedSelection, TopicSchemas};
 use super::fetched::FetchedBatches;
 use super::pool::PoolThread;
 use super::shown::{ShownExtent, ShownRecord, size_of_record};
@@ -70,7 +70,7 @@ impl<'a> RecordMatcher<'a> {
 
     /// Like [`RecordMatcher::prepare`], for a search that decodes records with these schemas.
     pub(super) async fn decode(
-        registry: &Registry,
+        schemas: &TopicSchemas,
         selection: DecodedSelection,
         fetched: &mut FetchedBatches,
         offsets: Range<i64>,
@@ -85,7 +85,7 @@ impl<'a> RecordMatcher<'a> {
                     fetched.evaluated.end = record.offset.0;
                     return Ok(RecordMatcher::Decoded(matches));
                 }
-                selection.step(registry, &mut job, &mut matches).await?;
+                selection.step(schemas, &mut job, &mut matches).await?;
                 let is_full = matches.records.len() >= DECODED_MATCHES_MAX || matches.weight >= CANDIDATES_BYTES_MAX;
                 is_enough = is_full || rt::now() >= deadline;
             }

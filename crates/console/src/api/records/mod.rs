@@ -76,7 +76,9 @@ async fn read(
         let mut records = source.records_at(&[(partition, offset)]).await?;
         let record = records.remove(&(partition, offset)).expect("all wanted records are returned");
         Ok(match decode {
-            true => decoding::whole(&Registry::of(context.client), partition, record).await?,
+            true => {
+                decoding::whole(&decoding::TopicSchemas::open(&context.client, &name).await?, partition, record).await?
+            }
             false => rt::run_blocking(move || ShownRecord::new(partition, &record, ShownExtent::Whole)).await,
         })
     };

@@ -8,13 +8,12 @@ use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
 
-use ailurus_client::schemas::Registry;
 use ailurus_client::{ClientError, Isolation};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 
 use super::cursor::{ScanPosition, SearchCursor};
-use super::decoding::{DecodedMatches, DecodedSelection};
+use super::decoding::{DecodedMatches, DecodedSelection, TopicSchemas};
 use super::fetched::FetchedBatches;
 use super::matcher::RecordMatcher;
 use super::query::{RecordSearchPage, SearchOutcome, SearchProgress, SearchQuery, StartPoint};
@@ -47,7 +46,9 @@ const NOTES_MAX: usize = 3;
 pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery) -> Result<RecordSearchPage, ApiError> {
     let began = rt::now();
     let mut search = TopicSearch::new(TopicReader::open(&context.client, topic, query.isolation).await?, query)?;
-    search.registry = query.decodes.then(|| Registry::of(context.client.clone()));
+    if query.decodes {
+        search.schemas = Some(TopicSchemas::open(&context.client, topic).await?);
+    }
     loop {
         search.locate().await?;
         // A search that does not follow keeps these ends, even if a transaction commits meanwhile.
@@ -75,7 +76,7 @@ struct TopicSearch<'a> {
     source: TopicReader,
     query: &'a SearchQuery,
     /// The source of the schemas, if the search decodes records.
-    registry: Option<Registry>,
+    schemas: Option<TopicSchemas>,
     /// The cursor without its positions, which are in `scans`.
     cursor: SearchCursor,
     scans: BTreeMap<i32, PartitionScan>,
@@ -109,11 +110,11 @@ impl<'a> TopicSearch<'a> {
         };
         let positions = std::mem::take(&mut cursor.positions).into_iter().filter(is_wanted);
         let scans = positions.map(|at| (at.partition, PartitionScan::new(at, cursor.is_backwards))).collect();
-        let (registry, failed, records, scanned, first_ends, notes) = Default::default();
+        let (schemas, failed, records, scanned, first_ends, notes) = Default::default();
         Ok(TopicSearch {
             source,
             query,
-            registry,
+            schemas,
             cursor,
             scans,
             failed,
@@ -278,11 +279,11 @@ impl<'a> TopicSearch<'a> {
         deadline: rt::Instant,
     ) -> Result<RecordMatcher<'a>, ApiError> {
         let SearchQuery { filter, extent, .. } = self.query;
-        let Some(registry) = &self.registry else {
+        let Some(schemas) = &self.schemas else {
             return Ok(RecordMatcher::prepare(filter.as_ref(), partition, fetched, offsets, deadline).await);
         };
         let selection = DecodedSelection { partition, filter: filter.clone(), extent: *extent };
-        let matcher = Box::pin(RecordMatcher::decode(registry, selection, fetched, offsets, deadline)).await?;
+        let matcher = Box::pin(RecordMatcher::decode(schemas, selection, fetched, offsets, deadline)).await?;
         if let RecordMatcher::Decoded(DecodedMatches { failure: Some(why), .. }) = &matcher {
             self.note(format!("Records of partition {partition} were filtered as they are stored, because {why}."));
         }

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use ailurus_client::schemas::{Registry, RegistryFailure, RegistrySetting, SchemaSide, SoftDeleted};
+use ailurus_client::Client;
+use ailurus_client::schemas::{
+    Registry, RegistryFailure, RegistrySetting, SchemaSide, SoftDeleted, context_of_topic, context_prefix,
+};
 use ailurus_rt as rt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -14,10 +17,13 @@ use crate::shard::WorkContext;
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct SubjectConditions {
-    /// Only the subjects `TOPIC-key` and `TOPIC-value`.
+    /// The topic whose context applies. Without `id`, only the subjects `TOPIC-key` and
+    /// `TOPIC-value`.
     topic: Option<String>,
     /// Only the subjects that have the schema with this id.
     id: Option<i32>,
+    /// The context of `id`, unless a topic is given.
+    context: Option<String>,
 }
 
 /// A page of subjects, sorted by name.
@@ -73,8 +79,8 @@ pub(super) async fn list(
     Query(conditions): Query<SubjectConditions>,
 ) -> Result<Json<SubjectList>, ApiError> {
     let list = async move |context: WorkContext| {
-        let registry = Registry::of(context.client);
-        let names = conditions.names(&registry).await?;
+        let registry = Registry::of(context.client.clone());
+        let names = conditions.names(&context.client, &registry).await?;
         let page = move || paging.cut(names.into_iter().filter(|name| paging.matches(name)).collect());
         let ((total, names), mut subjects) = (rt::run_blocking(page).await, Vec::new());
         for name in names {
@@ -91,15 +97,20 @@ pub(super) async fn list(
 }
 
 impl SubjectConditions {
-    async fn names(&self, registry: &Registry) -> Result<BTreeSet<String>, RegistryFailure> {
-        let mut names = match self.id {
-            Some(id) => BTreeSet::from_iter(registry.subjects_with(id).await?),
-            None => registry.subjects(self.topic.as_deref().unwrap_or_default(), SoftDeleted::Hidden).await?,
+    async fn names(&self, client: &Client, registry: &Registry) -> Result<BTreeSet<String>, RegistryFailure> {
+        let context = match &self.topic {
+            Some(topic) => context_of_topic(client, topic).await?,
+            None => context_prefix(self.context.as_deref().unwrap_or_default()),
         };
-        if let Some(topic) = &self.topic {
-            names = SchemaSide::BOTH.iter().filter_map(|side| names.take(&side.subject_of(topic))).collect();
+        match (self.id, &self.topic) {
+            (Some(id), _) => Ok(BTreeSet::from_iter(registry.subjects_with(&context, id).await?)),
+            (None, None) => registry.subjects("", SoftDeleted::Hidden).await,
+            (None, Some(topic)) => {
+                let prefix = context + topic;
+                let mut names = registry.subjects(&prefix, SoftDeleted::Hidden).await?;
+                Ok(SchemaSide::BOTH.iter().filter_map(|side| names.take(&side.subject_of(&prefix))).collect())
+            }
         }
-        Ok(names)
     }
 }
 

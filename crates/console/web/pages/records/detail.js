@@ -68,8 +68,8 @@ export function recordDialog(topic, record, onWritten) {
     ];
     const summary = facts([["Time", format.instant(shown.timestamp_ms)], ["Size", format.bytes(shown.size_bytes)]]);
     const top = h("div", { class: "spread" }, summary, h("div", { class: "row" }, actions));
-    const parts = [viewer("Key", shown.key, shown.decoded_key), viewer("Value", shown.value, shown.decoded_value)];
-    fill(body, top, parts, headersOf(shown));
+    const key = viewer(topic.name, "Key", shown.key, shown.decoded_key);
+    fill(body, top, key, viewer(topic.name, "Value", shown.value, shown.decoded_value), headersOf(shown));
   }
 
   show(record);
@@ -81,11 +81,12 @@ export function recordDialog(topic, record, onWritten) {
 }
 
 /**
+ * @param {string} topic
  * @param {string} label
  * @param {Field | null} field
  * @param {Decoded} [decoded]
  */
-function viewer(label, field, decoded) {
+function viewer(topic, label, field, decoded) {
   const title = h("h3", null, label);
   if (field === null || (field.size_bytes === 0 && !decoded)) {
     return h("section", { class: "row records-part", "aria-label": label }, title, absence(field));
@@ -112,7 +113,7 @@ function viewer(label, field, decoded) {
   const extent = isCut ? badge(`Only the beginning of ${size}`, "warn") : h("span", { class: "muted" }, size);
   const copy = copyButton(content.text ?? content.base64 ?? "", content.text === undefined ? "Copy as Base64" : "Copy");
   const id = decoded?.schema_id;
-  const schema = id && link(href(["schemas"], { id }), `Schema ${id}`);
+  const schema = id && link(href(["schemas"], { id, topic }), `Schema ${id}`);
   const problem = decoded?.error && notice("warn", `This cannot be decoded: ${visible(decoded.error)}.`);
   const tools = [segmented(`${label} as`, Object.keys(views), first, choose), !isCut && copy];
   const head = [h("div", { class: "row" }, title, extent, schema), h("div", { class: "row" }, tools)];

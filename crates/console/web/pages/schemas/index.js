@@ -35,8 +35,9 @@ export async function render(view) {
     columns: COLUMNS,
     empty: empty("No subjects to show", text),
     load: async ({ search, offset, limit }) => {
+      const [topic, context] = [view.params.get("topic"), view.params.get("context")];
       /** @type {{total: number, subjects: ListedSubject[]}} */
-      const page = await view.get("/schemas/subjects", { search, offset, limit, id });
+      const page = await view.get("/schemas/subjects", { search, offset, limit, id, topic, context });
       return { total: page.total, rows: page.subjects };
     },
   });

@@ -44,7 +44,9 @@ export async function renderSubject(view, subject) {
 
   const content = live(view, {
     load,
-    render: (data) => ("version" in data ? versionCard(data.version) : differenceCard(data.difference, data.pair)),
+    render: (data) => {
+      return "version" in data ? versionCard(subject, data.version) : differenceCard(data.difference, data.pair);
+    },
   });
   const choices = h("div", { class: "schemas-choices" }, field("Version", shown), field("Compare with", compared));
   choices.addEventListener("change", () => {
@@ -74,12 +76,16 @@ function versionChoices({ params }, versions) {
   };
 }
 
-/** @param {Version} version */
-function versionCard({ version, id, format, text, problem, references }) {
+/**
+ * @param {string} subject
+ * @param {Version} version
+ */
+function versionCard(subject, { version, id, format, text, problem, references }) {
+  const context = /^:\.([^:]+):/.exec(subject)?.[1] ?? null;
   return card(
     { title: `Version ${version}`, actions: copyButton(text, "Copy") },
     facts([
-      ["Id", link(href(["schemas"], { id }), id)],
+      ["Id", link(href(["schemas"], { id, context }), id)],
       ["Format", formatBadge(format)],
       references.length > 0 && ["References", references.map(referenceLine)],
     ]),

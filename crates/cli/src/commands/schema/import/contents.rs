@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::schemas::{RegisteredVersion, Registry, RegistryFailure, RegistrySetting, SoftDeleted, qualified};
+use ailurus_client::schemas::{
+    RegisteredVersion, Registry, RegistryFailure, RegistrySetting, SoftDeleted, context_of, qualified,
+};
 use indicatif::ProgressBar;
 
 /// A subject with its context, and the number of one of its versions.
@@ -16,6 +18,8 @@ pub(super) struct RegistryContents {
     pub(super) level: String,
     /// The levels that are set for subjects and contexts.
     pub(super) levels: BTreeMap<String, String>,
+    /// The highest id that each context with versions has had, even if no version has it any more.
+    pub(super) highest_ids: BTreeMap<String, i32>,
 }
 
 /// A version with its state.
@@ -53,7 +57,21 @@ impl RegistryContents {
             let level = registry.own(RegistrySetting::Compatibility, &name).await?;
             contents.levels.extend(level.map(|level| (name, level)));
         }
+        let mut highest_ids = BTreeMap::new();
+        for (context, id) in contents.highest_listed_ids() {
+            highest_ids.insert(context.to_owned(), registry.highest_id(context, id).await?.unwrap_or(id));
+        }
         bar.finish_and_clear();
-        Ok(contents)
+        Ok(RegistryContents { highest_ids, ..contents })
+    }
+
+    /// Returns the highest id of a version in each context.
+    pub(super) fn highest_listed_ids(&self) -> BTreeMap<&str, i32> {
+        let mut all = BTreeMap::new();
+        for ((subject, _), listed) in &self.versions {
+            let highest = all.entry(context_of(subject)).or_default();
+            *highest = listed.stored.id.max(*highest);
+        }
+        all
     }
 }

@@ -10,8 +10,11 @@ mod plan;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_base::sync::race;
-use ailurus_client::schemas::{RegisteredVersion, Registry, RegistryFailure, RegistrySetting, context_of};
+use ailurus_client::schemas::{
+    RegisteredVersion, Registry, RegistryFailure, RegistrySetting, SchemaSource, context_of,
+};
 use ailurus_rt as rt;
+use ailurus_schema::SchemaFormat;
 use clap::Args;
 use serde_json::json;
 
@@ -63,7 +66,10 @@ impl ImportRegistryArgs {
         let bar = output.progress(ProgressUnit::Steps { total: None, unit: "versions read from the origin" });
         let contents = RegistryContents::read(&origin, Vec::new(), bar).await.map_err(|it| it.about("the origin"))?;
         let import = RegistryImport { origin, target, contents, output };
-        let plan = import.plan().await?;
+        let mut plan = import.plan().await?;
+        if !self.registry.is_given() {
+            import.check_texts(&mut plan).await?;
+        }
         if !plan.conflicts.is_empty() {
             show(output, &plan, &plan.warnings, "has not begun", self.consent.dry_run)?;
             return Err(refusal(&plan));
@@ -105,6 +111,20 @@ impl RegistryImport {
         Ok(plan)
     }
 
+    /// Adds the schemas that the brokers' registry would refuse to the conflicts.
+    async fn check_texts(&self, plan: &mut ImportPlan) -> Result<(), RegistryFailure> {
+        for step in &plan.steps {
+            let ImportStep::Add(name) = step else { continue };
+            match self.origin.parse(context_of(&name.0), &self.contents.versions[name].stored.source).await {
+                Err(RegistryFailure::Unusable(why)) => plan.conflicts.push(format!("cannot {}: {why}", step.shown())),
+                Err(failure) if !failure.is_of_one_schema() => return Err(failure),
+                // A reference that the origin lacks may be in the target.
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     /// Registries print a schema in different ways, so texts that differ are parsed.
     async fn is_same_schema(
         &self,
@@ -126,7 +146,8 @@ impl RegistryImport {
         Ok(texts[0] == texts[1])
     }
 
-    /// Takes the steps in the mode `IMPORT`. The modes are restored after a failure, too.
+    /// Takes the steps in the mode `IMPORT`. After a failure, this mode stays, because clients
+    /// would otherwise get ids that the rest of the import needs.
     async fn carry_out(&self, plan: &ImportPlan, mode_after: &str) -> Result<(), CommandError> {
         // In some registries, a context does not inherit the mode.
         let mut modes_of_contexts = BTreeMap::new();
@@ -140,13 +161,15 @@ impl RegistryImport {
         let outcome = race(work, rt::interrupt_signal())
             .await
             .unwrap_or(Err(CommandError::refused("the import was interrupted")));
-        let restored = self.restore_modes(&modes_of_contexts, mode_after).await;
-        if restored.is_err() {
-            tell(&"warning: the target may still have the mode IMPORT; `ailurus schema mode` changes it");
-        }
-        outcome
-            .and(restored.map_err(CommandError::from))
-            .map_err(|error| error.hint("running it again continues the import"))
+        let restored = async {
+            outcome?;
+            Ok::<_, CommandError>(self.restore_modes(&modes_of_contexts, mode_after).await?)
+        };
+        restored.await.map_err(|error| {
+            error.hint(
+                "the target keeps the mode IMPORT; run the import again, or give it up with `ailurus schema mode`",
+            )
+        })
     }
 
     async fn take_steps(&self, plan: &ImportPlan, contexts: Vec<&str>) -> Result<(), CommandError> {
@@ -174,6 +197,14 @@ impl RegistryImport {
             ImportStep::Delete((subject, version)) => self.target.delete(subject, Some(*version), false).await,
             ImportStep::SetLevel(subject, level) => {
                 self.target.set(RegistrySetting::Compatibility, subject.as_deref(), level, false).await
+            }
+            ImportStep::Reserve(context, id) => {
+                let subject = format!("{context}reserved-id-{id}");
+                let source = SchemaSource::new(SchemaFormat::Avro, "\"null\"".to_owned(), Vec::new());
+                let version = RegisteredVersion { subject, version: 1, id: *id, guid: None, source };
+                self.target.import(&version).await?;
+                self.target.delete(&version.subject, None, false).await?;
+                self.target.delete(&version.subject, None, true).await
             }
         }
     }
@@ -215,12 +246,13 @@ struct SubjectChanges<'a> {
 
 fn by_subject(plan: &ImportPlan) -> BTreeMap<Option<&str>, SubjectChanges<'_>> {
     let mut all: BTreeMap<_, SubjectChanges> = BTreeMap::new();
-    for step in &plan.steps {
+    for step in plan.steps.iter().filter(|step| !matches!(step, ImportStep::Reserve(..))) {
         let changes = all.entry(step.subject()).or_default();
         match step {
             ImportStep::Add((_, version)) => changes.added.push(*version),
             ImportStep::Delete((_, version)) => changes.deleted.push(*version),
             ImportStep::SetLevel(_, level) => changes.level = Some(level),
+            ImportStep::Reserve(..) => {}
         }
     }
     all

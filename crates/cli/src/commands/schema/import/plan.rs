@@ -20,6 +20,8 @@ pub(super) enum ImportStep {
     Delete(VersionPlace),
     /// The level of a subject, a context, or with `None` of the whole registry.
     SetLevel(Option<String>, String),
+    /// Uses up an id that a context of the origin has deleted, because old records may have it.
+    Reserve(String, i32),
 }
 
 /// The changes that make the target hold what the origin holds.
@@ -73,6 +75,11 @@ impl ImportPlan {
         }
         plan.steps.extend(last_deletions.into_iter().rev());
         plan.add_levels(origin, target);
+        let listed = origin.highest_listed_ids();
+        for (context, id) in &origin.highest_ids {
+            let is_free = *id > listed[&**context] && target.highest_ids.get(context).is_none_or(|there| there < id);
+            plan.steps.extend(is_free.then(|| ImportStep::Reserve(context.clone(), *id)));
+        }
         plan
     }
 
@@ -149,6 +156,7 @@ impl ImportStep {
         match self {
             ImportStep::Add((subject, _)) | ImportStep::Delete((subject, _)) => Some(subject),
             ImportStep::SetLevel(subject, _) => subject.as_deref(),
+            ImportStep::Reserve(context, _) => Some(&**context).filter(|context| !context.is_empty()),
         }
     }
 
@@ -157,6 +165,7 @@ impl ImportStep {
         match self {
             ImportStep::Add(name) => format!("add {}", shown(name)),
             ImportStep::Delete(name) => format!("delete {}", shown(name)),
+            ImportStep::Reserve(context, id) => format!("reserve the id {context}{id}"),
             ImportStep::SetLevel(subject, level) => {
                 format!("set the level of {} to {level}", subject.as_deref().unwrap_or("the registry"))
             }

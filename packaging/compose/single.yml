@@ -14,7 +14,7 @@ services:
       AILURUS_ADMIN_ANONYMOUS_ACCESS: all
       AILURUS_CONSOLE_ANONYMOUS_ACCESS: all
     # Nothing is authenticated, so the ports are published only on loopback.
-    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
+    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644", "127.0.0.1:8081:8081", "127.0.0.1:8082:8082"]
     volumes: ["data:/var/lib/ailurus"]
     read_only: true
     cap_drop: [ALL]

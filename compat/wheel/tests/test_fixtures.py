@@ -20,8 +20,9 @@ def test_a_cluster_replicates(ailurus_cluster: ailurus.Cluster) -> None:
     assert [broker.id for broker in ailurus_cluster.brokers] == [1, 2, 3]
     for broker in ailurus_cluster.brokers:
         assert broker.address.startswith("127.0.0.1:")
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"{broker.admin_url}/readyz") as answer:
-            assert answer.status == 200
+        for url in (f"{broker.admin_url}/readyz", f"{broker.registry_url}/subjects", f"{broker.proxy_url}/topics"):
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as answer:
+                assert answer.status == 200
 
 
 @pytest.mark.ailurus(brokers=2, settings={"num.partitions": 5, "auto.create.topics.enable": False})

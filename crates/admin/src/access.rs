@@ -1,12 +1,9 @@
-//! Decides which requests need credentials, and reads the credentials. The binary verifies them.
+//! Decides which requests need credentials. The binary verifies them.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
-use ailurus_security::Principal;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
-use zeroize::Zeroizing;
+use hyper::HeaderMap;
 
 /// The time for which wrong credentials delay their response, and further checks for their address.
 pub const FAILURE_DELAY: Duration = Duration::from_millis(100);
@@ -54,51 +51,22 @@ pub fn is_local(host: &str) -> bool {
     is_address || !name.contains('.') || last_label.eq_ignore_ascii_case("localhost")
 }
 
-/// The proof of identity in a request. It has no `Debug` output, because it contains secrets.
-#[derive(Clone, PartialEq, Eq)]
-pub enum Credentials {
-    /// The request has none.
-    None,
-    /// A user and a password (RFC 7617).
-    Basic(String, Zeroizing<String>),
-    /// A token (RFC 6750).
-    Bearer(Zeroizing<String>),
-    /// The principal of a certificate that the TLS handshake has verified.
-    Certificate(Principal),
-    /// The header `Authorization` cannot be read, or no rule maps the certificate to a principal.
-    Unusable,
-}
-
-impl Credentials {
-    /// Reads the value of the header `Authorization`.
-    pub fn parse(header: &[u8]) -> Credentials {
-        let parsed = || {
-            let (scheme, value) = str::from_utf8(header).ok()?.trim().split_once(' ')?;
-            if scheme.eq_ignore_ascii_case("Bearer") {
-                return Some(Credentials::Bearer(value.trim().to_owned().into()));
-            }
-            let pair =
-                Zeroizing::new(STANDARD.decode(value.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("Basic"))?);
-            let (user, password) = str::from_utf8(&pair).ok()?.split_once(':')?;
-            Some(Credentials::Basic(user.to_owned(), password.to_owned().into()))
-        };
-        parsed().unwrap_or(Credentials::Unusable)
+/// Returns whether no page of another site has made a browser send a request. Browsers add
+/// remembered passwords by themselves, and may be on the loopback address.
+pub fn is_same_origin(headers: &HeaderMap) -> bool {
+    let text = |name: &str| headers.get(name)?.to_str().ok();
+    match (text("sec-fetch-site"), headers.contains_key("origin")) {
+        (Some(site), _) => matches!(site, "same-origin" | "none"),
+        // Browsers send the first header only to HTTPS and to the loopback address.
+        (None, true) => {
+            let origin = text("origin").and_then(|origin| origin.split_once("://"));
+            origin.zip(text("host")).is_some_and(|((_, origin), host)| origin.eq_ignore_ascii_case(host))
+        }
+        (None, false) => true,
     }
 }
 
-/// A request that is not a probe, as far as its admission depends on it.
-pub struct Visit {
-    /// The client's address.
-    pub address: IpAddr,
-    /// The client's proof of identity.
-    pub credentials: Credentials,
-    /// Whether the address is admitted without credentials.
-    pub may_be_anonymous: bool,
-    /// The path if the server has it, and otherwise `*`.
-    pub path: &'static str,
-}
-
-/// The decision about a [`Visit`].
+/// The decision about a [`crate::Visit`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
     /// The request is served.
@@ -137,22 +105,6 @@ mod tests {
         }
         for host in ["evil.example", "evil.example:1", "localhost.evil.example", "127.0.0.1.evil.example", "evil."] {
             assert!(!Anonymous::Loopback.admits(loopback, host) && Anonymous::All.admits(loopback, host), "{host}");
-        }
-    }
-
-    #[test]
-    fn credentials_are_read_from_the_header() {
-        let cases: [(&[u8], _); 7] = [
-            (b"Basic YTpiOmM=", Credentials::Basic("a".into(), "b:c".to_owned().into())),
-            (b"bearer  x.y.z", Credentials::Bearer("x.y.z".to_owned().into())),
-            (b"Basic YQ==", Credentials::Unusable),
-            (b"Basic !", Credentials::Unusable),
-            (b"Digest YTpiOmM=", Credentials::Unusable),
-            (b"Bearer \xff", Credentials::Unusable),
-            (b"", Credentials::Unusable),
-        ];
-        for (header, expected) in cases {
-            assert!(Credentials::parse(header) == expected, "{header:?}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The open connections of the admin server, and the choice of one that must make room.
+//! The open connections of an HTTP port, and the choice of one that must make room.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -7,21 +7,18 @@ use std::sync::{Arc, Weak};
 use tokio::sync::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 
-/// The maximum number of connections. A request takes milliseconds, and few programs use this port.
-/// A new connection replaces the oldest one of the address that has the most, so that clients that
-/// never finish their requests cannot block others.
-pub(crate) const CONNECTIONS_MAX: usize = 32;
-
 /// The other end of a connection.
-pub(crate) struct HttpPeer {
-    pub(crate) address: IpAddr,
+pub struct HttpPeer {
+    /// The client's address.
+    pub address: IpAddr,
     /// Held while credentials are checked. All connections from the address share it.
-    pub(crate) turn: Arc<Mutex<()>>,
+    pub turn: Arc<Mutex<()>>,
 }
 
-/// The tasks of the open connections. There are at most [`CONNECTIONS_MAX`].
-#[derive(Default)]
+/// The tasks of the open connections. Beyond the limit, a new connection replaces the oldest one of
+/// the address that has the most, so that clients that never finish cannot block others.
 pub(crate) struct HttpConnections {
+    connections_max: usize,
     tasks: JoinSet<()>,
     /// The oldest is first.
     open: Vec<(IpAddr, AbortHandle)>,
@@ -30,6 +27,10 @@ pub(crate) struct HttpConnections {
 }
 
 impl HttpConnections {
+    pub(crate) fn new(connections_max: usize) -> Self {
+        HttpConnections { connections_max, tasks: JoinSet::new(), open: Vec::new(), turns: BTreeMap::new() }
+    }
+
     /// Runs `serve` for a new connection from `address`.
     pub(crate) fn add<F: Future<Output = ()> + Send + 'static>(
         &mut self,
@@ -39,7 +40,7 @@ impl HttpConnections {
         while self.tasks.try_join_next().is_some() {}
         self.open.retain(|(_, task)| !task.is_finished());
         let peer = HttpPeer { address, turn: self.turn_of(address) };
-        if self.open.len() >= CONNECTIONS_MAX {
+        if self.open.len() >= self.connections_max {
             let addresses: Vec<IpAddr> = self.open.iter().map(|(address, _)| *address).collect();
             self.open.remove(to_replace(&addresses)).1.abort();
         }
@@ -61,8 +62,9 @@ impl HttpConnections {
 
 /// Returns the first place of the most frequent address.
 fn to_replace(addresses: &[IpAddr]) -> usize {
-    let frequency = |place: &usize| addresses.iter().filter(|other| **other == addresses[*place]).count();
-    (0..addresses.len()).rev().max_by_key(frequency).expect("the server is full")
+    let mut counts = BTreeMap::<IpAddr, usize>::new();
+    addresses.iter().for_each(|address| *counts.entry(*address).or_default() += 1);
+    (0..addresses.len()).rev().max_by_key(|place| counts[&addresses[*place]]).expect("the server is full")
 }
 
 #[cfg(test)]
@@ -72,7 +74,7 @@ mod tests {
     #[test]
     fn a_reconnect_does_not_evade_the_check_that_is_running() {
         let (mut connections, [first, second]) =
-            (HttpConnections::default(), [1, 2].map(|last| IpAddr::from([10, 0, 0, last])));
+            (HttpConnections::new(2), [1, 2].map(|last| IpAddr::from([10, 0, 0, last])));
         let check = connections.turn_of(first).try_lock_owned().unwrap();
         assert!(connections.turn_of(first).try_lock().is_err());
         drop(check);

@@ -17,8 +17,8 @@
 //! # Reading order
 //!
 //! `metric` (the data that a source returns), `text` (its text formats), `http` (from request
-//! to response), `access` (credentials), `connections` (their limit), `server` (the thread).
-//! `client` is the program's only HTTP client.
+//! to response), `access` (credentials), `server` (the requests). `thread` and `connections` (their
+//! limit) also serve the listeners for applications. `client` is the program's only HTTP client.
 
 mod access;
 mod application;
@@ -28,12 +28,14 @@ mod http;
 mod metric;
 mod server;
 mod text;
+mod thread;
 
-pub use access::{Admission, Anonymous, Credentials, FAILURE_DELAY, Visit, is_local};
+pub use access::{Admission, Anonymous, FAILURE_DELAY, is_local, is_same_origin};
+pub use ailurus_security::http::{Credentials, Visit};
 pub use application::{Application, Responding, Visitor};
-pub use client::{Document, Get, GetError, download};
+pub use client::{Document, Get, GetError, HttpSession, download};
+pub use connections::HttpPeer;
 pub use http::{Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, need};
 pub use metric::{Family, HistogramSample, MetricKind, Number, Sample};
-pub use server::{
-    Admin, AdminError, AdminProtection, Bound, Gather, HealthCheck, Probe, Source, Sources, Unanswered, VisitCheck,
-};
+pub use server::{Admin, AdminProtection, Gather, HealthCheck, Probe, Source, Sources, Unanswered, VisitCheck};
+pub use thread::{AcceptedStream, Bound, Converse, HttpPort, HttpThread, ThreadStop, open_stream};

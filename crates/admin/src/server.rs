@@ -1,4 +1,4 @@
-//! The admin thread: accepts HTTP connections and gathers the data that [`crate::http`] needs.
+//! The admin server: answers HTTP connections, and gathers the data that [`crate::http`] needs.
 //!
 //! Invariants: there are few connections (see `connections`), each with a small buffer. Each
 //! connection ends within [`REQUEST_TIMEOUT`], even if its client sends or reads slowly. Metrics
@@ -13,6 +13,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ailurus_security::http::{Credentials, Visit};
 use ailurus_security::tls::Tls;
 use bytes::Bytes;
 use http_body_util::Full;
@@ -21,19 +22,18 @@ use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, WWW_AUTHENTICATE}
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Mutex, Semaphore, oneshot, watch};
-use tokio_rustls::TlsAcceptor;
+use tokio::net::TcpStream;
+use tokio::sync::{Mutex, Semaphore, watch};
 
-use crate::access::{Admission, Anonymous, Credentials, FAILURE_DELAY, Visit};
+use crate::access::{Admission, Anonymous, FAILURE_DELAY};
 use crate::application::{self, Application, Visitor};
-use crate::connections::{HttpConnections, HttpPeer};
+use crate::connections::HttpPeer;
 use crate::http::{
     Gathered, HttpRequest, HttpResponse, NeededData, PLAIN, ProbeResult, answer, for_stranger, known_path, need,
     refusal, unavailable,
 };
 use crate::metric::Family;
+use crate::thread::{AcceptedStream, Bound, Converse, HttpPort, HttpThread, open_stream};
 
 /// Time limit for gathering data. A scrape that took longer would overlap with the next one.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,11 +49,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// Buffer size of a connection, which also limits the length of a request head.
 const BUFFER_BYTES: usize = 16 << 10;
 
-/// Pause after a failed accept, for example when no file descriptors are left.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-
-/// Time that open connections have to finish when the server stops. After it they are dropped.
-const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+/// The maximum number of connections. A request takes milliseconds, and few programs use this port.
+const CONNECTIONS_MAX: usize = 32;
 
 /// A future that gathers data from the shards.
 pub type Gather<T> = Pin<Box<dyn Future<Output = Result<T, Unanswered>> + Send>>;
@@ -97,51 +94,19 @@ pub struct Sources {
     pub guard: VisitCheck,
 }
 
-/// The reason why the admin server cannot start.
-#[derive(Debug, thiserror::Error)]
-pub enum AdminError {
-    /// The address is in use, does not belong to this machine, or is not permitted.
-    #[error("cannot listen on {0} for the admin API: {1}")]
-    Bind(SocketAddr, #[source] io::Error),
-    /// The operating system cannot create the thread or its event queue.
-    #[error("cannot start the admin thread: {0}")]
-    Thread(#[source] io::Error),
-}
-
 /// The running server. Dropping it stops the server without waiting for it to end.
 pub struct Admin {
     addr: SocketAddr,
     shared: Arc<HttpServerState>,
-    stop: oneshot::Sender<()>,
-    thread: std::thread::JoinHandle<()>,
-}
-
-/// A bound listening socket. Connections wait until [`Admin::start`] serves them.
-pub struct Bound {
-    listener: std::net::TcpListener,
-    addr: SocketAddr,
-}
-
-impl Bound {
-    /// Binds the port. This is separate from [`Admin::start`], so that a broker with a wrong admin
-    /// address fails before it touches anything else.
-    pub fn bind(addr: SocketAddr) -> Result<Bound, AdminError> {
-        let failed = |error| AdminError::Bind(addr, error);
-        #[allow(clippy::disallowed_methods, reason = "the admin thread's own socket, which no shard sees")]
-        let listener = std::net::TcpListener::bind(addr).map_err(failed)?;
-        listener.set_nonblocking(true).map_err(failed)?;
-        let addr = listener.local_addr().map_err(failed)?;
-        Ok(Bound { listener, addr })
-    }
+    thread: HttpThread,
 }
 
 impl Admin {
-    /// Starts the server on its own thread. Blocks until the server is ready, so it must be called
-    /// at startup, before the shard has other work.
-    pub fn start(bound: Bound, protection: AdminProtection) -> Result<Admin, AdminError> {
-        let (stop, stopped) = oneshot::channel();
-        let (tell, told) = std::sync::mpsc::sync_channel(1);
-        let Bound { listener, addr } = bound;
+    /// Starts the server on its own thread.
+    ///
+    /// # Errors
+    /// The operating system cannot create the thread or its event queue.
+    pub fn start(bound: Bound, protection: AdminProtection) -> io::Result<Admin> {
         let checks = Arc::new(Semaphore::new(CHECKS_MAX));
         let shared = Arc::new(HttpServerState {
             protection,
@@ -151,13 +116,10 @@ impl Admin {
             waits_for: watch::Sender::new(None),
             gathering: Mutex::new(()),
         });
-        let for_thread = shared.clone();
-        let thread = ailurus_rt::start_thread("admin", move || serve_thread(listener, for_thread, stopped, &tell))
-            .map_err(AdminError::Thread)?;
-        #[allow(clippy::disallowed_methods, reason = "for as long as a thread takes to start, before there is work")]
-        let told = told.recv();
-        told.expect("the thread reports before it ends").map_err(AdminError::Thread)?;
-        Ok(Admin { addr, shared, stop, thread })
+        let (addr, for_thread) = (bound.local_addr(), shared.clone());
+        let converse: Converse = Box::new(move |stream, peer, _| Box::pin(converse(stream, peer, for_thread.clone())));
+        let thread = HttpThread::start("admin", vec![HttpPort { bound, connections_max: CONNECTIONS_MAX, converse }])?;
+        Ok(Admin { addr, shared, thread })
     }
 
     /// Gives the server its data sources, once the broker has started. Until then, only the
@@ -185,36 +147,8 @@ impl Admin {
     /// Stops accepting connections, lets running requests finish for up to one second, and joins
     /// the thread. Blocks, so it must not be called on a shard.
     pub fn stop(self) {
-        // Sending fails only if the server has already ended.
-        let _ = self.stop.send(());
-        if self.thread.join().is_err() {
-            tracing::error!("the admin thread panicked");
-        }
+        self.thread.stop();
     }
-}
-
-type Told = std::sync::mpsc::SyncSender<io::Result<()>>;
-
-fn serve_thread(
-    listener: std::net::TcpListener,
-    shared: Arc<HttpServerState>,
-    stopped: oneshot::Receiver<()>,
-    tell: &Told,
-) {
-    let report = |outcome| tell.send(outcome).expect("the starter waits for this");
-    let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime,
-        Err(error) => return report(Err(error)),
-    };
-    runtime.block_on(async {
-        match TcpListener::from_std(listener) {
-            Ok(listener) => {
-                report(Ok(()));
-                serve(listener, shared, stopped).await;
-            }
-            Err(error) => report(Err(error)),
-        }
-    });
 }
 
 /// State shared by all connections.
@@ -233,44 +167,10 @@ struct HttpServerState {
     gathering: Mutex<()>,
 }
 
-async fn serve(listener: TcpListener, shared: Arc<HttpServerState>, mut stopped: oneshot::Receiver<()>) {
-    let mut connections = HttpConnections::default();
-    loop {
-        let mut accept = std::pin::pin!(listener.accept());
-        let accepted = std::future::poll_fn(|cx| {
-            use std::task::Poll;
-            // Dropping the `Admin` also stops the server, because it closes this channel.
-            match Pin::new(&mut stopped).poll(cx) {
-                Poll::Ready(_) => Poll::Ready(None),
-                Poll::Pending => accept.as_mut().poll(cx).map(Some),
-            }
-        });
-        match accepted.await {
-            None => break,
-            Some(Ok((stream, from))) => connections.add(from.ip(), |peer| converse(stream, peer, shared.clone())),
-            Some(Err(error)) => {
-                tracing::debug!(%error, "cannot accept an admin connection; trying again");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
-        }
-    }
-    drop(listener);
-    // Connections that take longer than this are dropped with the thread.
-    let _ = tokio::time::timeout(STOP_TIMEOUT, connections.ended()).await;
-}
-
 /// Performs the TLS handshake if there is one, and serves the connection within the time limit.
 async fn converse(stream: TcpStream, peer: HttpPeer, shared: Arc<HttpServerState>) {
     let served = async {
-        let Some(tls) = &shared.protection.tls else {
-            return answer_one(stream, &peer, Credentials::None, &shared).await;
-        };
-        let stream = TlsAcceptor::from(tls.server()).accept(stream).await?;
-        let credentials = match tls.principal(stream.get_ref().1.peer_certificates().unwrap_or_default()) {
-            Ok(principal) if principal.is_anonymous() => Credentials::None,
-            Ok(principal) => Credentials::Certificate(principal),
-            Err(_) => Credentials::Unusable,
-        };
+        let (stream, credentials) = open_stream(stream, shared.protection.tls.as_ref()).await?;
         answer_one(stream, &peer, credentials, &shared).await
     };
     match tokio::time::timeout(REQUEST_TIMEOUT, served).await {
@@ -283,7 +183,7 @@ async fn converse(stream: TcpStream, peer: HttpPeer, shared: Arc<HttpServerState
 /// Answers one request and closes the connection. A connection that stayed open would take the
 /// place of another client.
 async fn answer_one(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
+    stream: Box<dyn AcceptedStream>,
     peer: &HttpPeer,
     of_connection: Credentials,
     shared: &HttpServerState,
@@ -423,7 +323,6 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::connections::CONNECTIONS_MAX;
 
     fn start(health: HealthCheck) -> Admin {
         start_with(
@@ -590,11 +489,11 @@ mod tests {
     }
 
     #[test]
-    fn a_port_in_use_is_an_error_with_the_address() {
+    fn a_port_in_use_is_an_error() {
         let first = start(Box::new(|| Box::pin(async { Ok(1) })));
         let taken = first.local_addr();
         let error = Bound::bind(taken).err().unwrap();
-        assert!(error.to_string().contains(&taken.to_string()), "{error}");
+        assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
         first.stop();
     }
 }

@@ -8,11 +8,13 @@ use std::time::Duration;
 use ailurus_cluster::{ClusterShard, Rescue, node};
 use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
+use ailurus_kafka::listener::HttpListener;
+use ailurus_kafka::relay::Relay;
 use ailurus_kafka::{AuditLog, KafkaServer, KafkaServices};
 use ailurus_registry::SchemaRegistry;
 use ailurus_rt as rt;
 
-use crate::admin::{self, AdminServer, Console};
+use crate::admin::{self, AdminServer, Console, RestListeners};
 use crate::data_dir::{self, SegmentFileAccess};
 use crate::error::{StartError, cannot_listen};
 use crate::listen::certificates::Certificates;
@@ -43,6 +45,8 @@ pub struct Broker {
     /// See [`BrokerOptions::companion`].
     companion: Option<rt::Task<()>>,
     admin: Option<AdminServer>,
+    rest: RestListeners,
+    relays: rt::Sharded<Relay>,
     console: Console,
     data_dir: PathBuf,
     files: SegmentFileAccess,
@@ -60,7 +64,7 @@ impl Broker {
     /// for a controller, however long that takes.
     pub fn start(options: BrokerOptions) -> rt::LocalBoxFuture<Result<Broker, StartError>> {
         Box::pin(async move {
-            let Prepared { cluster_options, listeners, admin, cluster_ip, certificates } =
+            let Prepared { cluster_options, listeners, admin, mut rest, cluster_ip, certificates } =
                 prepare(&options, Rescue::No).await?;
             let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
             let cluster = node::start(cluster_options).await?;
@@ -84,9 +88,11 @@ impl Broker {
             let kafka = KafkaServer::start(cluster, services, listeners, config.shard_direct).await;
             kafka.load_token_keys(admin::download);
             let files = data_dir::files(config, &data_dir).await;
-            let console = Console::start(kafka.shards()).await;
+            let relays = Relay::start(kafka.shards()).await;
+            let console = Console::start(kafka.shards(), relays).await;
+            rest.attach(kafka.shards(), relays).await;
             if let Some(admin) = &admin {
-                admin.attach(cluster, kafka.shards(), &certificates, &console);
+                admin.attach(cluster, kafka.shards(), &certificates, &console, &rest);
             }
             Ok(Broker {
                 cluster,
@@ -94,6 +100,8 @@ impl Broker {
                 kafka,
                 companion,
                 admin,
+                rest,
+                relays,
                 console,
                 data_dir,
                 files,
@@ -116,12 +124,15 @@ impl Broker {
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::flush_now(self.cluster);
         self.services.audit.flush_now().await;
+        // The consumers of the proxy leave their groups while the coordinators are in place.
+        self.rest.stop().await;
         if departure == StoppingBrokers::Alone {
-            self.hand_over().await;
+            hand_over(self.cluster).await;
         }
         if let Some(admin) = self.admin {
             admin.stop().await;
         }
+        Relay::stop(self.relays).await;
         self.console.stop().await;
         self.kafka.close(GOODBYE).await;
         self.services.audit.stop(GOODBYE).await;
@@ -133,13 +144,6 @@ impl Broker {
         }
         self.services.groups.stop().await;
         node::stop(self.cluster).await;
-    }
-
-    async fn hand_over(&self) {
-        if self.cluster.local().state().nodes().len() > 1 {
-            node::hand_over(self.cluster).await;
-            rt::sleep(REDIRECT_TIME).await;
-        }
     }
 
     /// Returns the cluster service.
@@ -168,6 +172,16 @@ impl Broker {
         self.admin.as_ref().map(AdminServer::local_addr)
     }
 
+    /// Returns the address of the schema registry's listener, if it is on.
+    pub fn registry_addr(&self) -> Option<SocketAddr> {
+        self.rest.local_addr(HttpListener::Registry)
+    }
+
+    /// Returns the address of the HTTP proxy, if it is on.
+    pub fn proxy_addr(&self) -> Option<SocketAddr> {
+        self.rest.local_addr(HttpListener::Proxy)
+    }
+
     /// Returns the address on which the broker listens for other brokers.
     pub fn cluster_ip(&self) -> IpAddr {
         self.cluster_ip
@@ -181,5 +195,12 @@ impl Broker {
     /// Returns how segment files are read and written.
     pub fn files(&self) -> SegmentFileAccess {
         self.files
+    }
+}
+
+async fn hand_over(cluster: rt::Sharded<ClusterShard>) {
+    if cluster.local().state().nodes().len() > 1 {
+        node::hand_over(cluster).await;
+        rt::sleep(REDIRECT_TIME).await;
     }
 }

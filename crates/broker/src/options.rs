@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use ailurus_base::text::show_bytes;
 use ailurus_cluster::{ClusterOptions, ClusterShard, Release};
+use ailurus_kafka::listener::HttpListener;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, IoBackend};
 
@@ -63,12 +64,13 @@ impl BrokerOptions {
 
     /// Returns the options for a broker on the simulated machine of the calling shard. They depend
     /// on nothing of the real machine, so no setting is derived from its memory or its CPUs, and
-    /// there is neither an admin HTTP server nor a real object store.
+    /// there is neither an HTTP server nor a real object store.
     pub fn simulated(settings: BrokerSettings, adjust: impl Fn(&mut ClusterOptions) + Send + Sync + 'static) -> Self {
         let memory = MemoryPlan::new(SIMULATED_MEMORY_BYTES, rt::shard_count().into(), &Chosen::default());
         let memory = memory.expect("the memory is enough for any number of shards");
         let mut options = BrokerOptions::with_memory(settings, Mode::Production, memory);
         (options.config.admin_listener, options.config.remote_storage_url) = (None, None);
+        (options.config.registry_listener, options.config.proxy_listener) = (None, None);
         BrokerOptions { adjust: Arc::new(adjust), ..options }
     }
 
@@ -84,6 +86,13 @@ impl BrokerOptions {
             companion: None,
             adjust: Arc::new(|_| ()),
         }
+    }
+
+    /// Returns the addresses of the listeners of the registry and the proxy, as far as they are on.
+    pub(crate) fn rest_listeners(&self) -> Vec<(HttpListener, &str)> {
+        let BrokerConfig { registry_listener, proxy_listener, .. } = &self.config;
+        let all = [(HttpListener::Registry, registry_listener), (HttpListener::Proxy, proxy_listener)];
+        all.into_iter().filter_map(|(kind, addr)| Some((kind, addr.as_deref()?))).collect()
     }
 
     /// Returns the configuration of the runtime on which the broker is to start.

@@ -16,7 +16,7 @@ use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
 use ailurus_storage::StorageConfig;
 
-use crate::admin::AdminServer;
+use crate::admin::{AdminServer, RestListeners};
 use crate::data_dir::{self, disk_reserve};
 use crate::error::StartError;
 use crate::listen::certificates::Certificates;
@@ -39,6 +39,7 @@ pub struct Prepared {
     pub cluster_options: ClusterOptions,
     pub(crate) listeners: Vec<BoundListener>,
     pub(crate) admin: Option<AdminServer>,
+    pub(crate) rest: RestListeners,
     pub(crate) cluster_ip: IpAddr,
     pub(crate) certificates: Certificates,
 }
@@ -64,6 +65,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         if settings.is_single_kafka_node() {
             peering.invitation_wait = Duration::ZERO;
         }
+        let rest = RestListeners::start(options, &certificates).await?;
         let cluster_ip = peering.listen.ip();
         let files = ailurus_kafka::audit::files::check(config).await;
         files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
@@ -79,7 +81,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
             endpoints: registration(&listeners, config.shard_direct),
         };
         (options.adjust)(&mut cluster_options);
-        Ok(Prepared { cluster_options, listeners, admin, cluster_ip, certificates })
+        Ok(Prepared { cluster_options, listeners, admin, rest, cluster_ip, certificates })
     })
 }
 
@@ -97,6 +99,7 @@ pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<Option<S
         if let Some(addr) = &config.admin_listener {
             AdminServer::check(addr, settings, &certificates).await?;
         }
+        RestListeners::check(options, &certificates).await?;
         let warning = peering::check(config, &certificates).await?;
         store::check(config)?;
         data_dir::check(config).await?;
@@ -114,6 +117,7 @@ fn connections_max(options: &BrokerOptions) -> usize {
     let files = rt::fs::open_files_max();
     let has_tls = options.config.client_listeners().is_ok_and(|all| all.iter().any(|it| it.protocol.ends_with("SSL")));
     (files - FILES_KEPT.min(files / 4) - segment_files_max(&options.config))
+        .saturating_sub(RestListeners::files_max(options))
         .min(options.memory.connections_max(has_tls))
 }
 

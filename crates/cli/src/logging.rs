@@ -14,14 +14,16 @@ use crate::output::report::log::EscapedFields;
 use crate::output::report::tell;
 
 /// The libraries of the broker that log. Each one is a logger.
-const CRATES: [&str; 11] = [
+const CRATES: [&str; 13] = [
     "ailurus_admin",
     "ailurus_broker",
     "ailurus_cluster",
     "ailurus_coordinator",
     "ailurus_kafka",
     "ailurus_partition",
+    "ailurus_registry",
     "ailurus_replica",
+    "ailurus_rest",
     "ailurus_rpc",
     "ailurus_rt",
     "ailurus_stm",

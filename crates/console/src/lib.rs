@@ -25,5 +25,4 @@ mod reports;
 mod service;
 mod shard;
 
-pub use auth::credentials::{Proven, authenticate, record};
 pub use service::Console;

@@ -4,7 +4,8 @@ use std::sync::{Arc, OnceLock};
 
 use ailurus_admin::{Application, Responding, Visitor};
 use ailurus_kafka::KafkaShard;
-use ailurus_kafka::relay::RelayedUser;
+use ailurus_kafka::listener::HttpListener;
+use ailurus_kafka::relay::{Relay, RelayedUser};
 use ailurus_rt::{Lane, Sharded};
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
@@ -58,9 +59,9 @@ pub struct Console {
 }
 
 impl Console {
-    /// Starts the console. Must be called on shard 0, after the Kafka server has started.
-    pub async fn start(kafka: Sharded<KafkaShard>) -> Console {
-        let shards = Sharded::start(move |_| ConsoleShard::new(kafka)).await;
+    /// Starts the console. Must be called on shard 0, after the relay has started.
+    pub async fn start(kafka: Sharded<KafkaShard>, relays: Sharded<Relay>) -> Console {
+        let shards = Sharded::start(move |_| ConsoleShard::new(kafka.local(), relays.local())).await;
         shards.map(Lane::Admin, move |shard| shard.join(shards)).await;
         api::reports::start(&shards.local());
         Console { shards }
@@ -93,7 +94,8 @@ impl Console {
         }))
     }
 
-    /// Drops all work of the console. Must be called before the Kafka server is closed.
+    /// Drops all work of the console. Must be called after the relay has stopped, which calls it
+    /// for other brokers, and before the Kafka server is closed.
     pub async fn stop(self) {
         // The first shard calls the others, so it stops before them.
         self.shards.local().stop().await;
@@ -140,7 +142,7 @@ impl Front {
         let (principal, proof) = identify(&self.policy, &self.identities, visitor, &head.headers).await?;
         self.policy.permit(&head.method, head.uri.path())?;
         head.extensions.insert(ApiCaller::new(
-            RelayedUser { principal, address },
+            RelayedUser { principal, address, listener: HttpListener::Admin },
             self.requests.clone(),
             self.waits.clone(),
         ));

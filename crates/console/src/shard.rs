@@ -7,13 +7,12 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_client::{Client, ClientConfig, RequestTransport};
+use ailurus_client::{Client, ClientConfig};
 use ailurus_cluster::ClusterShard;
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::relay::{Abortable, Relay, RelayedUser};
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_security::Principal;
-use bytes::Bytes;
 
 /// The client id of the console's requests, which quotas and audit records show.
 const CLIENT_ID: &str = "ailurus-console";
@@ -32,9 +31,7 @@ pub(crate) struct ConsoleShard {
 }
 
 impl ConsoleShard {
-    pub(crate) fn new(all_kafka: Sharded<KafkaShard>) -> Self {
-        let kafka = all_kafka.local();
-        let relay = Relay::start(kafka.clone());
+    pub(crate) fn new(kafka: Rc<KafkaShard>, relay: Rc<Relay>) -> Self {
         let (parts, tasks, work) = Default::default();
         ConsoleShard { all: OnceCell::new(), kafka, relay, parts, tasks, work }
     }
@@ -99,7 +96,6 @@ impl ConsoleShard {
         for task in self.tasks.take() {
             task.cancel().await;
         }
-        self.relay.stop().await;
         drop(self.parts.take());
     }
 }
@@ -117,21 +113,9 @@ pub(crate) struct WorkContext {
 
 impl WorkContext {
     pub(crate) fn new(shard: Rc<ConsoleShard>, user: RelayedUser) -> Self {
-        let RelayedUser { principal, address } = user.clone();
+        let RelayedUser { principal, address, .. } = user.clone();
         let config = ClientConfig { client_id: CLIENT_ID.into(), timeout: OPERATION_TIME_MAX, ..Default::default() };
-        let client = Client::over(Rc::new(AsUser { relay: shard.relay.clone(), user }), config);
+        let client = Client::over(Rc::new(shard.relay.transport(user)), config);
         WorkContext { client, principal, address, shard }
-    }
-}
-
-/// Carries a client's requests as those of one user.
-struct AsUser {
-    relay: Rc<Relay>,
-    user: RelayedUser,
-}
-
-impl RequestTransport for AsUser {
-    fn exchange(&self, node: Option<i32>, request: Bytes) -> rt::BorrowingFuture<'_, Result<Bytes, String>> {
-        Box::pin(async move { self.relay.ask(&self.user, node, request).await.map_err(|error| error.to_string()) })
     }
 }

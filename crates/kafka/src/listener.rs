@@ -6,11 +6,40 @@ use ailurus_rt as rt;
 use ailurus_security::SecurityProtocol;
 use ailurus_security::tls::Tls;
 use ailurus_settings::{BrokerConfig, BrokerSettings, ListenerSetting};
+use serde::{Deserialize, Serialize};
 
 use crate::routing::nodes::NodeEndpoint;
 
-/// The name of the admin listener in settings, logs and audit records.
-pub const ADMIN_LISTENER: &str = "admin";
+/// A listener for HTTP, whose callers reach the Kafka API through the relay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum HttpListener {
+    /// Metrics, probes and the console.
+    Admin,
+    /// The schema registry.
+    Registry,
+    /// The HTTP proxy.
+    Proxy,
+}
+
+impl HttpListener {
+    /// Returns the name in settings, flags, logs and audit records.
+    pub fn name(self) -> &'static str {
+        match self {
+            HttpListener::Admin => "admin",
+            HttpListener::Registry => "registry",
+            HttpListener::Proxy => "proxy",
+        }
+    }
+
+    /// Returns the port at which clients expect the listener.
+    pub fn usual_port(self) -> u16 {
+        match self {
+            HttpListener::Admin => 9644,
+            HttpListener::Registry => 8081,
+            HttpListener::Proxy => 8082,
+        }
+    }
+}
 
 /// A listener for Kafka clients. It does not change while the broker runs.
 pub struct ClientListener {
@@ -24,6 +53,8 @@ pub struct ClientListener {
     pub config: BrokerConfig,
     /// The certificates. Must be set before the server starts if the protocol has TLS.
     pub tls: Option<Tls>,
+    /// The address of the sockets, once they are bound.
+    pub bound_ip: Option<std::net::IpAddr>,
     settings: BrokerSettings,
 }
 
@@ -39,6 +70,7 @@ impl ClientListener {
             protocol: SecurityProtocol::named(protocol).expect("the settings know the same protocols"),
             config: settings.of_listener(&endpoint.listener).config(),
             tls: None,
+            bound_ip: None,
             settings: settings.clone(),
             name: endpoint.listener,
         };

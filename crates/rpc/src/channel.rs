@@ -23,11 +23,13 @@ pub enum Channel {
     Console,
     /// Questions to the leader of the schema registry about the schemas of produced records.
     Schemas,
+    /// Requests to the consumer instances of the HTTP proxy.
+    Proxy,
 }
 
 impl Channel {
     /// All channels, in the order of their numbers in a frame, which begin at 1.
-    pub const ALL: [Channel; 9] = [
+    pub const ALL: [Channel; 10] = [
         Channel::Raft,
         Channel::CatchUp,
         Channel::Controller,
@@ -37,6 +39,7 @@ impl Channel {
         Channel::Relay,
         Channel::Console,
         Channel::Schemas,
+        Channel::Proxy,
     ];
 
     /// Returns the task class in which requests are served.
@@ -46,7 +49,7 @@ impl Channel {
             Channel::CatchUp => TaskClass::Recovery,
             Channel::Controller => TaskClass::Cluster,
             Channel::Transactions | Channel::Shares | Channel::Audit | Channel::Schemas => TaskClass::Kafka,
-            Channel::Relay | Channel::Console => TaskClass::Admin,
+            Channel::Relay | Channel::Console | Channel::Proxy => TaskClass::Admin,
         }
     }
 

@@ -17,6 +17,7 @@
 pub mod acl;
 pub mod audit;
 mod capacity;
+pub mod http;
 mod principal;
 mod protocol;
 pub mod quota;

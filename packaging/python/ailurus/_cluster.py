@@ -40,6 +40,10 @@ class Broker:
     listeners: Mapping[str, str]
     #: The URL of metrics and health checks, without a path. It is empty if the port is off.
     admin_url: str
+    #: The URL of the schema registry. It is empty if the port is off.
+    registry_url: str = ""
+    #: The URL of the HTTP proxy. It is empty if the port is off.
+    proxy_url: str = ""
 
 
 class Cluster:
@@ -61,6 +65,16 @@ class Cluster:
     def admin_url(self) -> str:
         """The URL of the first broker's metrics and health checks, without a path."""
         return self.brokers[0].admin_url
+
+    @property
+    def registry_url(self) -> str:
+        """The URL of the schema registry at the first broker."""
+        return self.brokers[0].registry_url
+
+    @property
+    def proxy_url(self) -> str:
+        """The URL of the HTTP proxy at the first broker."""
+        return self.brokers[0].proxy_url
 
     @property
     def pids(self) -> tuple[int, ...]:
@@ -122,7 +136,7 @@ def start(
     try:
         line = process.read_line(timeout)
         if line is not None:
-            return _described(process, json.loads(line), has_tls=texts.get("admin.tls.enable", "").lower() == "true")
+            return _described(process, json.loads(line), texts)
     except TimeoutError:
         process.stop()
         raise StartError(f"ailurus was not ready after {timeout} s:\n{process.log()}") from None
@@ -153,16 +167,22 @@ def _text(name: str, value: object) -> str:
     raise TypeError(f"{name} must be a string, a number, a bool or a path, and not {type(value).__name__}")
 
 
-def _described(process: Process, line: dict[str, typing.Any], *, has_tls: bool) -> Cluster:
+def _described(process: Process, line: dict[str, typing.Any], settings: Mapping[str, str]) -> Cluster:
     """Returns the cluster that the program's line of JSON describes."""
-    scheme = "https" if has_tls else "http"
+
+    def url(broker: dict[str, typing.Any], listener: str) -> str:
+        scheme = "https" if settings.get(f"{listener}.tls.enable", "").lower() == "true" else "http"
+        return f"{scheme}://{broker[listener]}" if broker.get(listener) else ""
+
     brokers = tuple(
         Broker(
             id=broker["node"],
             pid=broker["pid"],
             address=broker["kafka"],
             listeners={listener["name"]: listener["address"] for listener in broker["listeners"]},
-            admin_url=f"{scheme}://{broker['admin']}" if broker["admin"] else "",
+            admin_url=url(broker, "admin"),
+            registry_url=url(broker, "registry"),
+            proxy_url=url(broker, "proxy"),
         )
         for broker in line.get("brokers", [line])
     )

@@ -11,5 +11,6 @@ mod kubernetes;
 mod logging;
 mod memory;
 mod positions;
+mod rest;
 #[path = "../support/mod.rs"]
 mod support;

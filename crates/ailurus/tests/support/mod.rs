@@ -227,6 +227,8 @@ fn start_command(memory: &str, dir: &Path) -> Command {
         command.env_remove(name);
     }
     command.env("AILURUS_LOG", "warn");
+    // A test that needs the registry or the proxy turns it on with a flag.
+    command.env("AILURUS_REGISTRY_LISTENER", "").env("AILURUS_PROXY_LISTENER", "");
     command
 }
 

@@ -5,9 +5,9 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_admin::{AdminProtection, Admission, Anonymous, Credentials, Unanswered, Visit, VisitCheck};
-use ailurus_console::{authenticate, record};
 use ailurus_kafka::KafkaShard;
-use ailurus_kafka::listener::ADMIN_LISTENER;
+use ailurus_kafka::listener::HttpListener;
+use ailurus_kafka::sasl::http::{authenticate, record};
 use ailurus_rt::{Outside, Sharded};
 use ailurus_security::Principal;
 use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType};
@@ -24,9 +24,9 @@ pub(crate) async fn protection(
     settings: &BrokerSettings,
     certificates: &Certificates,
 ) -> Result<AdminProtection, StartError> {
-    let config = settings.of_listener(ADMIN_LISTENER).config();
+    let config = settings.of_listener(HttpListener::Admin.name()).config();
     let tls = match config.admin_tls_enable {
-        true => Some(certificates.open(ADMIN_LISTENER, &config, &[]).await.map_err(StartError::settings)?),
+        true => Some(certificates.open(HttpListener::Admin.name(), &config, &[]).await.map_err(StartError::settings)?),
         false => None,
     };
     Ok(AdminProtection { anonymous: Anonymous::named(&config.admin_anonymous_access), tls })
@@ -47,7 +47,7 @@ async fn admit(shard: &KafkaShard, visit: &Visit) -> Result<Admission, Unanswere
         Credentials::None if visit.may_be_anonymous => (Principal::ANONYMOUS, AccessDecision::Allowed),
         Credentials::None => (Principal::ANONYMOUS, AccessDecision::Denied),
         _ => {
-            let principal = match authenticate(shard, visit).await {
+            let principal = match authenticate(shard, HttpListener::Admin, visit).await {
                 Ok(proven) => proven.principal,
                 Err(failure @ Failure::NoKeys) => return Err(Unanswered(failure.to_string())),
                 Err(_) => return Ok(Admission::Unauthenticated),
@@ -58,7 +58,7 @@ async fn admit(shard: &KafkaShard, visit: &Visit) -> Result<Admission, Unanswere
         }
     };
     let action = AuditAction::Authorization(Operation::Describe, ResourceType::Cluster, CLUSTER_NAME, verdict);
-    record(shard, visit, &principal, action);
+    record(shard, HttpListener::Admin, visit, &principal, action);
     Ok(match verdict {
         AccessDecision::Allowed | AccessDecision::WouldDeny => Admission::Granted,
         AccessDecision::Denied if principal.is_anonymous() => Admission::Unauthenticated,

@@ -105,6 +105,17 @@ impl EmbeddedCluster {
         &self.bootstrap_servers
     }
 
+    /// Returns the URL of the schema registry at each broker, in the order of the ids. There are
+    /// none unless `registry.listener` is set, for example to `127.0.0.1:0`. They never change.
+    pub fn registry_urls(&self) -> Vec<&str> {
+        self.brokers.iter().filter_map(|broker| broker.setup.registry_url.as_deref()).collect()
+    }
+
+    /// Like [`Self::registry_urls`], for the HTTP proxy and `proxy.listener`.
+    pub fn proxy_urls(&self) -> Vec<&str> {
+        self.brokers.iter().filter_map(|broker| broker.setup.proxy_url.as_deref()).collect()
+    }
+
     /// Checks that no broker has ended by itself.
     ///
     /// # Errors

@@ -29,6 +29,10 @@ pub(super) struct BrokerSetup {
     pub(super) options: BrokerOptions,
     /// The address of the first listener for clients.
     pub(super) address: String,
+    /// The URL of the schema registry, if it is on.
+    pub(super) registry_url: Option<String>,
+    /// The URL of the HTTP proxy, if it is on.
+    pub(super) proxy_url: Option<String>,
     _ports: Vec<PortReservation>,
 }
 
@@ -75,6 +79,20 @@ fn for_broker(
         listener.port = port.addr().port();
         ports.push(port);
     }
+    let config = settings.config();
+    let mut http_url = |name, address: Option<String>, has_tls: bool| {
+        let Some(mut address) = address else { return Ok(None) };
+        if let Some(host) = address.strip_suffix(":0") {
+            let port = reserve()?;
+            address = format!("{host}:{}", port.addr().port());
+            ports.push(port);
+            own.push((name, address.clone()));
+        }
+        let host = if address.starts_with(':') { "127.0.0.1" } else { "" };
+        Ok::<_, EmbeddedError>(Some(format!("{}://{host}{address}", if has_tls { "https" } else { "http" })))
+    };
+    let registry_url = http_url("registry.listener", config.registry_listener, config.registry_tls_enable)?;
+    let proxy_url = http_url("proxy.listener", config.proxy_listener, config.proxy_tls_enable)?;
     own.push(("listeners", comma_separated(&listeners)));
     own.push(("log.dirs", format!("{dir}/broker-{id}")));
     // Brokers that share a folder would overwrite each other's records.
@@ -87,7 +105,7 @@ fn for_broker(
     let mut options = BrokerOptions::new(settings, Mode::Dev, memory::available()).map_err(EmbeddedError::of_start)?;
     ephemeral::shorten_waits(&mut options);
     let first = options.config.client_listeners().map_err(EmbeddedError::invalid)?.remove(0);
-    Ok(BrokerSetup { options, address: address_of(&first.endpoint), _ports: ports })
+    Ok(BrokerSetup { options, address: address_of(&first.endpoint), registry_url, proxy_url, _ports: ports })
 }
 
 /// Returns the address at which a client on this machine reaches a listener.

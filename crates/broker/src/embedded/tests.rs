@@ -279,7 +279,10 @@ fn the_process_is_left_as_it_was() {
         (threads(&now) <= threads(&before)).then_some(())
     };
     let builder = EmbeddedCluster::builder().set("shards", "2").set("admin.listener", "127.0.0.1:0");
+    let builder = builder.set("proxy.listener", "127.0.0.1:0");
     let cluster = builder.clone().brokers(3).start().unwrap();
+    let connects = |url: &&str| std::net::TcpStream::connect(&url["http://".len()..]).is_ok();
+    assert_eq!((cluster.proxy_urls().into_iter().filter(connects).count(), cluster.registry_urls().len()), (3, 0));
     create(&cluster, 3);
     produce(&cluster, "a");
     cluster.stop().unwrap();

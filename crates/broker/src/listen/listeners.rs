@@ -32,6 +32,7 @@ pub(crate) async fn open(
     for (mut listener, setting) in ClientListener::all(settings).into_iter().zip(&described) {
         let sockets = bind_sockets(&config, &setting.endpoint, count).await?;
         let advertised = advertised(setting, mode, &sockets).await?;
+        listener.bound_ip = Some(sockets[0].local_addr().ip());
         if listener.protocol.has_tls() {
             let tls =
                 certificates.open(&listener.name, &tls_settings(settings, &listener), &[&advertised[0].host]).await;

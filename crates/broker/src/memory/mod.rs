@@ -39,11 +39,14 @@ const TIERING_PART: u64 = 6;
 const TIERING_SHARD_MIN: u64 = 4 << 20;
 /// By default, `registry.memory.bytes` is at most the limit divided by this number.
 const REGISTRY_PART: u64 = 16;
-/// Below this limit in bytes, the registry gets no part by default. Its little memory comes out of
-/// the allocator's share, so that a small broker for tests starts with or without it.
-const REGISTRY_LIMIT_MIN: u64 = 128 << 20;
-/// The default of `registry.memory.bytes` below that limit.
-const REGISTRY_BYTES_MIN: u64 = 2 << 20;
+/// The least default of `registry.memory.bytes`. If nothing is spare, it comes out of the
+/// allocator's share.
+const REGISTRY_BYTES_MIN: u64 = 1 << 20;
+/// The HTTP listeners for applications get the limit divided by this number, or half as much
+/// without the proxy.
+const HTTP_PART: u64 = 8;
+/// The largest size of that part in bytes.
+const HTTP_BYTES_MAX: u64 = 1 << 30;
 /// The limit in bytes if the available memory cannot be determined.
 const UNKNOWN_LIMIT: u64 = 1 << 30;
 /// The highest default of `max.partitions` in a cluster. `bench/cluster wide-failover` shows that a
@@ -91,7 +94,12 @@ pub fn divide(
         (shards, most) => shards.max(most.unwrap_or(0)) as u64,
     };
     let plan = MemoryPlan::new(limit, shards, &chosen(settings, limit, shards))?;
-    let registry = registry_bytes(settings, limit);
+    // A broker without a listener for the registry may still come to lead its topic.
+    let registry = if config.registry_listener.is_some() {
+        plan.size(Part::Registry)
+    } else {
+        registry_part(settings, limit, limit)
+    };
     let mut derive = |name: &str, value: u64| {
         if settings.chosen(name).is_none() {
             settings
@@ -116,7 +124,7 @@ pub fn divide(
     if config.remote_storage_url.is_some() {
         derive("remote.storage.memory.bytes", plan.per_shard(Part::Tiering));
     }
-    derive("registry.memory.bytes", registry);
+    derive("registry.memory.bytes", (registry / 5 * 4).max(REGISTRY_BYTES_MIN));
     if let Some(disk) = config.storage_max_bytes {
         let journal = (disk as u64 / JOURNALS_PART / shards).clamp(4 << 20, config.journal_max_bytes as u64);
         derive("journal.max.bytes", journal);
@@ -138,7 +146,6 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
         (Part::Audit, audit_part(settings, shards)),
         (Part::Acls, acls_part(settings, limit, shards)),
         (Part::Tiering, tiering_part(settings, limit, shards)),
-        (Part::Registry, registry_part(settings, limit)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::ExtraTails, each("storage.tail.extra.bytes").or(has_fixed_limit.then_some(0))),
         (Part::Cache, each("storage.cache.bytes")),
@@ -149,7 +156,18 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
             value("max.partitions").map(|count| (count + reserve).saturating_mul(partition_bytes(shards))),
         ),
     ];
-    parts.into_iter().filter_map(|(part, bytes)| Some((part, bytes?))).collect()
+    let parts = parts.into_iter().filter_map(|(part, bytes)| Some((part, bytes?)));
+    let spare = parts.clone().collect::<Chosen>().spare_bytes(limit, shards);
+    let registry = settings.config().registry_listener.map(|_| (Part::Registry, registry_part(settings, limit, spare)));
+    parts.chain(registry).chain(http_part(settings, limit, spare).map(|bytes| (Part::Http, bytes))).collect()
+}
+
+/// Returns the memory for the listeners of the registry and the proxy, if one is on. It is at most
+/// half of the `spare` memory, so that it never keeps a small broker from starting.
+fn http_part(settings: &BrokerSettings, limit: u64, spare: u64) -> Option<u64> {
+    let config = settings.config();
+    let divisor = config.proxy_listener.map(|_| HTTP_PART).or(config.registry_listener.map(|_| 2 * HTTP_PART))?;
+    Some((limit / divisor).min(HTTP_BYTES_MAX).min(spare / 2))
 }
 
 /// Returns the memory for replication if the settings prepare the broker for a cluster. The number
@@ -178,21 +196,15 @@ fn acls_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> 
     (!config.authorizer_class_name.is_empty()).then(|| ailurus_cluster::acl_bytes(&config, limit, shards))
 }
 
-/// Returns the value of `registry.memory.bytes`.
-fn registry_bytes(settings: &BrokerSettings, limit: u64) -> u64 {
+/// Returns the memory for the registry: that for its state, and a quarter as much for the schemas
+/// with which records are checked. By default it is at most a quarter of the `spare` memory.
+fn registry_part(settings: &BrokerSettings, limit: u64, spare: u64) -> u64 {
+    let with_checks = |bytes: u64| bytes + bytes / 4;
     let configured = settings.config().registry_memory_bytes as u64;
     match settings.chosen("registry.memory.bytes") {
-        Some(_) => configured,
-        None if limit < REGISTRY_LIMIT_MIN => REGISTRY_BYTES_MIN,
-        None => configured.min(limit / REGISTRY_PART),
+        Some(_) => with_checks(configured),
+        None => with_checks(configured.min(limit / REGISTRY_PART)).min(spare / 4),
     }
-}
-
-/// Returns the memory for the registry if the broker has one: that for its state, and a quarter as
-/// much for the schemas with which records are checked.
-fn registry_part(settings: &BrokerSettings, limit: u64) -> Option<u64> {
-    let bytes = registry_bytes(settings, limit);
-    settings.config().registry_listener.filter(|_| bytes > REGISTRY_BYTES_MIN).map(|_| bytes + bytes / 4)
 }
 
 /// Returns the memory for the object store if the broker has one.

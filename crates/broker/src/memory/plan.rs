@@ -110,11 +110,14 @@ pub enum Part {
     /// The schemas of the registry, and those with which records are checked:
     /// `registry.memory.bytes`. Only a broker with `registry.listener` has it.
     Registry,
+    /// The connections, requests and consumers of the HTTP listeners for applications. Only a
+    /// broker with `registry.listener` or `proxy.listener` has it.
+    Http,
 }
 
 impl Part {
     /// All parts, in display order.
-    pub const ALL: [Part; 20] = [
+    pub const ALL: [Part; 21] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -135,6 +138,7 @@ impl Part {
         Part::ExtraTails,
         Part::Tiering,
         Part::Registry,
+        Part::Http,
     ];
 
     /// Returns the name of the part in reports and in JSON output.
@@ -159,6 +163,7 @@ impl Part {
             Part::Acls => "acls",
             Part::Tiering => "tiering",
             Part::Registry => "registry",
+            Part::Http => "http",
             Part::Partitions => "partitions",
         }
     }
@@ -191,7 +196,8 @@ impl Part {
             | Part::Acls
             | Part::ExtraTails
             | Part::Tiering
-            | Part::Registry => [0; 4],
+            | Part::Registry
+            | Part::Http => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
         }
@@ -214,6 +220,12 @@ impl FromIterator<(Part, u64)> for Chosen {
 }
 
 impl Chosen {
+    /// Returns the bytes of `limit` that are left if all other parts have their minimum sizes.
+    pub(super) fn spare_bytes(&self, limit: u64, shards: u64) -> u64 {
+        let least = |part: Part| self.size(part).unwrap_or_else(|| part.sizes(limit, shards)[0]);
+        limit.saturating_sub(Part::ALL.into_iter().map(least).sum())
+    }
+
     fn size(&self, part: Part) -> Option<u64> {
         self.0.iter().find(|(fixed, _)| *fixed == part).map(|(_, bytes)| *bytes)
     }

@@ -26,7 +26,7 @@ use ailurus_kafka::KafkaShard;
 use ailurus_rt::{Outside, Sharded};
 
 use self::clients::kafka::{ask_kafka, kafka_families};
-use self::clients::{lag, quotas, telemetry};
+use self::clients::{http, lag, quotas, telemetry};
 use self::process::{proc_file, process_families};
 use self::security::{acls, audit, certificates, listeners, sasl};
 use self::shard::runtime::{disk_families, reactor_families, waiting_families};
@@ -42,6 +42,7 @@ pub(crate) fn sources(
     cluster: Sharded<ClusterShard>,
     kafka: Sharded<KafkaShard>,
     certificates: &Certificates,
+    http_counts: http::HttpCounts,
 ) -> Sources {
     let outside = Outside::get();
     let clients = outside.clone();
@@ -67,6 +68,7 @@ pub(crate) fn sources(
             ("listeners", Box::new(move || listeners::gather_all(handshakes.clone(), kafka))),
             ("quotas", Box::new(move || quotas::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
+            ("http", http::source(http_counts)),
             ("tiering", tiering::source(cluster)),
             ("registry", registry::source(kafka)),
             ("audit", audit::source(kafka)),

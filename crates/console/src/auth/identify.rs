@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use ailurus_admin::{Credentials, FAILURE_DELAY, Visit, Visitor};
+use ailurus_kafka::listener::HttpListener;
+use ailurus_kafka::sasl::http::authenticate;
 use ailurus_rt as rt;
 use ailurus_security::Principal;
 use ailurus_security::sasl::Failure;
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
 
-use super::credentials::authenticate;
 use super::policy::Policy;
 use super::sessions::{ConsoleSession, ConsoleSessions, LIFE_MAX};
 use crate::http::{ApiError, ShardAccess};
@@ -81,17 +82,11 @@ async fn of_credentials(
     shard
         .run(async move |shard| {
             let _turn = turn;
-            // A password that changes during the check must end the session.
-            let credentials = match &visit.credentials {
-                Credentials::Basic(user, _) => {
-                    Some(shard.cluster().state().security().users().credentials(user).to_vec())
-                }
-                _ => None,
-            };
-            match authenticate(&shard.kafka(), &visit).await {
+            match authenticate(&shard.kafka(), HttpListener::Admin, &visit).await {
                 Ok(proven) => {
                     let expires_at = rt::now() + proven.valid_for.map_or(LIFE_MAX, |time| time.min(LIFE_MAX));
-                    let session = ConsoleSession { principal: proven.principal.clone(), expires_at, credentials };
+                    let session =
+                        ConsoleSession { principal: proven.principal.clone(), expires_at, credentials: proven.stored };
                     Ok((proven.principal, CallerProof::Credentials(Arc::new(session))))
                 }
                 Err(failure @ Failure::NoKeys) => Err(ApiError::unavailable(failure.to_string())),

@@ -1,9 +1,8 @@
 //! Decides who a request's caller is.
 //!
-//! `policy` has the rules that need no secrets, `credentials` verifies passwords and tokens,
-//! `sessions` remembers who has signed in, and `identify` applies them to a request.
+//! `policy` has the rules that need no secrets, `sessions` remembers who has signed in, and
+//! `identify` applies them to a request.
 
-pub(crate) mod credentials;
 pub(crate) mod identify;
 pub(crate) mod policy;
 pub(crate) mod sessions;

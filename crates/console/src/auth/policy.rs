@@ -2,9 +2,9 @@
 
 use std::net::IpAddr;
 
-use ailurus_admin::{Anonymous, is_local};
+use ailurus_admin::{Anonymous, is_local, is_same_origin};
 use ailurus_kafka::KafkaShard;
-use ailurus_kafka::sasl::verify;
+use ailurus_kafka::sasl::http::{accepts_passwords, is_cluster_open};
 use axum::http::{HeaderMap, Method, StatusCode};
 
 use crate::http::ApiError;
@@ -27,14 +27,12 @@ pub(crate) struct Policy {
 impl Policy {
     pub(crate) fn new(kafka: &KafkaShard) -> Self {
         let config = kafka.cluster().settings();
-        let is_cluster_open = kafka.listeners().iter().any(|listener| listener.admits_anonymous());
-        let has_authorizer = kafka.cluster().authorizer().is_some();
         let default = if config.admin_anonymous_access == "none" { "none" } else { "loopback" };
         Policy {
             is_read_only: config.console_mode == "read-only",
-            accepts_passwords: is_cluster_open || has_authorizer || verify::accepts_stored_passwords(kafka),
+            accepts_passwords: accepts_passwords(kafka),
             anonymous: Anonymous::named(config.console_anonymous_access.as_deref().unwrap_or(default)),
-            is_cluster_open,
+            is_cluster_open: is_cluster_open(kafka),
             allowed_hosts: config.console_allowed_hosts.clone(),
         }
     }
@@ -71,19 +69,9 @@ impl Policy {
     }
 }
 
-/// Checks that no page of another site has made a browser send the request. Browsers add
-/// remembered passwords by themselves, and may be on the loopback address.
+/// Checks that no page of another site has made a browser send the request.
 pub(crate) fn check_same_origin(headers: &HeaderMap) -> Result<(), ApiError> {
-    let is_own = match (text(headers, "sec-fetch-site"), headers.contains_key("origin")) {
-        (Some(site), _) => matches!(site, "same-origin" | "none"),
-        // Browsers send the first header only to HTTPS and to the loopback address.
-        (None, true) => {
-            let origin = text(headers, "origin").and_then(|origin| origin.split_once("://"));
-            origin.zip(text(headers, "host")).is_some_and(|((_, origin), host)| origin.eq_ignore_ascii_case(host))
-        }
-        (None, false) => true,
-    };
-    match is_own {
+    match is_same_origin(headers) {
         true => Ok(()),
         false => Err(ApiError::new(StatusCode::FORBIDDEN, "cross_site", "pages of other sites may not use this API")),
     }

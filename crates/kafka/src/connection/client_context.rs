@@ -12,7 +12,7 @@ use ailurus_wire::ApiKey;
 
 use crate::audit::pending::PendingAudits;
 use crate::connection::affinity::Affinity;
-use crate::listener::{ADMIN_LISTENER, ClientListener};
+use crate::listener::{ClientListener, HttpListener};
 use crate::throttling::throttle::Throttle;
 
 /// The part of a client's name for itself or its software that is kept, in bytes. Telemetry matches
@@ -33,8 +33,8 @@ pub(crate) struct ClientContext {
     address: SocketAddr,
     connected_at: Instant,
     listener: Arc<ClientListener>,
-    /// Whether the client has connected to the admin listener, and not to `listener`.
-    is_relayed: bool,
+    /// Set if the client has connected to an HTTP listener, and not to `listener`.
+    relayed_by: Option<HttpListener>,
     principal: RefCell<Principal>,
     /// Set on listeners with SASL.
     session: Option<Box<RefCell<SaslSession>>>,
@@ -56,7 +56,7 @@ impl ClientContext {
             connected_at,
             session: listener.protocol.has_sasl().then(Box::default),
             listener,
-            is_relayed: false,
+            relayed_by: None,
             principal: RefCell::new(Principal::ANONYMOUS),
             software: RefCell::new(None),
             first_request: Cell::new(FirstRequest::Expected),
@@ -68,21 +68,26 @@ impl ClientContext {
         }
     }
 
-    /// Returns a client that the admin listener has authenticated. Responses name the nodes of
+    /// Returns a client that an HTTP listener has authenticated. Responses name the nodes of
     /// `listener`.
-    pub(crate) fn relayed(address: SocketAddr, principal: Principal, listener: Arc<ClientListener>) -> Self {
+    pub(crate) fn relayed(
+        address: SocketAddr,
+        principal: Principal,
+        by: HttpListener,
+        listener: Arc<ClientListener>,
+    ) -> Self {
         let connected = ClientContext::new(address, rt::now(), listener);
-        ClientContext { is_relayed: true, principal: RefCell::new(principal), session: None, ..connected }
+        ClientContext { relayed_by: Some(by), principal: RefCell::new(principal), session: None, ..connected }
     }
 
-    /// Returns whether the client is a user of the console.
+    /// Returns whether the client is a caller of an HTTP listener.
     pub(crate) fn is_relayed(&self) -> bool {
-        self.is_relayed
+        self.relayed_by.is_some()
     }
 
     /// Returns the name of the listener that audit records show.
     pub(crate) fn listener_name(&self) -> &str {
-        if self.is_relayed { ADMIN_LISTENER } else { &self.listener.name }
+        self.relayed_by.map_or(&self.listener.name, |by| by.name())
     }
 
     /// Notes the arrival of a request, and returns whether only ApiVersions came before it.

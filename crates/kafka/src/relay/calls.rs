@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_base::sync::Semaphore;
+use ailurus_base::sync::{Semaphore, race};
 use ailurus_model::{NodeId, ShardId};
 use ailurus_rpc::{CallError, Channel, Content};
 use ailurus_rt as rt;
@@ -167,7 +167,10 @@ impl RelayCalls {
         let _space = space.acquire(((call.len() + bytes_max) as u64).min(CALLS_BYTES_MAX)).await;
         let bytes_max = u32::try_from(bytes_max).map_err(|_| CallError::TooLarge)?;
         let peer = self.shard.cluster().rpc().peer(broker, ShardId(0));
-        let response = peer.call(channel, Content::head(call), bytes_max, CALL_TIME_MAX).await?.head;
+        // A call to a broker that has just failed would wait for a connection until its time limit.
+        let failed = self.shard.cluster().changed().until(|| (!self.shard.brokers().is_alive(broker)).then_some(()));
+        let called = race(peer.call(channel, Content::head(call), bytes_max, CALL_TIME_MAX), failed).await;
+        let response = called.ok_or(RelayError::Unreachable(broker))??.head;
         let (result, rest) = postcard::take_from_bytes(&response).map_err(|_| CallError::Unserved)?;
         Ok((result, response.slice_ref(rest)))
     }

@@ -15,7 +15,7 @@ use std::rc::Rc;
 
 use ailurus_model::NodeId;
 use ailurus_rpc::Channel;
-use ailurus_rt as rt;
+use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_security::Principal;
 use ailurus_wire::{ApiKey, LENGTH_BYTES};
 use bytes::Bytes;
@@ -25,6 +25,7 @@ pub use self::abortable::Abortable;
 pub use self::calls::RelayCalls;
 pub use self::error::RelayError;
 use crate::connection::client_context::ClientContext;
+use crate::listener::HttpListener;
 use crate::request::Answer;
 use crate::shard::KafkaShard;
 use crate::{dispatch, in_process};
@@ -39,6 +40,8 @@ pub struct RelayedUser {
     pub principal: Principal,
     /// The address from which the user has connected.
     pub address: IpAddr,
+    /// The listener to which the user has connected.
+    pub listener: HttpListener,
 }
 
 /// A [`RelayedUser`] in a call. The request follows, without its length.
@@ -47,6 +50,7 @@ struct CallHead {
     /// `None` for the anonymous principal.
     user: Option<String>,
     address: IpAddr,
+    listener: HttpListener,
 }
 
 /// Sends the requests of this broker's HTTP API, and serves those of other brokers. Only the relay
@@ -58,21 +62,48 @@ pub struct Relay {
 }
 
 impl Relay {
-    /// Starts to serve the requests of other brokers.
-    pub fn start(shard: Rc<KafkaShard>) -> Rc<Relay> {
-        let relay = Rc::new(Relay { calls: RelayCalls::new(shard.clone()), shard, work: Abortable::default() });
-        let served = Rc::downgrade(&relay);
-        relay.calls.serve(Channel::Relay, move |call| {
+    /// Starts the relay on each shard, and serves the requests of other brokers. A broker does this
+    /// once, on shard 0, and all its HTTP listeners share the result.
+    pub fn start(kafka: Sharded<KafkaShard>) -> rt::LocalBoxFuture<Sharded<Relay>> {
+        let create =
+            move |_| Relay { calls: RelayCalls::new(kafka.local()), shard: kafka.local(), work: Abortable::default() };
+        Box::pin(async move {
+            let all = Sharded::start(create).await;
+            all.map(Lane::Admin, |relay| relay.listen()).await;
+            all
+        })
+    }
+
+    fn listen(self: &Rc<Self>) {
+        let served = Rc::downgrade(self);
+        self.calls.serve(Channel::Relay, move |call| {
             let relay = served.upgrade();
             Box::pin(async move { relay?.serve(call).await })
         });
-        relay
     }
 
-    /// Drops all running requests, and waits until they are gone.
-    pub async fn stop(&self) {
-        self.calls.stop().await;
-        self.work.abort().await;
+    /// Drops the running requests and calls on all shards, and waits until they are gone.
+    pub fn stop(all: Sharded<Relay>) -> rt::LocalBoxFuture<()> {
+        let stop = |relay: Rc<Relay>| async move {
+            relay.calls.stop().await;
+            relay.work.abort().await;
+        };
+        Box::pin(async move {
+            all.map_async(Lane::Admin, stop).await;
+            all.stop().await;
+        })
+    }
+
+    /// Returns a function that sends requests of `user`, as the transport of a client.
+    pub fn transport(
+        self: &Rc<Self>,
+        user: RelayedUser,
+    ) -> impl Fn(Option<i32>, Bytes) -> rt::LocalBoxFuture<Result<Bytes, String>> + use<> {
+        let relay = self.clone();
+        move |node, request| {
+            let (relay, user) = (relay.clone(), user.clone());
+            Box::pin(async move { relay.ask(&user, node, request).await.map_err(|error| error.to_string()) })
+        }
     }
 
     /// Returns the calls to other brokers, which other channels of the HTTP API share.
@@ -95,19 +126,21 @@ impl Relay {
             return self.handle(user, request).await;
         }
         let name = (!user.principal.is_anonymous()).then(|| user.principal.name().to_owned());
-        let call = calls::encode(&CallHead { user: name, address: user.address }, &request);
+        let call = calls::encode(&CallHead { user: name, address: user.address, listener: user.listener }, &request);
         self.calls.call(broker, Channel::Relay, &call).await
     }
 
     async fn serve(&self, call: Bytes) -> Option<Bytes> {
-        let (CallHead { user, address }, request) = postcard::take_from_bytes(&call).ok()?;
-        let user = RelayedUser { principal: user.as_deref().map_or(Principal::ANONYMOUS, Principal::user), address };
+        let (CallHead { user, address, listener }, request) = postcard::take_from_bytes(&call).ok()?;
+        let user =
+            RelayedUser { principal: user.as_deref().map_or(Principal::ANONYMOUS, Principal::user), address, listener };
         self.handle(&user, call.slice_ref(request)).await.ok()
     }
 
     async fn handle(&self, user: &RelayedUser, request: Bytes) -> Result<Bytes, RelayError> {
         let listener = self.shard.listeners()[0].clone();
-        let origin = Rc::new(ClientContext::relayed((user.address, 0).into(), user.principal.clone(), listener));
+        let origin =
+            Rc::new(ClientContext::relayed((user.address, 0).into(), user.principal.clone(), user.listener, listener));
         let is_fetch = request.starts_with(&(ApiKey::Fetch as i16).to_be_bytes());
         let mut handled = Box::pin(async {
             let accounts = self.shard.accounts();

@@ -17,6 +17,7 @@
 
 pub(crate) mod config;
 pub(crate) mod exchange;
+pub mod http;
 mod keys;
 pub(crate) mod opening;
 pub(crate) mod outcome;

@@ -25,6 +25,21 @@ pub struct ListenerSetting {
 }
 
 impl BrokerConfig {
+    /// Returns the names of the HTTP listeners that are to use TLS.
+    pub fn http_listeners_with_tls(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            ("admin", self.admin_tls_enable),
+            ("registry", self.registry_tls_enable),
+            ("proxy", self.proxy_tls_enable),
+        ];
+        all.into_iter().filter_map(|(name, has_tls)| has_tls.then_some(name))
+    }
+
+    /// Returns whether the HTTP listener with this name is to use TLS.
+    pub fn http_has_tls(&self, listener: &str) -> bool {
+        self.http_listeners_with_tls().any(|name| name == listener)
+    }
+
     /// Returns the listeners for clients, in the order of `listeners`. There is at least one.
     ///
     /// # Errors
@@ -103,8 +118,9 @@ pub(crate) fn check(settings: &BrokerSettings, config: &BrokerConfig) -> Result<
         return Err(config.no_such_listener("inter.broker.listener.name", name));
     }
     let names = || config.listeners.iter().map(|it| &it.listener).chain(&config.controller_listener_names);
-    let is_astray =
-        |it: &Override<'_>| !(names().any(|name| it.concerns(name)) || config.admin_tls_enable && it.concerns("admin"));
+    let is_astray = |it: &Override<'_>| {
+        !(names().any(|name| it.concerns(name)) || config.http_listeners_with_tls().any(|name| it.concerns(name)))
+    };
     match settings.fixed_names().filter_map(Override::parse).find(is_astray) {
         Some(astray) => Err(config.no_such_listener(astray.name, &astray.scope.to_ascii_uppercase())),
         None => Ok(()),

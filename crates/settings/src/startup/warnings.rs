@@ -58,7 +58,7 @@ fn unused(config: &BrokerConfig, name: &str, value: &str) -> Option<&'static str
         listeners.iter().any(|it: &ListenerSetting| it.protocol.contains(part) && applies(&it.endpoint.listener))
     };
     let is_for_brokers = of_one.is_none() && config.cluster_ssl_mode != "off" && row.name != "ssl.client.auth";
-    let has_tls = any("SSL") || config.admin_tls_enable && applies("admin") || is_for_brokers;
+    let has_tls = any("SSL") || config.http_listeners_with_tls().any(applies) || is_for_brokers;
     let begins = |prefixes: &[&str]| prefixes.iter().any(|prefix| row.name.starts_with(prefix));
     let names_operators = row.name == "super.users" && config.audit_enable && config.audit_operators.is_none();
     let is_unchecked = config.authorizer_class_name.is_empty() && !names_operators;

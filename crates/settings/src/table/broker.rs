@@ -50,16 +50,18 @@ settings! {
     console_anonymous_access: Option<String> = "console.anonymous.access" { valid: OneOf(&["none", "loopback", "all"]), example: "all" }
     "Host names with a domain under which the console may be used without signing in. Addresses, `localhost` and names without a domain need no entry."
     console_allowed_hosts: Vec<String> = "console.allowed.hosts" { default: Some(""), example: "kafka.example.net" }
-    "Address on which the broker serves the schema registry over HTTP. If unset, the broker creates no registry."
+    "Address on which the broker serves the schema registry over HTTP. If unset, the broker creates no registry. `--mode dev` uses port 8081 on the host of the first of `listeners`."
     registry_listener: Option<String> = "registry.listener" { example: "0.0.0.0:8081" }
     "Whether `registry.listener` uses TLS, with the settings `ssl.*`. The prefix `listener.name.registry.` overrides them."
     registry_tls_enable: bool = "registry.tls.enable" { default: Some("false"), example: "true" }
     "Memory for the schemas and subjects of the registry. New ones are refused beyond it. A quarter as much is for the schemas with which records are checked. By default, at most a sixteenth of `memory.bytes`."
     registry_memory_bytes: i64 = "registry.memory.bytes" { unit: Bytes, default: Some("1073741824"), valid: AtLeast(65_536), example: "134217728" }
-    "Address on which the broker lets programs write and read records over HTTP. If unset, it does not."
+    "Address on which the broker lets programs write and read records over HTTP. If unset, it does not. `--mode dev` uses port 8082 on the host of the first of `listeners`."
     proxy_listener: Option<String> = "proxy.listener" { example: "0.0.0.0:8082" }
     "Whether `proxy.listener` uses TLS, with the settings `ssl.*`. The prefix `listener.name.proxy.` overrides them."
     proxy_tls_enable: bool = "proxy.tls.enable" { default: Some("false"), example: "true" }
+    "Time without a request after which the HTTP proxy deletes a consumer instance or a member of a share group."
+    proxy_instance_idle_ms: i32 = "proxy.instance.idle.ms" { unit: Milliseconds, default: Some("300000"), valid: AtLeast(1000), example: "60000" }
     "The data directory. There is only one; to use several disks, join them in one file system."
     log_dirs: Vec<String> = "log.dirs" { default: Some("ailurus-data"), valid: NotEmpty, synonyms: &[("log.dir", 1)], example: "/var/lib/ailurus" }
 

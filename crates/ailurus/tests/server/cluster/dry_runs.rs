@@ -24,9 +24,17 @@ type Compared = Mutex<Vec<(String, bool)>>;
 fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
     let compared = Compared::default();
     std::thread::scope(|scope| {
-        for scenes in
-            [topics, groups, rights, a_restore, an_upgrade, a_lost_broker, a_shrinking_cluster, a_lost_controller]
-        {
+        for scenes in [
+            topics,
+            groups,
+            rights,
+            schemas,
+            a_restore,
+            an_upgrade,
+            a_lost_broker,
+            a_shrinking_cluster,
+            a_lost_controller,
+        ] {
             scope.spawn({
                 let compared = &compared;
                 move || scenes(compared)
@@ -122,6 +130,19 @@ fn alone(name: &str, settings: &str, compared: &Compared, play: impl FnOnce(&Sce
     let dir = fresh(&format!("dry-run-{name}"));
     let broker = Broker::start(&dir, &words(&format!("-s shards=1 -s offsets.topic.num.partitions=2 {settings}")));
     play(&Scene { broker: &broker, dir: &dir, compared });
+}
+
+fn schemas(compared: &Compared) {
+    let with_registry = "-s registry.listener=127.0.0.1:0";
+    alone("schemas-origin", with_registry, compared, |origin| {
+        origin.broker.feed(&words("schema register s - --type avro"), "\"int\"");
+        let import = format!("schema import --yes --from {}", origin.broker.banner["registry"].as_str().unwrap());
+        alone("schemas", with_registry, compared, |scene| {
+            scene.compare(&["1 schema take-over --yes", "1 schema delete s", &format!("0 {import}")]);
+            scene.compare(&["0 schema delete s", &format!("1 {import}")]);
+            scene.compare(&["0 schema take-over --give-back --yes", "0 schema take-over --yes"]);
+        });
+    });
 }
 
 /// Takes the store of a running broker over. Also checks the JSON that needs an object store.

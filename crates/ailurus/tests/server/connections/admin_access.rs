@@ -12,16 +12,16 @@ use serde_json::{Value, json};
 
 use crate::support::{Broker, failed_start, fresh};
 
-const KEYS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/testdata/jwks.json");
+pub(crate) const KEYS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/testdata/jwks.json");
 /// A token for the user alice.
-const TOKEN: &str = include_str!("../../../../security/testdata/rs256.jwt").trim_ascii();
+pub(crate) const TOKEN: &str = include_str!("../../../../security/testdata/rs256.jwt").trim_ascii();
 
 fn now_ms() -> i64 {
     jiff::Timestamp::now().as_millisecond()
 }
 
 /// Writes `ca.pem` to `dir`, and `NAME.pem` with a key and a certificate for each of `names`.
-fn issue(dir: &Path, names: &[&str]) {
+pub(crate) fn issue(dir: &Path, names: &[&str]) {
     let wish = |name: &str| {
         let mut wish = CertificateParams::new([name.to_owned()]).unwrap();
         wish.distinguished_name.push(DnType::CommonName, name);
@@ -40,7 +40,13 @@ fn issue(dir: &Path, names: &[&str]) {
 }
 
 /// Returns the status of a request over TLS. `holder` names the client's certificate.
-fn status(broker: &Broker, ca: &Path, holder: Option<&str>, path: &str, authorization: Option<&str>) -> u16 {
+pub(crate) fn status_at(
+    address: &str,
+    ca: &Path,
+    holder: Option<&str>,
+    path: &str,
+    authorization: Option<&str>,
+) -> u16 {
     let pem = |file: &str| Pem::new(file, fs::read(ca.join(file)).unwrap());
     let keystore = holder.map(|holder| pem(&format!("{holder}.pem")));
     let options = ClientOptions {
@@ -51,20 +57,22 @@ fn status(broker: &Broker, ca: &Path, holder: Option<&str>, path: &str, authoriz
         cipher_suites: Vec::new(),
     };
     let tls = ClientConnection::new(client_config(&options, now_ms).unwrap(), "localhost".try_into().unwrap());
-    let socket = TcpStream::connect(broker.banner["admin"].as_str().unwrap()).unwrap();
+    let socket = TcpStream::connect(address).unwrap();
     let mut stream = StreamOwned::new(tls.unwrap(), socket);
     let header = authorization.map_or_else(String::new, |value| format!("authorization: {value}\r\n"));
-    stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\n{header}\r\n").as_bytes()).unwrap();
+    stream
+        .write_all(format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n{header}\r\n").as_bytes())
+        .unwrap();
     let mut reply = String::new();
     stream.read_to_string(&mut reply).unwrap();
     reply.split(' ').nth(1).unwrap().parse().unwrap()
 }
 
-fn records(file: &Path) -> Vec<Value> {
+pub(crate) fn records(file: &Path) -> Vec<Value> {
     fs::read_to_string(file).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-fn has(records: &[Value], pattern: &Value) -> bool {
+pub(crate) fn has(records: &[Value], pattern: &Value) -> bool {
     records.iter().any(|record| pattern.as_object().unwrap().iter().all(|(name, value)| record[name] == *value))
 }
 
@@ -111,8 +119,9 @@ fn each_kind_of_credentials_is_checked_and_audited() {
         (None, "/api/v1/session", Some(&token), 200),
         (Some("admin"), "/api/v1/session", None, 401),
     ];
+    let admin = broker.banner["admin"].as_str().unwrap();
     for (holder, path, authorization, expected) in cases {
-        assert_eq!(status(&broker, &ca, holder, path, authorization), expected, "{holder:?} {path} {authorization:?}");
+        assert_eq!(status_at(admin, &ca, holder, path, authorization), expected, "{holder:?} {path} {authorization:?}");
     }
     assert!(broker.end("-TERM").success());
     let (main, refused) = (records(&files.join("audit.jsonl")), records(&files.join("refused.jsonl")));

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests look at the broker from outside")]
 
-mod admin_access;
+pub(crate) mod admin_access;
 mod listener_rules;
 
 use std::io::{ErrorKind, Read, Write};

@@ -28,6 +28,12 @@ fn describe_files(files: SegmentFileAccess) -> &'static str {
     }
 }
 
+/// Returns the URL at which a client on this machine reaches an HTTP listener.
+pub(super) fn http_url(addr: SocketAddr, has_tls: bool) -> String {
+    let host = if addr.ip().is_unspecified() { format!("localhost:{}", addr.port()) } else { addr.to_string() };
+    format!("{}://{host}", if has_tls { "https" } else { "http" })
+}
+
 /// A listener for clients, as the banner shows it.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerLine {
@@ -68,6 +74,9 @@ pub(crate) struct Banner {
     pub(crate) admin: Option<String>,
     pub(crate) admin_has_tls: bool,
     pub(crate) has_console: bool,
+    /// The name of the registry's listener and of the proxy's, each with its address if it is on,
+    /// and whether it has TLS.
+    pub(crate) http: [(&'static str, Option<SocketAddr>, bool); 2],
     pub(crate) cluster: String,
     /// The address to which other brokers connect, if the port is open.
     pub(crate) cluster_addr: Option<String>,
@@ -109,6 +118,10 @@ impl Banner {
             admin: broker.admin_addr().map(|addr| addr.to_string()),
             admin_has_tls: options.config.admin_tls_enable,
             has_console: options.config.console_mode != "off",
+            http: [
+                ("registry", broker.registry_addr(), options.config.registry_tls_enable),
+                ("proxy", broker.proxy_addr(), options.config.proxy_tls_enable),
+            ],
             cluster: cluster.cluster_id().to_owned(),
             node: cluster.node().0,
             shards: rt::active_shards(),
@@ -135,7 +148,7 @@ impl Banner {
         json!({
             "version": VERSION, "release": RELEASE, "mode": if self.mode == Mode::Dev { "dev" } else { "production" },
             "kafka": self.listeners[0].address, "advertised": self.listeners[0].advertised, "listeners": listeners,
-            "nodes": nodes, "admin": self.admin, "cluster": self.cluster,
+            "nodes": nodes, "admin": self.admin, "registry": self.http[0].1, "proxy": self.http[1].1, "cluster": self.cluster,
             "node": self.node, "shards": self.shards, "io": self.backend, "files": describe_files(self.files), "memory": self.memory.limit(),
             "memory_parts": parts, "cluster_addr": self.cluster_addr, "pinned": self.pin_state.is_pinned(),
             "data": self.data_dir, "pid": std::process::id(), "started_in_ms": self.started_in.as_millis() as u64,
@@ -162,6 +175,9 @@ impl Banner {
         }
         if let Some(admin) = self.admin.as_ref().filter(|_| self.has_console) {
             line("console", &format!("{scheme}://{admin}/console/"));
+        }
+        for (name, addr, has_tls) in self.http {
+            addr.inspect(|addr| line(name, &http_url(*addr, has_tls)));
         }
         line("cluster", &format!("{}, node {}", self.cluster, self.node));
         let protection = match (self.cluster_requires_tls, self.cluster_on_loopback) {
@@ -245,6 +261,7 @@ mod tests {
             admin: Some("127.0.0.1:9644".into()),
             admin_has_tls: false,
             has_console: true,
+            http: [("registry", "[::]:8081".parse().ok(), false), ("proxy", None, false)],
             cluster: "abc".into(),
             cluster_addr: Some("127.0.0.1:7092".into()),
             cluster_on_loopback: true,
@@ -269,6 +286,7 @@ Ailurus {RELEASE} is running in dev mode, started in 34 ms
   kafka     127.0.0.1:9092
   admin     http://127.0.0.1:9644/metrics and /healthz
   console   http://127.0.0.1:9644/console/
+  registry  http://localhost:8081
   cluster   abc, node 1
   peers     127.0.0.1:7092 for other brokers, not authenticated, loopback only
   shards    2, pinned to CPUs unless other processes use them

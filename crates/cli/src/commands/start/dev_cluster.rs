@@ -8,12 +8,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use ailurus_kafka::listener::HttpListener;
 use ailurus_rt as rt;
 use ailurus_rt::net::PortReservation;
 use ailurus_settings::Endpoint;
 use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
 use serde_json::{Value, json};
 
+use super::banner::http_url;
 use crate::output::report::{Output, Section, render, tell};
 use crate::version::RELEASE;
 use ailurus_broker::BrokerOptions;
@@ -28,6 +30,9 @@ const INTERVAL: Duration = Duration::from_millis(100);
 const SHORT_INTERVAL: Duration = Duration::from_millis(2);
 /// Time for which a broker stays down, so that the cluster can be watched without it.
 const RESTART_AFTER: Duration = Duration::from_secs(10);
+/// The distance between the brokers' ports for the registry, and between those for the proxy. Their
+/// usual ports are neighbours.
+const HTTP_PORT_STEP: u16 = 10;
 
 /// The addresses of one broker.
 struct Ports {
@@ -37,6 +42,8 @@ struct Ports {
     listeners: Vec<(String, SocketAddr)>,
     cluster: SocketAddr,
     admin: Option<SocketAddr>,
+    registry: Option<SocketAddr>,
+    proxy: Option<SocketAddr>,
 }
 
 /// The process of one broker.
@@ -97,45 +104,79 @@ async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<(Vec<Ports>
     let config = &options.config;
     let described = config.client_listeners().map_err(StartError::settings)?;
     let kafka = described[0].endpoint.port;
-    let port_of = |text: &str| {
-        let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-        port.ok_or_else(|| StartError::settings(format!("admin.listener: `{text}` has no port")))
-    };
-    let admin = config.admin_listener.as_deref().map(port_of).transpose()?;
+    let admin = port_of(HttpListener::Admin, &config.admin_listener)?;
+    let for_applications =
+        [(HttpListener::Registry, &config.registry_listener), (HttpListener::Proxy, &config.proxy_listener)];
     let stride = if config.shard_direct { config.shards.max(config.shards_max.unwrap_or(0)) as u16 } else { 1 };
     check_ranges(&described, count * stride, "--brokers")?;
-    let (mut all, mut reserved, mut kept) = (Vec::new(), Vec::new(), Vec::new());
-    let mut reserve = async |first: u16, step: u16, flag: &str| {
+    let (mut all, mut book) = (Vec::new(), PortBook::default());
+    for place in 0..count {
+        let mut listeners = Vec::new();
+        for Endpoint { listener, port, .. } in described.iter().map(|it| &it.endpoint) {
+            listeners.push((listener.clone(), book.reserve(*port, place * stride, "--kafka-addr").await?));
+        }
+        all.push(Ports {
+            kafka: listeners[0].1,
+            listeners,
+            cluster: book.reserve(default_port(kafka), place, "--kafka-addr").await?,
+            admin: match admin {
+                Some(first) => Some(book.reserve(first, place, "--admin-addr").await?),
+                None => None,
+            },
+            registry: None,
+            proxy: None,
+        });
+    }
+    for (place, ports) in (0..).zip(&mut all) {
+        for (addr, (listener, text)) in [&mut ports.registry, &mut ports.proxy].into_iter().zip(for_applications) {
+            let Some(first) = port_of(listener, text)? else { continue };
+            let (name, step) = (listener.name(), place * HTTP_PORT_STEP);
+            let is_default = options.settings.chosen(&format!("{name}.listener")).is_none();
+            let must_move = is_default && first != 0 && !book.is_free(first + step).await;
+            if must_move {
+                tracing::warn!("the default port of {name}.listener is in use, so a free port is used");
+            }
+            *addr = Some(book.reserve(if must_move { 0 } else { first }, step, &format!("--{name}-addr")).await?);
+        }
+    }
+    Ok((all, book.kept))
+}
+
+/// Returns the port of an HTTP listener that is on.
+fn port_of(listener: HttpListener, address: &Option<String>) -> Result<Option<u16>, StartError> {
+    let Some(text) = address else { return Ok(None) };
+    let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+    port.map(Some).ok_or_else(|| StartError::settings(format!("{}.listener: `{text}` has no port", listener.name())))
+}
+
+/// The loopback ports that were chosen so far.
+#[derive(Default)]
+struct PortBook {
+    named: Vec<rt::Listener>,
+    /// The ports that the system has chosen.
+    kept: Vec<PortReservation>,
+}
+
+impl PortBook {
+    /// Reserves the port `step` after `first`, or any port if `first` is 0.
+    async fn reserve(&mut self, first: u16, step: u16, flag: &str) -> Result<SocketAddr, StartError> {
         if first == 0 {
             let port = PortReservation::on_loopback().map_err(system)?;
             let addr = port.addr();
-            kept.push(port);
+            self.kept.push(port);
             return Ok(addr);
         }
         let port = first.checked_add(step);
         let port = port.ok_or_else(|| StartError::settings(format!("{flag}: too few ports follow {first}")))?;
         let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        let listener = bind(addr, PORT_WAIT).await.map_err(|error| cannot_listen(addr, &error, flag))?;
-        let addr = listener.local_addr();
-        reserved.push(listener);
-        Ok::<_, StartError>(addr)
-    };
-    for place in 0..count {
-        let mut listeners = Vec::new();
-        for Endpoint { listener, port, .. } in described.iter().map(|it| &it.endpoint) {
-            listeners.push((listener.clone(), reserve(*port, place * stride, "--kafka-addr").await?));
-        }
-        all.push(Ports {
-            kafka: listeners[0].1,
-            listeners,
-            cluster: reserve(default_port(kafka), place, "--kafka-addr").await?,
-            admin: match admin {
-                Some(first) => Some(reserve(first, place, "--admin-addr").await?),
-                None => None,
-            },
-        });
+        self.named.push(bind(addr, PORT_WAIT).await.map_err(|error| cannot_listen(addr, &error, flag))?);
+        Ok(addr)
     }
-    Ok((all, kept))
+
+    async fn is_free(&self, port: u16) -> bool {
+        let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        self.named.iter().all(|named| named.local_addr() != addr) && bind(addr, Duration::ZERO).await.is_ok()
+    }
 }
 
 fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::Result<Command> {
@@ -143,12 +184,15 @@ fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::
     let mut command = Command::new(std::env::current_exe()?);
     command.args(std::env::args_os().skip(1)).args(["--parent", &std::process::id().to_string()]);
     let listeners: Vec<String> = ports.listeners.iter().map(|(name, addr)| format!("{name}://{addr}")).collect();
+    let http = |name, addr: Option<SocketAddr>| format!("{name}={}", addr.map(|it| it.to_string()).unwrap_or_default());
     let settings = [
         format!("node.id={id}"),
         format!("log.dirs={}/broker-{id}", options.config.log_dirs.join(",")),
         format!("listeners={}", listeners.join(",")),
         "advertised.listeners=".to_owned(),
-        format!("admin.listener={}", ports.admin.map(|addr| addr.to_string()).unwrap_or_default()),
+        http("admin.listener", ports.admin),
+        http("registry.listener", ports.registry),
+        http("proxy.listener", ports.proxy),
         format!("cluster.listener={}", ports.cluster),
         format!("cluster.seeds={seeds}"),
         format!("memory.bytes={}", options.memory.limit()),
@@ -212,7 +256,10 @@ fn banner(processes: &[BrokerProcess], options: &BrokerOptions, output: Output) 
         let value = |BrokerProcess { id, ports, child, .. }: &BrokerProcess| {
             let listeners = ports.listeners.iter().map(|(name, addr)| json!({ "name": name, "address": addr }));
             let listeners: Value = listeners.collect();
-            json!({ "node": id, "pid": child.id(), "kafka": ports.kafka, "listeners": listeners, "admin": ports.admin })
+            json!({
+                "node": id, "pid": child.id(), "kafka": ports.kafka, "listeners": listeners, "admin": ports.admin,
+                "registry": ports.registry, "proxy": ports.proxy,
+            })
         };
         let brokers: Value = processes.iter().map(value).collect();
         let line = json!({ "kafka": bootstrap, "pid": std::process::id(), "data": data_dir, "brokers": brokers });
@@ -228,6 +275,10 @@ fn banner(processes: &[BrokerProcess], options: &BrokerOptions, output: Output) 
     };
     let console = processes[0].ports.admin.filter(|_| options.config.console_mode != "off");
     let console = console.map_or("off".to_owned(), |addr| format!("http://{addr}/console/"));
+    let urls = |addr: fn(&Ports) -> Option<SocketAddr>, has_tls| {
+        let all: Vec<_> = processes.iter().filter_map(|it| addr(&it.ports)).map(|it| http_url(it, has_tls)).collect();
+        if all.is_empty() { "off".to_owned() } else { all.join(",") }
+    };
     let headings = vec!["#BROKER", "#PID", "KAFKA", "CLUSTER", "ADMIN"];
     render(&[
         Section::line(format!("Ailurus {RELEASE} is running in dev mode, on loopback only")),
@@ -236,6 +287,8 @@ fn banner(processes: &[BrokerProcess], options: &BrokerOptions, output: Output) 
             ("data", format!("{data_dir}/broker-N; this cluster does not have the topics of a single broker")),
             ("connect", format!("export AILURUS_BOOTSTRAP={bootstrap}")),
             ("console", console),
+            ("registry", urls(|ports| ports.registry, options.config.registry_tls_enable)),
+            ("proxy", urls(|ports| ports.proxy, options.config.proxy_tls_enable)),
             ("break", format!("kill -9 {} (it returns after {} s)", processes[0].child.id(), RESTART_AFTER.as_secs())),
             ("stop", "Ctrl-C".to_owned()),
         ]),

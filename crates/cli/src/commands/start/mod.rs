@@ -4,13 +4,14 @@
 //!
 //! - `sources`, `file`, `data_dir`: where the settings come from; `check`: checks them and ends.
 //! - `banner`, `secrets`: what a start prints, and what it protects.
-//! - `dev_cluster`, `ephemeral`: brokers for trials and tests.
+//! - `dev_cluster`, `dev_ports`, `ephemeral`: brokers for trials and tests.
 //! - `rescue`, `rejoin`: starts that change the membership.
 
 mod banner;
 pub(crate) mod check;
 mod data_dir;
 mod dev_cluster;
+mod dev_ports;
 mod ephemeral;
 mod file;
 mod rejoin;
@@ -294,6 +295,7 @@ fn on_reactor<T: Send + 'static>(
 /// Plans a rescue, and performs it if the user agrees. Each step opens the data directory anew.
 fn run_rescue(mut options: BrokerOptions, consent: Consent, output: Output) -> Result<ExitCode, StartError> {
     options.config.admin_listener = None;
+    (options.config.registry_listener, options.config.proxy_listener) = (None, None);
     let stand_in = consent.dry_run.then(rescue::StandIn::new).transpose()?;
     let (broker, copy) = (options.clone(), stand_in.as_ref().map(rescue::StandIn::dir));
     let ask = async move || Ok(rescue::confirm(&rescue::plan(&broker, copy).await?, consent, output).await);

@@ -11,7 +11,7 @@ use ailurus_client::error::plain;
 use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile};
 use clap::{Args, ValueEnum};
 
-use super::{data_dir, file};
+use super::{data_dir, dev_ports, file};
 use crate::args::client_options;
 use crate::commands::user;
 
@@ -41,8 +41,8 @@ pub(crate) struct SettingFlags {
     /// .properties.
     #[arg(short, long, value_name = "FILE", env = "AILURUS_CONFIG", value_hint = clap::ValueHint::FilePath)]
     pub(super) config: Option<PathBuf>,
-    /// Set of defaults. `dev` suits a developer's machine: consumer groups start at once. Both are
-    /// equally durable.
+    /// Set of defaults. `dev` suits a developer's machine: consumer groups start at once, and the
+    /// schema registry and the HTTP proxy are on. Both sets are equally durable.
     #[arg(long, value_enum, default_value = "production", env = "AILURUS_MODE")]
     mode: ModeArg,
     /// Data directory (log.dirs) [default: ./ailurus-data].
@@ -58,6 +58,14 @@ pub(crate) struct SettingFlags {
     /// Address to serve metrics and health checks on, over HTTP (admin.listener); `off` for none.
     #[arg(long, value_name = "HOST:PORT")]
     admin_addr: Option<String>,
+    /// Address to serve the schema registry on (registry.listener); `off` for none [default: off,
+    /// or port 8081 with --mode dev].
+    #[arg(long, value_name = "HOST:PORT")]
+    registry_addr: Option<String>,
+    /// Address to serve the HTTP proxy on (proxy.listener); `off` for none [default: off, or port
+    /// 8082 with --mode dev].
+    #[arg(long, value_name = "HOST:PORT")]
+    proxy_addr: Option<String>,
     /// Id of this broker (node.id) [default: the id in the data directory, or a free one].
     #[arg(long, value_name = "N", help_heading = CLUSTER)]
     node_id: Option<String>,
@@ -145,6 +153,9 @@ impl SettingFlags {
         warnings.extend(data_dir::choose(&mut settings, &self.data_dir_choices)?);
         settings.respell_overrides();
         settings.check().map_err(StartError::settings)?;
+        if self.mode == ModeArg::Dev {
+            dev_ports::set_defaults(&mut settings)?;
+        }
         warnings.extend(settings.warnings());
         Ok(LoadedSettings { settings, warnings })
     }
@@ -174,12 +185,14 @@ impl SettingFlags {
             true => addr.clone(),
             false => format!("PLAINTEXT://{addr}"),
         };
-        let admin = |addr: &String| if addr == "off" { String::new() } else { addr.clone() };
+        let http = |addr: &String| if addr == "off" { String::new() } else { addr.clone() };
         let flags = [
             ("--data-dir", "log.dirs", self.data_dir.clone()),
             ("--kafka-addr", "listeners", self.kafka_addr.as_ref().map(listener)),
             ("--advertise-kafka-addr", "advertised.listeners", self.advertise_kafka_addr.as_ref().map(listener)),
-            ("--admin-addr", "admin.listener", self.admin_addr.as_ref().map(admin)),
+            ("--admin-addr", "admin.listener", self.admin_addr.as_ref().map(http)),
+            ("--registry-addr", "registry.listener", self.registry_addr.as_ref().map(http)),
+            ("--proxy-addr", "proxy.listener", self.proxy_addr.as_ref().map(http)),
             ("--node-id", "node.id", self.node_id.clone()),
             ("--cluster-addr", "cluster.listener", self.cluster_addr.clone()),
             ("--advertise-cluster-addr", "cluster.advertised.listener", self.advertise_cluster_addr.clone()),

@@ -1,0 +1,79 @@
+//! Reads by offset, and server-sent events.
+
+use serde_json::{Value, json};
+
+use super::http::HttpClient;
+use super::{column, start, words, write};
+
+#[test]
+fn a_partition_is_read_page_by_page() {
+    let (broker, mut proxy) = start("read", "");
+    broker.out(&words("topic create t --config compression.type=zstd"));
+    let values: Vec<Value> = (0..30).map(|number| json!(format!("{number}{}", "x".repeat(60_000)))).collect();
+    values.chunks(15).for_each(|some| write(&mut proxy, "t", 0, some));
+    let (mut found, mut offset, mut pages) = (Vec::new(), json!("earliest"), 0);
+    while offset != 30 {
+        let path =
+            format!("/topics/t/partitions/0/records?format=json&offset={}", offset.to_string().trim_matches('"'));
+        let mut page = proxy.get(&path).ok();
+        found.append(page["records"].as_array_mut().unwrap());
+        (offset, pages) = (page["next_offset"].take(), pages + 1);
+        assert!(page["end_offset"] == 30 && pages <= 30, "{page}");
+    }
+    assert!(pages > 1 && column(&found, "value") == json!(values));
+    let page = proxy.get("/topics/t/partitions/0/records?offset=7&max_records=2&format=avro").ok();
+    assert!(page["next_offset"] == 9 && page["records"][0]["value_error"].is_string());
+
+    let mut waiting = HttpClient::new(&broker.banner["proxy"]);
+    waiting.begin("GET", "/topics/t/partitions/0/records?offset=30&timeout=30000", "");
+    write(&mut proxy, "t", 0, &[json!(7)]);
+    assert_eq!(waiting.answer().ok()["records"][0]["value"], "Nw==");
+    let refused = [
+        ("0/records?offset=99", 41601),
+        ("0/records?offset=-1", 400),
+        ("0/records?format=xml", 400),
+        ("1/records", 40402),
+    ];
+    for (rest, code) in refused {
+        assert_eq!(proxy.get(&format!("/topics/t/partitions/{rest}")).error().1, code, "{rest}");
+    }
+}
+
+#[test]
+fn a_stream_of_events_continues_after_its_last_id() {
+    let (broker, mut proxy) = start("events", "");
+    broker.out(&words("topic create t -p 2"));
+    write(&mut proxy, "t", 0, &[json!("old")]);
+    let follow = |headers: &str| {
+        let mut client = HttpClient::new(&broker.banner["proxy"]);
+        client.begin("GET", "/topics/t/events?format=json", headers);
+        assert!(client.head().head.contains("content-type: text/event-stream"));
+        client
+    };
+    let mut first = follow("");
+    assert_eq!(first.chunk(), "id: 0:1,1:0\n\n");
+    write(&mut proxy, "t", 1, &[json!("one"), json!("two")]);
+    let events = first.chunk();
+    let lines: Vec<&str> = events.lines().collect();
+    let record: Value = serde_json::from_str(lines[0].strip_prefix("data: ").unwrap()).unwrap();
+    assert_eq!((&record["value"], lines[1], lines[4]), (&json!("one"), "id: 0:1,1:1", "id: 0:1,1:2"));
+    let resumed = follow("last-event-id: 0:1,1:1\r\n").chunk();
+    assert!(resumed.contains("\"two\"") && !resumed.contains("\"one\"") && !resumed.contains("\"old\""), "{resumed}");
+    assert_eq!(proxy.send("GET", "/topics/t/events", "last-event-id: soon\r\n", "").error(), (400, 400));
+    assert_eq!(proxy.get("/topics/missing/events").error(), (404, 40401));
+    // An open stream does not keep the broker from stopping.
+    assert!(broker.end("-TERM").success());
+}
+
+#[test]
+fn a_response_that_is_far_larger_than_its_batch_holds_its_memory() {
+    let (broker, mut proxy) = start("expanded", "--memory 256MiB");
+    broker.out(&words("topic create t"));
+    broker.feed(&words("produce t --whole --compression gzip"), &"\0".repeat(4_000_000));
+    let path = "/topics/t/partitions/0/records?format=string";
+    let mut unread = HttpClient::new(&broker.banner["proxy"]);
+    unread.begin("GET", path, "");
+    assert_eq!(unread.head().status, 200);
+    let mut registry = HttpClient::new(&broker.banner["registry"]);
+    assert_eq!((proxy.get(path).error(), registry.get("/subjects").status), ((503, 50003), 200));
+}

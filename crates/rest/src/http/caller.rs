@@ -1,0 +1,184 @@
+//! Finds the principal of a request.
+//!
+//! A connection remembers the credentials that it has proven last, so a password is hashed once.
+//!
+//! Invariant: a proof ends when its token expires, and at most [`RECHECK_INTERVAL`] after this
+//! broker has learned that its password has changed.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ailurus_admin::{Credentials, FAILURE_DELAY, HttpPeer, Visit};
+use ailurus_kafka::listener::HttpListener;
+use ailurus_kafka::relay::RelayedUser;
+use ailurus_kafka::sasl::http::{Proven, accepts_passwords, authenticate, open_addresses};
+use ailurus_rt::{self as rt, Sharded};
+use ailurus_security::Principal;
+use ailurus_security::sasl::Failure;
+use hyper::HeaderMap;
+use hyper::header::AUTHORIZATION;
+use tokio::sync::Mutex;
+
+use super::policy::{HostRule, check_origin, reaches_open_listener};
+use crate::error::RestError;
+use crate::shard::{RestShard, ShardCalls};
+
+/// The time after which a remembered password is compared with the stored credentials again.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of credentials that are checked at the same time. Unknown callers delay no other
+/// work.
+const CHECKS_MAX: usize = 8;
+/// The path that audit records of an authentication show.
+const AUDITED_PATH: &str = "*";
+
+/// The rules of one listener for credentials, and its ways to the shard that verifies them.
+pub(crate) struct Gatekeeper {
+    listener: HttpListener,
+    /// The addresses of the Kafka listeners that need no credentials.
+    open_addresses: Vec<IpAddr>,
+    accepts_passwords: bool,
+    checks: ShardCalls,
+    /// Separate from `checks`, so that wrong passwords delay no known caller.
+    rechecks: ShardCalls,
+}
+
+/// The client of one connection.
+pub(super) struct ConnectedPeer {
+    peer: HttpPeer,
+    certificate: Credentials,
+    /// The broker's address to which the client has connected.
+    reached: IpAddr,
+    host_rule: HostRule,
+    proof: Mutex<Option<RememberedProof>>,
+}
+
+struct RememberedProof {
+    credentials: Credentials,
+    proven: Proven,
+    /// The time from which [`Proven::valid_for`] counts.
+    proven_at: rt::Instant,
+    checked_at: rt::Instant,
+}
+
+/// The sender of a request. A long request asks it for the user again before each step.
+pub(crate) struct RestCaller {
+    gatekeeper: Arc<Gatekeeper>,
+    connection: Arc<ConnectedPeer>,
+    credentials: Credentials,
+    is_anonymous: bool,
+}
+
+impl Gatekeeper {
+    /// Must be called on a shard.
+    pub(crate) fn new(listener: HttpListener, shards: Sharded<RestShard>) -> Self {
+        let kafka = shards.local().kafka.clone();
+        Gatekeeper {
+            listener,
+            open_addresses: open_addresses(&kafka),
+            accepts_passwords: accepts_passwords(&kafka),
+            checks: ShardCalls::new(shards, CHECKS_MAX),
+            rechecks: ShardCalls::new(shards, CHECKS_MAX),
+        }
+    }
+}
+
+impl ConnectedPeer {
+    pub(super) fn new(peer: HttpPeer, certificate: Credentials, listener: IpAddr, reached: IpAddr) -> Self {
+        ConnectedPeer {
+            peer,
+            certificate,
+            reached,
+            host_rule: HostRule::new(listener, reached),
+            proof: Mutex::default(),
+        }
+    }
+}
+
+impl RestCaller {
+    /// Makes the checks that need only the head of the request.
+    pub(super) fn new(
+        gatekeeper: Arc<Gatekeeper>,
+        connection: Arc<ConnectedPeer>,
+        headers: &HeaderMap,
+    ) -> Result<Self, RestError> {
+        check_origin(headers)?;
+        let header = headers.get(AUTHORIZATION);
+        let credentials = header.map_or_else(|| connection.certificate.clone(), |it| Credentials::parse(it.as_bytes()));
+        let is_anonymous =
+            credentials == Credentials::None && reaches_open_listener(&gatekeeper.open_addresses, connection.reached);
+        match credentials {
+            Credentials::None if is_anonymous => connection.host_rule.check(headers)?,
+            Credentials::Basic(..) if !gatekeeper.accepts_passwords => {
+                return Err(RestError::unauthenticated(
+                    "passwords need an authorizer, or a listener that accepts them",
+                ));
+            }
+            _ => {}
+        }
+        Ok(RestCaller { gatekeeper, connection, credentials, is_anonymous })
+    }
+
+    /// Returns the user, if the credentials are valid now.
+    pub(crate) async fn user(&self) -> Result<RelayedUser, RestError> {
+        let principal = if self.is_anonymous { Principal::ANONYMOUS } else { Box::pin(self.principal()).await? };
+        let address = self.connection.peer.address.to_canonical();
+        Ok(RelayedUser { principal, address, listener: self.gatekeeper.listener })
+    }
+
+    async fn principal(&self) -> Result<Principal, RestError> {
+        let mut remembered = self.connection.proof.lock().await;
+        if let Some(proof) = remembered.as_mut().filter(|proof| proof.credentials == self.credentials)
+            && self.still_holds(proof).await?
+        {
+            return Ok(proof.proven.principal.clone());
+        }
+        *remembered = None;
+        let (now, proven) = (rt::now(), self.verify().await?);
+        let proof = RememberedProof { credentials: self.credentials.clone(), proven, proven_at: now, checked_at: now };
+        Ok(remembered.insert(proof).proven.principal.clone())
+    }
+
+    async fn still_holds(&self, proof: &mut RememberedProof) -> Result<bool, RestError> {
+        let now = rt::now();
+        if proof.proven.stored.is_none() || now - proof.checked_at < RECHECK_INTERVAL {
+            return Ok(proof.proven.valid_for.is_none_or(|time| now - proof.proven_at < time));
+        }
+        let Proven { principal, stored, .. } = proof.proven.clone();
+        let compared = self.gatekeeper.rechecks.run(Box::new(move |shard| {
+            let state = shard.kafka.cluster().state();
+            let is_unchanged = stored.as_deref() == Some(state.security().users().credentials(principal.name()));
+            Box::pin(std::future::ready(Ok(is_unchanged)))
+        }));
+        let is_unchanged = compared.await?;
+        if is_unchanged {
+            proof.checked_at = now;
+        }
+        Ok(is_unchanged)
+    }
+
+    async fn verify(&self) -> Result<Proven, RestError> {
+        let (HttpPeer { address, turn }, listener) = (&self.connection.peer, self.gatekeeper.listener);
+        let credentials = self.credentials.clone();
+        let visit = Visit { address: *address, credentials, may_be_anonymous: false, path: AUDITED_PATH };
+        // The work on the shard keeps the turn of the address, even if the client leaves.
+        let turn = turn.clone().lock_owned().await;
+        let verified = self.gatekeeper.checks.run(Box::new(move |shard| {
+            Box::pin(async move {
+                let _turn = turn;
+                match authenticate(&shard.kafka, listener, &visit).await {
+                    Ok(proven) => Ok(proven),
+                    Err(failure @ Failure::NoKeys) => Err(RestError::unavailable(failure)),
+                    Err(_) if visit.credentials == Credentials::None => {
+                        Err(RestError::unauthenticated("send the credentials of a user of this cluster"))
+                    }
+                    Err(_) => {
+                        rt::sleep(FAILURE_DELAY).await;
+                        Err(RestError::unauthenticated("the user, the password or the token is wrong"))
+                    }
+                }
+            })
+        }));
+        verified.await
+    }
+}

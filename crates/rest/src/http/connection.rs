@@ -1,0 +1,160 @@
+//! Serves the connections of one listener, and takes each request through the checks to its API.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use ailurus_admin::{Converse, HttpPeer, ThreadStop, open_stream};
+use ailurus_base::sync::race;
+use ailurus_kafka::listener::HttpListener;
+use ailurus_kafka::relay::RelayedUser;
+use ailurus_rt as rt;
+use ailurus_security::tls::Tls;
+use hyper::body::Incoming;
+use hyper::http::request::Parts;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Request, Response};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::body::BodyReader;
+use super::caller::{ConnectedPeer, Gatekeeper, RestCaller};
+use super::counts::ListenerCounts;
+use super::deadline::DeadlineStream;
+use super::media;
+use super::response::{ResponseFuture, ResponseParts, whole};
+use crate::error::RestError;
+use crate::memory::ByteBudget;
+
+/// Buffer size of a connection, which also limits the length of a request head.
+const BUFFER_BYTES: usize = 16 << 10;
+/// Time limit of a TLS handshake.
+const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
+/// The time in which the head of the next request must arrive. It is longer than the minute for
+/// which load balancers commonly keep an idle connection.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(75);
+/// The time for which bytes are discarded after the last response. A client that still sends the
+/// body of a refused request would otherwise get a reset in place of the refusal.
+const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// A request whose caller is known, and whose body is unread.
+pub(crate) struct AdmittedRequest {
+    pub(crate) head: Parts,
+    pub(crate) body: BodyReader,
+    pub(crate) caller: RestCaller,
+    pub(crate) user: RelayedUser,
+    /// The type of a response without records.
+    pub(crate) media_type: &'static str,
+    pub(crate) has_tls: bool,
+}
+
+/// The API behind a listener.
+pub(crate) trait RestApi: Send + Sync {
+    fn serve(self: Arc<Self>, request: AdmittedRequest) -> ResponseFuture;
+}
+
+/// The state that the connections of one listener share.
+pub(crate) struct ListenerState {
+    pub(crate) kind: HttpListener,
+    pub(crate) addr: SocketAddr,
+    pub(crate) counts: Arc<ListenerCounts>,
+    tls: Option<Tls>,
+    bodies: ByteBudget,
+    /// Empty while the broker starts.
+    attached: OnceLock<(Arc<Gatekeeper>, Arc<dyn RestApi>)>,
+}
+
+impl ListenerState {
+    pub(crate) fn new(kind: HttpListener, addr: SocketAddr, tls: Option<Tls>, bodies: ByteBudget) -> Self {
+        ListenerState { kind, addr, counts: Arc::default(), tls, bodies, attached: OnceLock::new() }
+    }
+
+    pub(crate) fn attach(&self, gatekeeper: Gatekeeper, api: Arc<dyn RestApi>) {
+        assert!(self.attached.set((Arc::new(gatekeeper), api)).is_ok(), "a broker starts once");
+    }
+
+    /// Returns the function that serves each connection.
+    pub(crate) fn converse(self: &Arc<Self>) -> Converse {
+        let listener = self.clone();
+        Box::new(move |stream, peer, stop| {
+            let listener = listener.clone();
+            Box::pin(async move {
+                let _counted = listener.counts.on_connection();
+                if let Err(error) = listener.serve(stream, peer, stop).await {
+                    tracing::debug!(listener = listener.kind.name(), %error, "an HTTP connection failed");
+                }
+            })
+        })
+    }
+
+    async fn serve(self: &Arc<Self>, stream: TcpStream, peer: HttpPeer, mut stop: ThreadStop) -> io::Result<()> {
+        stream.set_nodelay(true)?;
+        let reached = stream.local_addr()?.ip();
+        let (stream, certificate) = timeout(HANDSHAKE_TIME_MAX, open_stream(stream, self.tls.as_ref())).await??;
+        let (mut stream, peer) =
+            (DeadlineStream::new(stream), Arc::new(ConnectedPeer::new(peer, certificate, self.addr.ip(), reached)));
+        let service = service_fn(|request| Box::pin(self.clone().respond(peer.clone(), request)));
+        let mut server = http1::Builder::new();
+        // Without `writev`, a response would be copied into a buffer that no grant covers.
+        server.timer(TokioTimer::new()).header_read_timeout(IDLE_TIME_MAX).max_buf_size(BUFFER_BYTES).writev(true);
+        let ended = {
+            let mut connection = pin!(server.serve_connection(TokioIo::new(&mut stream), service));
+            let Some(ended) = race(connection.as_mut(), stop.wait()).await else {
+                connection.as_mut().graceful_shutdown();
+                return connection.await.map_err(io::Error::other);
+            };
+            ended
+        };
+        if !ended.as_ref().is_err_and(hyper::Error::is_timeout) {
+            race(timeout(LINGER_TIME_MAX, discard(&mut stream)), stop.wait()).await;
+        }
+        ended.map_err(io::Error::other)
+    }
+
+    async fn respond(
+        self: Arc<Self>,
+        peer: Arc<ConnectedPeer>,
+        request: Request<Incoming>,
+    ) -> Result<Response<ResponseParts>, Infallible> {
+        let began = rt::now();
+        let media_type = match self.kind {
+            HttpListener::Registry => media::of_registry_response(request.headers()),
+            _ => media::of_proxy_response(request.uri().path(), request.headers()),
+        };
+        let response = self.admit_and_serve(peer, request, media_type).await;
+        let response = response.unwrap_or_else(|error| whole(error.status, media_type, error.body()));
+        self.counts.on_response(response.status().as_u16(), began.elapsed());
+        Ok(response)
+    }
+
+    async fn admit_and_serve(
+        &self,
+        peer: Arc<ConnectedPeer>,
+        request: Request<Incoming>,
+        media_type: &'static str,
+    ) -> Result<Response<ResponseParts>, RestError> {
+        let (gatekeeper, api) = self.attached.get().ok_or_else(|| RestError::unavailable("the broker is starting"))?;
+        let (head, body) = request.into_parts();
+        let caller = RestCaller::new(gatekeeper.clone(), peer, &head.headers)?;
+        let (user, body) = (caller.user().await?, BodyReader::new(body, self.bodies.clone()));
+        api.clone().serve(AdmittedRequest { head, body, caller, user, media_type, has_tls: self.tls.is_some() }).await
+    }
+}
+
+/// Reads and drops bytes until the stream ends or fails.
+async fn discard(stream: &mut DeadlineStream) {
+    let mut buffer = vec![0; BUFFER_BYTES];
+    loop {
+        let mut unfilled = ReadBuf::new(&mut buffer);
+        let read = std::future::poll_fn(|context| std::pin::Pin::new(&mut *stream).poll_read(context, &mut unfilled));
+        if read.await.is_err() || unfilled.filled().is_empty() {
+            return;
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! HTTP as both listeners speak it, on their thread.
+//!
+//! `connection` takes each request through `policy` and `caller` to its API. `body` reads its body,
+//! `media` has the media types, and `response` the responses. `deadline` ends connections that do
+//! not read, and `counts` has the numbers for metrics.
+
+pub(crate) mod body;
+pub(crate) mod caller;
+pub(crate) mod connection;
+pub(crate) mod counts;
+mod deadline;
+pub(crate) mod media;
+mod policy;
+pub(crate) mod response;

@@ -1,0 +1,185 @@
+//! The routes of a member of a share group: it takes records, and acknowledges them.
+//!
+//! Invariant: an acquired offset that does not fit the response stays locked for the next take.
+//! Giving it back would count as a failed delivery.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use ailurus_client::{Isolation, TopicPartition};
+use serde::Deserialize;
+
+use super::call::InstanceCall;
+use super::share_member::{OffsetAcknowledgements, RENEW, ShareMembership};
+use crate::error::RestError;
+use crate::proxy::context::ProxyContext;
+use crate::proxy::input::{BoundedList, LooseNumber, UrlQuery, parse_body};
+use crate::proxy::read::decode::PartitionBatches;
+use crate::proxy::read::fetch::fetch;
+use crate::proxy::read::page::{PageOptions, page};
+use crate::proxy::read::render::PageStyle;
+use crate::proxy::request::ProxyReply;
+use crate::proxy::route::InstanceAction;
+
+/// The number of records of a take without `max_records`.
+const RECORDS_DEFAULT: usize = 10;
+/// The number of records that one request takes or acknowledges.
+const RECORDS_MAX: usize = 1000;
+/// The time for which a take without `timeout` waits for records.
+const WAIT_DEFAULT: Duration = Duration::from_secs(1);
+/// The type of the acknowledgement for an offset that has no record.
+const GAP: i8 = 0;
+
+#[derive(Deserialize)]
+struct AcknowledgeBody {
+    records: BoundedList<PostedAcknowledgement, RECORDS_MAX>,
+}
+
+#[derive(Deserialize)]
+struct PostedAcknowledgement {
+    topic: String,
+    partition: LooseNumber<i32>,
+    offset: LooseNumber<i64>,
+    #[serde(default, rename = "type")]
+    kind: PostedAcknowledgeType,
+}
+
+/// What a client says about a record, with the number in Kafka's protocol.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[repr(i8)]
+enum PostedAcknowledgeType {
+    #[default]
+    Accept = 1,
+    Release = 2,
+    Reject = 3,
+    Renew = RENEW,
+}
+
+/// Acquired offsets with the numbers of their deliveries, in ascending order, by partition.
+type HeldOffsets = BTreeMap<TopicPartition, Vec<(RangeInclusive<i64>, i16)>>;
+
+/// A member of a share group that an HTTP client drives.
+pub(super) struct ShareWorker {
+    member: ShareMembership,
+    /// The offsets that the client has not received yet.
+    held: HeldOffsets,
+    /// A lasting failure between requests. The next take reports it.
+    failure: Option<RestError>,
+}
+
+impl ShareWorker {
+    /// Creates the member for its first take. Its id follows from its key, so that it finds its
+    /// sessions again after its broker has failed.
+    pub(super) fn new(take: &InstanceCall) -> Result<Self, RestError> {
+        topics(UrlQuery(&take.query))?;
+        let id = format!("{}/{}", take.user().principal.as_str(), take.key.name);
+        Ok(ShareWorker {
+            member: ShareMembership::new(take.key.group.clone(), id),
+            held: HeldOffsets::new(),
+            failure: None,
+        })
+    }
+
+    pub(super) async fn handle(
+        &mut self,
+        context: &ProxyContext,
+        call: &InstanceCall,
+        body: &[u8],
+    ) -> Result<ProxyReply, RestError> {
+        match call.action {
+            InstanceAction::Take => self.take(context, UrlQuery(&call.query)).await,
+            InstanceAction::Acknowledge => self.acknowledge(context, parse_body(body)?).await,
+            _ => Err(RestError::new(40903, "this name belongs to a member of a share group")),
+        }
+    }
+
+    pub(super) async fn tick(&mut self, context: &ProxyContext) {
+        self.failure = self.member.heartbeat(context).await.err().filter(|error| !error.is_transient);
+    }
+
+    pub(super) async fn close(self, context: &ProxyContext) -> Result<(), RestError> {
+        self.member.leave(context).await
+    }
+
+    async fn take(&mut self, context: &ProxyContext, query: UrlQuery<'_>) -> Result<ProxyReply, RestError> {
+        let (options, wait) = (PageOptions::parse(context, query, RECORDS_DEFAULT)?, query.wait(WAIT_DEFAULT)?);
+        let topics = topics(query)?;
+        self.held.retain(|(topic, _), _| topics.contains(topic));
+        self.member.subscribe(context, topics).await?;
+        self.failure.take().map_or(Ok(()), Err)?;
+        let mut grant = options.grant_ahead(context)?;
+        let mut batches = Box::pin(self.read_held(context)).await?;
+        if batches.is_empty() {
+            batches = self.member.acquire(context, options.records_max.min(RECORDS_MAX) as i32).await?;
+            self.held =
+                batches.iter().map(|it| (it.partition.clone(), it.acquired.clone().unwrap_or_default())).collect();
+        }
+        let mut page = match page(context, batches, options, PageStyle::Detailed, &mut grant).await {
+            Ok(page) => page,
+            Err(error) if error.is_transient => return Err(error),
+            Err(error) => {
+                let all = all_as(&std::mem::take(&mut self.held), PostedAcknowledgeType::Release as i8);
+                let _their_locks_expire = self.member.acknowledge(context, &all).await;
+                return Err(error);
+            }
+        };
+        let mut gaps = all_as(&self.held, GAP);
+        gaps.retain(|partition, offsets| {
+            let Some((written, next)) = page.progress.get(partition) else { return false };
+            offsets.retain(|offset, _| offset < next && written.binary_search(offset).is_err());
+            !offsets.is_empty()
+        });
+        self.held.retain(|partition, ranges| {
+            let next = page.progress.get(partition).map_or(0, |(_, next)| *next);
+            ranges.iter_mut().for_each(|(range, _)| *range = next.max(*range.start())..=*range.end());
+            ranges.retain(|(range, _)| !range.is_empty());
+            !ranges.is_empty()
+        });
+        let _their_locks_expire = self.member.acknowledge(context, &gaps).await;
+        page.text.push(b'}');
+        Ok(ProxyReply { wait: page.is_empty().then_some(wait), ..ProxyReply::new(200, grant.cover(page.text)) })
+    }
+
+    /// Renews the locks of the held offsets, and reads their batches again. Returns none if the
+    /// locks or the records are gone.
+    async fn read_held(&mut self, context: &ProxyContext) -> Result<Vec<PartitionBatches>, RestError> {
+        if self.held.is_empty() || self.member.acknowledge(context, &all_as(&self.held, RENEW)).await.is_err() {
+            return Ok(Vec::new());
+        }
+        let first =
+            self.held.iter().filter_map(|(it, ranges)| Some((it.clone(), *ranges.first()?.0.start()))).collect();
+        let mut batches = fetch(context, &first, Isolation::ReadUncommitted).await?.partitions;
+        batches.retain(|it| !it.bytes.is_empty());
+        batches.iter_mut().for_each(|it| it.acquired = self.held.get(&it.partition).cloned());
+        Ok(batches)
+    }
+
+    async fn acknowledge(&mut self, context: &ProxyContext, body: AcknowledgeBody) -> Result<ProxyReply, RestError> {
+        let mut types = OffsetAcknowledgements::new();
+        for PostedAcknowledgement { topic, partition, offset, kind } in body.records.0 {
+            types.entry((topic, partition.0)).or_default().insert(offset.0, kind as i8);
+        }
+        self.member.acknowledge(context, &types).await.map(|()| ProxyReply::no_content())
+    }
+}
+
+/// Returns an acknowledgement of the same type for each offset.
+fn all_as(held: &HeldOffsets, kind: i8) -> OffsetAcknowledgements {
+    let offsets = |ranges: &[(RangeInclusive<i64>, i16)]| {
+        ranges.iter().flat_map(|it| it.0.clone()).map(|offset| (offset, kind)).collect()
+    };
+    held.iter().map(|(partition, ranges)| (partition.clone(), offsets(ranges))).collect()
+}
+
+/// Returns the topics of a take.
+fn topics(query: UrlQuery<'_>) -> Result<Vec<String>, RestError> {
+    if !query.all("isolation")?.is_empty() {
+        return Err(RestError::new(400, "the group's setting share.isolation.level decides the isolation of a take"));
+    }
+    let mut topics = query.all("topic")?;
+    topics.sort();
+    topics.dedup();
+    if topics.is_empty() { Err(RestError::new(400, "a take needs the parameter `topic`")) } else { Ok(topics) }
+}

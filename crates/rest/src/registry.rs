@@ -1,0 +1,50 @@
+//! The front of the schema registry: passes each request on as a Kafka request of its caller.
+//!
+//! The routes, the rights and most errors belong to the registry.
+
+use std::sync::Arc;
+
+use hyper::Method;
+use hyper::body::Body;
+
+use crate::error::RestError;
+use crate::http::body::BODY_BYTES_MAX;
+use crate::http::connection::{AdmittedRequest, RestApi};
+use crate::http::media;
+use crate::http::response::{ResponseFuture, whole};
+use crate::memory::ByteBudget;
+use crate::shard::ShardCalls;
+
+/// The number of requests that work on the shard at the same time.
+pub(crate) const REGISTRY_CALLS_MAX: usize = 64;
+
+/// The registry's API on the HTTP thread.
+pub(crate) struct RegistryFront {
+    pub(crate) calls: ShardCalls,
+    pub(crate) responses: ByteBudget,
+}
+
+impl RestApi for RegistryFront {
+    fn serve(self: Arc<Self>, request: AdmittedRequest) -> ResponseFuture {
+        Box::pin(async move {
+            let AdmittedRequest { head, body, user, media_type, .. } = request;
+            if !body.incoming().is_end_stream() {
+                media::check_registry_body(&head.headers)?;
+            }
+            let body = body.whole(BODY_BYTES_MAX).await?;
+            let answer = self.calls.run(Box::new(move |shard| {
+                Box::pin(async move {
+                    let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
+                    let caller = shard.client_of(&user);
+                    // Load balancers check a server's health with HEAD. The server leaves out the
+                    // body.
+                    let method = if head.method == Method::HEAD { "GET" } else { head.method.as_str() };
+                    caller.client.call_registry(method, target, body).await.map_err(RestError::unavailable)
+                })
+            }));
+            let answer = answer.await?;
+            let length = answer.body.len();
+            Ok(whole(answer.status, media_type, self.responses.try_take(length)?.attach(answer.body, length)))
+        })
+    }
+}

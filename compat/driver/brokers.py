@@ -4,6 +4,7 @@ runs.
 
 import argparse
 import contextlib
+import functools
 import json
 import pathlib
 import random
@@ -126,6 +127,15 @@ class Process(Broker):
     STOP_SECONDS = 30
 
 
+@functools.cache
+def _without_http(program: pathlib.Path) -> list[str]:
+    """Returns the flags that turn off the registry and the proxy, whose usual ports the brokers of
+    several suites would share. Older releases have neither.
+    """
+    has_both = "--proxy-addr" in tools.output(program, "start", "--help")
+    return ["--registry-addr", "off", "--proxy-addr", "off"] if has_both else []
+
+
 class Ailurus(Process):
     """The broker of this repository."""
 
@@ -152,6 +162,8 @@ class Ailurus(Process):
             *("--data-dir", str(self.folder / "data")),
             *(() if "listeners" in self.settings else ("--kafka-addr", self.address)),
             *("--admin-addr", f"{self.host}:{self.admin_port}"),
+            # A suite turns them on with its settings, which override these flags.
+            *(_without_http(self.program) if self.mode == "dev" else ()),
             *(() if shards is None else ("--shards", str(shards))),
             *settings,
         ]

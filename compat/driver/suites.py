@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import admin, brokers, console, embedded, helm, images, installations, kafka_python, kgo, librdkafka, releases, sarama, small, stores, tools
+from . import admin, brokers, console, embedded, helm, images, installations, kafka_python, kgo, librdkafka, releases, sarama, schemas, small, stores, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -393,6 +393,30 @@ class TieredOracleSuite(Suite):
         return _results(self.name)
 
 
+class SchemasSuite(Suite):
+    """The schema registry with four clients, and with faults: compat/schemas."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        schemas.prepare(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        schemas.run(broker.program, options, out)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
+class SchemasAvroSuite(Suite):
+    """The registry's verdicts on pairs of Avro schemas, and those of Apache Avro: compat/schemas/avro."""
+
+    owns_broker = True
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        schemas.compare_avro(broker, options, out)
+
+
 class SaramaSuite(Suite):
     """sarama's own test of UpdateFeatures."""
 
@@ -705,6 +729,8 @@ def _all() -> list[Suite]:
         TieredRestoreSuite("tiered-restore", "a lost cluster is restored from its object store; --full: MinIO, SeaweedFS and Azurite too"),
         TieredOracleSuite("tiered-oracle", "tiered topics have the same offsets and error codes as in Apache Kafka"),
         TieredFaultsSuite("tiered-faults", "the suite `faults` with a tiered topic in MinIO (Linux, as root)"),
+        SchemasSuite("schemas", "the schema registry with four clients, validation, rights and faults; --full: cuts too (Linux, as root)"),
+        SchemasAvroSuite("schemas-avro", "the registry and Apache Avro's Java library agree on the compatibility of random schemas"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
         ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),
         ScenarioSuite("copier", "TransactionalMessageCopier while copiers and brokers are killed", script="transactions/copier.py", project="java"),

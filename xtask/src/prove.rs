@@ -242,6 +242,20 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "schemas",
+        about: "four clients use the schema registry, and schemas are registered during 100 kills, pauses and cuts of its leader",
+        command: "compat/run --full schemas",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
+        name: "schemas-avro",
+        about: "the verdicts on 10,000 random pairs of Avro schemas, compared with Apache Avro's Java library",
+        command: "compat/run --full schemas-avro",
+        minutes_max: 20,
+        summary: last_line,
+    },
+    Step {
         name: "admin",
         about: "100 seeds of administrative requests and regular expressions, compared with Apache Kafka",
         command: "compat/run --full admin",

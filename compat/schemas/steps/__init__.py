@@ -1,0 +1,1 @@
+"""The steps of the suite `schemas`. compat/README.md describes them."""

@@ -1,4 +1,4 @@
-"""The tables of `cluster`, `transactions`, `security`, `console` and `tiered` in docs/benchmarks.md.
+"""The tables of the benchmarks in `BENCHMARKS` in docs/benchmarks.md.
 
 These benchmarks summarize their samples themselves. Their raw data has one entry for each figure
 that the command line can name: its rows as text, and their origin. A run replaces the entries of its
@@ -13,7 +13,7 @@ import typing
 
 import parts
 
-BENCHMARKS = ("cluster", "transactions", "security", "console", "tiered")
+BENCHMARKS = ("cluster", "transactions", "security", "console", "tiered", "registry", "proxy")
 #: Figures that the text of the page describes. The page says so if one has no recorded run.
 DESCRIBED = {"cluster": ["wide-failover"], "console": ["pages", "search", "idle"], "tiered": ["producers", "cold", "writes", "join"]}
 

@@ -37,7 +37,7 @@ enum Program {
 const COMPARISON: Program = Program::Script("bench/compare/run");
 
 /// All benchmarks except the workloads of the comparison.
-const BENCHMARKS: [Benchmark; 17] = [
+const BENCHMARKS: [Benchmark; 19] = [
     Benchmark {
         name: "broker",
         minutes: 10,
@@ -73,6 +73,18 @@ const BENCHMARKS: [Benchmark; 17] = [
         minutes: 4,
         about: "tiered storage: producers, reads from a slow store, writes to it, a new broker",
         program: Program::Script("bench/tiered"),
+    },
+    Benchmark {
+        name: "registry",
+        minutes: 3,
+        about: "the schema registry: lookups and a start with 100,000 schemas, and the cost of checking records",
+        program: Program::Script("bench/registry"),
+    },
+    Benchmark {
+        name: "proxy",
+        minutes: 1,
+        about: "the HTTP proxy: binary batches against a Kafka client, and the broker's memory",
+        program: Program::Script("bench/proxy"),
     },
     Benchmark {
         name: "startup",

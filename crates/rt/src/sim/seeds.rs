@@ -1,8 +1,8 @@
 //! The number of seeds that a test on the simulated machine uses.
 
 /// Returns the seeds for one test, which are `few` by default. `AILURUS_SIM_TIMES=10` makes every
-/// test that calls this function use ten times as many seeds. `AILURUS_SIM_SEED=17` selects only
-/// seed 17, to investigate a failure.
+/// test that calls this function use ten times as many seeds, and `AILURUS_SIM_SKIP=1` leaves out
+/// the first tenth of those. `AILURUS_SIM_SEED=17` selects only seed 17, to investigate a failure.
 ///
 /// # Panics
 /// Panics if one of these variables is set and is not a number. A run with other seeds than
@@ -11,7 +11,7 @@ pub fn seeds(few: u64) -> std::ops::Range<u64> {
     if let Some(one) = number("AILURUS_SIM_SEED") {
         return one..one + 1;
     }
-    0..few * number("AILURUS_SIM_TIMES").unwrap_or(1)
+    few * number("AILURUS_SIM_SKIP").unwrap_or(0)..few * number("AILURUS_SIM_TIMES").unwrap_or(1)
 }
 
 fn number(name: &str) -> Option<u64> {

@@ -32,19 +32,21 @@ impl RestApi for RegistryFront {
                 media::check_registry_body(&head.headers)?;
             }
             let body = body.whole(BODY_BYTES_MAX).await?;
+            let responses = self.responses.clone();
             let answer = self.calls.run(Box::new(move |shard| {
                 Box::pin(async move {
                     let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
-                    let caller = shard.client_of(&user);
-                    // Load balancers check a server's health with HEAD. The server leaves out the
-                    // body.
+                    // Load balancers check a server's health with HEAD. hyper leaves out the body.
                     let method = if head.method == Method::HEAD { "GET" } else { head.method.as_str() };
-                    caller.client.call_registry(method, target, body).await.map_err(RestError::unavailable)
+                    let caller = shard.client_of(&user);
+                    let answer =
+                        caller.client.call_registry(method, target, body).await.map_err(RestError::unavailable)?;
+                    let length = answer.body.len();
+                    Ok((answer.status, responses.take_soon(length).await?.attach(answer.body, length)))
                 })
             }));
-            let answer = answer.await?;
-            let length = answer.body.len();
-            Ok(whole(answer.status, media_type, self.responses.try_take(length)?.attach(answer.body, length)))
+            let (status, body) = answer.await?;
+            Ok(whole(status, media_type, body))
         })
     }
 }

@@ -158,6 +158,7 @@ fn records_are_encoded_decoded_and_filtered() {
     broker.out(&words("topic create own --config confluent.schema.validation.context.name=c"));
     broker.feed(&words("produce own --encode"), "{\"total\":0.5}\n");
     assert_eq!(broker.out(&words("consume own -e --decode")), "{\"total\":0.5}\n");
+    says(&broker, "produce own --value-subject t-value", "{\"id\":1}\n", 1, ":.c:t-value");
     says(&broker, "schema show --id 1 --schema-context c", "", 0, "total");
 
     // The id in a header; no id; a key of eight bytes; an id that does not exist; too few bytes.

@@ -183,10 +183,10 @@ fn readings<'a>(types: &AvroTypes, ids: &[usize], value: &'a JsonTree) -> Vec<(u
 /// Returns whether a type would give back another number.
 fn rounds(kind: &AvroKind, number: &serde_json::Number) -> bool {
     let Some(double) = number.as_f64() else { return false };
-    let rounds_as_double = number.as_i64().is_some_and(|whole| double as i128 != i128::from(whole));
+    let changes_whole = |stored: f64| number.as_i64().is_some_and(|whole| stored as i128 != i128::from(whole));
     match kind {
-        AvroKind::Float => rounds_as_double || (double as f32).to_string().parse() != Ok(double),
-        AvroKind::Double => rounds_as_double,
+        AvroKind::Float => changes_whole(f64::from(double as f32)) || (double as f32).to_string().parse() != Ok(double),
+        AvroKind::Double => changes_whole(double),
         _ => false,
     }
 }

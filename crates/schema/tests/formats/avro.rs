@@ -168,6 +168,7 @@ fn bare_unions_keep_their_branch_and_their_number() {
         (r#"["null","string",{"type":"map","values":"string"}]"#, r#"{"map":{"string":"x"}}"#),
         (r#"["null",{"type":"map","values":"string"}]"#, r#"{"k":"x"}"#),
         (r#"["float","double","long"]"#, "0.123456789012"),
+        (r#"["float","long"]"#, "123456790"),
         (r#"["float","double","long"]"#, "9007199254740993"),
     ] {
         assert_eq!(round_trip(&parse(Avro, schema), json, Plain), json);

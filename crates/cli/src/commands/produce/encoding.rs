@@ -1,7 +1,7 @@
 //! Encodes keys and values that the input has as JSON with schemas of a registry.
 
 use ailurus_client::ProducerRecord;
-use ailurus_client::schemas::{FieldEncoder, Registry, SchemaChoice, SchemaSide, context_of_topic};
+use ailurus_client::schemas::{FieldEncoder, Registry, SchemaChoice, SchemaSide, context_of_topic, qualified};
 use ailurus_rt as rt;
 use clap::Args;
 
@@ -84,7 +84,7 @@ impl EncodingFlags {
         };
         let choice = match (id, subject, topic) {
             (Some(id), _, _) => SchemaChoice::Id(context().await?, id),
-            (None, Some(subject), _) => SchemaChoice::Version(subject.clone(), version),
+            (None, Some(subject), _) => SchemaChoice::Version(qualified(&context().await?, subject), version),
             (None, None, _) if !is_wanted => return Ok(None),
             (None, None, Some(topic)) => SchemaChoice::Version(context().await? + &side.subject_of(topic), version),
             (None, None, None) => {

@@ -82,6 +82,8 @@ impl RestConsumer {
             InstanceAction::SeekToEnd => self.seek_to(context, body.partitions()?, When::Latest).await?,
             _ => return Err(RestError::new(40903, "this name belongs to a consumer instance")),
         }
+        // The request may have removed the cause. If not, the next tick finds it again.
+        self.failure = None;
         Ok(ProxyReply::no_content())
     }
 

@@ -97,6 +97,7 @@ impl ShareWorker {
 
     pub(super) async fn tick(&mut self, context: &ProxyContext) {
         self.failure = self.member.heartbeat(context).await.err().filter(|error| !error.is_transient);
+        let _the_next_take_tries_again = self.member.acknowledge(context, &all_as(&self.held, RENEW)).await;
     }
 
     pub(super) async fn close(self, context: &ProxyContext) -> Result<(), RestError> {

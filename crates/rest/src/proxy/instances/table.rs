@@ -83,6 +83,8 @@ impl InstanceTable {
                 return Some(Ok(ProxyReply::no_content()));
             }
             if call.action == InstanceAction::Supersede {
+                // A member of a share group has the id of its successor, and so must not leave.
+                instance.state.lock().await.take_if(|state| matches!(state, InstanceState::Share(_)));
                 self.close(&call.key).await;
                 return Some(Ok(ProxyReply::no_content()));
             }

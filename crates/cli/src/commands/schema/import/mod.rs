@@ -19,7 +19,7 @@ use clap::Args;
 use serde_json::json;
 
 use self::contents::RegistryContents;
-use self::plan::{ImportPlan, ImportStep, referenced, with_same_id};
+use self::plan::{ImportPlan, ImportStep, placeholder, referenced, with_same_id};
 use super::settings::parse_mode;
 use crate::args::registry::{OriginFlags, RegistryFlags};
 use crate::args::units::counted;
@@ -167,7 +167,8 @@ impl RegistryImport {
         };
         restored.await.map_err(|error| {
             error.hint(
-                "the target keeps the mode IMPORT; run the import again, or give it up with `ailurus schema mode`",
+                "the target keeps the mode IMPORT; run the import again, or change the modes of the registry \
+                 and its contexts with `ailurus schema mode`",
             )
         })
     }
@@ -199,7 +200,7 @@ impl RegistryImport {
                 self.target.set(RegistrySetting::Compatibility, subject.as_deref(), level, false).await
             }
             ImportStep::Reserve(context, id) => {
-                let subject = format!("{context}reserved-id-{id}");
+                let subject = placeholder(context, *id);
                 let source = SchemaSource::new(SchemaFormat::Avro, "\"null\"".to_owned(), Vec::new());
                 let version = RegisteredVersion { subject, version: 1, id: *id, guid: None, source };
                 self.target.import(&version).await?;

@@ -50,6 +50,11 @@ pub(super) fn with_same_id<'a>(
     by_id(origin).into_iter().filter_map(|(id, stored)| Some((stored, *there.get(&id)?))).collect()
 }
 
+/// Returns the subject that has an id for a moment, to reserve it.
+pub(super) fn placeholder(context: &str, id: i32) -> String {
+    format!("{context}reserved-id-{id}")
+}
+
 /// Returns the versions that a version refers to.
 pub(super) fn referenced(version: &RegisteredVersion) -> impl Iterator<Item = VersionPlace> {
     version.source.references.iter().map(|it| (qualified(context_of(&version.subject), &it.subject), it.version))
@@ -78,7 +83,8 @@ impl ImportPlan {
         let listed = origin.highest_listed_ids();
         for (context, id) in &origin.highest_ids {
             let is_free = *id > listed[&**context] && target.highest_ids.get(context).is_none_or(|there| there < id);
-            plan.steps.extend(is_free.then(|| ImportStep::Reserve(context.clone(), *id)));
+            let is_unfinished = target.versions.contains_key(&(placeholder(context, *id), 1));
+            plan.steps.extend((is_free || is_unfinished).then(|| ImportStep::Reserve(context.clone(), *id)));
         }
         plan
     }
@@ -207,6 +213,15 @@ mod tests {
         let lines =
             if plan.conflicts.is_empty() { plan.steps.iter().map(ImportStep::shown).collect() } else { plan.conflicts };
         lines.join(", ").replace("version ", "").replace(" of subject ", "")
+    }
+
+    #[test]
+    fn a_reservation_is_repeated_until_its_placeholder_is_gone() {
+        let with_highest = || RegistryContents { highest_ids: [(String::new(), 7)].into(), ..contents("a1=1") };
+        let (origin, mut target) = (with_highest(), with_highest());
+        assert!(ImportPlan::new(&origin, &target).steps.is_empty());
+        target.versions.extend(contents("r1=7").versions.into_values().map(|it| ((placeholder("", 7), 1), it)));
+        assert_eq!(ImportPlan::new(&origin, &target).steps, [ImportStep::Reserve(String::new(), 7)]);
     }
 
     #[test]

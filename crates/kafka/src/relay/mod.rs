@@ -33,6 +33,9 @@ use crate::{dispatch, in_process};
 /// Bytes of a response that are copied before the task may yield.
 const COPY_STEP_BYTES: usize = 64 << 10;
 
+/// Sends a request to a node, or with `None` to this broker, and returns the response.
+pub type RelayTransport = Box<dyn Fn(Option<i32>, Bytes) -> rt::LocalBoxFuture<Result<Bytes, String>>>;
+
 /// The user for whom a request is made.
 #[derive(Clone, Debug)]
 pub struct RelayedUser {
@@ -95,15 +98,16 @@ impl Relay {
     }
 
     /// Returns a function that sends requests of `user`, as the transport of a client.
-    pub fn transport(
-        self: &Rc<Self>,
-        user: RelayedUser,
-    ) -> impl Fn(Option<i32>, Bytes) -> rt::LocalBoxFuture<Result<Bytes, String>> + use<> {
+    ///
+    /// It is boxed and never inlined. Otherwise, each calling crate would compile its own copy of
+    /// all handlers.
+    #[inline(never)]
+    pub fn transport(self: &Rc<Self>, user: RelayedUser) -> RelayTransport {
         let relay = self.clone();
-        move |node, request| {
+        Box::new(move |node, request| {
             let (relay, user) = (relay.clone(), user.clone());
             Box::pin(async move { relay.ask(&user, node, request).await.map_err(|error| error.to_string()) })
-        }
+        })
     }
 
     /// Returns the calls to other brokers, which other channels of the HTTP API share.
@@ -113,10 +117,7 @@ impl Relay {
 
     /// Sends a request of `user` to a node, or with `None` to this broker. Neither the request nor
     /// the response has the length of its frame in front.
-    ///
-    /// # Errors
-    /// [`RelayError`]
-    pub async fn ask(&self, user: &RelayedUser, node: Option<i32>, request: Bytes) -> Result<Bytes, RelayError> {
+    async fn ask(&self, user: &RelayedUser, node: Option<i32>, request: Bytes) -> Result<Bytes, RelayError> {
         let this = self.shard.cluster().node();
         let broker = match node {
             Some(node) => NodeId(self.shard.brokers().behind(&[node]).map_err(RelayError::UnknownNode)?[0]),

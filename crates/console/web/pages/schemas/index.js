@@ -1,6 +1,6 @@
 // Schemas: the subjects at `#/schemas`, those of one schema at `#/schemas?id=ID`, and one at `#/schemas?subject=NAME`.
 
-import { empty, h, href, link, table } from "../../kit/index.js";
+import { ApiError, empty, h, href, link, sentence, table } from "../../kit/index.js";
 import { visible } from "../records/bytes.js";
 import { formatBadge, renderSubject } from "./subject.js";
 
@@ -27,6 +27,12 @@ export async function render(view) {
   }
   const crumbs = [{ label: "Schemas", href: "#/schemas" }];
   view.heading(id ? { title: `Subjects with schema ${id}`, crumbs } : { title: "Schemas" });
+  // The table reports any other failure.
+  const problem = await view.get("/schemas/subjects", { limit: 1 }).then(() => null, (error) => error);
+  if (problem instanceof ApiError && problem.status === 409) {
+    view.root.append(empty("The brokers serve no schemas", sentence(problem.message)));
+    return;
+  }
   const text = "Serializers register schemas, and so does ailurus schema register. "
     + "Subjects that you may not describe are not listed.";
   const subjects = table(view, {

@@ -28,8 +28,8 @@ class Sizes:
     windows: int = 5
     starts: int = 5
     #: `validation`: the requests of one turn, with 1 MB each, and the turns of each topic.
-    requests: int = 150
-    turns: int = 12
+    requests: int = 10
+    turns: int = 300
 
 
 QUICK = Sizes(schemas=300, lookups=200, windows=1, starts=1, requests=3, turns=2)

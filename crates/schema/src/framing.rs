@@ -27,6 +27,7 @@ pub enum SchemaKey {
 }
 
 /// Returns the schema that `bytes` name and the bytes after the prefix, if there is a prefix.
+#[inline]
 pub fn split(bytes: &[u8]) -> Option<(SchemaKey, &[u8])> {
     match bytes.split_first()? {
         (&ID_MARK, rest) => rest.split_first_chunk().map(|(id, rest)| (SchemaKey::Id(i32::from_be_bytes(*id)), rest)),

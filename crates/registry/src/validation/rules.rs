@@ -23,6 +23,7 @@ impl CheckedPart {
     }
 
     /// Returns the header in which a record may name the schema of this part.
+    #[inline]
     pub(crate) fn header(self) -> &'static [u8] {
         match self {
             CheckedPart::Key => framing::KEY_HEADER.as_bytes(),

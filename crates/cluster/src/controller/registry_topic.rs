@@ -12,8 +12,7 @@ use crate::metadata::state::{REGISTRY_SETTING as MANAGED, Topic, is_registry, is
 /// The settings that the topic does not take from clients or from the broker's defaults.
 const FIXED: [(&str, &str); 4] = [
     ("cleanup.policy", "compact"),
-    // 100 years. Other registries spell some keys differently, so compaction may keep their
-    // records. The tombstones of these records must stay too.
+    // 100 years, so that a reader of the topic misses no deletion, however far behind it is.
     ("delete.retention.ms", "3153600000000"),
     // The largest schema with its data contract, its references and the escapes of JSON.
     ("max.message.bytes", "16777216"),

@@ -175,7 +175,7 @@ impl Content {
     }
 }
 
-/// What a client has learned about a schema, which is named by its text.
+/// A client's observation of the registry. A schema is identified by its text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SchemaStep {
     /// The registry has confirmed a schema as a version of a subject that is never deleted.

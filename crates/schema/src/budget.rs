@@ -8,7 +8,7 @@ use crate::limits::{NAMES_BYTES_MAX, VALUES_MAX};
 pub(crate) struct InputBudget {
     limit: usize,
     used: usize,
-    /// What is counted, in the plural, for the message.
+    /// The name of the counted things in the plural, for the error message.
     unit: &'static str,
 }
 

@@ -25,13 +25,13 @@ pub struct SchemaDifference {
 /// A line of one or both of two texts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DifferenceLine {
-    /// Which of the texts have the line.
+    /// Whether the line is in the old text, in the new text, or in both.
     pub change: LineChange,
     /// The line, without its end.
     pub text: String,
 }
 
-/// What has happened to a line.
+/// The change of a line between two versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LineChange {
     /// Both texts have it.

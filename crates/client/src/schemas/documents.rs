@@ -13,9 +13,9 @@ const CONTRACT_MEMBERS: [&str; 2] = ["metadata", "ruleSet"];
 pub struct SchemaReference {
     /// The name by which the text refers to it: an Avro type, a Protobuf import, or a `$ref`.
     pub name: String,
-    /// Its subject. Without a context, it is in the context of the schema that refers to it.
+    /// The subject of the referenced schema. By default, its context is that of the referrer.
     pub subject: String,
-    /// Its version in that subject.
+    /// The version of the referenced schema.
     pub version: i32,
 }
 

@@ -34,7 +34,7 @@ pub enum SchemaSide {
 pub struct DecodedField {
     /// The schema that it names.
     pub schema: SchemaKey,
-    /// Its content as JSON, or the reason why it cannot be decoded.
+    /// The key or the value as JSON, or the reason why it cannot be decoded.
     pub json: Result<String, String>,
 }
 

@@ -34,9 +34,9 @@ pub struct RegistryClient {
 /// Whether an answer includes the subjects and versions that are soft-deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SoftDeleted {
-    /// They are left out.
+    /// Soft-deleted subjects and versions are left out.
     Hidden,
-    /// They are included.
+    /// Soft-deleted subjects and versions are included.
     Included,
 }
 

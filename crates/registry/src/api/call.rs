@@ -15,7 +15,7 @@ use crate::subject::{self, bare, prefix_of, qualified};
 const TARGET_BYTES_MAX: usize = 16 << 10;
 const _: () = assert!(TARGET_BYTES_MAX > 2 * 3 * subject::SUBJECT_BYTES_MAX);
 
-/// What a request asks for.
+/// A route of the registry's API.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum RegistryRoute {
     Root,
@@ -43,7 +43,7 @@ pub(crate) enum RegistryRoute {
     DeleteMode,
 }
 
-/// What a request asks about the schema with an id or a GUID.
+/// The part of a schema that a request by id or GUID asks for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SchemaPart {
     Whole,

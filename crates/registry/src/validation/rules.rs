@@ -1,4 +1,4 @@
-//! What a topic requires of its records.
+//! The validation rules that follow from a topic's settings.
 
 use ailurus_record::RecordError;
 use ailurus_schema::framing;
@@ -54,7 +54,7 @@ impl NameStrategy {
     }
 }
 
-/// What a topic requires of one part of its records.
+/// A topic's validation rule for either its keys or its values.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(crate) struct PartRule {
     pub(crate) topic: String,
@@ -65,7 +65,7 @@ pub(crate) struct PartRule {
     pub(crate) decodes: bool,
 }
 
-/// What a topic requires of its records.
+/// The validation rules of a topic: at most one for keys, and one for values.
 #[derive(Clone, Debug)]
 pub struct SchemaRules(pub(crate) Vec<PartRule>);
 

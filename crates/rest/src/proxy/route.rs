@@ -12,7 +12,7 @@ pub(super) const NAME_BYTES_MAX: usize = 255;
 /// The methods that some route has.
 const METHODS: [&str; 3] = ["GET", "POST", "DELETE"];
 
-/// What a request asks for, with the names in its path.
+/// A route of the proxy's API, with the names from the request's path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ProxyRoute {
     Root,

@@ -1,4 +1,4 @@
-//! What a subschema says about a value itself: its types, its allowed values, and its bounds.
+//! The constraints of a subschema on a value itself: types, allowed values, and bounds.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -26,7 +26,7 @@ macro_rules! uninterpreted {
     };
 }
 
-/// What the files of one schema have used so far.
+/// The resources that the files of one schema have used so far.
 pub(super) struct DescriptorGuard {
     pub(super) names: InputBudget,
     extensions: InputBudget,

@@ -85,7 +85,7 @@ fn one_of(names: &[&str], text: &str) -> Result<String, String> {
     found.map(|name| (*name).to_owned()).ok_or_else(|| format!("use one of {}", names.join(", ")))
 }
 
-/// What a command does with a setting before it shows it.
+/// A request to show a setting of the registry, after an optional change.
 struct SettingRequest {
     setting: RegistrySetting,
     subject: Option<String>,

@@ -125,7 +125,7 @@ impl InstanceRouter {
     /// Adds an instance to this broker. Returns false if a broker already has one with this key.
     async fn create(&self, find: InstanceCall, state: InstanceState) -> Result<bool, RestError> {
         self.check_right(&find).await?;
-        // It is added before the others are asked, so that a concurrent creation finds it.
+        // The instance is added before others are asked, so that a concurrent creation finds it.
         if !self.table.insert(&find, state)? {
             return Ok(false);
         }

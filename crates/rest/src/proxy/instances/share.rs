@@ -45,7 +45,7 @@ struct PostedAcknowledgement {
     kind: PostedAcknowledgeType,
 }
 
-/// What a client says about a record, with the number in Kafka's protocol.
+/// The type of an acknowledgement, with its number in Kafka's protocol.
 #[derive(Clone, Copy, Default, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[repr(i8)]

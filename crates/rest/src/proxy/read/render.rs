@@ -28,7 +28,7 @@ pub(in crate::proxy) enum PageStyle {
     /// An object whose list `records` has timestamps and headers. The caller closes the object. A
     /// record that does not have the format is written in base64, with the reason.
     Detailed,
-    /// The same records as server-sent events. Their ids continue this cursor.
+    /// One server-sent event for each detailed record. The event ids continue this cursor.
     Events(TopicCursor),
 }
 
@@ -47,7 +47,7 @@ impl RecordPage {
 
 /// The reason why a record is not written as it was asked for.
 enum RenderRefusal {
-    /// Its schema is beyond those that were loaded. It belongs in the next page.
+    /// The record belongs in the next page, because this page is full or lacks its schema.
     Later,
     Unfit(RestError),
 }

@@ -42,7 +42,7 @@ enum SubjectStrategy {
     TopicAndRecord,
 }
 
-/// What a key or a value says about its encoding.
+/// The format, the subject and the schema that a request names for a key or a value.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct FieldSpec {
     format: Option<EmbeddedFormat>,

@@ -49,7 +49,7 @@ impl ScopeContent {
     }
 }
 
-/// What fields and extensions have in common.
+/// The properties that fields and extensions share.
 struct PrintedField<'a> {
     proto: &'a FieldDescriptorProto,
     kind: Kind,

@@ -52,6 +52,33 @@ pub fn show_bytes(bytes: u64) -> String {
     format!("{:.1} {}", bytes as f64 / (1u64 << (10 * step)) as f64, UNITS[step - 1])
 }
 
+/// Returns whether `name` matches `pattern`, in which `*` stands for any characters and `?` for
+/// one.
+pub fn matches_pattern(pattern: &str, name: &str) -> bool {
+    let (pattern, name) = (pattern.as_bytes(), name.as_bytes());
+    let (mut at, mut from) = (0, 0);
+    // The position at which to continue if the text after the last star does not match. The star
+    // then stands for one more character.
+    let mut retry = None;
+    while from < name.len() {
+        match pattern.get(at) {
+            Some(b'*') => {
+                retry = Some((at, from));
+                at += 1;
+            }
+            Some(wanted) if *wanted == b'?' || *wanted == name[from] => (at, from) = (at + 1, from + 1),
+            _ => match &mut retry {
+                Some((star, covered)) => {
+                    *covered += 1;
+                    (at, from) = (*star + 1, *covered);
+                }
+                None => return false,
+            },
+        }
+    }
+    pattern[at..].iter().all(|rest| *rest == b'*')
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

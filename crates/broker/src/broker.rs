@@ -1,5 +1,5 @@
 //! Starts the parts of the broker in order: admin HTTP server, data directory and storage, cluster,
-//! coordinators, registry, audit log, Kafka API. A stop hands the leaderships over first.
+//! coordinators, registry, mirrors, audit log, Kafka API. A stop hands the leaderships over first.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ use ailurus_coordinator::transaction::Transactions;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::Relay;
 use ailurus_kafka::{AuditLog, KafkaServer, KafkaServices};
+use ailurus_mirror::Mirrors;
 use ailurus_registry::SchemaRegistry;
 use ailurus_rt as rt;
 
@@ -84,7 +85,8 @@ impl Broker {
             let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
             let transactions = Transactions::start(groups).await;
             let registry = SchemaRegistry::start(cluster).await;
-            let services = KafkaServices { groups, transactions, registry, audit: AuditLog::start(cluster).await };
+            let (mirrors, audit) = (Mirrors::start(cluster, groups).await, AuditLog::start(cluster).await);
+            let services = KafkaServices { groups, transactions, registry, mirrors, audit };
             let kafka = KafkaServer::start(cluster, services, listeners, config.shard_direct).await;
             kafka.load_token_keys(admin::download);
             let files = data_dir::files(config, &data_dir).await;
@@ -136,6 +138,7 @@ impl Broker {
         self.console.stop().await;
         self.kafka.close(GOODBYE).await;
         self.services.audit.stop(GOODBYE).await;
+        self.services.mirrors.stop().await;
         self.services.registry.stop().await;
         self.services.transactions.stop().await;
         self.kafka.stop().await;

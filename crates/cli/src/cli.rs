@@ -6,8 +6,8 @@ use clap::{Parser, Subcommand};
 use crate::args::flags::Global;
 use crate::commands::cluster::balance;
 use crate::commands::{
-    acl, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, pages, partition, probe, produce,
-    profile, quota, role, schema, security, start, storage, topic, transaction, user,
+    acl, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, mirror, pages, partition, probe,
+    produce, profile, quota, role, schema, security, start, storage, topic, transaction, user,
 };
 use crate::version::RELEASE;
 
@@ -84,6 +84,9 @@ pub(crate) enum CliCommand {
     /// Show and verify the object store of tiered topics, and restore a cluster from it.
     #[command(subcommand, arg_required_else_help = true)]
     Storage(storage::StorageCommand),
+    /// Move in from another cluster, or keep a copy of it, with all offsets.
+    #[command(subcommand, visible_alias = "mirrors", arg_required_else_help = true)]
+    Mirror(Box<mirror::MirrorCommand>),
     /// Explain why a partition moves or stays.
     #[command(subcommand, arg_required_else_help = true)]
     Explain(balance::Explain),

@@ -14,12 +14,13 @@ use crate::output::report::log::EscapedFields;
 use crate::output::report::tell;
 
 /// The libraries of the broker that log. Each one is a logger.
-const CRATES: [&str; 13] = [
+const CRATES: [&str; 14] = [
     "ailurus_admin",
     "ailurus_broker",
     "ailurus_cluster",
     "ailurus_coordinator",
     "ailurus_kafka",
+    "ailurus_mirror",
     "ailurus_partition",
     "ailurus_registry",
     "ailurus_replica",

@@ -17,7 +17,7 @@ use ailurus_wire::{ApiKey, ErrorCode, LENGTH_BYTES, Request, Str, WireError, dec
 use bytes::{Buf, Bytes};
 
 use crate::ClientError;
-use crate::error::plain;
+use crate::error::{OVERSIZED, plain};
 use crate::exchange::{Exchange, TypedExchange};
 use crate::security::{self, SaslChannel, Security};
 use crate::transport::RequestTransport;
@@ -443,7 +443,12 @@ async fn read_frame(rx: &mut rt::ConnRx, frame_max: usize) -> io::Result<Bytes> 
     if head.starts_with(&TLS_ALERT) {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "this listener requires TLS"));
     }
-    let length = usize::try_from(head.get_i32()).ok().filter(|length| (4..=frame_max).contains(length));
+    let length = usize::try_from(head.get_i32()).ok().filter(|length| *length >= 4);
+    // Text of another protocol reads as a length of at least 512 MiB.
+    if length.is_some_and(|length| (frame_max + 1..1 << 29).contains(&length)) {
+        return Err(io::Error::other(OVERSIZED));
+    }
+    let length = length.filter(|length| *length <= frame_max);
     let foreign = || io::Error::other("the response is not in Kafka's protocol; is this the Kafka port?");
     rx.read(length.ok_or_else(foreign)?).await?.ok_or_else(ended)
 }

@@ -166,6 +166,11 @@ impl ClientError {
         matches!(self, ClientError::Tls { .. } | ClientError::Authentication { .. })
     }
 
+    /// Returns whether a response was larger than [`crate::ClientConfig::frame_max`].
+    pub fn is_oversized(&self) -> bool {
+        matches!(self, ClientError::Lost { why, .. } if why == OVERSIZED)
+    }
+
     /// Returns whether the error suggests that the cached leaders and coordinators are out of date.
     pub(crate) fn is_stale(&self) -> bool {
         match self.code() {
@@ -201,6 +206,9 @@ fn seconds(time: Duration) -> String {
         _ => format!("{} ms", time.as_millis()),
     }
 }
+
+/// The reason of a connection that has ended at a response above the limit.
+pub(crate) const OVERSIZED: &str = "the response is larger than this client accepts; is this the Kafka port?";
 
 /// Prefixes with which [`ClientError::Refused`] names a whole topic or group. Errors about a part
 /// of a topic or group begin differently.

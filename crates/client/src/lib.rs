@@ -1,4 +1,4 @@
-//! A small Kafka client built on `ailurus-rt`, for the command line and the simulator. It runs on
+//! A small Kafka client built on `ailurus-rt`, for the command line, mirrors and the simulator. It runs on
 //! one shard and needs no tokio.
 //!
 //! It is not a client library for applications: its batching is simple. Within that scope it

@@ -5,7 +5,7 @@ use std::pin::pin;
 use ailurus_rt as rt;
 use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
-use crate::api::cluster::{balance, configs, features, health, metadata, quorum, reassignments, topics};
+use crate::api::cluster::{balance, configs, features, health, metadata, mirrors, quorum, reassignments, topics};
 use crate::api::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
 use crate::api::logs::{damage, delete_records, list_offsets, log_dirs, store};
 use crate::api::security::{acls, quotas, sasl, users};
@@ -77,6 +77,8 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::DescribeBalance
             | ApiKey::AlterBalance
             | ApiKey::DescribeUpgrade
+            | ApiKey::AlterMirror
+            | ApiKey::DescribeMirrors
             | ApiKey::DescribeUserScramCredentials
             | ApiKey::DescribeAcls
             | ApiKey::DescribeRoles
@@ -174,6 +176,9 @@ async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, Wir
         ApiKey::SkipDamage => handle!(damage::skip_damage),
         ApiKey::VerifyStore => handle!(store::verify_store),
         ApiKey::RestoreStore => handle!(store::restore_store),
+        ApiKey::AlterMirror => handle!(mirrors::alter_mirror),
+        ApiKey::DescribeMirrors => handle!(mirrors::describe_mirrors),
+        ApiKey::VerifyMirror => handle!(mirrors::verify_mirror),
         ApiKey::SchemaRegistry => handle!(crate::api::registry::schema_registry),
         ApiKey::ElectLeaders => handle!(reassignments::elect_leaders),
         ApiKey::AlterPartitionReassignments => handle!(reassignments::alter_partition_reassignments),

@@ -14,6 +14,9 @@ use ailurus_replica::AckOutcome;
 use ailurus_settings::AlterError;
 use ailurus_wire::{ErrorCode, Str};
 
+/// The reason why a mirrored topic refuses a batch.
+const MIRRORED: &str = "the topic is a mirror, and is read-only until `ailurus mirror promote`";
+
 /// An error code, and its reason as a text for users.
 pub(crate) type Explained = (ErrorCode, String);
 
@@ -218,6 +221,8 @@ pub(crate) fn of_append(refusal: &AppendRefusal) -> (ErrorCode, Option<String>) 
             ErrorCode::NotEnoughReplicas,
             "too many earlier records of the partition wait for a majority of its replicas".into(),
         ),
+        AppendRefusal::Mirrored => (ErrorCode::PolicyViolation, MIRRORED.into()),
+        AppendRefusal::Promoting => (ErrorCode::NotEnoughReplicas, "the topic is being promoted".into()),
         AppendRefusal::DiskFull => (
             ErrorCode::KafkaStorageError,
             "the disk has less than storage.min.free.bytes left; appends resume when enough space is free".into(),

@@ -9,6 +9,7 @@ use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::share::SharePartitions;
 use ailurus_coordinator::transaction::{TransactionCounts, Transactions};
 use ailurus_coordinator::{GroupLag, Groups, Readable};
+use ailurus_mirror::Mirrors;
 use ailurus_registry::SchemaRegistry;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_security::quota::Ledger;
@@ -43,6 +44,8 @@ pub struct KafkaServices {
     pub transactions: Transactions,
     /// The schema registry.
     pub registry: SchemaRegistry,
+    /// The mirrors of other clusters.
+    pub mirrors: Mirrors,
     /// The audit log.
     pub audit: AuditLog,
 }
@@ -53,6 +56,7 @@ pub struct KafkaShard {
     groups: Groups,
     transactions: Transactions,
     registry: SchemaRegistry,
+    mirrors: Mirrors,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
     handle: OnceCell<Sharded<KafkaShard>>,
@@ -79,7 +83,7 @@ pub struct KafkaShard {
 impl KafkaShard {
     pub(crate) fn new(
         cluster: Rc<ClusterShard>,
-        KafkaServices { groups, transactions, registry, audit }: KafkaServices,
+        KafkaServices { groups, transactions, registry, mirrors, audit }: KafkaServices,
         nodes: Arc<Nodes>,
         listeners: Vec<Arc<ClientListener>>,
         all_accounts: Sharded<Accounts>,
@@ -101,6 +105,7 @@ impl KafkaShard {
             groups,
             transactions,
             registry,
+            mirrors,
             nodes,
             listeners,
             handle: OnceCell::new(),
@@ -235,6 +240,11 @@ impl KafkaShard {
     /// Returns the handle to the schema registry.
     pub fn registry(&self) -> SchemaRegistry {
         self.registry
+    }
+
+    /// Returns the handle to the mirrors.
+    pub fn mirrors(&self) -> Mirrors {
+        self.mirrors
     }
 
     pub(crate) fn sasl(&self) -> &SaslState {

@@ -102,7 +102,7 @@ impl Format {
             Format::SegmentCheckpoint => &[(FIRST, 1)],
             Format::IndexFile => &[(FIRST, 1)],
             Format::ProducerState => &[(FIRST, 4)],
-            Format::ControllerLog => &[(FIRST, 5), (SECOND, 8)],
+            Format::ControllerLog => &[(FIRST, 5), (SECOND, 9)],
             Format::GroupRecord => &[(FIRST, 4)],
             Format::ShareGroupRecord => &[(FIRST, 0)],
             Format::TransactionRecord => &[(FIRST, 1)],

@@ -102,6 +102,10 @@ pub enum AppendRefusal {
     Offline,
     /// NOT_ENOUGH_REPLICAS: too many earlier records of the partition wait to be committed.
     Stalled,
+    /// POLICY_VIOLATION: the partition is the copy of one in another cluster.
+    Mirrored,
+    /// NOT_ENOUGH_REPLICAS: the partition is about to begin or end being such a copy.
+    Promoting,
 }
 
 impl Partition {
@@ -160,6 +164,9 @@ impl Partition {
         if !self.is_leader() {
             return AppendOutcome::Refused(AppendRefusal::NotLeader);
         }
+        if self.is_read_only() {
+            return AppendOutcome::Refused(self.refuse_read_only(batch, now_ms));
+        }
         let config = self.config();
         if let Err(refusal) = admissible(batch, origin, &config, now_ms) {
             return AppendOutcome::Refused(refusal);
@@ -193,6 +200,15 @@ impl Partition {
                 AppendOutcome::Refused(refusal)
             }
         }
+    }
+
+    #[cold]
+    fn refuse_read_only(&self, batch: &VerifiedBatch, now_ms: i64) -> AppendRefusal {
+        if self.mirror_role().is_some_and(|role| !role.is_promoted) {
+            return AppendRefusal::Mirrored;
+        }
+        self.refused(batch, now_ms);
+        AppendRefusal::Promoting
     }
 
     /// Returns the answer to a batch, unless it is the next one of its producer.

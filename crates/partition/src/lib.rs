@@ -14,7 +14,7 @@
 //! requests, and the `cluster` crate decides which partitions exist and on which shards.
 //!
 //! Reading order: [`Partition`], [`append`], `acks`, [`read`], [`producers`], [`transactions`],
-//! `marker`, `deletion`, `remote`, [`ProducerBudget`], `backlog`.
+//! `marker`, `deletion`, `remote`, `mirror`, [`ProducerBudget`], `backlog`.
 
 mod acks;
 pub mod append;
@@ -22,6 +22,7 @@ mod backlog;
 mod deletion;
 mod fields;
 mod marker;
+mod mirror;
 mod partition;
 mod producer_budget;
 pub mod producers;
@@ -35,7 +36,7 @@ pub use ailurus_storage::{Background, DamagedRange};
 pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};
 pub use backlog::BacklogSlot;
 pub use deletion::DeletionRefusal;
-pub use partition::{EpochMismatch, Partition, PartitionInTransit, PartitionOpenError, Traffic};
+pub use partition::{EpochMismatch, MirrorRole, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};
 pub use remote::{CompactedSegment, PartitionUpload, RemoteCompaction, UploadError};

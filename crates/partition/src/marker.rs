@@ -19,16 +19,17 @@ impl Partition {
     /// The limits for clients do not apply: a marker is accepted on a full disk, and in a stalled
     /// log if it ends a transaction.
     pub fn append_marker(&self, marker: &TransactionMarker, now_ms: i64) -> AppendOutcome {
+        let open = self.producers().transactions().of(marker.producer_id).copied();
+        if self.is_leader() && self.ignores_marker(open.is_some()) {
+            return self.without_marker();
+        }
         if let Err(refusal) = self.check_marker(marker) {
             return AppendOutcome::Refused(refusal);
         }
-        let open = self.producers().transactions().of(marker.producer_id).copied();
         let opened_at = open.and_then(|open| open.opened_at);
         if marker.decided_at.zip(opened_at).is_some_and(|(decided_at, opened_at)| decided_at < opened_at) {
             ailurus_rt::rare!("partition: a marker of an earlier transaction arrives late");
-            let last = self.replica().next_offset().plus(-1);
-            let receipt = self.replica().receipt_of(last, last);
-            return AppendOutcome::Duplicate(AppendedBatch { receipt, log_append_time: None, is_transactional: true });
+            return self.without_marker();
         }
         if open.is_none() && self.replica().log().is_stalled() {
             // Otherwise the retries of a coordinator would let the log grow without a limit.
@@ -44,6 +45,12 @@ impl Partition {
             self.replica().log().flush_soon();
         }
         self.replica().until_flushed_by_majority(receipt).await
+    }
+
+    fn without_marker(&self) -> AppendOutcome {
+        let last = self.replica().next_offset().plus(-1);
+        let receipt = self.replica().receipt_of(last, last);
+        AppendOutcome::Duplicate(AppendedBatch { receipt, log_append_time: None, is_transactional: true })
     }
 
     fn check_marker(&self, marker: &TransactionMarker) -> Result<(), AppendRefusal> {
@@ -64,7 +71,11 @@ impl Partition {
         }
     }
 
-    fn enqueue_marker(&self, marker: &TransactionMarker, now_ms: i64) -> Result<AppendedBatch, AppendRefusal> {
+    pub(crate) fn enqueue_marker(
+        &self,
+        marker: &TransactionMarker,
+        now_ms: i64,
+    ) -> Result<AppendedBatch, AppendRefusal> {
         let replica = self.replica();
         let offset = replica.next_offset();
         let builder = BatchBuilder::new().at(offset, replica.term());

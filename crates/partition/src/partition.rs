@@ -7,8 +7,8 @@ use std::time::Duration;
 use ailurus_model::{Index, NodeId, Offset, Term, TopicIdPartition, Voter};
 use ailurus_record::BatchHeader;
 use ailurus_replica::{
-    AckOutcome, LeadError, ProposeError, Receipt, Replica, ReplicaHost, ReplicaInTransit, ReplicaObserver, ReplicaRole,
-    Waiter, WaiterRegistration,
+    AckOutcome, LeadError, MirrorSeal, ProposeError, Receipt, Replica, ReplicaHost, ReplicaInTransit, ReplicaObserver,
+    ReplicaRole, Waiter, WaiterRegistration,
 };
 use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
@@ -64,6 +64,15 @@ pub struct Traffic {
     pub bytes_out: u64,
 }
 
+/// The role of a partition whose topic is a copy or was one, according to the controller's state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct MirrorRole {
+    /// See [`ailurus_replica::MirrorEntry::epoch`].
+    pub epoch: u64,
+    /// Whether the copy is to end.
+    pub is_promoted: bool,
+}
+
 /// The state of a partition on its way between two shards.
 pub struct PartitionInTransit {
     replica: ReplicaInTransit,
@@ -80,6 +89,7 @@ pub struct Partition {
     state: Rc<LogObserver>,
     backlog: Rc<AppendBacklog>,
     stats: Cell<PartitionStats>,
+    mirror_role: Cell<Option<MirrorRole>>,
     /// The markers that the last consumer of old records has found ahead of its position.
     pub(crate) lookahead: Cell<Option<Box<Lookahead>>>,
     /// Set if the broker has an object store.
@@ -150,6 +160,13 @@ impl ReplicaObserver for LogObserver {
         self.changed();
     }
 
+    fn on_sealed(&self, end: Offset) {
+        if !rt::planted!("keep the producers of a promoted mirror") {
+            self.producers.borrow_mut().forget_before(end);
+            self.changed();
+        }
+    }
+
     fn on_elected(&self, may_have_lost: bool) {
         let mut producers = self.producers.borrow_mut();
         producers.forget_refused();
@@ -200,6 +217,7 @@ impl Partition {
             state,
             backlog: Rc::default(),
             stats: Cell::new(stats),
+            mirror_role: Cell::new(None),
             lookahead: Cell::new(None),
             remote: OnceCell::new(),
         })
@@ -322,6 +340,38 @@ impl Partition {
     /// Returns whether the partition follows its log, as a leader or as a follower.
     pub fn is_open(&self) -> bool {
         self.replica.role() != ReplicaRole::Offline
+    }
+
+    /// Sets the role that the controller's state gives to the partition.
+    pub fn set_mirror_role(&self, role: Option<MirrorRole>) {
+        self.mirror_role.set(role);
+    }
+
+    /// Returns whether the partition takes no batches of clients, because it is a copy.
+    #[inline]
+    pub fn is_read_only(&self) -> bool {
+        match (self.mirror_role.get(), self.replica().mirror_entry()) {
+            (None, None) => false,
+            (None, Some(logged)) => logged.seal.is_none(),
+            (Some(_), _) => self.mirror_seal().is_none(),
+        }
+    }
+
+    /// Returns the offsets at which the latest copy has ended, if it has.
+    pub fn mirror_seal(&self) -> Option<MirrorSeal> {
+        let epoch = self.mirror_role.get()?.epoch;
+        self.replica().mirror_entry().filter(|logged| logged.epoch >= epoch)?.seal
+    }
+
+    /// Returns whether the marker of a coordinator is left out, because the source decides which
+    /// markers the log has.
+    pub(crate) fn ignores_marker(&self, ends_transaction: bool) -> bool {
+        let has_begun = self.replica().mirror_entry().is_some_and(|logged| logged.seal.is_none());
+        has_begun || (self.is_read_only() && !ends_transaction)
+    }
+
+    pub(crate) fn mirror_role(&self) -> Option<MirrorRole> {
+        self.mirror_role.get()
     }
 
     /// Returns the leader epoch.
@@ -491,8 +541,12 @@ async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::Lo
     if has_gap {
         producers.forget_transactions(log.log_start().offset);
     }
+    let mut sealed_at = ailurus_replica::last_seal(log).map(|seal| seal.end);
     let mut replay = |header: &BatchHeader, batch: &[u8]| {
         if header.has_producer() {
+            if let Some(end) = sealed_at.take_if(|end| end.0 <= header.base_offset) {
+                producers.forget_before(end);
+            }
             producers.observe(header, batch, committed, now_ms);
         }
     };
@@ -500,6 +554,7 @@ async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::Lo
     if !log.reader().replay(from, replay).await? || lacks_deleted || log.may_have_lost() {
         producers.note_loss();
     }
+    sealed_at.into_iter().for_each(|end| producers.forget_before(end));
     let is_news = producers.is_incomplete() && !was_incomplete;
     Ok((producers, is_news))
 }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use ailurus_model::{Offset, Term};
+use ailurus_record::is_filler;
 use ailurus_replica::ReplicaRole;
 use ailurus_storage::{self as storage, AbortIndex, DamagedRange, SegmentError};
 use bytes::Bytes;
@@ -93,6 +94,20 @@ pub struct OffsetAt {
     pub timestamp: i64,
     /// The leader epoch of the record, if known.
     pub epoch: Option<Term>,
+}
+
+impl BatchesRead {
+    /// Removes the fillers of a mirrored log, except for one that alone advances the reader to
+    /// `below`. Returns whether a batch is left.
+    #[cold]
+    fn remove_fillers(&mut self, below: Offset) -> bool {
+        let last = self.batches.last().cloned();
+        self.batches.retain(|batch| !is_filler(batch));
+        if self.batches.is_empty() && self.next >= below {
+            self.batches.extend(last);
+        }
+        !self.batches.is_empty()
+    }
 }
 
 impl Partition {
@@ -283,9 +298,14 @@ impl Partition {
         if from >= below || (max_bytes == 0 && !at_least_one) {
             return Ok(read);
         }
-        let found = self.replica().log().reader().read(from, below, max_bytes, at_least_one).await;
-        let found = found.map_err(|error| self.read_error(&error))?;
-        (read.batches, read.next) = (found.batches, found.next);
+        loop {
+            let found = self.replica().log().reader().read(read.next, below, max_bytes, at_least_one).await;
+            let found = found.map_err(|error| self.read_error(&error))?;
+            (read.batches, read.next) = (found.batches, found.next);
+            if !read.batches.iter().any(|batch| is_filler(batch)) || read.remove_fillers(below) {
+                break;
+            }
+        }
         read.bytes = read.batches.iter().map(Bytes::len).sum();
         Ok(read)
     }

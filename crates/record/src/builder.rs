@@ -30,22 +30,7 @@ impl Default for BatchBuilder {
 impl BatchBuilder {
     /// Creates an empty, uncompressed batch at offset 0, with CreateTime and without a producer.
     pub fn new() -> Self {
-        let header = BatchHeader {
-            base_offset: 0,
-            batch_length: 0,
-            partition_leader_epoch: -1,
-            magic: MAGIC,
-            crc: 0,
-            attributes: 0,
-            last_offset_delta: -1,
-            base_timestamp: NO_TIMESTAMP,
-            max_timestamp: NO_TIMESTAMP,
-            producer_id: NO_PRODUCER_ID,
-            producer_epoch: -1,
-            base_sequence: NO_SEQUENCE,
-            records_count: 0,
-        };
-        BatchBuilder { header, codec: Codec::None, body: Vec::new() }
+        BatchBuilder { header: blank_header(), codec: Codec::None, body: Vec::new() }
     }
 
     /// Sets the compression codec.
@@ -139,6 +124,25 @@ impl BatchBuilder {
     pub fn build(self) -> Bytes {
         assert!(!self.is_empty(), "a batch has at least one record when it is made");
         assemble(self.header, self.codec, &self.body)
+    }
+}
+
+/// Returns the header of a batch without records, timestamps and a producer.
+pub(crate) fn blank_header() -> BatchHeader {
+    BatchHeader {
+        base_offset: 0,
+        batch_length: 0,
+        partition_leader_epoch: -1,
+        magic: MAGIC,
+        crc: 0,
+        attributes: 0,
+        last_offset_delta: -1,
+        base_timestamp: NO_TIMESTAMP,
+        max_timestamp: NO_TIMESTAMP,
+        producer_id: NO_PRODUCER_ID,
+        producer_epoch: -1,
+        base_sequence: NO_SEQUENCE,
+        records_count: 0,
     }
 }
 

@@ -31,6 +31,7 @@
 //! - [`record`]: the records of a batch, and searches by timestamp.
 //! - `builder`: creates new batches.
 //! - `marker`: the control batch that ends a transaction.
+//! - `filler`: batches that stand for the gaps of a copied log.
 //! - `recompress`: gives a batch another codec.
 //! - [`retain`](mod@retain): removes records from a batch, for compaction.
 
@@ -38,6 +39,7 @@ mod batches;
 mod builder;
 mod codec;
 pub mod error;
+mod filler;
 pub mod header;
 mod layout;
 mod marker;
@@ -54,6 +56,7 @@ pub use batches::{Batches, crc_ok};
 pub use builder::BatchBuilder;
 pub use codec::{Codec, Compression, Limits};
 pub use error::{ErrorKind, RecordError};
+pub use filler::{filler, is_filler};
 pub use header::{BatchHeader, HEADER_LEN};
 pub use marker::{MarkerRecord, TransactionOutcome};
 pub use recompress::recompress;

@@ -44,6 +44,9 @@ async fn load(runtime: Rc<RegistryRuntime>) {
     state.end_load();
     tracing::info!(versions = state.counts().versions, took = ?began.elapsed(), "the schema registry is loaded");
     runtime.serve(state);
+    if runtime.log().partition().is_read_only() {
+        return;
+    }
     let kept = decide(&runtime, |state, records| {
         state.keep_deleted_ids(records);
         Ok::<(), StmError>(())
@@ -75,7 +78,8 @@ pub(crate) fn decide<T, E: From<StmError>>(
 }
 
 /// Checks that the state reflects the whole log. A request of an outside registry may still arrive
-/// just after its topic was taken over. The state is then loaded again.
+/// just after its topic was taken over, and a mirror appends the changes of its source. The
+/// state is then loaded again.
 fn check_current(runtime: &RegistryRuntime) -> Result<(), StmError> {
     runtime.check_serving()?;
     if runtime.log().end() != runtime.sink.end.get() {

@@ -93,6 +93,11 @@ impl RegistrySession {
         let Some(runtime) = &self.runtime else { return self.ask(|state| rule(state, &mut Vec::new())) };
         driver::decide(runtime, |state, records| {
             let reply = rule(state, records)?;
+            if !records.is_empty() && runtime.log().partition().is_read_only() {
+                records.clear();
+                let why = "The registry is a mirror, and is read-only until `ailurus mirror promote`.";
+                return Err(RefusalCode::NotPermitted.because(why.to_owned()).into());
+            }
             // The commit of a new record proves that this broker leads.
             self.needs_no_confirmation.set(!records.is_empty());
             Ok(reply)

@@ -57,7 +57,8 @@ mod transport;
 
 pub use config::ReplicationConfig;
 pub use consensus::ReplicaInTransit;
-pub use format::control::TierEntry;
+pub use consensus::stored::last_seal;
+pub use format::control::{MirrorEntry, MirrorSeal, TierEntry};
 pub use host::{NoCopiesGuard, ReplicaHost};
 pub use inspection::Inspection;
 pub use membership::ReplicaSet;

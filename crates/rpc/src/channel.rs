@@ -25,11 +25,13 @@ pub enum Channel {
     Schemas,
     /// Requests to the consumer instances of the HTTP proxy.
     Proxy,
+    /// Requests to the leaders of mirrored partitions, and copied offsets for coordinators.
+    Mirror,
 }
 
 impl Channel {
     /// All channels, in the order of their numbers in a frame, which begin at 1.
-    pub const ALL: [Channel; 10] = [
+    pub const ALL: [Channel; 11] = [
         Channel::Raft,
         Channel::CatchUp,
         Channel::Controller,
@@ -40,6 +42,7 @@ impl Channel {
         Channel::Console,
         Channel::Schemas,
         Channel::Proxy,
+        Channel::Mirror,
     ];
 
     /// Returns the task class in which requests are served.
@@ -47,7 +50,7 @@ impl Channel {
         match self {
             Channel::Raft => TaskClass::Raft,
             Channel::CatchUp => TaskClass::Recovery,
-            Channel::Controller => TaskClass::Cluster,
+            Channel::Controller | Channel::Mirror => TaskClass::Cluster,
             Channel::Transactions | Channel::Shares | Channel::Audit | Channel::Schemas => TaskClass::Kafka,
             Channel::Relay | Channel::Console | Channel::Proxy => TaskClass::Admin,
         }

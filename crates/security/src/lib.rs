@@ -23,6 +23,7 @@ mod protocol;
 pub mod quota;
 mod refusal;
 pub mod sasl;
+pub mod sealed;
 mod state;
 pub mod tls;
 pub mod users;

@@ -31,6 +31,8 @@ impl From<AppendRefusal> for StmError {
             AppendRefusal::DiskFull
             | AppendRefusal::Offline
             | AppendRefusal::Stalled
+            | AppendRefusal::Mirrored
+            | AppendRefusal::Promoting
             | AppendRefusal::Unverified(_)
             | AppendRefusal::TooManyTransactions => StmError::Unavailable,
             AppendRefusal::ProducerFenced { .. } => StmError::ProducerFenced,

@@ -12,6 +12,7 @@
 mod clients;
 mod cluster;
 mod histogram;
+mod mirrors;
 mod process;
 mod registry;
 mod security;
@@ -70,6 +71,7 @@ pub(crate) fn sources(
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
             ("http", http::source(http_counts)),
             ("tiering", tiering::source(cluster)),
+            ("mirrors", mirrors::source(kafka)),
             ("registry", registry::source(kafka)),
             ("audit", audit::source(kafka)),
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),

@@ -14,6 +14,8 @@ use ailurus_security::sasl::{JaasEntry, Login, Mechanism};
 use ailurus_security::tls::{self, Pem, TlsIdentity};
 use ailurus_settings::files::text;
 use ailurus_settings::{Property, parse_properties};
+use ailurus_wire::alter_mirror::SourceCredentials;
+use bytes::Bytes;
 use clap::{Args, ValueHint::FilePath};
 
 use crate::output::error::CommandError;
@@ -167,10 +169,7 @@ impl SecurityFlags {
         let given = variables.into_iter().chain(flags).filter_map(|(name, value)| Some((name.to_owned(), value?)));
         let given: BTreeMap<String, String> = given.collect();
         let mut options = match given.get(FILE) {
-            Some(file) => {
-                let properties = parse_properties(file, &read(file)?).map_err(CommandError::usage)?;
-                ClientProperties::of(properties).map_err(|why| CommandError::usage(format!("{file}: {why}")))?
-            }
+            Some(file) => ClientProperties::of_file(file)?,
             None => ClientProperties::default(),
         };
         options.values.extend(given);
@@ -179,6 +178,44 @@ impl SecurityFlags {
 }
 
 impl ClientProperties {
+    /// Reads a file with the properties of a Kafka client.
+    pub(crate) fn of_file(file: &str) -> Result<ClientProperties, CommandError> {
+        let properties = parse_properties(file, &read(file)?).map_err(CommandError::usage)?;
+        ClientProperties::of(properties).map_err(|why| CommandError::usage(format!("{file}: {why}")))
+    }
+
+    /// Returns the credentials for the source of a mirror, with the content of the named files.
+    pub(crate) fn for_mirror(&self) -> Result<SourceCredentials, CommandError> {
+        let Security { tls, login } = self.security()?;
+        let content = |location, inline: &str| match self.get(location) {
+            Some(file) => read(file).map(Bytes::from),
+            None => Ok(Bytes::from(self.get(inline).unwrap_or_default().to_owned())),
+        };
+        let certificate_chain = content("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
+        let key = content("ssl.keystore.key.location", "ssl.keystore.key")?;
+        let (user, secret) = login.as_ref().map(Login::expose).unwrap_or_default();
+        Ok(SourceCredentials {
+            uses_tls: tls.is_some(),
+            trusted_certificates: content("ssl.truststore.location", "ssl.truststore.certificates")?,
+            private_key: if key.is_empty() { certificate_chain.clone() } else { key },
+            certificate_chain,
+            verifies_host: self.verifies_host(),
+            protocols: self.list("ssl.enabled.protocols").map(Into::into).collect(),
+            cipher_suites: self.list("ssl.cipher.suites").map(Into::into).collect(),
+            mechanism: login.as_ref().map_or("", |login| login.mechanism().name()).into(),
+            user: user.into(),
+            secret: secret.into(),
+        })
+    }
+
+    fn list(&self, name: &str) -> impl Iterator<Item = String> {
+        self.get(name).into_iter().flat_map(|text| text.split(',')).map(|it| it.trim().to_owned())
+    }
+
+    fn verifies_host(&self) -> bool {
+        !self.values.get("ssl.endpoint.identification.algorithm").is_some_and(|name| name.is_empty() || name == "none")
+    }
+
     /// Takes the properties of a file. As in Kafka, `security.protocol` decides which of them
     /// apply.
     fn of(properties: Vec<Property>) -> Result<ClientProperties, String> {
@@ -301,14 +338,12 @@ impl ClientProperties {
             }
             (None, None) => None,
         };
-        let list = |name| self.get(name).into_iter().flat_map(|text| text.split(',')).map(|it| it.trim().to_owned());
-        let algorithm = self.values.get("ssl.endpoint.identification.algorithm");
         let options = tls::ClientOptions {
             trusted,
             identity,
-            verifies_host: !algorithm.is_some_and(|name| name.is_empty() || name == "none"),
-            protocols: list("ssl.enabled.protocols").collect(),
-            cipher_suites: list("ssl.cipher.suites").collect(),
+            verifies_host: self.verifies_host(),
+            protocols: self.list("ssl.enabled.protocols").collect(),
+            cipher_suites: self.list("ssl.cipher.suites").collect(),
         };
         tls::client_config(&options, rt::unix_ms).map_err(CommandError::usage)
     }

@@ -21,6 +21,7 @@ pub(crate) mod dry_run;
 pub(crate) mod group;
 pub(crate) mod kubernetes;
 pub(crate) mod log_level;
+pub(crate) mod mirror;
 pub(crate) mod pages;
 pub(crate) mod partition;
 pub(crate) mod probe;

@@ -2,6 +2,7 @@
 
 use ailurus_security::acl::{Acl, AclFilter, Caller, Operation, ResourceType, codes};
 use ailurus_wire::alter_roles::AlterRolesRequest;
+use ailurus_wire::api_versions::ApiVersionsRequest;
 use ailurus_wire::create_acls::{AclCreation, CreateAclsRequest};
 use ailurus_wire::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use ailurus_wire::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource};
@@ -29,6 +30,21 @@ impl Client {
         }
         acls.sort();
         Ok(acls)
+    }
+
+    /// Returns all ACLs. Only Ailurus is asked for those of subjects, because some versions of
+    /// Kafka close the connection at a type that they do not know.
+    pub async fn all_acls(&self) -> Result<Vec<Acl>, ClientError> {
+        let request = ApiVersionsRequest {
+            client_software_name: "ailurus".into(),
+            client_software_version: env!("CARGO_PKG_VERSION").into(),
+            ..Default::default()
+        };
+        let versions = self.retry("the features", async || self.call_in(Target::Any, 0..=3, &request).await).await?;
+        match versions.supported_features.iter().any(|feature| &*feature.name == "ailurus.version") {
+            true => self.describe_acls(AclFilter::default()).await,
+            false => self.describe_acls_once(AclFilter::default()).await,
+        }
     }
 
     async fn describe_acls_once(&self, filter: AclFilter<'_>) -> Result<Vec<Acl>, ClientError> {

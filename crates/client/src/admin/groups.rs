@@ -196,6 +196,17 @@ impl Client {
         self.fetch_offsets(&OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() }).await
     }
 
+    /// Returns all committed offsets of a group that exists. With `require_stable`, waits until no
+    /// open transaction has offsets of it.
+    pub async fn all_offsets(
+        &self,
+        group: &str,
+        require_stable: bool,
+    ) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
+        let request = OffsetFetchRequest { group_id: group.into(), topics: None, require_stable, ..Default::default() };
+        self.fetch_offsets(&request).await
+    }
+
     /// Returns the committed offsets of a group for these partitions, once no open transaction has
     /// offsets for them (KIP-447).
     pub async fn stable_offsets(

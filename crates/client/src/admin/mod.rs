@@ -10,6 +10,7 @@ pub(crate) mod acls;
 pub mod damage;
 pub(crate) mod dry_run;
 pub mod groups;
+pub mod mirrors;
 pub mod quotas;
 pub mod registry;
 pub(crate) mod replicas;

@@ -9,6 +9,7 @@ use ailurus_settings::{AlterError, AlterLimit, Alteration, BrokerSettings, Broke
 use serde::{Deserialize, Serialize};
 
 use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
+use crate::controller::mirrors::{self, MirrorOrder};
 use crate::controller::orders::{self, Order};
 use crate::controller::restore::{self, RestoreOrder};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
@@ -68,6 +69,8 @@ pub enum Command {
     },
     /// Advance the restore from the object store.
     Restore(RestoreOrder),
+    /// Change mirrors. Each order succeeds or fails on its own.
+    Mirror(Vec<MirrorOrder>),
 }
 
 impl Command {
@@ -87,9 +90,11 @@ impl Command {
             | Command::KeepOnly(_)
             | Command::CatchUp
             | Command::Security(_) => FormatLevel::FIRST,
-            Command::Found(..) | Command::UpdateFeatures(_) | Command::ClaimStore { .. } | Command::Restore(_) => {
-                FormatLevel::SECOND
-            }
+            Command::Found(..)
+            | Command::UpdateFeatures(_)
+            | Command::ClaimStore { .. }
+            | Command::Restore(_)
+            | Command::Mirror(_) => FormatLevel::SECOND,
         }
     }
 
@@ -267,6 +272,7 @@ impl Decision<'_> {
             }),
             Command::CreatePartitions(topics) => each_topic(topics, |more| {
                 let sets = more.assignments.as_deref();
+                mirrors::check_growth(self.head, &more.name)?;
                 self.attempt(|head, ids| topics::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
                 Ok(self.head.topic(&more.name).expect("it was just extended").id)
             }),
@@ -287,6 +293,9 @@ impl Decision<'_> {
             Command::ClaimStore { is_confirmed } => self.take(|head, _| claim_store(head, is_confirmed, new_id().0)),
             Command::Restore(order) => each_topic(vec![order], |order| {
                 self.attempt(|head, ids| restore::decide(head, &order, ids, defaults)).map(|()| TopicId::NONE)
+            }),
+            Command::Mirror(orders) => each_topic(orders, |order| {
+                self.attempt(|head, ids| mirrors::decide(head, order, new_id(), ids, defaults)).map(|()| TopicId::NONE)
             }),
             Command::Found(founders, level) => self.take(|head, _| membership::found(head, founders, level)),
             Command::Admit(candidate) => {
@@ -396,6 +405,8 @@ fn changes_of_configs(
                 HowToAlter::Replace(pairs) => ailurus_settings::replace_topic(pairs, settings),
             };
             let altered = altered.map_err(ConfigRefusal::Refused)?;
+            mirrors::check_alteration(topic, differences(&topic.configs, altered.texts()).map(|(name, _)| name))
+                .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
             audit_topic::check_settings(topic, differences(&topic.configs, altered.texts()), settings)
                 .map_err(ConfigRefusal::Refused)?;
             let change = |(name, value)| Change::TopicConfigSet { topic: topic.id.0, name, value };

@@ -10,6 +10,7 @@ use std::time::Duration;
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 
 use crate::metadata::change::{Change, Delta};
+use crate::metadata::mirrors::MirrorChange;
 use crate::metadata::state::ClusterState;
 
 /// Time for which a loss is reported. It outlasts a long weekend.
@@ -40,12 +41,18 @@ impl Emptied {
 
 /// Returns the partitions that `delta` refounds with a new replica. `state` is the state before it.
 pub(crate) fn emptied_by(state: &ClusterState, delta: &Delta) -> impl Iterator<Item = TopicIdPartition> {
-    delta.changes.iter().filter_map(|change| match change {
+    let changes = if is_recopy(delta) { &[] } else { &delta.changes[..] };
+    changes.iter().filter_map(|change| match change {
         Change::PartitionRefounded { topic, partition, founder } if founder.id > state.last_replica().0 => {
             Some(TopicIdPartition { topic: TopicId(*topic), partition: PartitionId(*partition) })
         }
         _ => None,
     })
+}
+
+/// Returns whether `delta` empties partitions on purpose, so that a mirror copies them again.
+pub(crate) fn is_recopy(delta: &Delta) -> bool {
+    matches!(delta.changes.first(), Some(Change::Mirror(MirrorChange::Recopied(_))))
 }
 
 /// Returns the names of those `partitions` that exist, as `TOPIC:NUMBER`.

@@ -12,6 +12,7 @@ use ailurus_settings::{BrokerSettings, ConfigEntry, NoEffect, TopicOverrides, de
 use crate::controller::emptied;
 use crate::metadata::brokers::KnownBroker;
 use crate::metadata::change::{Change, Delta};
+use crate::metadata::mirrors::MirrorChange;
 use crate::metadata::moves::{BrokerMode, PlanChange};
 use crate::metadata::resource_configs::NamedKind;
 use crate::metadata::restore::RestoreChange;
@@ -30,6 +31,8 @@ pub(crate) enum Event {
     FeatureLevel { feature: String, level: i16 },
     RestoreBegun,
     RestoreEnded,
+    Mirror { mirror: String, state: &'static str },
+    MirroredTopic { topic: String, state: &'static str },
     BrokerJoined { broker: NodeId },
     DirectoryReplaced { broker: NodeId },
     BrokerRemoved { broker: NodeId },
@@ -45,6 +48,8 @@ impl Event {
             Event::FeatureLevel { feature, level } => tracing::info!(%feature, level, "level of a feature finalized"),
             Event::RestoreBegun => tracing::warn!("a restore takes over the object store of another cluster"),
             Event::RestoreEnded => tracing::info!("the restore is finished, so unneeded objects are deleted"),
+            Event::Mirror { mirror, state } => tracing::info!(%mirror, "mirror is {state}"),
+            Event::MirroredTopic { topic, state } => tracing::info!(%topic, "mirrored topic is {state}"),
             Event::BrokerJoined { broker } => tracing::info!(%broker, "broker has joined the cluster"),
             Event::BrokerRemoved { broker } => tracing::info!(%broker, "broker has left the cluster"),
             Event::BrokerMode { broker, mode: Some(mode) } => {
@@ -145,6 +150,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             Change::FeatureSet { name, level } => {
                 events.push(Event::FeatureLevel { feature: name.clone(), level: *level })
             }
+            Change::Mirror(change) => events.extend(of_mirror(state, change)),
             Change::Restore(RestoreChange::Begun(_)) => events.push(Event::RestoreBegun),
             Change::Restore(RestoreChange::Ended) => events.push(Event::RestoreEnded),
             Change::BrokerRegistered(_)
@@ -171,8 +177,25 @@ fn of_brokers(state: &ClusterState, delta: &Delta) -> Vec<Event> {
     };
     let partitions = delta.changes.iter().filter(|change| matches!(change, Change::PartitionRefounded { .. })).count();
     let emptied = emptied::names(state, emptied::emptied_by(state, delta));
-    let refounded = (partitions > 0).then_some(Event::PartitionsRefounded { partitions, emptied });
+    let refounded =
+        (partitions > 0 && !emptied::is_recopy(delta)).then_some(Event::PartitionsRefounded { partitions, emptied });
     delta.known_brokers().filter_map(event).chain(refounded).collect()
+}
+
+/// Returns the event for a change of the mirrors.
+fn of_mirror(state: &ClusterState, change: &MirrorChange) -> Option<Event> {
+    let of_topic = |id, now| Some(Event::MirroredTopic { topic: state.topic_by_id(id)?.name.to_string(), state: now });
+    match change {
+        MirrorChange::Defined(_, definition) => {
+            Some(Event::Mirror { mirror: definition.name.clone(), state: definition.state() })
+        }
+        MirrorChange::Removed(id) => {
+            Some(Event::Mirror { mirror: state.mirrors().get(*id)?.definition.name.clone(), state: "removed" })
+        }
+        MirrorChange::Linked(id, link) => of_topic(*id, if link.is_promoted { "promoted" } else { "adopted" }),
+        MirrorChange::Recopied(partition) => of_topic(partition.topic, "copied again in one partition"),
+        MirrorChange::Noted(..) | MirrorChange::AclCopied(..) | MirrorChange::ProducerIdsFrom(_) => None,
+    }
 }
 
 /// Returns the events in `delta` about the plan. Moves with the same reason share one event.

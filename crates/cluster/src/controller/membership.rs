@@ -173,6 +173,18 @@ pub(crate) fn keep_only(state: &ClusterState, survivor: NodeId, ids: &mut Replic
     changes
 }
 
+/// Returns the changes that let a partition begin again without records.
+pub(crate) fn empty(
+    partition: TopicIdPartition,
+    placed: &PartitionState,
+    ids: &mut ReplicaIds,
+) -> Result<Vec<Change>, TopicRefusal> {
+    if placed.refoundings >= REFOUNDINGS_MAX {
+        return Err(TopicRefusal::InvalidRequest("the partition has begun again too often".to_owned()));
+    }
+    Ok(replace(partition, placed, |_| true, ids))
+}
+
 /// Returns the changes that replace the replicas on lost brokers by empty ones. If at most one
 /// replica is left, no majority can add the new ones, so the partition is refounded.
 fn replace(

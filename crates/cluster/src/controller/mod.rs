@@ -26,7 +26,7 @@
 //! - No record has a version above that of the format level to which it leads.
 //!
 //! [`command`] has the commands and their replies. The pure decisions about them are in [`topics`],
-//! `membership`, [`features`], [`orders`], [`restore`], `voters`, `audit_topic` and
+//! `membership`, [`features`], [`orders`], [`restore`], [`mirrors`], `voters`, `audit_topic` and
 //! `registry_topic`. `events` and `emptied` tell operators what the committed changes have done.
 
 pub(crate) mod audit_topic;
@@ -35,6 +35,7 @@ pub(crate) mod emptied;
 pub(crate) mod events;
 pub mod features;
 pub(crate) mod membership;
+pub mod mirrors;
 pub mod orders;
 mod registry_topic;
 pub mod restore;

@@ -69,9 +69,9 @@ pub(crate) fn settle(
     Ok(new)
 }
 
-/// Refuses to delete the topic while it holds the registry.
+/// Refuses to delete the topic while it holds the registry, unless it is only a copy.
 pub(crate) fn check_deletion(topic: &Topic) -> Result<(), String> {
-    match topic.is_registry() {
+    match topic.is_registry() && !topic.is_mirrored() {
         true => Err(format!(
             "{SCHEMAS_TOPIC} holds the schema registry: to delete all schemas, first set {MANAGED} to false"
         )),

@@ -65,6 +65,11 @@ impl<'a> Defaults<'a> {
         &self.broker
     }
 
+    /// Returns the settings of the broker by layer.
+    pub(super) fn layers(&self) -> &BrokerSettings {
+        self.settings
+    }
+
     /// Places new replicas on the `unreachable` brokers only if there are too few others.
     pub fn avoiding(self, unreachable: &'a [NodeId]) -> Self {
         Defaults { unreachable, ..self }
@@ -116,7 +121,7 @@ impl<'a> Defaults<'a> {
 
     /// Parses and validates a topic's settings, alone and in combination with the broker's
     /// settings.
-    fn checked(&self, configs: &BTreeMap<String, String>) -> Result<TopicOverrides, Invalid> {
+    pub(super) fn checked(&self, configs: &BTreeMap<String, String>) -> Result<TopicOverrides, Invalid> {
         if configs.is_empty() {
             return self.plain.clone().map(|()| TopicOverrides::default());
         }

@@ -7,6 +7,7 @@
 pub mod brokers;
 pub mod change;
 pub mod features;
+pub mod mirrors;
 pub mod moves;
 pub mod release;
 pub(crate) mod replica_ids;

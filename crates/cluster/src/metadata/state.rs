@@ -26,6 +26,7 @@ use crate::metadata::change::{
     Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoreOwner, StoredReplica, TopicSnapshot,
 };
 use crate::metadata::features::FeatureLevels;
+use crate::metadata::mirrors::{MirrorChange, MirrorId, MirrorLink, MirrorState};
 use crate::metadata::moves::Plan;
 use crate::metadata::resource_configs::{NamedConfig, NamedConfigs, NamedKind};
 use crate::metadata::restore::{PartitionOrigin, Restore, RestoreChange};
@@ -47,6 +48,8 @@ pub struct Topic {
     pub replication_factor: Option<u16>,
     /// The topic's own settings: Kafka's name and value.
     pub configs: BTreeMap<String, String>,
+    /// Set if the topic is the copy of one in another cluster, or was one.
+    pub mirror: Option<MirrorLink>,
 }
 
 /// The desired state of one partition.
@@ -122,6 +125,7 @@ pub struct ClusterState {
     features: FeatureLevels,
     store_owner: Option<StoreOwner>,
     restore: Option<Restore>,
+    mirrors: MirrorState,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
@@ -136,6 +140,11 @@ impl Topic {
     /// Returns whether the topic holds the brokers' own schema registry.
     pub fn is_registry(&self) -> bool {
         is_registry(&self.name, &self.configs)
+    }
+
+    /// Returns whether the topic is the read-only copy of one in another cluster.
+    pub fn is_mirrored(&self) -> bool {
+        self.mirror.is_some_and(|link| !link.is_promoted)
     }
 
     /// Returns the number of replicas that each partition should have at least.
@@ -393,6 +402,16 @@ impl ClusterState {
         self.restore()?.origins.get(&partition).copied()
     }
 
+    /// Returns the mirrors.
+    pub fn mirrors(&self) -> &MirrorState {
+        &self.mirrors
+    }
+
+    /// Iterates over the topics of a mirror with their links, including the promoted ones.
+    pub fn topics_of(&self, mirror: MirrorId) -> impl Iterator<Item = (&Topic, MirrorLink)> {
+        self.topics().filter_map(move |topic| Some((topic, topic.mirror.filter(|link| link.mirror == mirror)?)))
+    }
+
     /// Returns the levels of features.
     pub fn features(&self) -> &FeatureLevels {
         &self.features
@@ -432,6 +451,7 @@ impl ClusterState {
             let all = self.named_configs(kind).iter();
             all.map(move |(name, configs)| NamedConfig { kind, name: name.to_owned(), configs: configs.clone() })
         };
+        let links = self.topics().filter_map(|topic| Some(MirrorChange::Linked(topic.id, topic.mirror?)));
         Snapshot {
             revision: self.revision.0,
             brokers: self.registered().collect(),
@@ -447,6 +467,7 @@ impl ClusterState {
             features: self.features.snapshot(),
             store_owner: self.store_owner,
             restore: self.restore.clone(),
+            mirrors: self.mirrors.snapshot().into_iter().chain(links).collect(),
         }
     }
 
@@ -480,6 +501,7 @@ impl ClusterState {
             state.partitions_count += topic.partitions.len();
             topic.partitions.iter().for_each(|partition| state.count_replicas(&[], &partition.replicas));
         }
+        snapshot.mirrors.iter().for_each(|change| state.apply_mirror(change));
         state
     }
 
@@ -507,6 +529,7 @@ impl ClusterState {
             security: SecurityState::default(),
             features: self.features.clone(),
             restore: None,
+            mirrors: MirrorState::default(),
             ..*self
         }
     }
@@ -560,6 +583,7 @@ impl ClusterState {
             Change::FeatureSet { name, level } => self.features.set(name, *level),
             Change::StoreOwnerSet(owner) => self.store_owner = Some(*owner),
             Change::Restore(change) => self.apply_restore(*change),
+            Change::Mirror(change) => self.apply_mirror(change),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
             Change::Plan(change) => self.plan.apply(change),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),
@@ -578,6 +602,13 @@ impl ClusterState {
         }
         if let Some(folded) = folded(&name) {
             self.folded.remove(&folded);
+        }
+    }
+
+    fn apply_mirror(&mut self, change: &MirrorChange) {
+        match change {
+            MirrorChange::Linked(topic, link) => self.topic_mut(*topic).mirror = Some(*link),
+            change => self.mirrors.apply(change),
         }
     }
 
@@ -629,7 +660,7 @@ impl ClusterState {
             self.folded.insert(folded, name.clone());
         }
         let configs = configs.iter().cloned().collect();
-        let topic = Topic { id, name: name.clone(), partitions: Vec::new(), replication_factor, configs };
+        let topic = Topic { id, name: name.clone(), partitions: Vec::new(), replication_factor, configs, mirror: None };
         assert!(self.topics.insert(name.clone(), topic).is_none(), "a name belongs to one topic");
         assert!(self.names.insert(id, name).is_none(), "a topic id is never given twice");
     }

@@ -11,9 +11,11 @@ use ailurus_model::{NodeId, TopicId};
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, Layer, TelemetrySubscription, Texts, TopicConfig};
 
 use crate::metadata::change::{Change, Delta};
+use crate::metadata::mirrors::MirrorChange;
 use crate::metadata::moves::PlanChange;
 use crate::metadata::resource_configs::NamedKind;
 use crate::metadata::state::{ClusterState, Topic};
+use crate::tiering::rules;
 
 /// The settings of one broker and of all topics, as far as one shard knows them.
 pub(crate) struct Configs {
@@ -68,6 +70,10 @@ impl Configs {
     pub(crate) fn topic(&mut self, topic: &Topic) -> Rc<TopicConfig> {
         let layers = &self.layers;
         let work_out = || Rc::new(topic.overrides().config(layers));
+        if topic.is_mirrored() {
+            let work_out = || Rc::new(without_retention(topic.overrides().config(layers)));
+            return self.own.entry(topic.id).or_insert_with(work_out).clone();
+        }
         match topic.configs.is_empty() {
             true => self.plain.get_or_insert_with(work_out).clone(),
             false => self.own.entry(topic.id).or_insert_with(work_out).clone(),
@@ -104,6 +110,7 @@ impl Configs {
                 Change::TopicConfigSet { topic: id, .. } | Change::TopicDeleted { id } => {
                     self.own.remove(&TopicId(*id));
                 }
+                Change::Mirror(MirrorChange::Linked(id, _)) => _ = self.own.remove(id),
                 Change::NamedConfigSet(named) if named.kind == NamedKind::Group => {
                     self.groups.remove(&named.name);
                 }
@@ -143,4 +150,14 @@ impl Configs {
         self.plain_group = None;
         self.groups.clear();
     }
+}
+
+/// Returns the settings of a mirrored topic, whose records only its source deletes. Uploaded
+/// records still leave the disk.
+fn without_retention(mut config: TopicConfig) -> TopicConfig {
+    let (local_ms, local_bytes) = rules::local_retention(&config);
+    config.local_retention_ms = local_ms.unwrap_or(-1);
+    config.local_retention_bytes = local_bytes.map_or(-1, u64::cast_signed);
+    (config.retention_ms, config.retention_bytes) = (-1, -1);
+    config
 }

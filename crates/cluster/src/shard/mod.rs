@@ -40,12 +40,12 @@ use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, TelemetrySubsc
 use ailurus_storage::Storage;
 
 use crate::balancing::shard_state::Balancing;
-use crate::controller::audit_topic;
 use crate::controller::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
 use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
 use crate::controller::orders::Order;
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{Controller, QuorumView, Unavailable};
+use crate::controller::{audit_topic, mirrors};
 use crate::metadata::change::{CONTROLLER, Delta};
 use crate::metadata::features::Feature;
 use crate::metadata::release::Release;
@@ -504,6 +504,7 @@ impl ClusterShard {
         let (layers, sets) = (self.layers(), more.assignments.as_deref());
         let defaults = Defaults::new(&layers);
         let mut ids = ReplicaIds::unused();
+        mirrors::check_growth(&self.state(), &more.name)?;
         topics::create_partitions(&self.state(), &more.name, more.count, sets, &mut ids, &defaults)
             .map(|_| TopicId::NONE)
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 use ailurus_base::sync::Semaphore;
 use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
-use ailurus_partition::{Partition, PartitionInTransit, ProducerBudget};
+use ailurus_partition::{MirrorRole, Partition, PartitionInTransit, ProducerBudget};
 use ailurus_replica::{ReplicaHost, ReplicaRole, StatusChanges};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
@@ -23,6 +23,7 @@ use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
 use ailurus_tier::SectionCache;
 
 use crate::metadata::change::{Change, Delta};
+use crate::metadata::mirrors::MirrorChange;
 use crate::metadata::restore::PartitionOrigin;
 use crate::shard::log_config::log_config;
 use crate::shard::status::{Leadership, OwnerReport};
@@ -261,6 +262,7 @@ impl Reconciler {
                 Change::TopicConfigSet { topic, .. } => {
                     topics.insert(TopicId(*topic));
                 }
+                Change::Mirror(MirrorChange::Linked(topic, _)) => _ = topics.insert(*topic),
                 _ => {}
             }
         }
@@ -291,6 +293,8 @@ impl Reconciler {
             }
             partition.replica().log().set_config(log_config);
             partition.set_config(config);
+            let link = self.view.state().topic_by_id(partition.id().topic).and_then(|topic| topic.mirror);
+            partition.set_mirror_role(link.map(|link| MirrorRole { epoch: link.epoch, is_promoted: link.is_promoted }));
         }
     }
 

@@ -3,7 +3,7 @@
 //! The controller reserves producer ids in blocks, and each shard uses one block at a time. No id
 //! is used twice. The unused ids of a block are lost when the broker restarts.
 
-use std::cell::RefCell;
+use std::cell::{RefCell, RefMut};
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::rc::Rc;
@@ -72,9 +72,8 @@ impl TransactionShard {
         let runtime = self.runtime_of(id)?;
         until_space(&self.cluster).await.map_err(CoordinatorError::from)?;
         loop {
-            let decided = driver::decide(&runtime, id, |stm, now, effects| {
-                verb(stm, now, &mut self.producer_ids.borrow_mut(), effects)
-            });
+            let decided =
+                driver::decide(&runtime, id, |stm, now, effects| verb(stm, now, &mut self.usable_ids(), effects));
             match decided.await {
                 Err(TransactionError::NoProducerId) if self.reserve_producer_ids().await => {}
                 result => return result,
@@ -100,11 +99,20 @@ impl TransactionShard {
     /// Returns an unused producer id, or `None` if there is none and no controller.
     pub(super) async fn next_producer_id(&self) -> Option<i64> {
         loop {
-            let next = self.producer_ids.borrow_mut().next();
+            let next = self.usable_ids().next();
             if next.is_some() || !self.reserve_producer_ids().await {
                 return next;
             }
         }
+    }
+
+    /// Borrows the unused ids. A block is given up if a mirror may copy batches with its ids.
+    fn usable_ids(&self) -> RefMut<'_, Range<i64>> {
+        let mut ids = self.producer_ids.borrow_mut();
+        if ids.start < self.cluster.state().mirrors().producer_id_min() {
+            *ids = 0..0;
+        }
+        ids
     }
 
     /// Asks the controller for a block of producer ids. Returns false if there is no controller.
@@ -116,7 +124,7 @@ impl TransactionShard {
             return false;
         };
         // Several requests may have reserved a block at the same time.
-        let mut ids = self.producer_ids.borrow_mut();
+        let mut ids = self.usable_ids();
         if ids.is_empty() {
             *ids = first..first + BLOCK;
         }

@@ -31,6 +31,9 @@ fn served() -> Vec<ApiVersion> {
                 | ApiKey::VerifyStore
                 | ApiKey::RestoreStore
                 | ApiKey::SchemaRegistry
+                | ApiKey::AlterMirror
+                | ApiKey::DescribeMirrors
+                | ApiKey::VerifyMirror
         )
     });
     let version = |api: &ApiKey| {

@@ -1,9 +1,11 @@
 //! Describes the items of a command to the controller, and their outcomes, without secrets.
 
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
+use ailurus_cluster::controller::mirrors::{MirrorAlteration, MirrorOrder};
 use ailurus_cluster::controller::orders::Order;
 use ailurus_cluster::controller::restore::RestoreOrder;
 use ailurus_cluster::controller::topics::NewTopic;
+use ailurus_cluster::metadata::mirrors::MirrorId;
 use ailurus_cluster::metadata::moves::BrokerMode;
 use ailurus_cluster::metadata::resource_configs::NamedKind;
 use ailurus_cluster::metadata::state::ClusterState;
@@ -44,6 +46,7 @@ impl CommandItems {
             Command::RecoverPartitions(all) => all.len(),
             Command::Security(all) => all.len(),
             Command::UpdateFeatures(all) => all.len(),
+            Command::Mirror(all) => all.len(),
             Command::Restore(_) => 1,
             Command::RegisterBroker(_)
             | Command::ReserveProducerIds(_)
@@ -79,6 +82,7 @@ impl CommandItems {
                 change("BeginRestore", "Cluster", acl::CLUSTER_NAME, Value::Null)
             }
             Command::Restore(RestoreOrder::End) => change("FinishRestore", "Cluster", acl::CLUSTER_NAME, Value::Null),
+            Command::Mirror(all) => mirrored(&all[place], state),
             _ => unreachable!("only brokers send the other commands, which have no items"),
         }
     }
@@ -188,6 +192,39 @@ fn ordered(order: &Order, state: &ClusterState) -> AuditedChange {
         Order::SetMode(broker, None) => of_broker("Resume", broker),
         Order::CountShards(broker, _) => of_broker("CountShards", broker),
         Order::Remove(broker) => of_broker("Remove", broker),
+    }
+}
+
+fn mirrored(order: &MirrorOrder, state: &ClusterState) -> AuditedChange {
+    let of_mirror = |operation, id: &MirrorId, details| match state.mirrors().get(*id) {
+        Some(mirror) => change(operation, "Mirror", &mirror.definition.name, details),
+        None => change(operation, "Mirror", id.0, details),
+    };
+    match order {
+        MirrorOrder::Create(mirror) => {
+            let details = json!({ "source": mirror.source.addresses, "topics": mirror.selection.included });
+            change("Create", "Mirror", &mirror.name, details)
+        }
+        MirrorOrder::Alter(id, alteration) => {
+            let details = match alteration {
+                MirrorAlteration::Source(source) => json!({ "source": source.addresses }),
+                MirrorAlteration::Selection(it) => json!({ "topics": it.included, "excluded": it.excluded }),
+                MirrorAlteration::Limit(bytes_per_second) => json!({ "limit": bytes_per_second }),
+                MirrorAlteration::Paused(is_paused) => json!({ "paused": is_paused }),
+            };
+            of_mirror("Alter", id, details)
+        }
+        MirrorOrder::Follow(_, followed) => AuditedChange { operation: "Mirror", ..created(&followed.topic) },
+        MirrorOrder::FollowAcl(_, acl, is_present) => of_acl(if *is_present { "Create" } else { "Delete" }, acl),
+        MirrorOrder::Note(id, _) => of_mirror("Alter", id, Value::Null),
+        MirrorOrder::Promote(id, promotion) => {
+            let topics: Vec<_> = promotion.topics.iter().map(|(topic, _)| name_by_id(*topic, state)).collect();
+            of_mirror("Promote", id, json!({ "forced": promotion.is_forced, "topics": topics }))
+        }
+        MirrorOrder::Recopy(_, partition) => of_partition("Recopy", *partition, &[], state),
+        MirrorOrder::Remove { name, deletes_topics, .. } => {
+            change("Delete", "Mirror", name, json!({ "deletes_topics": deletes_topics }))
+        }
     }
 }
 

@@ -249,6 +249,19 @@ impl Producers {
         }
     }
 
+    /// Forgets the producers whose last batch is before `end`, unless they have an open
+    /// transaction.
+    pub(crate) fn forget_before(&mut self, end: Offset) {
+        while self.by_last.first_key_value().is_some_and(|(last, _)| *last < end) {
+            self.forget_oldest();
+        }
+    }
+
+    /// Returns the highest id of a known producer.
+    pub(crate) fn id_max(&self) -> Option<i64> {
+        self.by_id.last_key_value().map(|(id, _)| *id)
+    }
+
     fn forget_oldest(&mut self) {
         let (last, producer) = self.by_last.pop_first().expect("there is a producer to forget");
         self.by_id.remove(&producer);

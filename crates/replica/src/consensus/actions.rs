@@ -152,6 +152,12 @@ impl Consensus {
             ControlEntry::Members(members) => self.add_routes(members),
             ControlEntry::LogStart(offset) => self.starts.borrow_mut().on_entry(index, *offset),
             ControlEntry::Tier(entry) => self.tier.borrow_mut().on_entry(index, entry.clone()),
+            ControlEntry::Mirror(entry) => {
+                self.mirror_entries.borrow_mut().push((index, *entry));
+                if let Some((seal, observer)) = entry.seal.zip(self.observer.get()) {
+                    observer.on_sealed(seal.end);
+                }
+            }
         }
     }
 
@@ -172,6 +178,7 @@ impl Consensus {
         self.log.writer().begin_truncation(last.next())?;
         self.starts.borrow_mut().on_truncated(last);
         self.tier.borrow_mut().on_truncated(last);
+        self.mirror_entries.borrow_mut().retain(|(index, _)| *index <= last);
         if let Some(observer) = self.observer.get().filter(|_| !rt::planted!("keep the producers of truncated batches"))
         {
             observer.on_truncated(self.log.end_offset());

@@ -36,7 +36,7 @@ use ailurus_rt as rt;
 use ailurus_storage::segment::{FrameBody as Content, SegmentFrame};
 use ailurus_storage::{JournalTicket, Log, StorageError};
 
-use crate::format::control::ControlEntry;
+use crate::format::control::{ControlEntry, MirrorEntry};
 use crate::format::fields::entry_before;
 use crate::format::rows::{MessageRow, RowBody, describe};
 use crate::membership::ReplicaSet;
@@ -88,6 +88,8 @@ pub(crate) struct Consensus {
     saving: Cell<Option<(JournalTicket, RaftHardState)>>,
     starts: RefCell<LogStarts>,
     tier: RefCell<TierEntries>,
+    /// The entries about copies from another cluster. A log has very few.
+    mirror_entries: RefCell<Vec<(Index, MirrorEntry)>>,
     /// Known only on a follower that has had expired records in this term.
     leader_retention: Cell<Option<(Term, LeaderRetention)>>,
     /// Until this time, a leader's row "deleted" may answer "busy", as it does in every release.
@@ -120,6 +122,7 @@ impl Consensus {
             saving: Cell::new(None),
             starts: RefCell::default(),
             tier: RefCell::default(),
+            mirror_entries: RefCell::default(),
             leader_retention: Cell::new(None),
             busy_until: Cell::new(0),
             reads: RefCell::default(),
@@ -139,10 +142,17 @@ impl Consensus {
         self.add_routes(&self.founders);
         self.starts.borrow_mut().forget_entries();
         self.tier.take();
+        self.mirror_entries.take();
         for (index, control) in stored::controls(&self.log) {
             self.note_control(index, &control);
         }
         self.commit_tier(self.log.last_committed());
+    }
+
+    /// Returns the latest entry about a copy from another cluster, whether it is committed or not.
+    #[inline]
+    pub(crate) fn mirror_entry(&self) -> Option<MirrorEntry> {
+        self.mirror_entries.borrow().last().map(|(_, entry)| *entry)
     }
 
     /// Returns the entries about an object store.

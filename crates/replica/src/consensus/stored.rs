@@ -8,7 +8,7 @@ use ailurus_raft::{MembersHistory, RaftHardState, Restored, TermSpan, TermTable}
 use ailurus_storage::Log;
 use ailurus_storage::segment::FrameBody;
 
-use crate::format::control::ControlEntry;
+use crate::format::control::{ControlEntry, MirrorSeal};
 use crate::format::fields::entry_before;
 use crate::membership::ReplicaSet;
 
@@ -24,6 +24,14 @@ pub(crate) fn controls(log: &Log) -> Vec<(Index, ControlEntry)> {
     });
     let decode = |payload: &[u8]| ControlEntry::decode(payload).expect("only valid control entries are stored");
     payloads.iter().map(|(index, payload)| (*index, decode(payload))).collect()
+}
+
+/// Returns the offsets at which a copy from another cluster has last ended in `log`.
+pub fn last_seal(log: &Log) -> Option<MirrorSeal> {
+    controls(log).into_iter().rev().find_map(|(_, control)| match control {
+        ControlEntry::Mirror(entry) => entry.seal,
+        _ => None,
+    })
 }
 
 /// Returns the state with which the core of a log starts. `founders` are the members until an entry

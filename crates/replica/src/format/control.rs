@@ -11,6 +11,8 @@ const MEMBERS: u8 = 2;
 const LOG_START: u8 = 3;
 /// Only clusters from the second format level on have entries of this kind.
 const TIER: u8 = 4;
+/// Like [`TIER`], from the second format level on.
+const MIRROR: u8 = 5;
 
 /// The records of a log that are in an object store.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -21,6 +23,24 @@ pub struct TierEntry {
     pub end: Offset,
     /// The list of the objects. The replica does not read it.
     pub list: Bytes,
+}
+
+/// The beginning or the end of the part of a log that is copied from another cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct MirrorEntry {
+    /// Rises each time that the topic becomes a copy.
+    pub epoch: u64,
+    /// Set if the copy has ended.
+    pub seal: Option<MirrorSeal>,
+}
+
+/// The offsets at which a copy has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct MirrorSeal {
+    /// The offset after the last copied batch.
+    pub copied_end: Offset,
+    /// The offset after the markers that have aborted the open transactions.
+    pub end: Offset,
 }
 
 /// The content of a control entry.
@@ -34,6 +54,8 @@ pub(crate) enum ControlEntry {
     LogStart(Offset),
     /// Replaces the tier or ends it, once the entry is committed.
     Tier(Option<TierEntry>),
+    /// Begins or ends a copy, as soon as the entry is appended.
+    Mirror(MirrorEntry),
 }
 
 impl ControlEntry {
@@ -48,6 +70,10 @@ impl ControlEntry {
             ControlEntry::Tier(None) => out.u8(TIER).flag(false),
             ControlEntry::Tier(Some(tier)) => {
                 out.u8(TIER).flag(true).i64(tier.start.0).i64(tier.end.0).blob(&tier.list)
+            }
+            ControlEntry::Mirror(MirrorEntry { epoch, seal: None }) => out.u8(MIRROR).u64(*epoch).flag(false),
+            ControlEntry::Mirror(MirrorEntry { epoch, seal: Some(seal) }) => {
+                out.u8(MIRROR).u64(*epoch).flag(true).i64(seal.copied_end.0).i64(seal.end.0)
             }
         };
         out.finish().head
@@ -69,6 +95,13 @@ impl ControlEntry {
                 list: reader.blob()?,
             })),
             TIER => ControlEntry::Tier(None),
+            MIRROR => ControlEntry::Mirror(MirrorEntry {
+                epoch: reader.u64()?,
+                seal: match reader.flag()? {
+                    true => Some(MirrorSeal { copied_end: reader.offset()?, end: reader.offset()? }),
+                    false => None,
+                },
+            }),
             _ => return Err(Malformed("a control entry is of an unknown kind")),
         })
     }

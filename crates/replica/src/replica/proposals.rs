@@ -9,7 +9,7 @@ use ailurus_rt as rt;
 use ailurus_storage::{LogEntry, StorageError};
 
 use super::{Replica, ReplicaRole};
-use crate::format::control::{ControlEntry, TierEntry};
+use crate::format::control::{ControlEntry, MirrorEntry, TierEntry};
 
 /// A batch to append. Its header has the offset [`Replica::next_offset`] and the term
 /// [`Replica::term`].
@@ -98,6 +98,22 @@ impl Replica {
         let (term, end) = (self.leads_in()?, self.next_offset());
         let index = self.consensus.propose_control(&ControlEntry::Tier(tier))?;
         Ok(Receipt { base: end, last: end, index, term: Some(term) })
+    }
+
+    /// Appends the entry that begins or ends a copy from another cluster.
+    ///
+    /// # Errors
+    /// [`ProposeError`]. The log is unchanged then.
+    pub fn propose_mirror(&self, entry: MirrorEntry) -> Result<(), ProposeError> {
+        self.leads_in()?;
+        self.consensus.propose_control(&ControlEntry::Mirror(entry))?;
+        Ok(())
+    }
+
+    /// Returns the latest entry of [`Replica::propose_mirror`], whether it is committed or not.
+    #[inline]
+    pub fn mirror_entry(&self) -> Option<MirrorEntry> {
+        self.consensus.mirror_entry()
     }
 
     /// Returns whether this replica leads and does not hand the leadership over.

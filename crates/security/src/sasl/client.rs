@@ -29,6 +29,11 @@ impl Login {
         Login::password(Mechanism::OAuthBearer, "", token)
     }
 
+    /// Returns the user, and the password or the token.
+    pub fn expose(&self) -> (&str, &str) {
+        (&self.user, &self.secret)
+    }
+
     /// Returns the mechanism.
     pub fn mechanism(&self) -> Mechanism {
         self.mechanism

@@ -56,6 +56,10 @@ settings! {
     registry_tls_enable: bool = "registry.tls.enable" { default: Some("false"), example: "true" }
     "Memory for the schemas and subjects of the registry. New ones are refused beyond it. A quarter as much is for the schemas with which records are checked. By default, at most a sixteenth of `memory.bytes`."
     registry_memory_bytes: i64 = "registry.memory.bytes" { unit: Bytes, default: Some("1073741824"), valid: AtLeast(65_536), example: "134217728" }
+    "Key with which the credentials of mirrors are encrypted in the controller's log. It must be long, random, and the same on all brokers. If unset, the credentials are hidden, but anybody who can read the data directory can recover them."
+    mirror_secret_key: Option<Secret> = "mirror.secret.key" {}
+    "Size of the records that one shard requests at a time from the source of a mirror. A distant source needs more. If unset, a 32nd of the shard's part of `memory.bytes`, between 1 and 32 MiB."
+    mirror_fetch_bytes: Option<i64> = "mirror.fetch.bytes" { unit: Bytes, valid: Between(1024, 1 << 30), example: "16777216" }
     "Address on which the broker lets programs write and read records over HTTP. If unset, it does not. `--mode dev` uses port 8082 on the host of the first of `listeners`."
     proxy_listener: Option<String> = "proxy.listener" { example: "0.0.0.0:8082" }
     "Whether `proxy.listener` uses TLS, with the settings `ssl.*`. The prefix `listener.name.proxy.` overrides them."

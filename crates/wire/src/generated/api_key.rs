@@ -180,6 +180,15 @@ pub enum ApiKey {
     RestoreStore = 30014,
     /// Only Ailurus has this request. It carries a request of the schema registry's REST API.
     SchemaRegistry = 30015,
+    /// Only Ailurus has this request. It creates, changes, promotes or removes a mirror of another
+    /// cluster.
+    AlterMirror = 30016,
+    /// Only Ailurus has this request. It describes the mirrors of other clusters, with the lag of
+    /// their topics.
+    DescribeMirrors = 30017,
+    /// Only Ailurus has this request. The leader of a mirrored partition compares a part of it with
+    /// the source.
+    VerifyMirror = 30018,
 }
 
 impl ApiKey {
@@ -261,12 +270,15 @@ impl ApiKey {
         ApiKey::VerifyStore,
         ApiKey::RestoreStore,
         ApiKey::SchemaRegistry,
+        ApiKey::AlterMirror,
+        ApiKey::DescribeMirrors,
+        ApiKey::VerifyMirror,
     ];
 }
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 76] = &[
+        pub(crate) const FACTS: &[Facts; 79] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9) },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 17), flexible: Some(12) },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6) },
@@ -343,4 +355,7 @@ Facts { name: "ExplainAccess", versions: (0, 0), advertised: (0, 0), flexible: S
 Facts { name: "VerifyStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "RestoreStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "SchemaRegistry", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "AlterMirror", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "DescribeMirrors", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "VerifyMirror", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ];

@@ -5,6 +5,7 @@ pub mod add_partitions_to_txn;
 pub mod alter_balance;
 pub mod alter_client_quotas;
 pub mod alter_configs;
+pub mod alter_mirror;
 pub mod alter_partition_reassignments;
 pub mod alter_replica_log_dirs;
 pub mod alter_roles;
@@ -30,6 +31,7 @@ pub mod describe_configs;
 pub mod describe_groups;
 pub mod describe_health;
 pub mod describe_log_dirs;
+pub mod describe_mirrors;
 pub mod describe_producers;
 pub mod describe_quorum;
 pub mod describe_roles;
@@ -75,6 +77,7 @@ pub mod skip_damage;
 pub mod sync_group;
 pub mod txn_offset_commit;
 pub mod update_features;
+pub mod verify_mirror;
 pub mod verify_store;
 pub mod write_txn_markers;
 
@@ -160,6 +163,9 @@ ExplainAccess explain_access ExplainAccessRequest ExplainAccessResponse,
 VerifyStore verify_store VerifyStoreRequest VerifyStoreResponse,
 RestoreStore restore_store RestoreStoreRequest RestoreStoreResponse,
 SchemaRegistry schema_registry SchemaRegistryRequest SchemaRegistryResponse,
+AlterMirror alter_mirror AlterMirrorRequest AlterMirrorResponse,
+DescribeMirrors describe_mirrors DescribeMirrorsRequest DescribeMirrorsResponse,
+VerifyMirror verify_mirror VerifyMirrorRequest VerifyMirrorResponse,
 
                 }
             };

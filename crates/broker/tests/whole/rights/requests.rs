@@ -29,6 +29,9 @@ pub(super) fn error_with_rights(api: ApiKey, case: &str, version: i16) -> Option
         (ApiKey::RecoverPartition, ..) => Some(ErrorCode::InvalidRequest),
         // The broker has no object store.
         (ApiKey::VerifyStore | ApiKey::RestoreStore, ..) => Some(ErrorCode::InvalidRequest),
+        // The cluster has no mirror.
+        (ApiKey::AlterMirror, ..) => Some(ErrorCode::ResourceNotFound),
+        (ApiKey::VerifyMirror, ..) => Some(ErrorCode::InvalidRequest),
         // The topic is created, but its settings need another right.
         (ApiKey::CreateTopics, "new topic", 5..) => Some(ErrorCode::TopicAuthorizationFailed),
         _ => None,
@@ -44,7 +47,7 @@ pub(super) fn has_effect(api: ApiKey, case: &str) -> bool {
         Fetch | ShareFetch | OffsetFetch | OffsetForLeaderEpoch | FindCoordinator | Heartbeat | ExplainAccess => false,
         // One healthy broker has nothing to move or to repair.
         ElectLeaders | AlterReplicaLogDirs | AlterPartitionReassignments | RecoverPartition | SkipDamage => false,
-        VerifyStore | RestoreStore | SchemaRegistry => false,
+        VerifyStore | RestoreStore | SchemaRegistry | AlterMirror | VerifyMirror => false,
         _ => !api.name().contains("Describe") && !api.name().starts_with("List"),
     }
 }
@@ -478,6 +481,9 @@ impl Builder<'_> {
             ApiKey::RecoverPartition => Box::new(recover_partition::RecoverPartitionRequest { topic, ..rest() }),
             ApiKey::VerifyStore => Box::new(verify_store::VerifyStoreRequest { topic: Some(topic), ..rest() }),
             ApiKey::RestoreStore => Box::new(restore_store::RestoreStoreRequest { step: "plan".into(), ..rest() }),
+            ApiKey::AlterMirror => Box::new(alter_mirror::AlterMirrorRequest { action: "pause".into(), ..rest() }),
+            ApiKey::DescribeMirrors => Box::new(describe_mirrors::DescribeMirrorsRequest::default()),
+            ApiKey::VerifyMirror => Box::new(verify_mirror::VerifyMirrorRequest { topic, ..rest() }),
             ApiKey::SchemaRegistry => Box::new(schema_registry::SchemaRegistryRequest {
                 method: "GET".into(),
                 target: "/subjects".into(),

@@ -8,6 +8,7 @@ pub(crate) mod remarks;
 
 use std::time::Duration;
 
+pub(crate) use ailurus_base::text::matches_pattern as matches;
 use ailurus_client::{Client, TopicMetadata};
 use ailurus_rt as rt;
 
@@ -68,33 +69,6 @@ fn check(word: &str) -> Result<(), CommandError> {
 /// `internal` is true or the pattern begins with `_`, similar to hidden files in a shell.
 pub(crate) fn selects(word: &str, topic: &TopicMetadata, internal: bool) -> bool {
     matches(word, &topic.name) && (!topic.internal || internal || word.starts_with('_'))
-}
-
-/// Returns whether `name` matches `pattern`, in which `*` stands for any characters and `?` for
-/// one.
-pub(crate) fn matches(pattern: &str, name: &str) -> bool {
-    let (pattern, name) = (pattern.as_bytes(), name.as_bytes());
-    let (mut at, mut from) = (0, 0);
-    // The position at which to continue if the text after the last star does not match. The star
-    // then stands for one more character.
-    let mut retry = None;
-    while from < name.len() {
-        match pattern.get(at) {
-            Some(b'*') => {
-                retry = Some((at, from));
-                at += 1;
-            }
-            Some(wanted) if *wanted == b'?' || *wanted == name[from] => (at, from) = (at + 1, from + 1),
-            _ => match &mut retry {
-                Some((star, covered)) => {
-                    *covered += 1;
-                    (at, from) = (*star + 1, *covered);
-                }
-                None => return false,
-            },
-        }
-    }
-    pattern[at..].iter().all(|rest| *rest == b'*')
 }
 
 /// Adds a similar existing name to a fault about a name that does not exist.

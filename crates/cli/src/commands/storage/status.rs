@@ -67,7 +67,7 @@ pub(super) async fn tiered_topics(session: &Session, patterns: &[String]) -> Res
 }
 
 /// Explains a lost connection, with which a broker answers a request that it does not know.
-pub(super) fn fault(error: ClientError) -> CommandError {
+pub(crate) fn fault(error: ClientError) -> CommandError {
     match error {
         ClientError::Lost { .. } => CommandError::from(error)
             .hint("repeat the command if the broker has failed; Kafka and old releases do not support it"),

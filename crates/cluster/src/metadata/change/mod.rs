@@ -69,6 +69,8 @@ fn version_needed(change: &Change) -> u8 {
         broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
     };
     match change {
+        Change::Mirror(_) => 9,
+        Change::Snapshot(snapshot) if !snapshot.mirrors.is_empty() => 9,
         Change::Restore(_) => 8,
         Change::Snapshot(snapshot) if snapshot.restore.is_some() => 8,
         Change::StoreOwnerSet(_) => 7,
@@ -97,9 +99,9 @@ fn version_needed(change: &Change) -> u8 {
 }
 
 /// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
-/// 4, 5 and 6 have each added one list, and versions 7 and 8 an option.
+/// 4, 5, 6 and 9 have each added one list, and versions 7 and 8 an option.
 fn lists_lacking(version: u8) -> &'static [u8] {
-    &[0; 5][..usize::from(FORMAT_VERSION - version)]
+    &[0; 6][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -177,6 +179,7 @@ mod tests {
             features: Vec::new(),
             store_owner: None,
             restore: None,
+            mirrors: Vec::new(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }

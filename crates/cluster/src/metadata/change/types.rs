@@ -5,6 +5,7 @@ use ailurus_security as security;
 use serde::{Deserialize, Serialize};
 
 use crate::metadata::brokers::{Address, BrokerRegistration, KnownBroker, RegisteredEndpoint};
+use crate::metadata::mirrors::MirrorChange;
 use crate::metadata::moves::{Plan, PlanChange};
 use crate::metadata::resource_configs::NamedConfig;
 use crate::metadata::restore::{Restore, RestoreChange};
@@ -113,6 +114,8 @@ pub enum Change {
     StoreOwnerSet(StoreOwner),
     /// The restore from the object store has advanced.
     Restore(RestoreChange),
+    /// A mirror, or the link of a topic with one, has changed.
+    Mirror(MirrorChange),
 }
 
 /// The name under which a cluster owns its place in an object store.
@@ -200,6 +203,8 @@ pub struct Snapshot {
     pub store_owner: Option<StoreOwner>,
     /// The restore, if the cluster has begun one.
     pub restore: Option<Restore>,
+    /// The changes that create all mirrors, and the links of topics.
+    pub mirrors: Vec<MirrorChange>,
 }
 
 /// A topic in a [`Snapshot`].

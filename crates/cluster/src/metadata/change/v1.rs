@@ -102,6 +102,7 @@ impl From<SnapshotV1> for Snapshot {
             features: Vec::new(),
             store_owner: None,
             restore: None,
+            mirrors: Vec::new(),
         }
     }
 }

@@ -19,6 +19,10 @@ use crate::group::offsets::lag::{Readable, TopicLag};
 use crate::group::request::{CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics};
 use crate::group::request::{OffsetDeleteRequest, PartitionErrors};
 
+/// The leader epoch that marks an offset as copied by a mirror. Clients get -1 in its place,
+/// because the epochs of another cluster mean nothing here.
+const MIRRORED_EPOCH: i32 = -2;
+
 /// The committed offsets of a group.
 pub(crate) struct CommittedOffsets {
     group_id: Rc<str>,
@@ -169,7 +173,16 @@ impl CommittedOffsets {
                 let leader_epoch = if expire_timestamp.is_some() { -1 } else { leader_epoch };
                 let value =
                     CommittedOffset { offset, leader_epoch, metadata, commit_timestamp, expire_timestamp, topic_id };
-                cx.effects.records.push(self.offset_record(&topic, partition, Some(value)));
+                let value = match request.mirrored_since_ms {
+                    None => Some(value),
+                    Some(since_ms) => Some(CommittedOffset { leader_epoch: MIRRORED_EPOCH, ..value }).filter(|copy| {
+                        let retention_ms = cx.config.offsets_retention_ms;
+                        self.offset(&topic, partition).is_none_or(|own| replaces(copy, own, since_ms, retention_ms))
+                    }),
+                };
+                if value.is_some() {
+                    cx.effects.records.push(self.offset_record(&topic, partition, value));
+                }
                 results.push((partition, None));
             }
             answer.push((topic, results));
@@ -294,11 +307,26 @@ impl CommittedOffsets {
     }
 }
 
+/// Returns whether the `copy` of an offset takes the place of the `stored` one. The mirror was
+/// created at `since_ms`.
+fn replaces(copy: &CommittedOffset, stored: &CommittedOffset, since_ms: i64, retention_ms: i64) -> bool {
+    if stored.topic_id != copy.topic_id {
+        return true;
+    }
+    match stored.leader_epoch {
+        MIRRORED_EPOCH => {
+            let may_expire = copy.commit_timestamp.saturating_sub(stored.commit_timestamp) > retention_ms / 2;
+            may_expire || (copy.offset, &copy.metadata) != (stored.offset, &stored.metadata)
+        }
+        _ => stored.commit_timestamp < since_ms || stored.offset < copy.offset,
+    }
+}
+
 fn fetched(partition: i32, stored: &CommittedOffset) -> FetchedPartition {
     FetchedPartition {
         partition,
         offset: stored.offset,
-        leader_epoch: stored.leader_epoch,
+        leader_epoch: if stored.leader_epoch == MIRRORED_EPOCH { -1 } else { stored.leader_epoch },
         metadata: stored.metadata.clone(),
         is_unstable: false,
     }

@@ -243,6 +243,9 @@ pub struct CommitRequest {
     /// Ids of the topics by name, as far as they are known. `None` for a topic that was deleted
     /// after the request had been checked. Filled in by [`crate::Groups::commit`].
     pub topic_ids: BTreeMap<String, Option<TopicId>>,
+    /// Set if a mirror copies the offsets: the time of its creation, in milliseconds since 1970. An
+    /// offset that a client has committed since then is only replaced by a higher one.
+    pub mirrored_since_ms: Option<i64>,
 }
 
 /// The result for each partition of a request, by topic and in the order of the request. `None`

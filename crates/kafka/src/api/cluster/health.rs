@@ -45,6 +45,7 @@ pub(crate) async fn describe_health(
     }
     let tiers = tiering::status::of_cluster(cluster).await;
     findings.extend(health.of_tiers(&tiers, cluster.state().is_restoring()));
+    findings.extend(request.shard().mirrors().findings().await);
     DescribeHealthResponse {
         tiers: tier_answers(cluster, &tiers, body.topic.as_deref()),
         broker_id: health.own.0,

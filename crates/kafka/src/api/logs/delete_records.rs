@@ -64,7 +64,7 @@ fn deletable(cluster: &ClusterShard, name: &str) -> Result<TopicId, ErrorCode> {
     if topic.is_internal() {
         return Err(ErrorCode::InvalidTopicException);
     }
-    if !cluster.topic_config(topic).cleanup_policy.delete {
+    if !cluster.topic_config(topic).cleanup_policy.delete || topic.is_mirrored() {
         return Err(ErrorCode::PolicyViolation);
     }
     Ok(topic.id)

@@ -1,0 +1,101 @@
+//! Carries out the requests of operators. `create` and `promote` have modules of their own, and
+//! `context` has what all actions share.
+
+mod context;
+mod create;
+mod error;
+mod promote;
+
+use ailurus_cluster::controller::mirrors::{MirrorAlteration, MirrorOrder};
+use ailurus_cluster::metadata::mirrors::TopicSelection;
+use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorRequest, AlterMirrorResponse};
+
+pub use crate::follow::orders::OrderSender;
+use crate::messages::FaultKind;
+use crate::service::MirrorService;
+use context::{Action, ChosenTopic, patterns};
+pub use error::ActionError;
+
+/// Carries out the action that `request` names.
+pub(crate) async fn run<'a>(
+    service: &'a MirrorService,
+    request: &'a AlterMirrorRequest,
+    submit: OrderSender<'a>,
+) -> Result<AlterMirrorResponse, ActionError> {
+    let action = Action { service, request, submit };
+    match &*request.action {
+        "create" => Box::pin(create::create(action)).await,
+        "alter" => alter(action).await.map(|()| AlterMirrorResponse::default()),
+        name @ ("pause" | "resume") => {
+            let order = MirrorOrder::Alter(action.mirror()?, MirrorAlteration::Paused(name == "pause"));
+            action.order(vec![order]).await.map(|()| AlterMirrorResponse::default())
+        }
+        "promote" => Box::pin(promote::promote(action, request.is_forced)).await,
+        "recopy" => recopy(action).await,
+        "remove" => remove(action).await,
+        _ => Err(ActionError::refused("the action must be create, alter, pause, resume, promote, recopy or remove")),
+    }
+}
+
+async fn alter(action: Action<'_>) -> Result<(), ActionError> {
+    let (request, mirror, mut alterations) = (action.request, action.mirror()?, Vec::new());
+    if request.topics.is_some() || request.excluded.is_some() {
+        let TopicSelection { included, excluded } =
+            action.service.definition(mirror).ok_or(ActionError::UnknownMirror)?.selection;
+        alterations.push(MirrorAlteration::Selection(TopicSelection {
+            included: request.topics.as_deref().map_or(Ok(included), patterns)?,
+            excluded: request.excluded.as_deref().map_or(Ok(excluded), patterns)?,
+        }));
+    }
+    // The stored credentials never go to other addresses than those that came with them.
+    if let Some(addresses) = &request.addresses {
+        alterations.push(MirrorAlteration::Source(action.contact(addresses).await?.0));
+    }
+    alterations.extend(u64::try_from(request.bytes_per_second).ok().map(MirrorAlteration::Limit));
+    action.order(alterations.into_iter().map(|alteration| MirrorOrder::Alter(mirror, alteration)).collect()).await
+}
+
+/// Empties the partitions that have diverged from their source.
+async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, ActionError> {
+    let (mirror, mut response, mut orders) = (action.mirror()?, AlterMirrorResponse::default(), Vec::new());
+    let topics = action.chosen_topics(mirror)?;
+    let statuses = action.service.statuses(topics.iter().flat_map(ChosenTopic::partitions).collect()).await;
+    for topic in topics {
+        let has_diverged =
+            |id: &_| statuses.get(id).and_then(|it| it.fault.as_ref()).is_some_and(|it| it.kind == FaultKind::Diverged);
+        let diverged: Vec<_> = topic.partitions().filter(has_diverged).collect();
+        if !diverged.is_empty() {
+            let numbers: Vec<_> = diverged.iter().map(|id| id.partition.to_string()).collect();
+            response.topics.push(AffectedTopic {
+                name: topic.name.into(),
+                partitions: diverged.len() as i32,
+                offsets: diverged.iter().map(|id| statuses[id].end.since(statuses[id].start)).sum(),
+                remark: Some(crate::messages::shortened(format!("the partitions are {}", numbers.join(", "))).into()),
+                ..Default::default()
+            });
+        }
+        orders.extend(diverged.into_iter().map(|id| MirrorOrder::Recopy(mirror, id)));
+    }
+    action.order(orders).await.map(|()| response)
+}
+
+async fn remove(action: Action<'_>) -> Result<AlterMirrorResponse, ActionError> {
+    let (mirror, deletes_topics) = (action.mirror()?, action.request.deletes_topics);
+    if action.request.topics.is_some() {
+        return Err(ActionError::refused("a mirror is removed with all its topics"));
+    }
+    let deleted = |topic: ChosenTopic| AffectedTopic {
+        name: topic.name.into(),
+        partitions: topic.count as i32,
+        ..Default::default()
+    };
+    let response = match deletes_topics {
+        true => AlterMirrorResponse {
+            topics: action.chosen_topics(mirror)?.into_iter().map(deleted).collect(),
+            ..Default::default()
+        },
+        false => Box::pin(promote::promote(action, true)).await?,
+    };
+    let order = MirrorOrder::Remove { id: mirror, name: action.request.name.to_string(), deletes_topics };
+    action.order(vec![order]).await.map(|()| response)
+}

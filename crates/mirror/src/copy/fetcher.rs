@@ -1,0 +1,261 @@
+//! Fetches the partitions that one broker of the source leads, and hands the answers to them.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_base::HashMap;
+use ailurus_client::{BrokerMetadata, Client, ClientError, Target};
+use ailurus_model::{Offset, TopicId};
+use ailurus_rt::{self as rt, Instant};
+use ailurus_wire::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse};
+use ailurus_wire::{ApiKey, ErrorCode, Str};
+
+use super::partition::PartitionCopy;
+use super::session::{self, FetchSlot, SourceSession};
+use super::shared::ShardCopies;
+use crate::messages::{CopyFault, FaultKind};
+use crate::source::{self, SourceCluster};
+
+/// Time for which the source waits for records. New partitions join after it.
+const WAIT_MAX: Duration = Duration::from_millis(500);
+/// Time limit of a fetch. It doubles after each timeout, because the network may be slow.
+const FETCH_TIME: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(160));
+/// The pause after a failed fetch. It doubles with each failure.
+const FAILURE_PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+/// Time for which the source may withhold records that it claims to have.
+const WITHHELD_MAX: Duration = Duration::from_secs(30);
+/// The bytes of a response beside its records.
+const RESPONSE_OVERHEAD: usize = 4 << 20;
+/// The last version of Fetch that identifies topics by name.
+const NAMES_VERSION_MAX: i16 = 12;
+
+/// The fetcher for one broker of the source.
+pub(super) struct BrokerFetcher {
+    shared: Rc<ShardCopies>,
+    source: SourceCluster,
+    node: i32,
+    client: Client,
+    /// The value of [`ShardCopies::version`] that `copies` and `slots` reflect.
+    version: Option<u64>,
+    copies: Vec<Rc<PartitionCopy>>,
+    /// One for each of `copies`.
+    slots: Vec<FetchSlot>,
+    /// The places in `copies`, by the name or the id with which a response identifies the topic.
+    places: HashMap<(Str, TopicId, i32), usize>,
+    session: SourceSession,
+    /// When the last response arrived, if the last fetch has succeeded.
+    answered_at: Option<Instant>,
+    /// When the responses began to have no records.
+    empty_since: Instant,
+    failures: u32,
+    time_max: Duration,
+}
+
+impl BrokerFetcher {
+    pub(super) fn new(shared: Rc<ShardCopies>, source: SourceCluster, broker: &BrokerMetadata) -> Self {
+        let largest = source::batch_bytes_max(&shared.cluster.settings()).max(shared.fetch_bytes() as usize);
+        shared.fetchers.update(|count| count + 1);
+        BrokerFetcher {
+            client: source.client_of(broker, largest + RESPONSE_OVERHEAD),
+            shared,
+            source,
+            node: broker.id,
+            version: None,
+            copies: Vec::new(),
+            slots: Vec::new(),
+            places: HashMap::default(),
+            session: SourceSession::default(),
+            answered_at: None,
+            empty_since: rt::now(),
+            failures: 0,
+            time_max: FETCH_TIME.0,
+        }
+    }
+
+    /// Fetches until the future is dropped.
+    pub(super) async fn run(mut self) {
+        loop {
+            self.adopt_partitions();
+            let (is_wanted, wait) = self.prepare().await;
+            if !is_wanted {
+                self.answered_at = None;
+                _ = rt::timeout(wait, self.shared.changed.notified()).await;
+                continue;
+            }
+            let request = self.session.request(&mut self.slots, self.shared.fetch_bytes());
+            match self.fetch(request, wait).await {
+                Ok(response) => self.on_response(response).await,
+                Err(error) if error.is_oversized() => self.find_oversized().await,
+                Err(error) => self.on_failure(source::fault_of(&error)).await,
+            }
+        }
+    }
+
+    /// Takes over the partitions that this broker leads, if they may have changed.
+    fn adopt_partitions(&mut self) {
+        if self.version.replace(self.shared.version.get()) == Some(self.shared.version.get()) {
+            return;
+        }
+        let mut copies = self.shared.all();
+        copies.retain(|copy| copy.leader.get().is_some_and(|(node, _)| node == self.node));
+        if copies.iter().map(Rc::as_ptr).eq(self.copies.iter().map(Rc::as_ptr)) {
+            return;
+        }
+        let slot = |copy: &Rc<PartitionCopy>| FetchSlot {
+            topic: copy.topic.clone(),
+            topic_id: copy.link.source_id,
+            index: copy.index(),
+            wanted: None,
+            sent: None,
+        };
+        self.slots = copies.iter().map(slot).collect();
+        self.places.clear();
+        for (place, FetchSlot { topic, topic_id, index, .. }) in self.slots.iter().enumerate() {
+            self.places.insert((topic.clone(), TopicId::NONE, *index), place);
+            self.places.insert((Str::new(), *topic_id, *index), place);
+        }
+        self.copies = copies;
+        self.session.restart();
+    }
+
+    /// Decides where each partition is fetched. Returns whether any is, and the time after which
+    /// that must be decided again.
+    async fn prepare(&mut self) -> (bool, Duration) {
+        let (now, mut is_wanted, mut wait) = (rt::now(), false, WAIT_MAX);
+        let is_withholding = self.answered_at.is_some() && now - self.empty_since >= WITHHELD_MAX;
+        for (copy, slot) in self.copies.iter().zip(&mut self.slots) {
+            if copy.lacks_anchor(now) {
+                Box::pin(copy.read_anchor()).await;
+            }
+            let epoch = copy.leader.get().filter(|(node, _)| *node == self.node).map(|(_, epoch)| epoch);
+            if let Some(at) = self.answered_at.filter(|_| slot.sent.is_some()) {
+                copy.on_heard(at, is_withholding);
+            }
+            let offset = copy.fetch_offset(now).inspect_err(|pause| wait = wait.min(*pause)).ok();
+            slot.wanted = offset.zip(epoch);
+            is_wanted |= slot.wanted.is_some();
+        }
+        (is_wanted, wait)
+    }
+
+    async fn fetch(&mut self, request: FetchRequest, wait: Duration) -> Result<FetchResponse, ClientError> {
+        let (max_wait_ms, max_bytes) = (wait.as_millis() as i32, self.shared.fetch_bytes());
+        let request = FetchRequest { max_wait_ms, min_bytes: 1, max_bytes, ..request };
+        let has_ids = self.slots.iter().all(|slot| slot.topic_id != TopicId::NONE);
+        let newest = if has_ids { *ApiKey::Fetch.advertised().end() } else { NAMES_VERSION_MAX };
+        let after = self.time_max;
+        let outcome = rt::timeout(after, self.client.call_in(Target::Any, 7..=newest, &request)).await;
+        self.time_max = if outcome.is_ok() { FETCH_TIME.0 } else { FETCH_TIME.1.min(2 * after) };
+        let what = || format!("a fetch from broker {} of the source", self.node);
+        outcome.unwrap_or_else(|_| Err(ClientError::Timeout { what: what(), after, last: None }))
+    }
+
+    async fn on_response(&mut self, response: FetchResponse) {
+        if response.error_code.is_error() {
+            self.session.restart();
+            let has_session_ended = self.answered_at.take().is_some();
+            if !has_session_ended {
+                self.on_failure(source::fault_of_code(response.error_code)).await;
+            }
+            return;
+        }
+        if std::mem::take(&mut self.failures) > 1 {
+            tracing::info!(mirror = self.shared.mirror, broker = self.node, "a broker of the source answers again");
+        }
+        self.session.on_response(response.session_id);
+        let answered_at = rt::now();
+        let answers = response.responses.iter().flat_map(|topic| &topic.partitions);
+        let bytes: usize = answers.filter_map(|answer| answer.records.as_ref().map(|records| records.len())).sum();
+        if bytes > 0 || response.throttle_time_ms > 0 || self.answered_at.is_none() {
+            self.empty_since = answered_at;
+        }
+        if bytes > 0 && self.shared.bytes_per_second.get() > 0 {
+            (self.shared.gate)(bytes as u64).await;
+        }
+        self.answered_at = Some(answered_at);
+        self.distribute(&response.responses).await;
+    }
+
+    /// Hands the answers to their partitions.
+    async fn distribute(&mut self, topics: &[FetchableTopicResponse]) {
+        let mut out_of_range = Vec::new();
+        for (topic, answer) in topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it))) {
+            let place = self.places.get(&(topic.topic.clone(), topic.topic_id, answer.partition_index));
+            let Some((copy, (fetched, epoch))) = place.and_then(|at| Some((&self.copies[*at], self.slots[*at].sent?)))
+            else {
+                continue;
+            };
+            match answer.error_code {
+                // The partition has gone to another fetcher, or the answer is that of an old leader.
+                _ if copy.leader.get() != Some((self.node, epoch)) => {}
+                ErrorCode::None => self.shared.count(copy.on_answer(&self.shared.cluster, fetched, answer).await),
+                ErrorCode::OffsetOutOfRange => out_of_range.push((copy.clone(), fetched)),
+                code => {
+                    copy.fail(source::fault_of_code(code));
+                    self.shared.note_stale();
+                }
+            }
+        }
+        if !out_of_range.is_empty() {
+            Box::pin(self.find_ranges(out_of_range)).await;
+        }
+    }
+
+    /// Asks which offsets the source has of the partitions that it has refused as out of range.
+    async fn find_ranges(&self, refused: Vec<(Rc<PartitionCopy>, Offset)>) {
+        let names: Vec<_> = refused.iter().map(|(copy, _)| (copy.topic.to_string(), copy.index())).collect();
+        let ranges = self.source.ranges(&names).await;
+        for ((copy, fetched), name) in refused.into_iter().zip(names) {
+            match ranges.as_ref().map(|ranges| ranges.get(&name)) {
+                Ok(Some(range)) => copy.on_out_of_range(fetched, *range),
+                Ok(None) => copy.fail(source::fault_of_code(ErrorCode::OffsetOutOfRange)),
+                Err(fault) => copy.fail(fault.clone()),
+            }
+        }
+    }
+
+    /// Fetches each partition alone, to stop only those whose next batch is too large.
+    async fn find_oversized(&mut self) {
+        self.session.restart();
+        self.answered_at = None;
+        for place in 0..self.slots.len() {
+            let Some(position) = self.slots[place].sent else { continue };
+            let mut request = FetchRequest::default();
+            session::add(&mut request, &self.slots[place], position, 1);
+            match self.fetch(request, Duration::ZERO).await {
+                Ok(response) => self.distribute(&response.responses).await,
+                Err(error) if error.is_oversized() => {
+                    let (offset, most) = (position.0, source::batch_bytes_max(&self.shared.cluster.settings()));
+                    let why = format_args!(
+                        "the batch at offset {offset} has more than {most} bytes, the limit with this memory.bytes"
+                    );
+                    self.copies[place].fail(FaultKind::Damaged.because(why));
+                    self.copies[place].postpone(FETCH_TIME.1);
+                }
+                Err(error) => return self.on_failure(source::fault_of(&error)).await,
+            }
+        }
+    }
+
+    async fn on_failure(&mut self, fault: CopyFault) {
+        self.session.restart();
+        self.answered_at = None;
+        self.failures += 1;
+        // The source closes idle connections, so a single failure says nothing.
+        if self.failures == 2 {
+            let (mirror, broker, reason) = (&self.shared.mirror, self.node, &fault.reason);
+            tracing::warn!(mirror, broker, ?reason, "a mirror cannot fetch from a broker of its source");
+        }
+        let fetched = self.copies.iter().zip(&self.slots).filter(|(_, slot)| slot.sent.is_some());
+        let own = fetched.filter(|(copy, _)| copy.leader.get().is_some_and(|(node, _)| node == self.node));
+        own.for_each(|(copy, _)| copy.fail(fault.clone()));
+        self.shared.note_stale();
+        rt::sleep(FAILURE_PAUSE.1.min(FAILURE_PAUSE.0 * (1 << self.failures.min(8)))).await;
+    }
+}
+
+impl Drop for BrokerFetcher {
+    fn drop(&mut self) {
+        self.shared.fetchers.update(|count| count - 1);
+    }
+}

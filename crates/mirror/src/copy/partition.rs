@@ -1,0 +1,395 @@
+//! The copy of one partition in one term of its leader: where the next fetch begins, and what
+//! becomes of the answer.
+//!
+//! The log cannot be truncated, so the copy must notice a source that has lost or replaced records.
+//! After each interruption, it fetches its own last batch, the *anchor*, again and compares it.
+//! This needs no leader epochs of the source, which the log does not keep.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_cluster::ClusterShard;
+use ailurus_cluster::metadata::mirrors::MirrorLink;
+use ailurus_model::{Offset, Term};
+use ailurus_partition::{AppendRefusal, Partition, PartitionReadError};
+use ailurus_record::{BatchHeader, is_filler};
+use ailurus_rt::{self as rt, Instant};
+use ailurus_wire::fetch::PartitionData;
+use ailurus_wire::{Records, Str};
+
+use super::batches::{self, OFFSET_MAX, SourceBatch};
+use super::progress::CopyProgress;
+use crate::messages::{CopyFault, CopyStatus, FaultKind};
+
+/// The pause after a fault that usually passes.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// The pause after any other fault.
+const RETRY_LATER: Duration = Duration::from_secs(3);
+/// Time for which a fault that usually passes is not reported. Elections take less.
+const GRACE: Duration = Duration::from_secs(5);
+/// Time for which the other partitions of a response wait for the followers of this one.
+const STALL_TIME_MAX: Duration = Duration::from_millis(200);
+
+/// The last batch of the log.
+#[derive(Clone, Copy)]
+enum Anchor {
+    /// It must be read from the log.
+    Unread,
+    /// The source must confirm it.
+    Unconfirmed(BatchHeader),
+    /// The source continues it. `None` if the log ends without a batch.
+    Confirmed(Option<BatchHeader>),
+    /// The source has another batch in its place. No later answer changes this.
+    Refuted,
+}
+
+/// One mirrored partition that this shard leads.
+pub(crate) struct PartitionCopy {
+    pub(crate) partition: Rc<Partition>,
+    pub(crate) topic: Str,
+    pub(crate) link: MirrorLink,
+    /// The node that leads the partition in the source, and its epoch.
+    pub(super) leader: Cell<Option<(i32, i32)>>,
+    progress: RefCell<CopyProgress>,
+    term: Term,
+    anchor: Cell<Anchor>,
+    /// The fault with the time of its beginning, and whether it was logged.
+    fault: RefCell<Option<(CopyFault, Instant, bool)>>,
+    retry_at: Cell<Instant>,
+    /// Whether the source returns no records, although it claims to have further ones.
+    is_withheld: Cell<bool>,
+}
+
+impl PartitionCopy {
+    pub(crate) fn new(partition: Rc<Partition>, topic: Str, link: MirrorLink) -> Rc<PartitionCopy> {
+        Rc::new(PartitionCopy {
+            term: partition.leader_epoch(),
+            partition,
+            topic,
+            link,
+            leader: Cell::new(None),
+            progress: RefCell::new(CopyProgress::new(rt::now())),
+            anchor: Cell::new(Anchor::Unread),
+            fault: RefCell::default(),
+            retry_at: Cell::new(Instant::ZERO),
+            is_withheld: Cell::new(false),
+        })
+    }
+
+    /// Returns whether this is the copy of `partition` in its present term.
+    pub(crate) fn serves(&self, partition: &Rc<Partition>, link: MirrorLink) -> bool {
+        Rc::ptr_eq(&self.partition, partition) && self.link == link && self.leads()
+    }
+
+    pub(super) fn index(&self) -> i32 {
+        self.partition.id().partition.0
+    }
+
+    pub(super) fn end(&self) -> Offset {
+        self.partition.replica().next_offset()
+    }
+
+    fn leads(&self) -> bool {
+        self.partition.is_leader() && self.partition.leader_epoch() == self.term
+    }
+
+    /// Returns the offset of the next fetch, or else the time for which there should be none.
+    pub(super) fn fetch_offset(&self, now: Instant) -> Result<Offset, Duration> {
+        if now < self.retry_at.get() {
+            return Err(self.retry_at.get() - now);
+        }
+        let source_start = self.progress.borrow().source.map_or(Offset::ZERO, |(start, _)| start);
+        match self.anchor.get() {
+            Anchor::Refuted => Err(RETRY_LATER),
+            Anchor::Unread => Err(RETRY_AFTER),
+            _ if !self.leads() => Err(RETRY_AFTER),
+            _ if self.partition.replica().log().is_stalled() => Err(STALL_TIME_MAX / 10),
+            _ if source_start >= self.end() => Ok(source_start),
+            Anchor::Unconfirmed(_) => Ok(self.end().plus(-1)),
+            Anchor::Confirmed(_) => Ok(self.end()),
+        }
+    }
+
+    /// Returns whether [`PartitionCopy::read_anchor`] must precede the next fetch.
+    pub(super) fn lacks_anchor(&self, now: Instant) -> bool {
+        matches!(self.anchor.get(), Anchor::Unread) && now >= self.retry_at.get()
+    }
+
+    /// Reads the last batch of the log.
+    pub(super) async fn read_anchor(&self) {
+        let (partition, end) = (&self.partition, self.end());
+        let read = match end > partition.log_start() {
+            true => partition.last_batch().await,
+            false => Ok(None),
+        };
+        match read {
+            Ok(batch) if end == self.end() => {
+                let header = batch.filter(|batch| !is_filler(batch)).and_then(|it| BatchHeader::parse(&it).ok());
+                self.progress.borrow_mut().last_timestamp = header.map_or(-1, |header| header.max_timestamp);
+                self.anchor.set(header.map_or(Anchor::Confirmed(None), Anchor::Unconfirmed));
+            }
+            Ok(_) | Err(PartitionReadError::Pending) => self.retry_at.set(rt::now() + RETRY_AFTER),
+            Err(_) => self.fail(FaultKind::Local.because("the last batch of the copy cannot be read")),
+        }
+    }
+
+    /// Lets the source confirm the anchor again, because it may have changed unobserved.
+    fn interrupt(&self) {
+        if let Anchor::Confirmed(Some(header)) = self.anchor.get() {
+            self.anchor.set(Anchor::Unconfirmed(header));
+        }
+    }
+
+    /// Sets the leader in the source. Another one may have another log.
+    pub(super) fn set_leader(&self, leader: Option<(i32, i32)>) {
+        if self.leader.replace(leader) != leader {
+            self.interrupt();
+        }
+    }
+
+    /// Updates the rates, and repeats a deletion that the log has refused.
+    pub(super) fn on_tick(&self) {
+        self.progress.borrow_mut().sample(self.end(), rt::now());
+        self.follow_start();
+    }
+
+    /// Takes the offsets of the source while the mirror is paused.
+    pub(super) fn on_observed(&self, range: (Offset, Offset)) {
+        let mut progress = self.progress.borrow_mut();
+        progress.source = Some(range);
+        progress.confirm(self.end(), rt::now());
+        self.is_withheld.set(false);
+        self.fault.borrow_mut().take_if(|(fault, ..)| fault.kind.may_pass());
+    }
+
+    /// Records a fault, and delays the next fetch.
+    pub(super) fn fail(&self, fault: CopyFault) {
+        if matches!(self.anchor.get(), Anchor::Refuted) && fault.kind != FaultKind::Deleted {
+            return;
+        }
+        self.interrupt();
+        let mut known = self.fault.borrow_mut();
+        let before = known.take().filter(|(before, ..)| before.kind == fault.kind);
+        let (since, was_logged) = before.map_or((rt::now(), false), |(_, since, was_logged)| (since, was_logged));
+        // The fault of a whole broker is logged once by its fetcher.
+        let logs = !fault.kind.may_pass() && fault.kind != FaultKind::Denied && is_due(&fault, since);
+        if logs && !was_logged {
+            let (topic, partition, reason) = (&*self.topic, self.index(), &fault.reason);
+            tracing::error!(topic, partition, ?reason, "a mirrored partition is stopped");
+        }
+        self.retry_at.set(rt::now() + if fault.kind.may_pass() { RETRY_AFTER } else { RETRY_LATER });
+        *known = Some((fault, since, logs));
+    }
+
+    /// Delays the next fetch by `pause`.
+    pub(super) fn postpone(&self, pause: Duration) {
+        self.retry_at.set(rt::now() + pause);
+    }
+
+    /// Records that the source has answered a fetch of this partition at this time, perhaps by
+    /// leaving it out. `is_withholding` says that no answer has had records for a long time.
+    pub(super) fn on_heard(&self, at: Instant, is_withholding: bool) {
+        let end = self.end();
+        if matches!(self.anchor.get(), Anchor::Confirmed(_)) && self.fault.borrow().is_none() {
+            self.progress.borrow_mut().confirm(end, at);
+        }
+        self.is_withheld.set(is_withholding && self.progress.borrow().is_behind(end));
+    }
+
+    /// Takes the offsets of the source, after it has refused a fetch as out of range.
+    pub(super) fn on_out_of_range(&self, fetched: Offset, (start, end): (Offset, Offset)) {
+        self.progress.borrow_mut().source = Some((start, end));
+        if end < self.end() {
+            self.fail(self.truncated(end));
+        } else if start <= fetched {
+            self.fail(FaultKind::Unreachable.because(format_args!("the source refuses offset {fetched}")));
+        }
+    }
+
+    fn truncated(&self, source_end: Offset) -> CopyFault {
+        let end = self.end();
+        FaultKind::Diverged.because(format_args!("the source ends at offset {source_end}, and the copy at {end}"))
+    }
+
+    /// Stores the answer to a fetch from the offset `fetched`. Returns the size of the new batches.
+    pub(super) async fn on_answer(&self, cluster: &ClusterShard, fetched: Offset, answer: &PartitionData) -> u64 {
+        let (start, end) = (Offset(answer.log_start_offset.max(0)), Offset(answer.high_watermark));
+        if start > end || end >= OFFSET_MAX {
+            self.fail(FaultKind::Damaged.because(format_args!("the source claims the offsets {start} to {end}")));
+            return 0;
+        }
+        self.progress.borrow_mut().source = Some((start, end));
+        let records = answer.records.as_ref().map(Records::to_bytes).unwrap_or_default();
+        let (mut batches, mut fault) = batches::split(&records, fetched, end);
+        if batches.is_empty() && fault.is_none() && !records.is_empty() {
+            // Only a limit of the response has cut the first batch off.
+            return 0;
+        }
+        let bytes_before = self.progress.borrow().bytes;
+        if fault.is_none() || !batches.is_empty() {
+            let stored = match self.check_anchor(&mut batches, start, end) {
+                Ok(true) => self.store(cluster, &batches, start, end).await,
+                checked => checked.map(drop),
+            };
+            fault = stored.err().or(fault);
+        }
+        match fault.or_else(|| self.missed_marker(start, Offset(answer.last_stable_offset))) {
+            Some(fault) => self.fail(fault),
+            None if matches!(self.anchor.get(), Anchor::Confirmed(_)) => self.recover(),
+            None => {}
+        }
+        self.progress.borrow().bytes - bytes_before
+    }
+
+    fn recover(&self) {
+        if self.fault.take().is_some_and(|(.., was_logged)| was_logged) {
+            tracing::info!(topic = &*self.topic, partition = self.index(), "a mirrored partition continues");
+        }
+    }
+
+    /// Returns whether the batches continue the log, and removes the anchor from them. The source
+    /// has the offsets from `start` to `end`.
+    fn check_anchor(&self, batches: &mut Vec<SourceBatch>, start: Offset, end: Offset) -> Result<bool, CopyFault> {
+        let is_compacted = self.partition.config().cleanup_policy.compact;
+        match (self.anchor.get(), batches.first().map(|first| first.header)) {
+            (Anchor::Unread | Anchor::Refuted, _) => return Ok(false),
+            // A new leader of the source may not know yet how much of its log is committed.
+            (_, None) if end < self.end() => {
+                self.interrupt();
+                return Err(FaultKind::Unreachable.because(self.truncated(end).reason));
+            }
+            (Anchor::Unconfirmed(own), _) if start >= self.end() => self.anchor.set(Anchor::Confirmed(Some(own))),
+            (Anchor::Unconfirmed(own), None) if is_compacted && end == self.end() => {
+                let is_known = self.fault.borrow().as_ref().is_some_and(|(it, ..)| it.kind == FaultKind::Diverged);
+                self.anchor.set(if is_known { Anchor::Unconfirmed(own) } else { Anchor::Confirmed(Some(own)) });
+            }
+            (Anchor::Unconfirmed(_), None) => return Ok(false),
+            (Anchor::Unconfirmed(own), Some(first)) => {
+                if !batches::confirms(&first, &own, is_compacted) && !rt::planted!("trust a source that has changed") {
+                    return Err(self.refute(own.last_offset()));
+                }
+                batches.retain(|batch| batch.header.next_offset() > self.end());
+                self.anchor.set(Anchor::Confirmed(Some(own)));
+            }
+            (Anchor::Confirmed(_), _) => {}
+        }
+        match batches.first().filter(|first| first.header.base_offset < self.end().0) {
+            Some(_) => Err(self.refute(self.end())),
+            None => Ok(true),
+        }
+    }
+
+    fn refute(&self, offset: Offset) -> CopyFault {
+        let why = format_args!("the source has other records than the copy at offset {offset}");
+        let fault = FaultKind::Diverged.because(why);
+        self.fail(fault.clone());
+        self.anchor.set(Anchor::Refuted);
+        fault
+    }
+
+    /// Appends batches that continue the log. Those that the log does not take are fetched again.
+    async fn store(
+        &self,
+        cluster: &ClusterShard,
+        batches: &[SourceBatch],
+        start: Offset,
+        end: Offset,
+    ) -> Result<(), CopyFault> {
+        let first = batches.first().map(|first| Offset(first.header.base_offset)).or((start == end).then_some(end));
+        let resumes_at = first.map(|first| first.min(start)).filter(|offset| *offset > self.end());
+        let mut stored = resumes_at.map_or(Ok(()), |offset| self.skip_to(offset));
+        let (mut rest, mut expected) = (batches, self.end());
+        while let (Ok(()), Some(batch)) = (&stored, rest.first()) {
+            cluster.until_space().await;
+            if let Some(slot) = self.partition.enter_backlog() {
+                _ = rt::timeout(STALL_TIME_MAX, slot.until_due()).await;
+            }
+            stored = if self.end() == expected { self.append(batch) } else { Err(AppendRefusal::NotLeader) };
+            (rest, expected) = (&rest[1..], self.end());
+            rt::yield_if_needed().await;
+        }
+        self.follow_start();
+        stored.or_else(|refusal| match refusal {
+            AppendRefusal::DiskFull => Err(FaultKind::Local.because("the disk of the leader is full")),
+            AppendRefusal::Stalled => Ok(()),
+            _ => Err(FaultKind::Local.because("the leader takes no records")),
+        })
+    }
+
+    fn begin(&self) -> Result<(), AppendRefusal> {
+        if self.leads() { self.partition.begin_copy(self.link.epoch) } else { Err(AppendRefusal::NotLeader) }
+    }
+
+    fn append(&self, SourceBatch { header, bytes }: &SourceBatch) -> Result<(), AppendRefusal> {
+        self.begin()?;
+        let end = self.end();
+        let appended = self.partition.append_copy(*header, bytes.clone(), rt::unix_ms());
+        if self.end() != end {
+            self.anchor.set(Anchor::Confirmed(appended.is_ok().then_some(*header)));
+        }
+        appended?;
+        let mut progress = self.progress.borrow_mut();
+        progress.bytes += bytes.len() as u64;
+        progress.last_timestamp = header.max_timestamp;
+        Ok(())
+    }
+
+    /// Continues at `offset`, because the source has deleted the records before it.
+    fn skip_to(&self, offset: Offset) -> Result<(), AppendRefusal> {
+        self.begin()?;
+        let end = self.end();
+        self.anchor.set(Anchor::Confirmed(None));
+        self.partition.skip_to(offset)?;
+        if end > Offset::ZERO {
+            self.progress.borrow_mut().skipped += offset.since(end) as u64;
+            tracing::warn!(
+                topic = &*self.topic, partition = self.index(), from = %end, to = %offset,
+                "the source has deleted records before the mirror could copy them"
+            );
+        }
+        Ok(())
+    }
+
+    /// Deletes the records that the source has deleted, if the logs are known to be the same.
+    fn follow_start(&self) {
+        let Some((start, _)) = self.progress.borrow().source else { return };
+        let is_same = matches!(self.anchor.get(), Anchor::Confirmed(_)) && self.leader.get().is_some();
+        if is_same && start <= self.end() && self.partition.proposed_start() < start && self.begin().is_ok() {
+            // The next tick repeats a deletion that the log refuses.
+            _ = self.partition.delete_records(start);
+        }
+    }
+
+    /// Returns a fault if a transaction is open here although the source has ended it.
+    fn missed_marker(&self, source_start: Offset, source_stable: Offset) -> Option<CopyFault> {
+        let first = self.partition.open_transactions().1?;
+        let is_complete =
+            matches!(self.anchor.get(), Anchor::Confirmed(_)) && !self.progress.borrow().is_behind(self.end());
+        (is_complete && source_stable > first.max(source_start)).then(|| {
+            let why = format_args!("the source has removed the marker of the transaction at offset {first} too early");
+            FaultKind::Diverged.because(why)
+        })
+    }
+
+    /// Returns the figures and the fault of the copy.
+    pub(crate) fn status(&self) -> CopyStatus {
+        let fault = self.fault.borrow();
+        let figures = self.progress.borrow().status(self.end(), fault.is_some(), rt::now(), rt::unix_ms());
+        let due = fault.as_ref().filter(|(fault, since, _)| is_due(fault, *since)).map(|(it, ..)| it.clone());
+        let withheld =
+            || FaultKind::Unreachable.because(format_args!("the source returns nothing from offset {} on", self.end()));
+        CopyStatus {
+            is_confirmed: matches!(self.anchor.get(), Anchor::Confirmed(_)) && fault.is_none(),
+            fault: due.or_else(|| self.is_withheld.get().then(withheld)),
+            stopped_ms: fault.as_ref().map_or(0, |(_, since, _)| since.elapsed().as_millis() as u64),
+            ..figures
+        }
+    }
+}
+
+/// Returns whether a fault that began at `since` is reported. A broker of the source that has just
+/// started may not know a topic yet.
+fn is_due(fault: &CopyFault, since: Instant) -> bool {
+    !(fault.kind.may_pass() || fault.kind == FaultKind::Deleted) || since.elapsed() >= GRACE
+}

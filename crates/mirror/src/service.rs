@@ -1,0 +1,269 @@
+//! The mirrors on one shard: keeps a copy running for each mirrored partition that the shard leads,
+//! seals promoted ones, and answers the calls of other shards and brokers.
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_base::sync::Semaphore;
+use ailurus_cluster::ClusterShard;
+use ailurus_cluster::metadata::mirrors::{MirrorDefinition, MirrorId, SourceAccess};
+use ailurus_coordinator::{CommitPartition, CommitRequest, CoordinatorError, Groups};
+use ailurus_model::TopicIdPartition;
+use ailurus_partition::Partition;
+use ailurus_rpc::Channel;
+use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
+use ailurus_stm::routing::{self, LeaderService};
+
+use crate::copy::bandwidth::{self, BandwidthAccount, BandwidthGate};
+use crate::copy::{Copiers, LedPartition, SAMPLE_INTERVAL};
+use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall};
+use crate::source::SourceCluster;
+
+/// The shortest time between two comparisons with the cluster's state.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+/// The further pause for each compared partition, so that comparisons take little of the time.
+const PAUSE_PER_PARTITION: Duration = Duration::from_micros(10);
+/// The number of calls that travel together. Their answers fit the limit of a connection.
+const CALLS_MAX: usize = 2000;
+
+/// The mirrors on one shard.
+pub(crate) struct MirrorService {
+    pub(crate) cluster: Rc<ClusterShard>,
+    pub(crate) groups: Groups,
+    pub(crate) copiers: RefCell<Copiers>,
+    /// Held while a part of a partition is verified, which takes a few megabytes.
+    pub(crate) verify_turn: Rc<Semaphore>,
+    all: OnceCell<Sharded<MirrorService>>,
+    sources: RefCell<BTreeMap<MirrorId, (SourceAccess, SourceCluster)>>,
+    accounts: RefCell<BTreeMap<MirrorId, BandwidthAccount>>,
+    tasks: RefCell<Vec<rt::Task<()>>>,
+    gate: rt::Gate,
+}
+
+impl MirrorService {
+    pub(crate) fn new(cluster: Rc<ClusterShard>, groups: Groups) -> Self {
+        let (copiers, all, sources, accounts, tasks) = Default::default();
+        let (verify_turn, gate) = (Semaphore::new(2), rt::Gate::new());
+        MirrorService { cluster, groups, copiers, verify_turn, all, sources, accounts, tasks, gate }
+    }
+
+    /// Begins to follow the cluster's state. `all` is the service on all shards.
+    pub(crate) fn start(self: &Rc<Self>, all: Sharded<MirrorService>) {
+        assert!(self.all.set(all).is_ok(), "a service starts once");
+        routing::listen(all);
+        self.spawn(self.clone().reconcile());
+    }
+
+    /// Runs `work` until the service stops.
+    pub(crate) fn spawn(&self, work: impl Future<Output = ()> + 'static) {
+        self.tasks.borrow_mut().push(rt::spawn(rt::TaskClass::Cluster, work));
+    }
+
+    /// Ends all tasks, and waits for the calls that are being served.
+    pub(crate) async fn close(&self) {
+        for task in self.tasks.take() {
+            task.cancel().await;
+        }
+        let copying = self.copiers.borrow_mut().take_tasks();
+        for task in copying {
+            task.cancel().await;
+        }
+        self.gate.close().await;
+        self.sources.take();
+    }
+
+    /// Returns the definition of a mirror, unless it was removed.
+    pub(crate) fn definition(&self, mirror: MirrorId) -> Option<MirrorDefinition> {
+        self.cluster.state().mirrors().get(mirror).map(|mirror| mirror.definition.clone())
+    }
+
+    /// Returns this shard's client for the source of a mirror.
+    pub(crate) async fn source(&self, mirror: MirrorId) -> Result<SourceCluster, CopyFault> {
+        let access = self.definition(mirror).ok_or_else(|| FaultKind::Local.because("the mirror was removed"))?.source;
+        if let Some((_, source)) = self.sources.borrow().get(&mirror).filter(|(known, _)| *known == access) {
+            return Ok(source.clone());
+        }
+        let source = SourceCluster::new(&access, &self.cluster.settings()).await?;
+        self.sources.borrow_mut().insert(mirror, (access, source.clone()));
+        Ok(source)
+    }
+
+    /// Sends each call to the leader of its partition, and returns the answers in the same order.
+    pub(crate) fn ask(&self, calls: Vec<(TopicIdPartition, MirrorCall)>) -> LocalBoxFuture<Vec<MirrorAnswer>> {
+        let (all, pass) = (*self.all.get().expect("the service has started"), self.gate.enter());
+        Box::pin(async move {
+            let (mut answers, mut calls) = (Vec::with_capacity(calls.len()), calls.into_iter());
+            while calls.len() > 0 {
+                let part: Vec<_> = calls.by_ref().take(CALLS_MAX).collect();
+                let part = match &pass {
+                    Ok(_) => routing::ask_leaders(all, part).await,
+                    Err(_) => part.iter().map(|_| None).collect(),
+                };
+                answers.extend(part.into_iter().map(|answer| answer.unwrap_or(MirrorAnswer::Unavailable)));
+            }
+            answers
+        })
+    }
+
+    /// Returns the status of each of `partitions` whose leader answers.
+    pub(crate) async fn statuses(&self, partitions: Vec<TopicIdPartition>) -> BTreeMap<TopicIdPartition, CopyStatus> {
+        let answers = self.ask(partitions.iter().map(|id| (*id, MirrorCall::Status)).collect()).await;
+        let known = |(id, answer)| if let MirrorAnswer::Status(status) = answer { Some((id, status)) } else { None };
+        partitions.into_iter().zip(answers).filter_map(known).collect()
+    }
+
+    /// Returns the partitions of a mirror that are not promoted.
+    pub(crate) fn partitions_of(&self, mirror: MirrorId) -> Vec<TopicIdPartition> {
+        let state = self.cluster.state();
+        let topics = state.topics_of(mirror).filter(|(_, link)| !link.is_promoted);
+        topics.flat_map(|(topic, _)| topic.iter().map(|(id, _)| id)).collect()
+    }
+
+    /// Returns the status of a partition that leads on this shard.
+    pub(crate) fn status(&self, partition: &Partition) -> Option<CopyStatus> {
+        let link = self.cluster.state().topic_by_id(partition.id().topic)?.mirror.filter(|_| partition.is_leader())?;
+        let copy = self.copiers.borrow().get(link.mirror, partition.id());
+        Some(CopyStatus {
+            start: partition.log_start(),
+            end: partition.replica().committed_end(),
+            is_sealed: !partition.is_read_only(),
+            open_transactions: partition.open_transactions().0 as u32,
+            producer_id_max: partition.producer_id_max().unwrap_or(-1),
+            ..copy.map(|copy| copy.status()).unwrap_or_default()
+        })
+    }
+
+    async fn reconcile(self: Rc<Self>) {
+        let cluster = self.cluster.clone();
+        cluster.changed().until(|| cluster.state().mirrors().was_used().then_some(())).await;
+        loop {
+            let changed = cluster.changed().notified();
+            let (led, compared, is_done) = self.seal_and_list();
+            let is_idle = led.is_empty() && is_done;
+            self.copiers.borrow_mut().reconcile(&cluster, led, |mirror| self.bandwidth_gate(mirror));
+            self.sources.borrow_mut().retain(|id, _| cluster.state().mirrors().get(*id).is_some());
+            self.accounts.borrow_mut().retain(|id, _| cluster.state().mirrors().get(*id).is_some());
+            rt::sleep(PAUSE_MIN + PAUSE_PER_PARTITION * compared).await;
+            if is_idle {
+                changed.await;
+            } else if is_done {
+                _ = rt::timeout(SAMPLE_INTERVAL, changed).await;
+            }
+        }
+    }
+
+    /// Seals the promoted partitions that this shard leads, and returns the mirrored ones. Also
+    /// returns the number of compared partitions, and whether all seals have succeeded.
+    fn seal_and_list(&self) -> (BTreeMap<MirrorId, Vec<LedPartition>>, u32, bool) {
+        let (state, mut led, mut compared, mut is_done) = (self.cluster.state(), BTreeMap::new(), 0, true);
+        for (topic, link) in state.topics().filter_map(|topic| Some((topic, topic.mirror?))) {
+            compared += topic.partitions.len() as u32;
+            for partition in topic.iter().filter_map(|(id, _)| self.cluster.partition(id)).filter(|it| it.is_leader()) {
+                match link.is_promoted {
+                    true => is_done &= partition.seal_copy().is_ok(),
+                    false => {
+                        led.entry(link.mirror).or_insert_with(Vec::new).push((partition, topic.name.clone(), link))
+                    }
+                }
+            }
+        }
+        (led, compared, is_done)
+    }
+
+    fn bandwidth_gate(self: &Rc<Self>, mirror: MirrorId) -> BandwidthGate {
+        let service = self.clone();
+        Rc::new(move |bytes| {
+            let service = service.clone();
+            Box::pin(async move { service.pay(mirror, bytes).await })
+        })
+    }
+
+    /// Charges bytes to the limit of a mirror, and waits until they are within it.
+    pub(crate) async fn pay(&self, mirror: MirrorId, bytes: u64) {
+        let (limit, shards, keeper) = {
+            let state = self.cluster.state();
+            let limit = state.mirrors().get(mirror).map_or(0, |mirror| mirror.definition.bytes_per_second);
+            let mut partitions = state.topics_of(mirror).flat_map(|(topic, _)| topic.iter().map(|(id, _)| id));
+            let keeper = partitions.find(|id| self.cluster.leader(*id).is_some());
+            (limit, state.nodes().len() as u32 * u32::from(rt::shard_count()), keeper)
+        };
+        if limit == 0 {
+            return;
+        }
+        let wait = match self.ask(Vec::from_iter(keeper.map(|id| (id, MirrorCall::Charge(mirror, bytes))))).await.pop()
+        {
+            Some(MirrorAnswer::Charged(wait_ms)) => Duration::from_millis(wait_ms),
+            // Without the account, each shard keeps to its share.
+            _ => bandwidth::time_for(bytes, limit) * shards,
+        };
+        rt::sleep(wait).await;
+    }
+
+    fn charge(&self, mirror: MirrorId, bytes: u64) -> Option<Duration> {
+        let limit = self.cluster.state().mirrors().get(mirror)?.definition.bytes_per_second;
+        let mut accounts = self.accounts.borrow_mut();
+        Some(accounts.entry(mirror).or_insert_with(BandwidthAccount::new).charge(bytes, limit, rt::now()))
+    }
+
+    /// Stores the offsets of a group whose coordinator is on this broker.
+    async fn commit(&self, GroupOffsets { mirror, group, offsets, promoted_at }: GroupOffsets) -> MirrorAnswer {
+        // From here on, this shard refuses the older offsets of comparisons that are under way.
+        let cluster = &self.cluster;
+        cluster.changed().until(|| (Some(cluster.state().revision()) >= promoted_at).then_some(())).await;
+        let Some(definition) = self.definition(mirror) else { return MirrorAnswer::Unavailable };
+        let mut topics = Vec::<(String, Vec<CommitPartition>)>::new();
+        for (name, partition, offset, metadata) in offsets {
+            let link = cluster.state().topic(&name).and_then(|topic| topic.mirror).filter(|it| it.mirror == mirror);
+            let copied = CommitPartition { partition, offset, leader_epoch: -1, metadata };
+            match (link, topics.last_mut().filter(|(last, _)| *last == name)) {
+                (None, _) => return MirrorAnswer::Unavailable,
+                (Some(link), _) if link.is_promoted && promoted_at.is_none() => {}
+                (_, Some((_, partitions))) => partitions.push(copied),
+                (_, None) => topics.push((name, vec![copied])),
+            }
+        }
+        let mirrored_since_ms = Some(definition.created_ms);
+        let request =
+            CommitRequest { group_id: group, generation: -1, topics, mirrored_since_ms, ..Default::default() };
+        let mut errors = self.groups.commit(request).await.into_iter().flat_map(|(_, all)| all).filter_map(|it| it.1);
+        match errors.next() {
+            None => MirrorAnswer::Committed,
+            Some(CoordinatorError::UnknownMemberId | CoordinatorError::IllegalGeneration) => {
+                MirrorAnswer::GroupIsActive
+            }
+            Some(error) if ailurus_wire::ErrorCode::from(error).is_retriable() => MirrorAnswer::Unavailable,
+            Some(error) => MirrorAnswer::CommitRefused(messages::shortened(error.to_string())),
+        }
+    }
+}
+
+impl LeaderService for MirrorService {
+    const CHANNEL: Channel = Channel::Mirror;
+    const RESPONSE_BYTES_MAX: u32 = messages::ANSWER_BYTES_MAX;
+
+    type Request = MirrorCall;
+    type Response = MirrorAnswer;
+
+    fn cluster(&self) -> &Rc<ClusterShard> {
+        &self.cluster
+    }
+
+    fn gate(&self) -> &rt::Gate {
+        &self.gate
+    }
+
+    fn serve(self: Rc<Self>, partition: TopicIdPartition, call: MirrorCall) -> LocalBoxFuture<MirrorAnswer> {
+        let answer = match call {
+            MirrorCall::Status => {
+                self.cluster.partition(partition).and_then(|it| self.status(&it)).map(MirrorAnswer::Status)
+            }
+            MirrorCall::Charge(mirror, bytes) => {
+                self.charge(mirror, bytes).map(|wait| MirrorAnswer::Charged(wait.as_millis() as u64))
+            }
+            MirrorCall::Commit(offsets) => return Box::pin(async move { self.commit(offsets).await }),
+        };
+        Box::pin(std::future::ready(answer.unwrap_or(MirrorAnswer::Unavailable)))
+    }
+}

@@ -1,0 +1,129 @@
+//! The source of a mirror: a client of that cluster, and the meaning of its errors.
+
+pub(crate) mod credentials;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ailurus_client::{BrokerMetadata, Client, ClientConfig, ClientError, Isolation, Metadata, TopicPartition, When};
+use ailurus_cluster::metadata::mirrors::SourceAccess;
+use ailurus_model::Offset;
+use ailurus_settings::BrokerConfig;
+use ailurus_wire::ErrorCode;
+
+use crate::messages::{CopyFault, FaultKind};
+
+/// The client id of all requests to a source, for its quotas and logs.
+const CLIENT_ID: &str = "ailurus-mirror";
+/// Time limit of one operation on the source, including its retries.
+const OPERATION_TIME_MAX: Duration = Duration::from_secs(8);
+/// Time limit of one attempt to connect. An operation can try several brokers.
+const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
+/// Size of the largest batch in bytes that fits a message between brokers.
+const BATCH_BYTES_MAX: u64 = 100 << 20;
+/// A batch may have `memory.bytes` divided by this number.
+const BATCH_PART: u64 = 8;
+
+/// A client of the source.
+#[derive(Clone)]
+pub(crate) struct SourceCluster {
+    client: Client,
+    /// Empty while the mirror is being created.
+    cluster_id: String,
+}
+
+impl SourceCluster {
+    /// Creates the client. It connects at its first request.
+    pub(crate) async fn new(access: &SourceAccess, settings: &BrokerConfig) -> Result<SourceCluster, CopyFault> {
+        let security = credentials::open(&access.credentials, settings).await;
+        let config = ClientConfig {
+            bootstrap: access.addresses.clone(),
+            client_id: CLIENT_ID.to_owned(),
+            timeout: OPERATION_TIME_MAX,
+            connect_timeout: CONNECT_TIME_MAX,
+            security: security.map_err(|why| FaultKind::Denied.because(why))?,
+            probes_for_sasl: true,
+            ..ClientConfig::default()
+        };
+        Ok(SourceCluster { client: Client::new(config), cluster_id: access.cluster_id.clone() })
+    }
+
+    pub(crate) fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// Returns a client with its own connection to one broker. A fetch that waits for records holds
+    /// up all other requests of its connection.
+    pub(crate) fn client_of(&self, broker: &BrokerMetadata, frame_max: usize) -> Client {
+        let host = if broker.host.contains(':') { format!("[{}]", broker.host) } else { broker.host.clone() };
+        let bootstrap = vec![format!("{host}:{}", broker.port)];
+        Client::new(ClientConfig { bootstrap, frame_max, ..self.client.config().clone() })
+    }
+
+    /// Returns the metadata of `topics`, or of all topics.
+    ///
+    /// # Errors
+    /// The source does not answer, or another cluster does.
+    pub(crate) async fn metadata(&self, topics: Option<&[String]>) -> Result<Metadata, CopyFault> {
+        let metadata = self.client.metadata(topics, false).await.map_err(|error| fault_of(&error))?;
+        let found = metadata.cluster_id.as_deref().unwrap_or_default();
+        if !self.cluster_id.is_empty() && found != self.cluster_id {
+            let expected = &self.cluster_id;
+            let why = format!("cluster {found} answers at the addresses of the source, which is {expected}");
+            return Err(FaultKind::Unreachable.because(why));
+        }
+        Ok(metadata)
+    }
+
+    /// Returns the start or the end of each of these partitions.
+    pub(crate) async fn offsets(
+        &self,
+        partitions: &[TopicPartition],
+        when: When,
+        isolation: Isolation,
+    ) -> Result<BTreeMap<TopicPartition, Offset>, CopyFault> {
+        let found = self.client.list_offsets(partitions, when, isolation).await.map_err(|error| fault_of(&error))?;
+        Ok(found.into_iter().map(|(partition, found)| (partition, Offset(found.offset))).collect())
+    }
+
+    /// Returns the start and the high watermark of each of these partitions.
+    pub(crate) async fn ranges(
+        &self,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, (Offset, Offset)>, CopyFault> {
+        let starts = self.offsets(partitions, When::Earliest, Isolation::ReadUncommitted).await?;
+        let ends = self.offsets(partitions, When::Latest, Isolation::ReadUncommitted).await?;
+        Ok(starts.into_iter().filter_map(|(key, start)| ends.get(&key).map(|end| (key, (start, *end)))).collect())
+    }
+}
+
+/// Returns the size in bytes of the largest batch that a broker with these settings copies.
+pub(crate) fn batch_bytes_max(settings: &BrokerConfig) -> usize {
+    settings.memory_bytes.map_or(BATCH_BYTES_MAX, |bytes| BATCH_BYTES_MAX.min(bytes as u64 / BATCH_PART)) as usize
+}
+
+/// Returns the fault that an error of the client stands for.
+pub(crate) fn fault_of(error: &ClientError) -> CopyFault {
+    let is_denied = matches!(
+        error.code(),
+        Some(
+            ErrorCode::TopicAuthorizationFailed
+                | ErrorCode::GroupAuthorizationFailed
+                | ErrorCode::ClusterAuthorizationFailed
+        )
+    );
+    if is_denied || error.is_of_security() { FaultKind::Denied } else { FaultKind::Unreachable }.because(error)
+}
+
+/// Returns the fault that the error code of a topic or a partition stands for.
+pub(crate) fn fault_of_code(code: ErrorCode) -> CopyFault {
+    match code {
+        ErrorCode::TopicAuthorizationFailed => {
+            FaultKind::Denied.because("the source denies the right to read the topic")
+        }
+        ErrorCode::CorruptMessage | ErrorCode::UnsupportedCompressionType | ErrorCode::UnsupportedForMessageFormat => {
+            FaultKind::Damaged.because(format_args!("the source cannot read the next batch ({code})"))
+        }
+        _ => FaultKind::Unreachable.because(format_args!("the source answers {code}")),
+    }
+}

@@ -1,0 +1,150 @@
+//! Compares the batches that the source and the copy have for the same offsets.
+//!
+//! The batches must be equal, except for their leader epochs. In a compacted topic, each side may
+//! have removed other records. Records at the same offset must then be equal, and the keys of the
+//! others are listed for the client, which checks that later records replace them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use ailurus_base::crc;
+use ailurus_client::admin::mirrors::{IN_MIRROR, IN_SOURCE, IS_TOMBSTONE};
+use ailurus_partition::Background;
+use ailurus_record::header::CRC_START;
+use ailurus_record::{Limits, Record, read_records};
+use ailurus_wire::verify_mirror::VerifyMirrorResponse;
+
+use crate::copy::batches::SourceBatch;
+
+/// Maximum number of differences that one response describes.
+const DIFFERENCES_MAX: usize = 5;
+/// Size in bytes of the largest compressed record that is compared by itself.
+const RECORD_BYTES_MAX: usize = 16 << 20;
+
+/// A batch of one side, and whether its transaction was aborted.
+pub(super) type SideBatch = (SourceBatch, bool);
+
+/// The digests of a record.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct RecordDigest {
+    key: Option<u64>,
+    whole: u64,
+    is_tombstone: bool,
+}
+
+/// The results for the part of a partition that one request covers.
+pub(super) struct Comparison {
+    pub(super) response: VerifyMirrorResponse,
+    /// See [`VerifyMirrorResponse::keys`].
+    pub(super) keys: Vec<u8>,
+    wants_keys: bool,
+}
+
+/// Marks the batches of the `aborted` transactions, which are given as producer and first offset.
+pub(super) fn with_outcomes(batches: Vec<SourceBatch>, mut aborted: Vec<(i64, i64)>) -> Vec<SideBatch> {
+    aborted.sort_by_key(|(_, first)| std::cmp::Reverse(*first));
+    let mut aborting = BTreeSet::new();
+    let mark = |batch: SourceBatch| {
+        let header = batch.header;
+        while let Some((producer, _)) = aborted.pop_if(|(_, first)| *first <= header.last_offset().0) {
+            aborting.insert(producer);
+        }
+        if header.is_control() {
+            aborting.remove(&header.producer_id);
+        }
+        (batch, header.is_transactional() && aborting.contains(&header.producer_id))
+    };
+    batches.into_iter().map(mark).collect()
+}
+
+impl Comparison {
+    pub(super) fn new(is_compacted: bool, wants_keys: bool) -> Self {
+        Comparison {
+            response: VerifyMirrorResponse { is_compacted, ..Default::default() },
+            keys: Vec::new(),
+            wants_keys,
+        }
+    }
+
+    /// Records a difference.
+    pub(super) fn differs(&mut self, text: String) {
+        if self.response.differences.len() < DIFFERENCES_MAX {
+            self.response.differences.push(text.into());
+        }
+    }
+
+    /// Compares the batches of the two sides for the same offsets.
+    pub(super) async fn add(&mut self, source: Vec<SideBatch>, mirror: Vec<SideBatch>) {
+        let mut pairs = BTreeMap::<i64, (Option<SideBatch>, Option<SideBatch>)>::new();
+        for batch in source {
+            self.response.batches += 1;
+            self.response.size_bytes += batch.0.bytes.len() as i64;
+            self.response.source_checksum = self.response.source_checksum.wrapping_add(checksum(&batch.0));
+            pairs.entry(batch.0.header.base_offset).or_default().0 = Some(batch.clone());
+        }
+        for batch in mirror {
+            self.response.mirror_checksum = self.response.mirror_checksum.wrapping_add(checksum(&batch.0));
+            pairs.entry(batch.0.header.base_offset).or_default().1 = Some(batch.clone());
+        }
+        for (offset, (source, mirror)) in pairs {
+            let is_equal = source.as_ref().map(content) == mirror.as_ref().map(content);
+            match (self.response.is_compacted, is_equal, &source, &mirror) {
+                (true, false, ..) => self.add_records(offset, source, mirror).await,
+                (true, true, ..) if self.wants_keys => self.add_records(offset, source, mirror).await,
+                (_, true, ..) => {}
+                (.., None) => self.differs(format!("only the source has the batch at offset {offset}")),
+                (_, _, None, _) => self.differs(format!("only the mirror has the batch at offset {offset}")),
+                _ => self.differs(format!("the batches at offset {offset} differ")),
+            }
+            ailurus_rt::yield_if_needed().await;
+        }
+    }
+
+    async fn add_records(&mut self, base: i64, source: Option<SideBatch>, mirror: Option<SideBatch>) {
+        let mut pairs = BTreeMap::<i64, [Option<RecordDigest>; 2]>::new();
+        for (side, batch) in [source, mirror].into_iter().enumerate() {
+            let Some((batch, false)) = batch.filter(|(batch, _)| !batch.header.is_control()) else { continue };
+            let add = |record: Record| pairs.entry(record.offset.0).or_default()[side] = Some(digest(&record));
+            if let Err(error) = read_records(&batch.bytes, &Limits::STORED, RECORD_BYTES_MAX, &Background, add).await {
+                return self.differs(format!("the records of the batch at offset {base} cannot be compared: {error}"));
+            }
+        }
+        for (offset, pair) in pairs {
+            let (record, sides) = match pair {
+                [Some(source), Some(mirror)] if source != mirror => {
+                    self.differs(format!("the records at offset {offset} differ"));
+                    continue;
+                }
+                [Some(record), Some(_)] => (record, IN_SOURCE | IN_MIRROR),
+                [Some(record), None] => (record, IN_SOURCE),
+                [None, Some(record)] => (record, IN_MIRROR),
+                [None, None] => unreachable!("each offset has a record"),
+            };
+            self.wants_keys |= sides != IN_SOURCE | IN_MIRROR;
+            // Compaction removes all records without a key.
+            if let Some(key) = record.key.filter(|_| self.wants_keys) {
+                self.keys.extend(key.to_be_bytes());
+                self.keys.push(sides | if record.is_tombstone { IS_TOMBSTONE } else { 0 });
+            }
+        }
+    }
+}
+
+/// Returns everything of a batch that both sides must have in common, beside its offset.
+fn content((batch, is_aborted): &SideBatch) -> (&[u8], bool) {
+    (&batch.bytes[CRC_START..], *is_aborted)
+}
+
+/// Returns a checksum of the offset and the verified CRC of a batch.
+fn checksum(SourceBatch { header, .. }: &SourceBatch) -> i64 {
+    let of_offset = crc::crc32c_append(header.crc, &header.base_offset.to_be_bytes());
+    (u64::from(of_offset) << 32 | u64::from(header.crc)).cast_signed()
+}
+
+fn digest(record: &Record) -> RecordDigest {
+    let key = record.key.as_deref().map(ailurus_security::sealed::digest);
+    let mut whole = DefaultHasher::new();
+    (record.timestamp, &record.key, &record.value).hash(&mut whole);
+    record.headers.iter().for_each(|header| header.hash(&mut whole));
+    RecordDigest { key, whole: whole.finish(), is_tombstone: record.value.is_none() }
+}

@@ -1,0 +1,159 @@
+//! A partition as the copy of one in another cluster: it takes batches with the offsets that they
+//! have there, and refuses clients until the copy is sealed.
+//!
+//! The controller's state says whether a topic is a copy, but a new leader may know an older state
+//! than its predecessor. So the log records the beginning and the end of the copy, too.
+//!
+//! Invariants:
+//! - Between these two entries, the log gets only copied batches. It gets none after the seal.
+//! - The log has no gaps: fillers stand for the offsets that the source lacks. Readers do not get
+//!   them, unless nothing else could advance them.
+//! - No transaction is open at the seal, and the producers before it are forgotten. Their ids are
+//!   those of another cluster, and may belong to other producers here.
+
+use ailurus_model::Offset;
+use ailurus_record::{BatchHeader, TransactionOutcome, filler};
+use ailurus_replica::{MirrorEntry, MirrorSeal};
+use ailurus_rt as rt;
+use ailurus_storage::LogEntry;
+use bytes::Bytes;
+
+use crate::append::{AppendRefusal, refusal};
+use crate::partition::{MirrorRole, Partition};
+use crate::read::PartitionReadError;
+use crate::transactions::{PartitionTransaction, TransactionMarker};
+
+impl Partition {
+    /// Records in the log that the copy has begun, unless it says so already. Must precede
+    /// [`Partition::append_copy`] and [`Partition::skip_to`] in the same step.
+    ///
+    /// # Errors
+    /// The partition does not lead, or is no longer the copy of this `epoch`.
+    pub fn begin_copy(&self, epoch: u64) -> Result<(), AppendRefusal> {
+        let begun = MirrorEntry { epoch, seal: None };
+        if self.mirror_role() != Some(MirrorRole { epoch, is_promoted: false }) || !self.replica().accepts() {
+            return Err(AppendRefusal::NotLeader);
+        }
+        match self.replica().mirror_entry() {
+            Some(logged) if logged == begun => Ok(()),
+            Some(logged) if logged.epoch >= epoch => Err(AppendRefusal::Promoting),
+            _ => self.replica().propose_mirror(begun).map_err(refusal),
+        }
+    }
+
+    /// Appends a batch of the source, whose checksum the caller has verified. Only its leader epoch
+    /// changes.
+    ///
+    /// # Errors
+    /// The reason why the log takes no batch at present.
+    ///
+    /// # Panics
+    /// If the batch begins before the end of the log.
+    pub fn append_copy(&self, header: BatchHeader, bytes: Bytes, now_ms: i64) -> Result<(), AppendRefusal> {
+        self.fill_to(Offset(header.base_offset))?;
+        self.propose_copy(header, bytes.clone())?;
+        if header.has_producer() {
+            self.producers_mut().observe(&header, &bytes, self.replica().committed_end(), now_ms);
+            self.producers_changed();
+        }
+        self.count_append(&header);
+        Ok(())
+    }
+
+    /// Continues the log at `start`, because the source has deleted the records before it. The
+    /// caller deletes them here, too.
+    ///
+    /// # Errors
+    /// The reason why the log takes no batch at present.
+    ///
+    /// # Panics
+    /// If `start` is before the end of the log.
+    pub fn skip_to(&self, start: Offset) -> Result<(), AppendRefusal> {
+        // The markers of the open transactions may have been among the deleted records.
+        self.abort_open(start.since(self.replica().next_offset()) as usize)?;
+        self.fill_to(start)
+    }
+
+    /// Ends the copy of a promoted partition, unless it has ended. Clients may write afterwards.
+    ///
+    /// # Errors
+    /// The partition does not lead, or its log is offline.
+    pub fn seal_copy(&self) -> Result<(), AppendRefusal> {
+        let Some(MirrorRole { epoch, is_promoted: true }) = self.mirror_role() else { return Ok(()) };
+        if self.replica().mirror_entry().is_some_and(|it| it.epoch > epoch) || self.mirror_seal().is_some() {
+            return Ok(());
+        }
+        let copied_end = self.replica().next_offset();
+        if !rt::planted!("leave transactions open at a promotion") {
+            self.abort_open(usize::MAX)?;
+        }
+        let seal = Some(MirrorSeal { copied_end, end: self.replica().next_offset() });
+        self.replica().propose_mirror(MirrorEntry { epoch, seal }).map_err(refusal)
+    }
+
+    /// Returns the batch with the last offset of the log, whether it is committed or not. There is
+    /// none if compaction has removed it.
+    ///
+    /// # Errors
+    /// [`PartitionReadError`].
+    pub async fn last_batch(&self) -> Result<Option<Bytes>, PartitionReadError> {
+        let (end, log) = (self.replica().next_offset(), self.replica().log());
+        let batches = match end <= self.local_start() {
+            true => self.read(end.plus(-1), 1, true).await?.batches,
+            false => {
+                let read = log.reader().read(end.plus(-1), end, 1, true).await;
+                read.map_err(|_| PartitionReadError::Storage)?.batches
+            }
+        };
+        Ok(batches.into_iter().next())
+    }
+
+    /// Returns the log start that applies once all entries are committed.
+    pub fn proposed_start(&self) -> Offset {
+        match self.replica().logged_tier() {
+            Some(tier) if tier.start < tier.end => tier.start,
+            _ => self.replica().proposed_start(),
+        }
+    }
+
+    /// Returns the number of open transactions, and the offset at which the oldest one begins.
+    pub fn open_transactions(&self) -> (usize, Option<Offset>) {
+        let producers = self.producers();
+        (producers.transactions().open().len(), producers.transactions().oldest().map(|open| open.first))
+    }
+
+    /// Returns the highest id of the producers that the partition remembers.
+    pub fn producer_id_max(&self) -> Option<i64> {
+        self.producers().id_max()
+    }
+
+    /// Aborts up to `count_max` open transactions.
+    fn abort_open(&self, count_max: usize) -> Result<(), AppendRefusal> {
+        let open = |(id, open): (&i64, &PartitionTransaction)| TransactionMarker {
+            producer_id: *id,
+            producer_epoch: open.epoch,
+            coordinator_epoch: -1,
+            outcome: TransactionOutcome::Abort,
+            decided_at: None,
+        };
+        let markers: Vec<_> = self.producers().transactions().open().take(count_max).map(open).collect();
+        markers.iter().try_for_each(|marker| self.enqueue_marker(marker, rt::unix_ms()).map(drop))
+    }
+
+    fn fill_to(&self, end: Offset) -> Result<(), AppendRefusal> {
+        assert!(self.replica().next_offset() <= end, "a copy continues at {end}, before the end of its log");
+        while self.replica().next_offset() < end {
+            let bytes = filler(self.replica().next_offset(), end, self.leader_epoch());
+            self.propose_copy(BatchHeader::parse(&bytes).expect("the batch was just built"), bytes)?;
+        }
+        Ok(())
+    }
+
+    fn propose_copy(&self, header: BatchHeader, bytes: Bytes) -> Result<(), AppendRefusal> {
+        let replica = self.replica();
+        assert!(replica.mirror_entry().is_some_and(|logged| logged.seal.is_none()), "the log has begun a copy");
+        let header = BatchHeader { partition_leader_epoch: replica.term().0, ..header };
+        let entry = LogEntry::Batch { header, bytes };
+        replica.propose(Offset(header.base_offset), header.last_offset(), entry).map(drop).map_err(refusal)
+    }
+}

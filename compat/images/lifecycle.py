@@ -64,7 +64,7 @@ def contents() -> None:
     assert attempt("podman", "run", "--rm", "--network=none", "--entrypoint=sh", MINIMAL).returncode == 127
     root = run("podman", "image", "mount", MINIMAL).strip()
     assert run("cat", f"{root}/etc/ssl/certs/ca-certificates.crt").count("-----BEGIN CERTIFICATE-----\n") > 100
-    for licence in ("ailurus/copyright", "ailurus/crates.txt", "libc6/copyright", "libgcc-s1/copyright"):
-        assert "Copyright" in run("cat", f"{root}/usr/share/doc/{licence}"), licence
+    for licence in ("ailurus/copyright", "ailurus/crates.txt.gz", "libc6/copyright", "libgcc-s1/copyright"):
+        assert "Copyright" in run("zcat", "--force", f"{root}/usr/share/doc/{licence}"), licence
     run("podman", "image", "unmount", MINIMAL)
     print(f"result: the minimal image has {image['Size'] / 1e6:.1f} MB")

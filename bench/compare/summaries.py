@@ -13,7 +13,7 @@ import typing
 
 import parts
 
-BENCHMARKS = ("cluster", "transactions", "security", "console", "tiered", "registry", "proxy")
+BENCHMARKS = ("cluster", "transactions", "security", "console", "tiered", "registry", "proxy", "mirror")
 #: Figures that the text of the page describes. The page says so if one has no recorded run.
 DESCRIBED = {"cluster": ["wide-failover"], "console": ["pages", "search", "idle"], "tiered": ["producers", "cold", "writes", "join"]}
 

@@ -37,7 +37,7 @@ enum Program {
 const COMPARISON: Program = Program::Script("bench/compare/run");
 
 /// All benchmarks except the workloads of the comparison.
-const BENCHMARKS: [Benchmark; 19] = [
+const BENCHMARKS: [Benchmark; 20] = [
     Benchmark {
         name: "broker",
         minutes: 10,
@@ -85,6 +85,12 @@ const BENCHMARKS: [Benchmark; 19] = [
         minutes: 1,
         about: "the HTTP proxy: binary batches against a Kafka client, and the broker's memory",
         program: Program::Script("bench/proxy"),
+    },
+    Benchmark {
+        name: "mirror",
+        minutes: 4,
+        about: "mirrors beside MirrorMaker 2: throughput, CPU, lag, and the promotion of 1,000 partitions",
+        program: Program::Script("bench/mirroring"),
     },
     Benchmark {
         name: "startup",

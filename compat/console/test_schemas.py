@@ -1,7 +1,5 @@
 """Schemas: the page with versions and differences, and records that are written and found by schema."""
 
-import os
-import subprocess
 from collections.abc import Callable
 
 from harness import MARKUP, Cluster, Console, unique
@@ -11,13 +9,6 @@ ORDER = '{"type": "record", "name": "Order", "fields": [{"name": "id", "type": "
 NOTE = ', {"name": "note", "type": "string", "default": ""}'
 
 
-def ailurus(cluster: Cluster, *words: str, text: str = "") -> None:
-    command = [os.environ["CONSOLE_BIN"], *words, "--bootstrap", cluster.bootstrap, "--profile", "none"]
-    command += ["--sasl-user", "admin", "--sasl-mechanism", "SCRAM-SHA-256"]
-    environment = {"AILURUS_SASL_PASSWORD": cluster.password("admin")}
-    subprocess.run(command, input=text, text=True, env=environment, timeout=60, check=True)
-
-
 def test_a_record_is_written_found_and_traced_to_its_schema(
     start_cluster: Callable[..., Cluster], open_console: Callable[..., Console]
 ) -> None:
@@ -25,10 +16,10 @@ def test_a_record_is_written_found_and_traced_to_its_schema(
     topic = broker.create_topic(unique("orders"))
     subject = f"{topic}-value"
     for fields in ("", NOTE):
-        ailurus(broker, "schema", "register", subject, "-", "--type", "avro", text=ORDER % fields)
-    ailurus(broker, "schema", "register", MARKUP, "-", "--type", "avro", text='"int"')
+        broker.ailurus("schema", "register", subject, "-", "--type", "avro", text=ORDER % fields)
+    broker.ailurus("schema", "register", MARKUP, "-", "--type", "avro", text='"int"')
     many = "".join(f'{{"id": {number}}}\n' for number in range(100, 1300))
-    ailurus(broker, "produce", topic, "--value-version", "1", text=many)
+    broker.ailurus("produce", topic, "--value-version", "1", text=many)
     broker.produce(topic, [b"\0\0\0\0\x63unknown"])
     for start in ("newest", "oldest"):
         search = {"start": start, "decode": True, "filter": "value.id >= 1290"}

@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 from collections.abc import Iterable
 from typing import Any
@@ -130,6 +131,13 @@ class Cluster:
     def admin(self) -> Any:
         """An AdminClient with all rights."""
         return admin.AdminClient(self.client_config())
+
+    def ailurus(self, *words: str, text: str = "") -> None:
+        """Runs a command of the program as `admin` of a secured cluster, with `text` as its input."""
+        command = [os.environ["CONSOLE_BIN"], *words, "--bootstrap", self.bootstrap, "--profile", "none"]
+        command += ["--sasl-user", "admin", "--sasl-mechanism", MECHANISM]
+        environment = {"AILURUS_SASL_PASSWORD": self.password("admin")}
+        subprocess.run(command, input=text, text=True, env=environment, timeout=60, check=True)
 
     def create_topic(self, name: str, partitions: int = 1, config: dict[str, str] | None = None) -> str:
         """Creates a topic, and waits until each running broker knows the leaders of its partitions."""

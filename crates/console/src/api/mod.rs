@@ -4,6 +4,7 @@ mod cores;
 mod document;
 mod each_node;
 mod groups;
+mod mirrors;
 mod offsets;
 mod overview;
 mod records;
@@ -40,6 +41,7 @@ fn routes() -> ApiRoutes {
         session::routes(),
         cores::routes(),
         groups::routes(),
+        mirrors::routes(),
         overview::routes(),
         records::routes(),
         schemas::routes(),

@@ -10,6 +10,7 @@ export const AREAS = [
   { id: "schemas", label: "Schemas" },
   { id: "groups", label: "Groups" },
   { id: "transactions", label: "Transactions" },
+  { id: "mirrors", label: "Mirrors" },
   { id: "security", label: "Security" },
 ];
 

@@ -25,8 +25,9 @@ export { badge, card, code, facts, figures, meter, notice, sentence, time } from
 export { fill, h, svg } from "./dom.js";
 export { checkbox, field, form, input, segmented, select, textarea } from "./forms.js";
 export { icon } from "./icons.js";
-export { live } from "./live.js";
+export { HOLD_MAX_MS, live } from "./live.js";
 export { empty, failure, loading } from "./states.js";
+export { isInUse, swap } from "./swap.js";
 export { plainTable, table } from "./table.js";
 export { tabs, topicTabs } from "./tabs.js";
 export { report, toast } from "./toasts.js";

@@ -14,7 +14,7 @@ import { logDefect } from "./toasts.js";
 /** After these statuses, the old data is no longer true or no longer allowed. */
 const FINAL_STATUSES = [400, 403, 404];
 /** The longest time for which selected text keeps newer data from being shown. */
-const HOLD_MAX_MS = 10_000;
+export const HOLD_MAX_MS = 10_000;
 
 /**
  * Returns an element that shows what `load` gives. If a later load fails, the old data stays, with

@@ -109,13 +109,24 @@ impl Api {
 
     /// Like [`Api::ask_as`], and accepts any answer that arrives in time.
     pub(super) async fn send(&self, authorization: Option<&str>, path: &str, body: &Value) -> (u16, Value) {
-        let mut request = Request::builder().uri(format!("/api/v1{path}")).header("host", "localhost");
+        self.send_by(if body.is_null() { "GET" } else { "POST" }, authorization, path, body).await
+    }
+
+    /// Like [`Api::send`], with any method.
+    pub(super) async fn send_by(
+        &self,
+        method: &str,
+        authorization: Option<&str>,
+        path: &str,
+        body: &Value,
+    ) -> (u16, Value) {
+        let mut request = Request::builder().method(method).uri(format!("/api/v1{path}")).header("host", "localhost");
         if let Some(authorization) = authorization {
             request = request.header("authorization", authorization);
         }
         let request = match body {
             Value::Null => request.body(String::new()),
-            body => request.method("POST").header("content-type", "application/json").body(body.to_string()),
+            body => request.header("content-type", "application/json").body(body.to_string()),
         };
         let visitor = Visitor { address: Ipv4Addr::LOCALHOST.into(), turn: Default::default() };
         let (begun, mut responding) = (rt::now(), (self.application)(request.unwrap(), visitor));

@@ -71,6 +71,17 @@ impl Machines {
         }
     }
 
+    /// Starts another cluster with one broker, on the machine `source`.
+    pub(super) fn start_source(&mut self) {
+        let machine = self.world.add_machine(MachineConfig { name: "source".to_owned(), ..MachineConfig::default() });
+        let _process = self.world.start(machine, || async {
+            let started = ailurus_broker::Broker::start(options("source", &[], None, FormatLevel::NEWEST)).await;
+            let _broker = started.unwrap();
+            std::future::pending::<()>().await;
+        });
+        self.run_for(Duration::from_secs(1));
+    }
+
     /// Starts a broker unless it runs.
     pub(super) fn restart(&mut self, id: i32) {
         let (node, ledger) = (self.nodes.get_mut(&id).unwrap(), self.ledger.clone());

@@ -2,10 +2,12 @@
 //! that they ask each other, and their samplers. Requests are JSON, and pass the real router.
 //!
 //! Reading order: the tests here; `visits` (requests and their checks); `api` (the way to the
-//! router, and the facts for the checks); `machines` (brokers and faults).
+//! router, and the facts for the checks); `machines` (brokers and faults). `mirrors` has the tests
+//! with a second cluster.
 
 mod api;
 mod machines;
+mod mirrors;
 mod visits;
 
 use std::time::Duration;

@@ -6,7 +6,7 @@ use crate::http::ApiError;
 use crate::shard::WorkContext;
 
 /// Returns whether the user may perform `operation` on the cluster.
-pub(super) fn may(context: &WorkContext, operation: Operation) -> bool {
+pub(crate) fn may(context: &WorkContext, operation: Operation) -> bool {
     allows(context, operation, ResourceType::Cluster, acl::CLUSTER_NAME)
 }
 

@@ -2,6 +2,7 @@
 
 use ailurus_client::PartitionMetadata;
 use ailurus_cluster::controller::topics::check_name;
+use ailurus_cluster::metadata::state::Topic;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -18,6 +19,8 @@ pub(super) struct TopicDetails {
     name: String,
     id: String,
     internal: bool,
+    /// Whether a mirror copies it, so that clients cannot write to it.
+    mirrored: bool,
     #[serde(flatten)]
     counts: PartitionCounts,
     #[serde(flatten)]
@@ -67,6 +70,7 @@ async fn gather(context: &WorkContext, name: String, paging: &Paging) -> Result<
     Ok(TopicDetails {
         id: topic.id.to_string(),
         internal: topic.internal,
+        mirrored: context.shard.cluster().state().topic(&name).is_some_and(Topic::is_mirrored),
         counts,
         figures: LogFigures::of(logs.of_topic(&name), with_sizes),
         total,

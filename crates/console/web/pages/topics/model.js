@@ -16,6 +16,7 @@ import { badge, format } from "../../kit/index.js";
  * @typedef {object} TopicFacts
  * @property {string} name
  * @property {boolean} internal
+ * @property {boolean} [mirrored] Only the page of one topic has it.
  * @property {number} partition_count
  * @property {number} replicas
  * @property {number} leaderless
@@ -64,9 +65,10 @@ export function topicPath(name) {
  * Returns badges for whatever is unusual about a topic.
  * @param {TopicFacts} topic
  */
-export function topicBadges({ internal, leaderless, under_replicated: lagging }) {
+export function topicBadges({ internal, mirrored, leaderless, under_replicated: lagging }) {
   return [
     internal && badge("internal"),
+    mirrored && badge("mirrored, read-only", "info"),
     leaderless > 0 && badge(`${format.count(leaderless)} without a leader`, "bad"),
     lagging > 0 && badge(`${format.count(lagging)} under-replicated`, "warn"),
   ];

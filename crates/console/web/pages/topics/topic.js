@@ -22,9 +22,10 @@ export async function renderTopic(view, name) {
   /** @type {Topic} */
   const topic = await view.get(topicPath(name), { limit: 1 });
   const badges = h("span", { class: "row" }, topicBadges(topic));
+  const isWritable = !topic.internal && !topic.mirrored;
   const actions = [
-    !topic.internal && button("Add partitions", () => addPartitions(view, name), { icon: "plus", writes: true }),
-    !topic.internal && button("Trim", () => trimTopic(view, name), { writes: true }),
+    isWritable && button("Add partitions", () => addPartitions(view, name), { icon: "plus", writes: true }),
+    isWritable && button("Trim", () => trimTopic(view, name), { writes: true }),
     button("Delete", () => deleteTopic(view, name), { kind: "danger", icon: "trash", writes: true }),
   ];
   view.heading({ ...heading, badges, actions });

@@ -105,6 +105,19 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} keeps failing to use the object store; its log says why"
+      - alert: AilurusMirrorStopped
+        expr: sum by (instance, mirror) (ailurus_mirror_stopped_partitions) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} stopped partitions in the mirror {{ $labels.mirror }}; see ailurus mirror status"
+      - alert: AilurusMirrorBehind
+        # The first copy and a pause raise this alert too.
+        expr: max by (instance, mirror) (ailurus_mirror_lag_seconds) > 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: the mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source"
       - alert: AilurusUpgradeNotFinalized
         expr: ailurus_format_level_supported > ailurus_format_level
         for: 14d

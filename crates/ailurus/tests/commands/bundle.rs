@@ -70,6 +70,7 @@ fn a_bundle_has_all_parts_and_no_planted_secret() {
         ("cluster/log-dirs.json", "\"usable_bytes\""),
         ("cluster/groups.json", "\"lag\": 1"),
         ("cluster/moves.json", "\"moves\""),
+        ("cluster/mirrors.json", "[]"),
         ("cluster/quotas.json", "producer_byte_rate"),
         ("metrics/*", "kafka_server_socket_server_metrics_connections "),
         ("machine.json", "MemTotal"),

@@ -5,11 +5,13 @@ use std::net::IpAddr;
 use ailurus_broker::listen::is_nowhere;
 use ailurus_client::admin::{DescribedConfig, Resource};
 use ailurus_client::{BrokerMetadata, ClientError, Metadata};
+use ailurus_wire::describe_mirrors::{DescribedMirror, MirroredTopic};
 use serde_json::{Map, Value, json};
 
 use super::contents::BundleContents;
 use super::redact;
 use crate::args::units::counted;
+use crate::commands::storage::status::fault;
 use crate::commands::{cluster, group, quota, topic};
 use crate::output::error::CommandError;
 use crate::output::unknown;
@@ -41,6 +43,7 @@ pub(super) async fn collect(session: &Session, contents: &mut BundleContents) ->
     contents.add_json("cluster/log-dirs.json", cluster::log_dirs(session).await);
     add_groups(session, contents).await;
     contents.add_json("cluster/moves.json", moves(session).await);
+    contents.add_json("cluster/mirrors.json", mirrors(session).await);
     let quotas = client.describe_quotas().await.map(|quotas| quota::quotas_value(&quotas));
     contents.add_json("cluster/quotas.json", quotas.map_err(CommandError::from));
     // This comes last, because it keeps the client to its first broker.
@@ -57,6 +60,24 @@ async fn moves(session: &Session) -> Result<Value, CommandError> {
         return Err(CommandError::refused("the broker does not report moves: it is not Ailurus, or an early release"));
     }
     Ok(cluster::balance::report(&session.client.describe_balance(None, false).await?).0)
+}
+
+async fn mirrors(session: &Session) -> Result<Value, CommandError> {
+    let topic = |topic: &MirroredTopic| {
+        json!({
+            "topic": &*topic.name, "promoted": topic.is_promoted, "lag_records": topic.figures.lag_offsets,
+            "lag_ms": topic.figures.lag_ms, "fault": topic.partitions.iter().find_map(|it| it.fault.as_deref()),
+        })
+    };
+    let mirror = |mirror: &DescribedMirror| {
+        json!({
+            "mirror": &*mirror.name, "state": &*mirror.state, "limit_bytes_per_second": mirror.bytes_per_second,
+            "source": Value::from_iter(mirror.addresses.iter().map(|address| &**address)),
+            "notes": Value::from_iter(mirror.notes.iter().map(|note| &*note.text)),
+            "topics": Value::from_iter(mirror.topics.iter().map(topic)),
+        })
+    };
+    Ok(session.client.describe_mirrors(None, false).await.map_err(fault)?.iter().map(mirror).collect())
 }
 
 async fn add_broker_settings(

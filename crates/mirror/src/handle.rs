@@ -17,7 +17,7 @@ use ailurus_wire::alter_mirror::{AlterMirrorRequest, AlterMirrorResponse};
 use ailurus_wire::describe_mirrors::DescribedMirror;
 use ailurus_wire::verify_mirror::VerifyMirrorResponse;
 
-use crate::actions::{self, ActionError, OrderSender};
+use crate::actions::{self, MirrorActionError, OrderSender};
 use crate::service::MirrorService;
 use crate::status::{self, TopicCopyMetrics};
 use crate::{follow, verify};
@@ -52,13 +52,13 @@ impl Mirrors {
     /// Carries out the request of an operator, whose right the caller has checked.
     ///
     /// # Errors
-    /// [`ActionError`].
+    /// [`MirrorActionError`].
     #[inline(never)]
     pub fn alter<'a>(
         self,
         request: &'a AlterMirrorRequest,
         submit: OrderSender<'a>,
-    ) -> BorrowingFuture<'a, Result<AlterMirrorResponse, ActionError>> {
+    ) -> BorrowingFuture<'a, Result<AlterMirrorResponse, MirrorActionError>> {
         Box::pin(async move { actions::run(&self.parts.local(), request, &|command| submit(command)).await })
     }
 

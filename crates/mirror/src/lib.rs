@@ -30,6 +30,6 @@ mod source;
 mod status;
 mod verify;
 
-pub use actions::{ActionError, OrderSender};
+pub use actions::{MirrorActionError, OrderSender};
 pub use handle::Mirrors;
 pub use status::TopicCopyMetrics;

@@ -129,6 +129,7 @@ impl MirrorService {
             start: partition.log_start(),
             end: partition.replica().committed_end(),
             is_sealed: !partition.is_read_only(),
+            skipped: partition.missed_offsets(),
             open_transactions: partition.open_transactions().0 as u32,
             producer_id_max: partition.producer_id_max().unwrap_or(-1),
             ..copy.map(|copy| copy.status()).unwrap_or_default()
@@ -212,7 +213,9 @@ impl MirrorService {
         // From here on, this shard refuses the older offsets of comparisons that are under way.
         let cluster = &self.cluster;
         cluster.changed().until(|| (Some(cluster.state().revision()) >= promoted_at).then_some(())).await;
-        let Some(definition) = self.definition(mirror) else { return MirrorAnswer::Unavailable };
+        let Some(created_ms) = cluster.state().mirrors().get(mirror).map(|it| it.definition.created_ms) else {
+            return MirrorAnswer::Unavailable;
+        };
         let mut topics = Vec::<(String, Vec<CommitPartition>)>::new();
         for (name, partition, offset, metadata) in offsets {
             let link = cluster.state().topic(&name).and_then(|topic| topic.mirror).filter(|it| it.mirror == mirror);
@@ -224,7 +227,7 @@ impl MirrorService {
                 (_, None) => topics.push((name, vec![copied])),
             }
         }
-        let mirrored_since_ms = Some(definition.created_ms);
+        let mirrored_since_ms = Some(created_ms);
         let request =
             CommitRequest { group_id: group, generation: -1, topics, mirrored_since_ms, ..Default::default() };
         let mut errors = self.groups.commit(request).await.into_iter().flat_map(|(_, all)| all).filter_map(|it| it.1);

@@ -20,7 +20,7 @@ const NAMED_MAX: usize = 1000;
 /// Maximum number of findings about the partitions of one mirror that have their own reason.
 const REASONS_MAX: usize = 20;
 
-type Statuses = BTreeMap<TopicIdPartition, CopyStatus>;
+type CopyStatuses = BTreeMap<TopicIdPartition, CopyStatus>;
 
 /// The sums for some partitions.
 #[derive(Clone, Default, Debug)]
@@ -114,7 +114,7 @@ pub(crate) async fn describe(service: &MirrorService, id: MirrorId, with_partiti
     })
 }
 
-fn describe_partitions(topic: &Topic, statuses: &Statuses, wants_all: bool) -> Vec<MirroredPartition> {
+fn describe_partitions(topic: &Topic, statuses: &CopyStatuses, wants_all: bool) -> Vec<MirroredPartition> {
     let described = topic.iter().map(|(id, _)| {
         let status = statuses.get(&id);
         MirroredPartition {

@@ -30,12 +30,12 @@ impl Partition {
     /// # Errors
     /// The partition does not lead, or is no longer the copy of this `epoch`.
     pub fn begin_copy(&self, epoch: u64) -> Result<(), AppendRefusal> {
-        let begun = MirrorEntry { epoch, seal: None };
+        let begun = MirrorEntry { epoch, missed: 0, seal: None };
         if self.mirror_role() != Some(MirrorRole { epoch, is_promoted: false }) || !self.replica().accepts() {
             return Err(AppendRefusal::NotLeader);
         }
         match self.replica().mirror_entry() {
-            Some(logged) if logged == begun => Ok(()),
+            Some(logged) if logged.epoch == epoch && logged.seal.is_none() => Ok(()),
             Some(logged) if logged.epoch >= epoch => Err(AppendRefusal::Promoting),
             _ => self.replica().propose_mirror(begun).map_err(refusal),
         }
@@ -69,9 +69,15 @@ impl Partition {
     /// # Panics
     /// If `start` is before the end of the log.
     pub fn skip_to(&self, start: Offset) -> Result<(), AppendRefusal> {
+        let (end, logged) = (self.replica().next_offset(), self.replica().mirror_entry());
+        let logged = logged.expect("the log has begun a copy");
         // The markers of the open transactions may have been among the deleted records.
-        self.abort_open(start.since(self.replica().next_offset()) as usize)?;
-        self.fill_to(start)
+        let skipped = self.abort_open(start.since(end) as usize).and_then(|()| self.fill_to(start));
+        let missed = self.replica().next_offset().since(end) as u64;
+        if end > Offset::ZERO && missed > 0 {
+            self.replica().propose_mirror(MirrorEntry { missed: logged.missed + missed, ..logged }).map_err(refusal)?;
+        }
+        skipped
     }
 
     /// Ends the copy of a promoted partition, unless it has ended. Clients may write afterwards.
@@ -88,7 +94,13 @@ impl Partition {
             self.abort_open(usize::MAX)?;
         }
         let seal = Some(MirrorSeal { copied_end, end: self.replica().next_offset() });
-        self.replica().propose_mirror(MirrorEntry { epoch, seal }).map_err(refusal)
+        self.replica().propose_mirror(MirrorEntry { epoch, missed: self.missed_offsets(), seal }).map_err(refusal)
+    }
+
+    /// Returns the number of offsets that the source has deleted before they were copied.
+    pub fn missed_offsets(&self) -> u64 {
+        let epoch = self.mirror_role().map(|role| role.epoch);
+        self.replica().mirror_entry().filter(|logged| Some(logged.epoch) == epoch).map_or(0, |logged| logged.missed)
     }
 
     /// Returns the batch with the last offset of the log, whether it is committed or not. There is

@@ -27,12 +27,15 @@ pub(crate) struct RegistryTerm {
     pub(crate) fingerprints: RefCell<HashMap<SchemaGuid, Option<SchemaGuid>>>,
     /// The end of the log that the state reflects.
     end: Cell<Offset>,
+    /// Whether the log was a mirror when the load began.
+    was_mirror: bool,
 }
 
 /// Starts the registry on a partition that this shard has begun to lead.
 pub(crate) fn begin(partition: Rc<Partition>, attention: Rc<Notify>) -> Rc<RegistryRuntime> {
     let end = Cell::new(partition.replica().next_offset());
-    let term = RegistryTerm { turn: Semaphore::new(1), fingerprints: RefCell::default(), end };
+    let was_mirror = partition.is_read_only();
+    let term = RegistryTerm { turn: Semaphore::new(1), fingerprints: RefCell::default(), end, was_mirror };
     let runtime = Runtime::new(partition, term, attention);
     runtime.spawn(rt::TaskClass::Cluster, load(runtime.clone()));
     runtime
@@ -44,7 +47,7 @@ async fn load(runtime: Rc<RegistryRuntime>) {
     state.end_load();
     tracing::info!(versions = state.counts().versions, took = ?began.elapsed(), "the schema registry is loaded");
     runtime.serve(state);
-    if runtime.log().partition().is_read_only() {
+    if runtime.sink.was_mirror {
         return;
     }
     let kept = decide(&runtime, |state, records| {
@@ -79,10 +82,11 @@ pub(crate) fn decide<T, E: From<StmError>>(
 
 /// Checks that the state reflects the whole log. A request of an outside registry may still arrive
 /// just after its topic was taken over, and a mirror appends the changes of its source. The
-/// state is then loaded again.
+/// state is then loaded again, and once more after the promotion.
 fn check_current(runtime: &RegistryRuntime) -> Result<(), StmError> {
     runtime.check_serving()?;
-    if runtime.log().end() != runtime.sink.end.get() {
+    let is_promoted = runtime.sink.was_mirror && !runtime.log().partition().is_read_only();
+    if runtime.log().end() != runtime.sink.end.get() || is_promoted {
         runtime.reload();
         return Err(StmError::Loading);
     }

@@ -193,18 +193,12 @@ impl Client {
         if !self.is_findable(group).await? {
             return Ok(BTreeMap::new());
         }
-        self.fetch_offsets(&OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() }).await
+        self.all_offsets(group).await
     }
 
-    /// Returns all committed offsets of a group that exists. With `require_stable`, waits until no
-    /// open transaction has offsets of it.
-    pub async fn all_offsets(
-        &self,
-        group: &str,
-        require_stable: bool,
-    ) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
-        let request = OffsetFetchRequest { group_id: group.into(), topics: None, require_stable, ..Default::default() };
-        self.fetch_offsets(&request).await
+    /// Returns all committed offsets of a group that exists.
+    pub async fn all_offsets(&self, group: &str) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
+        self.fetch_offsets(&OffsetFetchRequest { group_id: group.into(), topics: None, ..Default::default() }).await
     }
 
     /// Returns the committed offsets of a group for these partitions, once no open transaction has

@@ -180,7 +180,7 @@ pub(crate) fn empty(
     ids: &mut ReplicaIds,
 ) -> Result<Vec<Change>, TopicRefusal> {
     if placed.refoundings >= REFOUNDINGS_MAX {
-        return Err(TopicRefusal::InvalidRequest("the partition has begun again too often".to_owned()));
+        return Err(TopicRefusal::InvalidRequest("the partition was emptied too often".to_owned()));
     }
     Ok(replace(partition, placed, |_| true, ids))
 }

@@ -12,7 +12,7 @@ use crate::controller::membership;
 use crate::controller::topics::{self, Defaults, NewTopic, PARTITIONS_PER_REQUEST_MAX, TopicRefusal};
 use crate::metadata::change::Change;
 use crate::metadata::mirrors::{
-    Mirror, MirrorChange, MirrorDefinition, MirrorId, MirrorLink, MirrorNote, SourceAccess, TopicSelection,
+    Mirror, MirrorChange, MirrorDefinition, MirrorId, MirrorLink, MirrorNote, MirrorSelection, SourceAccess,
 };
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::state::{ClusterState, Topic};
@@ -25,7 +25,7 @@ pub const MIRRORS_MAX: usize = 100;
 /// Redpanda count from 0, and do not get this far.
 const PRODUCER_ID_STEP: i64 = 1 << 40;
 /// Higher producer ids were made up by clients. Passing them would leave too few.
-const PRODUCER_ID_MAX: i64 = 1 << 62;
+const PRODUCER_ID_MAX: i64 = 1 << 60;
 /// The beginnings of the names of settings that concern the disks and brokers of one cluster.
 const LOCAL_SETTINGS: [&str; 9] = [
     "flush.",
@@ -73,7 +73,7 @@ pub enum MirrorAlteration {
     /// Other addresses and credentials of the same cluster.
     Source(SourceAccess),
     /// The topics that are added from now on.
-    Selection(TopicSelection),
+    Selection(MirrorSelection),
     /// The limit in bytes per second.
     Limit(u64),
     /// Whether the mirror is paused.
@@ -87,8 +87,6 @@ pub struct FollowedTopic {
     pub topic: NewTopic,
     /// See [`MirrorLink::source_id`].
     pub source_id: TopicId,
-    /// Whether an ordinary topic with this name becomes the copy.
-    pub adopts: bool,
 }
 
 /// The topics whose copy ends.
@@ -156,10 +154,7 @@ pub(super) fn decide(
     match order {
         MirrorOrder::Create(definition) => create(state, definition),
         MirrorOrder::Alter(id, alteration) => alter(id, existing(state, id)?, alteration),
-        MirrorOrder::Follow(id, followed) => {
-            copying(state, id)?;
-            follow(state, id, &followed, new_id, ids, defaults)
-        }
+        MirrorOrder::Follow(id, followed) => follow(state, id, &followed, new_id, ids, defaults),
         MirrorOrder::FollowAcl(id, acl, is_present) => {
             copying(state, id)?;
             follow_acl(state, id, acl, is_present, defaults)
@@ -212,10 +207,12 @@ fn alter(id: MirrorId, mirror: &Mirror, alteration: MirrorAlteration) -> Result<
             let (found, expected) = (source.cluster_id, &definition.source.cluster_id);
             return Err(invalid(format!("these addresses lead to cluster {found}, and the source is {expected}")));
         }
+        // A promoted mirror can still be verified.
         MirrorAlteration::Source(source) => definition.source = source,
+        MirrorAlteration::Limit(bytes_per_second) => definition.bytes_per_second = bytes_per_second,
         _ if definition.is_promoted => return Err(invalid("the mirror is promoted, and copies nothing any more")),
         MirrorAlteration::Selection(selection) => definition.selection = selection,
-        MirrorAlteration::Limit(bytes_per_second) => definition.bytes_per_second = bytes_per_second,
+
         MirrorAlteration::Paused(is_paused) => definition.is_paused = is_paused,
     }
     let is_new = *definition != mirror.definition;
@@ -225,11 +222,15 @@ fn alter(id: MirrorId, mirror: &Mirror, alteration: MirrorAlteration) -> Result<
 fn follow(
     state: &ClusterState,
     mirror: MirrorId,
-    FollowedTopic { topic: wanted, source_id, adopts }: &FollowedTopic,
+    FollowedTopic { topic: wanted, source_id }: &FollowedTopic,
     new_id: TopicId,
     ids: &mut ReplicaIds,
     defaults: &Defaults<'_>,
 ) -> Result<Vec<Change>, TopicRefusal> {
+    let definition = &copying(state, mirror)?.definition;
+    if definition.released.contains(&wanted.name) {
+        return Err(invalid("the topic is promoted"));
+    }
     let link = MirrorLink { mirror, source_id: *source_id, epoch: state.revision().0 + 1, is_promoted: false };
     let count = wanted.partitions.map_or(0, |count| count.max(0) as usize);
     let Some(topic) = state.topic(&wanted.name) else {
@@ -241,7 +242,7 @@ fn follow(
     };
     let mut changes = match topic.mirror.filter(|present| !present.is_promoted) {
         Some(present) if present.mirror == mirror => Vec::new(),
-        None if *adopts => vec![Change::Mirror(MirrorChange::Linked(topic.id, link))],
+        None if definition.adopted.contains(&topic.id) => vec![Change::Mirror(MirrorChange::Linked(topic.id, link))],
         _ => return Err(TopicRefusal::Exists),
     };
     changes.extend(follow_settings(state, topic, &wanted.configs, defaults)?);
@@ -289,19 +290,22 @@ fn follow_acl(
 fn promote(state: &ClusterState, id: MirrorId, promotion: &Promotion) -> Result<Vec<Change>, TopicRefusal> {
     let mirror = existing(state, id)?;
     let has_changed = || invalid("the topics of the mirror have changed meanwhile; try again");
-    let mut changes = Vec::new();
+    let (mut changes, mut definition) = (Vec::new(), Box::new(mirror.definition.clone()));
     for (topic, count) in &promotion.topics {
         let (topic, link) =
             linked(state, id, *topic).filter(|(it, _)| it.partitions.len() == *count).ok_or_else(has_changed)?;
         changes.push(Change::Mirror(MirrorChange::Linked(topic.id, MirrorLink { is_promoted: true, ..link })));
+        definition.released.extend((!promotion.is_whole).then(|| topic.name.to_string()));
     }
     if promotion.is_whole && !mirror.definition.is_promoted {
         if state.topics_of(id).filter(|(_, link)| !link.is_promoted).count() != promotion.topics.len() {
             return Err(has_changed());
         }
-        let definition = MirrorDefinition { is_promoted: true, is_paused: false, ..mirror.definition.clone() };
-        changes.push(Change::Mirror(MirrorChange::Defined(id, Box::new(definition))));
+        (definition.is_promoted, definition.is_paused) = (true, false);
         changes.push(Change::Mirror(MirrorChange::Noted(id, Vec::new())));
+    }
+    if *definition != mirror.definition {
+        changes.push(Change::Mirror(MirrorChange::Defined(id, definition)));
     }
     changes.extend(pass_producer_ids(state, promotion.producer_id_max));
     Ok(changes)

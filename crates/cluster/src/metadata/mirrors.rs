@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub struct MirrorId(pub u64);
 
-/// The way to the source of a mirror.
+/// The addresses and credentials of the source of a mirror.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct SourceAccess {
     /// The addresses of some of its brokers, as `host:port`.
@@ -23,7 +23,7 @@ pub struct SourceAccess {
 
 /// The topics of the source that a mirror copies, as names and patterns.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
-pub struct TopicSelection {
+pub struct MirrorSelection {
     /// A topic must match one of these.
     pub included: Vec<String>,
     /// A topic must match none of these.
@@ -40,7 +40,11 @@ pub struct MirrorDefinition {
     /// The source.
     pub source: SourceAccess,
     /// The topics.
-    pub selection: TopicSelection,
+    pub selection: MirrorSelection,
+    /// The topics that existed here before the mirror, and become copies.
+    pub adopted: BTreeSet<TopicId>,
+    /// The topics that were promoted before the others. Their names are never copied again.
+    pub released: BTreeSet<String>,
     /// Settings that all topics get, in place of those of the source.
     pub settings: BTreeMap<String, String>,
     /// Whether committed offsets are copied.
@@ -80,7 +84,7 @@ pub struct Mirror {
 /// The connection of a topic with its source. A promoted topic keeps it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct MirrorLink {
-    /// The mirror. That of a promoted topic may have been removed.
+    /// The mirror. If the topic is promoted, the mirror may no longer exist.
     pub mirror: MirrorId,
     /// The id of the topic in the source; [`TopicId::NONE`] if the source has no ids.
     pub source_id: TopicId,
@@ -127,7 +131,7 @@ impl MirrorDefinition {
     }
 }
 
-impl TopicSelection {
+impl MirrorSelection {
     /// Returns whether the topic with this name is selected.
     pub fn selects(&self, name: &str) -> bool {
         self.included.iter().any(|pattern| matches_pattern(pattern, name)) && !self.excludes(name)

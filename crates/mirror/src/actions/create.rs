@@ -5,86 +5,92 @@ use std::collections::BTreeMap;
 use ailurus_client::TopicPartition;
 use ailurus_cluster::SCHEMAS_TOPIC;
 use ailurus_cluster::controller::mirrors::{self, FollowedTopic, MirrorOrder};
-use ailurus_cluster::metadata::mirrors::{MirrorDefinition, SourceAccess, TopicSelection};
+use ailurus_cluster::metadata::mirrors::{MirrorDefinition, MirrorSelection};
 use ailurus_cluster::metadata::state::REGISTRY_SETTING;
 use ailurus_rt as rt;
 use ailurus_settings::TopicOverrides;
 use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorResponse};
 
 use super::context::{Action, listed, patterns};
-use super::error::ActionError;
-use crate::follow::notes::Notes;
+use super::error::MirrorActionError;
+use crate::follow::notes::MirrorNotes;
 use crate::follow::topics::TopicStanding;
 use crate::follow::{acls, groups, topics};
 use crate::source::{self, SourceCluster};
 
 /// Creates the mirror with its topics. Nothing is created if a topic could not be copied.
-pub(super) async fn create(action: Action<'_>) -> Result<AlterMirrorResponse, ActionError> {
-    let (cluster, mut notes) = (&action.service.cluster, Notes::default());
+pub(super) async fn create(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {
+    let (cluster, mut notes) = (&action.service.cluster, MirrorNotes::default());
     mirrors::check_new(&cluster.state(), &action.request.name)?;
     let mut definition = define(action)?;
     let (access, source) = action.contact(action.request.addresses.as_deref().unwrap_or_default()).await?;
     definition.source = access;
-    let mut wanted = topics::read(cluster, &source, (None, &definition), &mut notes).await?;
+    let wanted = topics::read(cluster, &source, (None, &definition), &mut notes).await?;
+    let given = &action.request.credentials;
+    if (!given.secret.is_empty() || !given.private_key.is_empty()) && cluster.settings().mirror_secret_key.is_none() {
+        notes
+            .difference("without mirror.secret.key, anybody who can read a data directory can recover the credentials");
+    }
     let mut response = AlterMirrorResponse {
         source_cluster_id: (&definition.source.cluster_id).into(),
-        topics: plan(action, &definition, &mut wanted, &mut notes),
+        topics: plan(action, &mut definition, &wanted, &mut notes),
         ..Default::default()
     };
     let acls = acls::read(cluster, &source, &definition, &mut notes).await?;
     response.acls = acls.as_ref().map_or(0, |acls| acls.len() as i32);
     if action.request.validate_only {
         survey(&source, &definition, &mut response, &mut notes).await;
-    } else if let Some(problem) = notes.clone().into_list().into_iter().find(|note| note.is_problem) {
-        return Err(ActionError::Refused(problem.text));
+    } else if let Some(problem) = notes.first_problem(&|_| true) {
+        return Err(MirrorActionError::Refused(problem));
     } else {
         action.order(vec![MirrorOrder::Create(Box::new(definition))]).await?;
         let mirror = action.mirror()?;
-        if let Some(acls) = &acls {
-            acls::apply(cluster, action.submit, mirror, acls, &mut notes).await;
-        }
-        topics::apply(cluster, action.submit, mirror, wanted, &mut notes).await;
+        let has_acls = match &acls {
+            Some(acls) => acls::apply(cluster, action.submit, mirror, acls, &mut notes).await,
+            None => true,
+        };
+        topics::apply(cluster, action.submit, mirror, wanted, has_acls, &mut notes).await;
     }
     Ok(AlterMirrorResponse { notes: listed(notes), ..response })
 }
 
 /// Returns the definition in the request, without its source.
-fn define(action: Action<'_>) -> Result<MirrorDefinition, ActionError> {
+fn define(action: Action<'_>) -> Result<MirrorDefinition, MirrorActionError> {
     let request = action.request;
     let settings = TopicOverrides::parse(request.settings.iter().map(|it| (&*it.name, &*it.value)));
     Ok(MirrorDefinition {
         name: request.name.to_string(),
         created_ms: rt::unix_ms(),
-        source: SourceAccess::default(),
-        selection: TopicSelection {
+
+        selection: MirrorSelection {
             included: request.topics.as_deref().map_or(Ok(vec!["*".to_owned()]), patterns)?,
             excluded: patterns(request.excluded.as_deref().unwrap_or_default())?,
         },
-        settings: settings.map_err(ActionError::refused)?.texts().clone(),
+        settings: settings.map_err(MirrorActionError::refused)?.texts().clone(),
         copies_groups: !request.skips_groups,
         copies_acls: !request.skips_acls,
         copies_schemas: !request.skips_schemas,
         bytes_per_second: request.bytes_per_second.max(0).unsigned_abs(),
-        is_paused: false,
-        is_promoted: false,
+        ..MirrorDefinition::default()
     })
 }
 
 /// Decides what becomes of each topic, and returns their descriptions.
 fn plan(
     action: Action<'_>,
-    definition: &MirrorDefinition,
-    wanted: &mut [FollowedTopic],
-    notes: &mut Notes,
+    definition: &mut MirrorDefinition,
+    wanted: &[FollowedTopic],
+    notes: &mut MirrorNotes,
 ) -> Vec<AffectedTopic> {
     let (cluster, mut new) = (&action.service.cluster, Vec::new());
     let mut described = Vec::new();
-    for followed in wanted.iter_mut() {
+    for followed in wanted {
         let (name, mut remark) = (&followed.topic.name, None);
         match topics::standing(cluster, None, name, followed.source_id) {
             TopicStanding::Missing => new.push(followed.topic.clone()),
             TopicStanding::Taken if action.request.adopts => {
-                (followed.adopts, remark) = (true, Some("it exists, becomes read-only, and keeps its records".into()));
+                definition.adopted.extend(cluster.state().topic(name).map(|topic| topic.id));
+                remark = Some("it exists, becomes read-only, and keeps its records".into());
             }
             TopicStanding::Taken if name == SCHEMAS_TOPIC => {
                 let why = "this cluster has its own schemas; use --no-schemas and `ailurus schema import`, or --adopt";
@@ -112,7 +118,7 @@ fn plan(
     described
 }
 
-fn describe(action: Action<'_>, FollowedTopic { topic, .. }: &FollowedTopic, notes: &mut Notes) -> AffectedTopic {
+fn describe(action: Action<'_>, FollowedTopic { topic, .. }: &FollowedTopic, notes: &mut MirrorNotes) -> AffectedTopic {
     let cluster = &action.service.cluster;
     let (wanted, brokers) = (topic.replication_factor.unwrap_or(1), cluster.state().nodes().len() as i16);
     if brokers < wanted {
@@ -139,7 +145,7 @@ async fn survey(
     source: &SourceCluster,
     definition: &MirrorDefinition,
     response: &mut AlterMirrorResponse,
-    notes: &mut Notes,
+    notes: &mut MirrorNotes,
 ) {
     let of_topic = |topic: &AffectedTopic| (0..topic.partitions).map(|index| (topic.name.to_string(), index)).collect();
     let partitions: Vec<Vec<TopicPartition>> = response.topics.iter().map(of_topic).collect();
@@ -171,11 +177,11 @@ async fn survey(
         Ok(count) => notes.difference(format_args!("the quotas of {count} users and clients are not copied")),
         Err(_) => notes.difference("quotas are not copied"),
     }
-    notes.difference("transactional ids are not copied; their producers start anew here");
+    notes.difference("transactional ids are not copied; their producers get new ids here");
 }
 
 /// Returns the size of the largest replica of each partition.
-async fn sizes(source: &SourceCluster, notes: &mut Notes) -> BTreeMap<TopicPartition, i64> {
+async fn sizes(source: &SourceCluster, notes: &mut MirrorNotes) -> BTreeMap<TopicPartition, i64> {
     let mut sizes = BTreeMap::new();
     for broker in source.metadata(Some(&[])).await.map(|metadata| metadata.brokers).unwrap_or_default() {
         match source.client().describe_log_dirs(broker.id).await {

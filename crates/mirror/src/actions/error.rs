@@ -7,7 +7,7 @@ use crate::messages::{CopyFault, FaultKind};
 
 /// The reason why an action has not taken place.
 #[derive(Clone, Debug)]
-pub enum ActionError {
+pub enum MirrorActionError {
     /// No mirror has the name in the request.
     UnknownMirror,
     /// The request cannot succeed, for this reason.
@@ -18,26 +18,26 @@ pub enum ActionError {
     NoController,
 }
 
-impl ActionError {
+impl MirrorActionError {
     pub(super) fn refused(why: impl ToString) -> Self {
-        ActionError::Refused(why.to_string())
+        MirrorActionError::Refused(why.to_string())
     }
 }
 
-impl From<CopyFault> for ActionError {
+impl From<CopyFault> for MirrorActionError {
     fn from(CopyFault { kind, reason }: CopyFault) -> Self {
         match kind {
-            FaultKind::Unreachable => ActionError::SourceUnreachable(reason),
-            _ => ActionError::Refused(format!("the source cannot be read: {reason}")),
+            FaultKind::Unreachable => MirrorActionError::SourceUnreachable(reason),
+            _ => MirrorActionError::Refused(format!("the source cannot be read: {reason}")),
         }
     }
 }
 
-impl From<TopicRefusal> for ActionError {
+impl From<TopicRefusal> for MirrorActionError {
     fn from(refusal: TopicRefusal) -> Self {
         match refusal {
-            TopicRefusal::Unavailable => ActionError::NoController,
-            refusal => ActionError::refused(orders::reason(&refusal)),
+            TopicRefusal::Unavailable => MirrorActionError::NoController,
+            refusal => MirrorActionError::refused(orders::reason(&refusal)),
         }
     }
 }

@@ -7,21 +7,21 @@ mod error;
 mod promote;
 
 use ailurus_cluster::controller::mirrors::{MirrorAlteration, MirrorOrder};
-use ailurus_cluster::metadata::mirrors::TopicSelection;
+use ailurus_cluster::metadata::mirrors::MirrorSelection;
 use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorRequest, AlterMirrorResponse};
 
 pub use crate::follow::orders::OrderSender;
 use crate::messages::FaultKind;
 use crate::service::MirrorService;
 use context::{Action, ChosenTopic, patterns};
-pub use error::ActionError;
+pub use error::MirrorActionError;
 
 /// Carries out the action that `request` names.
 pub(crate) async fn run<'a>(
     service: &'a MirrorService,
     request: &'a AlterMirrorRequest,
     submit: OrderSender<'a>,
-) -> Result<AlterMirrorResponse, ActionError> {
+) -> Result<AlterMirrorResponse, MirrorActionError> {
     let action = Action { service, request, submit };
     match &*request.action {
         "create" => Box::pin(create::create(action)).await,
@@ -33,16 +33,18 @@ pub(crate) async fn run<'a>(
         "promote" => Box::pin(promote::promote(action, request.is_forced)).await,
         "recopy" => recopy(action).await,
         "remove" => remove(action).await,
-        _ => Err(ActionError::refused("the action must be create, alter, pause, resume, promote, recopy or remove")),
+        _ => Err(MirrorActionError::refused(
+            "the action must be create, alter, pause, resume, promote, recopy or remove",
+        )),
     }
 }
 
-async fn alter(action: Action<'_>) -> Result<(), ActionError> {
+async fn alter(action: Action<'_>) -> Result<(), MirrorActionError> {
     let (request, mirror, mut alterations) = (action.request, action.mirror()?, Vec::new());
     if request.topics.is_some() || request.excluded.is_some() {
-        let TopicSelection { included, excluded } =
-            action.service.definition(mirror).ok_or(ActionError::UnknownMirror)?.selection;
-        alterations.push(MirrorAlteration::Selection(TopicSelection {
+        let MirrorSelection { included, excluded } =
+            action.service.definition(mirror).ok_or(MirrorActionError::UnknownMirror)?.selection;
+        alterations.push(MirrorAlteration::Selection(MirrorSelection {
             included: request.topics.as_deref().map_or(Ok(included), patterns)?,
             excluded: request.excluded.as_deref().map_or(Ok(excluded), patterns)?,
         }));
@@ -56,7 +58,7 @@ async fn alter(action: Action<'_>) -> Result<(), ActionError> {
 }
 
 /// Empties the partitions that have diverged from their source.
-async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, ActionError> {
+async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {
     let (mirror, mut response, mut orders) = (action.mirror()?, AlterMirrorResponse::default(), Vec::new());
     let topics = action.chosen_topics(mirror)?;
     let statuses = action.service.statuses(topics.iter().flat_map(ChosenTopic::partitions).collect()).await;
@@ -79,10 +81,10 @@ async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, ActionError> 
     action.order(orders).await.map(|()| response)
 }
 
-async fn remove(action: Action<'_>) -> Result<AlterMirrorResponse, ActionError> {
+async fn remove(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {
     let (mirror, deletes_topics) = (action.mirror()?, action.request.deletes_topics);
     if action.request.topics.is_some() {
-        return Err(ActionError::refused("a mirror is removed with all its topics"));
+        return Err(MirrorActionError::refused("a mirror is removed with all its topics"));
     }
     let deleted = |topic: ChosenTopic| AffectedTopic {
         name: topic.name.into(),

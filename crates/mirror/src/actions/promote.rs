@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ailurus_base::text::matches_pattern;
 use ailurus_client::{Isolation, TopicPartition, When};
 use ailurus_cluster::controller::mirrors::{MirrorOrder, Promotion};
 use ailurus_cluster::metadata::mirrors::MirrorId;
@@ -19,9 +20,9 @@ use ailurus_rt as rt;
 use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorResponse};
 
 use super::context::{Action, ChosenTopic, listed};
-use super::error::ActionError;
+use super::error::MirrorActionError;
 use crate::follow::groups::{self, SourceGroup};
-use crate::follow::notes::Notes;
+use crate::follow::notes::MirrorNotes;
 use crate::messages::{CopyStatus, FaultKind};
 use crate::source::SourceCluster;
 
@@ -41,17 +42,17 @@ struct Attempt<'a> {
     topics: Vec<ChosenTopic>,
     statuses: BTreeMap<TopicIdPartition, CopyStatus>,
     groups: Vec<SourceGroup>,
-    notes: Notes,
+    notes: MirrorNotes,
 }
 
 /// Promotes the topics that the request names, or says why that must wait.
-pub(super) async fn promote(action: Action<'_>, is_forced: bool) -> Result<AlterMirrorResponse, ActionError> {
+pub(super) async fn promote(action: Action<'_>, is_forced: bool) -> Result<AlterMirrorResponse, MirrorActionError> {
     if !(0..=QUIET_MS_MAX).contains(&action.request.quiet_ms) {
-        return Err(ActionError::Refused(format!("the quiet time is at most {} s", QUIET_MS_MAX / 1000)));
+        return Err(MirrorActionError::Refused(format!("the quiet time is at most {} s", QUIET_MS_MAX / 1000)));
     }
     let mirror = action.mirror()?;
     let (topics, statuses, groups, notes) =
-        (action.chosen_topics(mirror)?, BTreeMap::new(), Vec::new(), Notes::default());
+        (action.chosen_topics(mirror)?, BTreeMap::new(), Vec::new(), MirrorNotes::default());
     let mut attempt = Attempt { action, mirror, topics, statuses, groups, notes };
     let is_whole = action.request.topics.is_none();
     if action.service.definition(mirror).is_none_or(|it| it.is_promoted) || (attempt.topics.is_empty() && !is_whole) {
@@ -68,10 +69,10 @@ pub(super) async fn promote(action: Action<'_>, is_forced: bool) -> Result<Alter
 
 impl Attempt<'_> {
     /// Checks that nothing is missing, and copies the last offsets. Returns the reason to wait.
-    async fn prepare(&mut self) -> Result<Option<String>, ActionError> {
+    async fn prepare(&mut self) -> Result<Option<String>, MirrorActionError> {
         let Action { service, request, submit } = self.action;
         if service.definition(self.mirror).is_some_and(|mirror| mirror.is_paused) {
-            return Err(ActionError::refused("the mirror is paused; resume it, or promote it with --now"));
+            return Err(MirrorActionError::refused("the mirror is paused; resume it, or promote it with --now"));
         }
         self.check_faults().await?;
         let (source, names, began) = (service.source(self.mirror).await?, self.names(), rt::now());
@@ -81,6 +82,10 @@ impl Attempt<'_> {
         rt::sleep(Duration::from_millis(request.quiet_ms as u64).saturating_sub(began.elapsed())).await;
         if !request.validate_only {
             crate::follow::follow_topics_and_acls(service, submit, &source, self.mirror, &mut self.notes).await?;
+        } else if let Some(mirror) =
+            service.cluster.state().mirrors().get(self.mirror).filter(|_| request.topics.is_none())
+        {
+            mirror.notes.iter().filter(|note| note.is_problem).for_each(|note| self.notes.problem(&note.text));
         }
         self.read_groups(&source, true).await?;
         let stable = source.offsets(&names, When::Latest, Isolation::ReadCommitted).await?;
@@ -91,20 +96,22 @@ impl Attempt<'_> {
         let lag = self.first_difference(&|name, status| Some(ends.get(name)?.since(status.end)).filter(|it| *it != 0));
         let obstacle = if let Some((topic, index)) = differing(&before) {
             let lag = first.map(|(_, lag)| format!(", and the mirror is {lag} offsets behind")).unwrap_or_default();
-            Some(format!("the source still gets records in {topic}:{index}{lag}"))
+            Some(format!("the source still receives records in {topic}:{index}{lag}"))
         } else if let Some((topic, index)) = differing(&stable) {
             Some(format!("the source has an open transaction in {topic}:{index}"))
+        } else if let Some(group) = self.groups.iter().find(|group| group.is_unstable) {
+            Some(format!("the source has an open transaction with offsets of group {}", group.id))
         } else if let Some((name, lag)) = lag {
             Some(format!("{lag} offsets are not copied yet, the first of them in {name}"))
         } else {
             self.unready()
         };
-        Ok(match obstacle {
-            None if !request.validate_only && !self.commit_groups(None).await => {
-                Some("a coordinator of groups is not available here".to_owned())
-            }
-            obstacle => obstacle,
-        })
+        if obstacle.is_some() || request.validate_only {
+            return Ok(obstacle);
+        }
+        let is_committed = self.commit_groups(None).await;
+        self.check_notes()?;
+        Ok((!is_committed).then(|| "a coordinator of groups is not available here".to_owned()))
     }
 
     /// Copies the last offsets if the source still answers.
@@ -121,16 +128,20 @@ impl Attempt<'_> {
                 let range = ranges.get(&(topic.name.clone(), id.partition.0)).copied();
                 self.statuses.entry(id).and_modify(|status| status.source = range);
             }
-            Ok::<(), ActionError>(())
+            Ok::<(), MirrorActionError>(())
         };
         let outcome = rt::timeout(LAST_CALL_TIME, last_call).await;
         self.notes.difference(match outcome {
-            Ok(Ok(())) => "the source still answers; records that it gets from now on are not copied",
+            Ok(Ok(())) => "the source still answers; records that it receives from now on are not copied",
             _ => {
-                "the source has not told its state: records and commits that it got after the last contact are \
+                "the source has not answered: records and commits that it received after the last contact are \
                  missing, too, and a transaction may be complete in only some of its partitions"
             }
         });
+        if !self.action.request.validate_only {
+            // `finish` repeats the commits, and reports those that fail.
+            self.commit_groups(None).await;
+        }
         None
     }
 
@@ -140,26 +151,26 @@ impl Attempt<'_> {
     }
 
     /// Reads the status of all partitions, and fails if a fault has stopped one.
-    async fn check_faults(&mut self) -> Result<(), ActionError> {
+    async fn check_faults(&mut self) -> Result<(), MirrorActionError> {
         self.read_statuses().await;
         for (topic, id) in self.topics.iter().flat_map(|topic| topic.partitions().map(move |id| (topic, id))) {
             let Some(fault) = self.statuses.get(&id).and_then(|status| status.fault.as_ref()) else { continue };
             let why = format!("{}:{} is stopped: {}", topic.name, id.partition, fault.reason);
             match fault.kind {
                 FaultKind::Local => {}
-                FaultKind::Unreachable => return Err(ActionError::SourceUnreachable(why)),
-                kind => return Err(ActionError::Refused(format!("{why}; {}", kind.remedy()))),
+                FaultKind::Unreachable => return Err(MirrorActionError::SourceUnreachable(why)),
+                kind => return Err(MirrorActionError::Refused(format!("{why}; {}", kind.remedy()))),
             }
         }
         Ok(())
     }
 
     /// Fails if the last comparison has found something missing that the promotion would give up.
-    fn check_notes(&self) -> Result<(), ActionError> {
-        let is_whole = self.action.request.topics.is_none();
-        let concerns = |text: &str| is_whole || !text.starts_with("topic");
-        match self.notes.clone().into_list().into_iter().find(|note| note.is_problem && concerns(&note.text)) {
-            Some(problem) => Err(ActionError::Refused(format!("the mirror is incomplete: {}", problem.text))),
+    fn check_notes(&self) -> Result<(), MirrorActionError> {
+        let named = self.action.request.topics.as_ref();
+        let matters = |name: &str| named.is_none_or(|all| all.iter().any(|pattern| matches_pattern(pattern, name)));
+        match self.notes.first_problem(&matters) {
+            Some(problem) => Err(MirrorActionError::Refused(format!("the mirror is incomplete: {problem}"))),
             None => Ok(()),
         }
     }
@@ -184,14 +195,14 @@ impl Attempt<'_> {
         let is_ready = |id: &TopicIdPartition| self.statuses.get(id).is_some_and(|status| status.is_confirmed);
         let unready = |topic: &ChosenTopic| Some((topic.name.clone(), topic.partitions().find(|id| !is_ready(id))?));
         let (topic, id) = self.topics.iter().find_map(unready)?;
-        Some(format!("{topic}:{} has no leader here that has compared it with the source", id.partition))
+        Some(format!("{topic}:{} has not been compared with the source yet", id.partition))
     }
 
     fn names(&self) -> Vec<TopicPartition> {
         self.topics.iter().flat_map(|topic| (0..topic.count as i32).map(|index| (topic.name.clone(), index))).collect()
     }
 
-    async fn read_groups(&mut self, source: &SourceCluster, is_stable: bool) -> Result<(), ActionError> {
+    async fn read_groups(&mut self, source: &SourceCluster, is_stable: bool) -> Result<(), MirrorActionError> {
         if self.action.service.definition(self.mirror).is_some_and(|mirror| mirror.copies_groups) {
             let is_chosen = |name: &str| self.topics.binary_search_by(|topic| topic.name.as_str().cmp(name)).is_ok();
             self.groups = groups::read(source, &is_chosen, is_stable, &mut self.notes).await?;
@@ -213,14 +224,18 @@ impl Attempt<'_> {
         groups::apply(self.action.service, self.mirror, &self.groups, &statuses, promoted_at, &mut self.notes).await
     }
 
-    async fn finish(&mut self, is_whole: bool, is_forced: bool) -> Result<(), ActionError> {
+    async fn finish(&mut self, is_whole: bool, is_forced: bool) -> Result<(), MirrorActionError> {
         let promotion = Promotion {
             topics: self.topics.iter().map(|topic| (topic.id, topic.count)).collect(),
             is_whole,
             is_forced,
             producer_id_max: self.statuses.values().map(|status| status.producer_id_max).max().unwrap_or(-1),
         };
-        self.action.order(vec![MirrorOrder::Promote(self.mirror, promotion)]).await?;
+        match self.action.order(vec![MirrorOrder::Promote(self.mirror, promotion)]).await {
+            // A repeated request would find nothing to promote, and would leave out the last steps.
+            Err(MirrorActionError::NoController) => self.until_promoted().await?,
+            ordered => ordered?,
+        }
         let (service, began) = (self.action.service, rt::now());
         let revision = service.cluster.state().revision();
         while !self.commit_groups(Some(revision)).await {
@@ -242,23 +257,34 @@ impl Attempt<'_> {
         Ok(())
     }
 
+    /// Waits for a promotion whose answer was lost.
+    async fn until_promoted(&self) -> Result<(), MirrorActionError> {
+        let cluster = &self.action.service.cluster;
+        let is_promoted =
+            |topic: &ChosenTopic| cluster.state().topic_by_id(topic.id).is_some_and(|it| !it.is_mirrored());
+        let promoted = cluster.changed().until(|| self.topics.first().is_some_and(is_promoted).then_some(()));
+        rt::timeout(LAST_CALL_TIME, promoted).await.map_err(|_| MirrorActionError::NoController)
+    }
+
     /// Describes what a promotion leaves behind of a topic.
     fn describe(&self, topic: &ChosenTopic, is_forced: bool) -> AffectedTopic {
         let statuses: Vec<_> = topic.partitions().filter_map(|id| self.statuses.get(&id)).collect();
         let unknown = topic.count - statuses.iter().filter(|status| status.source.is_some()).count();
         let open: u32 = statuses.iter().map(|status| status.open_transactions).sum();
         let lag_ms = statuses.iter().map(|status| status.lag_ms).max().unwrap_or(0);
+        let missed: u64 = statuses.iter().map(|status| status.skipped).sum();
         let remarks = [
-            (lag_ms > 0).then(|| format!("the last {:.1} s may be missing", lag_ms as f64 / 1000.0)),
-            (unknown > 0).then(|| format!("the lag of {unknown} partitions is unknown")),
-            (open > 0).then(|| format!("open transactions are aborted: {open}")),
+            (is_forced && lag_ms > 0).then(|| format!("the last {:.1} s may be missing", lag_ms as f64 / 1000.0)),
+            (is_forced && unknown > 0).then(|| format!("the lag of {unknown} partitions is unknown")),
+            (is_forced && open > 0).then(|| format!("open transactions are aborted: {open}")),
+            (missed > 0).then(|| format!("the source has deleted {missed} offsets before they were copied")),
         ];
         let remark = remarks.into_iter().flatten().collect::<Vec<_>>().join("; ");
         AffectedTopic {
             name: (&topic.name).into(),
             partitions: topic.count as i32,
-            offsets: statuses.iter().map(|status| status.lag()).sum(),
-            remark: (is_forced && !remark.is_empty()).then(|| remark.into()),
+            offsets: if unknown == topic.count { -1 } else { statuses.iter().map(|status| status.lag()).sum() },
+            remark: (!remark.is_empty()).then(|| remark.into()),
             ..Default::default()
         }
     }

@@ -20,7 +20,7 @@ pub(crate) struct SourceBatch {
 }
 
 /// Returns the whole batches in `records`, which were fetched from the offset `from` of a log that
-/// ends at `end`. The list ends before the first invalid batch, whose fault is returned, too.
+/// ends at about `end`. The list ends before the first invalid batch, whose fault is returned, too.
 pub(crate) fn split(records: &Bytes, from: Offset, end: Offset) -> (Vec<SourceBatch>, Option<CopyFault>) {
     let (mut batches, mut at) = (Vec::<SourceBatch>::new(), 0);
     loop {
@@ -28,18 +28,30 @@ pub(crate) fn split(records: &Bytes, from: Offset, end: Offset) -> (Vec<SourceBa
         let damaged = |why: &str| Some(FaultKind::Damaged.because(format_args!("the batch at offset {next} {why}")));
         let header = match next_header(&records[at..]) {
             Ok(Some(header)) => header,
-            Ok(None) => return (batches, None),
+            Ok(None) => break,
             Err(why) => return (batches, damaged(&why)),
         };
-        // The checksum does not cover the base offset, so either of two batches may have a wrong one.
+        // The checksum does not cover the base offset, so either of two batches may have a wrong
+        // one.
         let overlaps = !batches.is_empty() && header.base_offset < next.0;
-        if overlaps || header.base_offset < 0 || header.next_offset() <= from || header.next_offset() > end {
+        // A broker may read its end earlier than the records, so only a gap must not lead beyond
+        // it.
+        let is_beyond = header.base_offset > next.0 && header.next_offset() > end;
+        if overlaps || header.base_offset < 0 || header.next_offset() <= from || is_beyond {
             batches.pop_if(|_| overlaps);
             return (batches, damaged(&format!("claims offset {}", header.base_offset)));
         }
         batches.push(SourceBatch { header, bytes: records.slice(at..at + header.size_in_bytes()) });
         at += header.size_in_bytes();
     }
+    // No later batch has confirmed the gap before the last one. The next response begins with it.
+    if let [.., before, last] = &batches[..]
+        && last.header.base_offset > before.header.next_offset().0
+        && last.header.next_offset() < end
+    {
+        batches.pop();
+    }
+    (batches, None)
 }
 
 /// Returns the header of the valid batch at the start of `bytes`, or `None` if it is incomplete.
@@ -68,7 +80,10 @@ pub(crate) fn confirms(first: &BatchHeader, own: &BatchHeader, is_compacted: boo
     let identity = |it: &BatchHeader| (it.base_offset, it.last_offset_delta, it.producer_id, it.base_sequence);
     let was_rewritten =
         |it: &BatchHeader| i64::from(it.records_count) < it.offsets_count() || it.delete_horizon().is_some();
-    identity(first) == identity(own) && (first.crc == own.crc || was_rewritten(first) || was_rewritten(own))
+    // Redpanda's compaction turns the batches of committed transactions into ordinary ones.
+    let is_converted = is_compacted && first.is_transactional() != own.is_transactional();
+    identity(first) == identity(own)
+        && (first.crc == own.crc || is_converted || was_rewritten(first) || was_rewritten(own))
 }
 
 #[cfg(test)]
@@ -92,7 +107,20 @@ mod tests {
     #[test]
     fn gaps_and_an_incomplete_last_batch_are_no_faults() {
         let cut = batch(30, &["d"])[..63].to_vec();
-        assert_eq!(outcome(&[batch(4, &["a", "b"]), batch(20, &["c"]), cut], 5), (vec![4, 20], String::new()));
+        let parts = [batch(4, &["a", "b"]), batch(20, &["c"]), batch(21, &["d"]), cut];
+        assert_eq!(outcome(&parts, 5), (vec![4, 20, 21], String::new()));
+    }
+
+    #[test]
+    fn a_last_batch_after_a_gap_waits_for_the_next_response() {
+        assert_eq!(outcome(&[batch(4, &["a"]), batch(20, &["b"])], 4), (vec![4], String::new()));
+        assert_eq!(outcome(&[batch(20, &["b"])], 5).0, [20]);
+        assert_eq!(outcome(&[batch(4, &["a"]), batch(99, &["b"])], 4).0, [4, 99], "the end of the log confirms it");
+    }
+
+    #[test]
+    fn batches_may_continue_beyond_the_end_that_the_response_names() {
+        assert_eq!(outcome(&[batch(99, &["a"]), batch(100, &["b"])], 99), (vec![99, 100], String::new()));
     }
 
     #[test]
@@ -114,6 +142,8 @@ mod tests {
         let own = header(4, &["a", "b"]);
         assert!(confirms(&own, &own, false));
         assert!(confirms(&BatchHeader { records_count: 1, crc: 1, ..own }, &own, true));
+        let transactional = BatchHeader { attributes: own.attributes | 0x10, crc: 1, ..own };
+        assert!(confirms(&own, &transactional, true) && !confirms(&own, &transactional, false));
         assert!(confirms(&header(9, &["c"]), &own, true) && !confirms(&header(9, &["c"]), &own, false));
         assert!(!confirms(&header(4, &["a", "x"]), &own, true) && !confirms(&header(5, &["b"]), &own, true));
     }

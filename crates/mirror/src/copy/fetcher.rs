@@ -7,7 +7,7 @@ use ailurus_base::HashMap;
 use ailurus_client::{BrokerMetadata, Client, ClientError, Target};
 use ailurus_model::{Offset, TopicId};
 use ailurus_rt::{self as rt, Instant};
-use ailurus_wire::fetch::{FetchRequest, FetchResponse, FetchableTopicResponse};
+use ailurus_wire::fetch::{FetchRequest, FetchResponse};
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
 use super::partition::PartitionCopy;
@@ -22,8 +22,8 @@ const WAIT_MAX: Duration = Duration::from_millis(500);
 const FETCH_TIME: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(160));
 /// The pause after a failed fetch. It doubles with each failure.
 const FAILURE_PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
-/// Time for which the source may withhold records that it claims to have.
-const WITHHELD_MAX: Duration = Duration::from_secs(30);
+/// Time for which the source waits for the records of a partition that is fetched alone.
+const PROBE_WAIT: Duration = Duration::from_millis(100);
 /// The bytes of a response beside its records.
 const RESPONSE_OVERHEAD: usize = 4 << 20;
 /// The last version of Fetch that identifies topics by name.
@@ -45,8 +45,8 @@ pub(super) struct BrokerFetcher {
     session: SourceSession,
     /// When the last response arrived, if the last fetch has succeeded.
     answered_at: Option<Instant>,
-    /// When the responses began to have no records.
-    empty_since: Instant,
+    /// Whether the size or a quota may have kept records out of the last response.
+    was_limited: bool,
     failures: u32,
     time_max: Duration,
 }
@@ -66,7 +66,7 @@ impl BrokerFetcher {
             places: HashMap::default(),
             session: SourceSession::default(),
             answered_at: None,
-            empty_since: rt::now(),
+            was_limited: false,
             failures: 0,
             time_max: FETCH_TIME.0,
         }
@@ -82,13 +82,49 @@ impl BrokerFetcher {
                 _ = rt::timeout(wait, self.shared.changed.notified()).await;
                 continue;
             }
-            let request = self.session.request(&mut self.slots, self.shared.fetch_bytes());
-            match self.fetch(request, wait).await {
+            let (request, stuck) = (self.session.request(&mut self.slots, self.shared.fetch_bytes()), self.stuck());
+            match self.fetch(request, if stuck.is_some() { Duration::ZERO } else { wait }).await {
                 Ok(response) => self.on_response(response).await,
                 Err(error) if error.is_oversized() => self.find_oversized().await,
                 Err(error) => self.on_failure(source::fault_of(&error)).await,
             }
+            let may_probe = self.answered_at.is_some() && !self.was_limited;
+            if let Some(place) = stuck.filter(|place| may_probe && self.copies[*place].is_stuck()) {
+                Box::pin(self.probe(place)).await;
+            }
         }
+    }
+
+    /// Returns the place of the partition that has waited longest for records that should come.
+    fn stuck(&self) -> Option<usize> {
+        let fetched = (0..self.slots.len()).filter(|place| self.slots[*place].sent.is_some());
+        fetched.filter(|place| self.copies[*place].is_stuck()).min_by_key(|place| self.copies[*place].probe_at.get())
+    }
+
+    /// Fetches a partition alone. Only then does an empty answer say that the source has nothing.
+    async fn probe(&mut self, place: usize) {
+        match self.fetch_alone(place, self.shared.fetch_bytes(), PROBE_WAIT).await {
+            Ok(response) => {
+                let is_plain = response.error_code == ErrorCode::None && response.throttle_time_ms == 0;
+                let has_error =
+                    response.responses.iter().flat_map(|it| &it.partitions).any(|it| it.error_code.is_error());
+                self.copies[place].on_probed(is_plain && !has_error && size_of_records(&response) == 0);
+                self.distribute(&response).await;
+            }
+            Err(error) if error.is_oversized() => self.find_oversized().await,
+            Err(error) => self.on_failure(source::fault_of(&error)).await,
+        }
+    }
+
+    async fn fetch_alone(
+        &mut self,
+        place: usize,
+        bytes_max: i32,
+        wait: Duration,
+    ) -> Result<FetchResponse, ClientError> {
+        let (mut request, slot) = (FetchRequest::default(), &self.slots[place]);
+        session::add(&mut request, slot, slot.sent.expect("the partition is fetched"), bytes_max);
+        self.fetch(request, wait).await
     }
 
     /// Takes over the partitions that this broker leads, if they may have changed.
@@ -122,14 +158,14 @@ impl BrokerFetcher {
     /// that must be decided again.
     async fn prepare(&mut self) -> (bool, Duration) {
         let (now, mut is_wanted, mut wait) = (rt::now(), false, WAIT_MAX);
-        let is_withholding = self.answered_at.is_some() && now - self.empty_since >= WITHHELD_MAX;
+
         for (copy, slot) in self.copies.iter().zip(&mut self.slots) {
             if copy.lacks_anchor(now) {
                 Box::pin(copy.read_anchor()).await;
             }
             let epoch = copy.leader.get().filter(|(node, _)| *node == self.node).map(|(_, epoch)| epoch);
             if let Some(at) = self.answered_at.filter(|_| slot.sent.is_some()) {
-                copy.on_heard(at, is_withholding);
+                copy.on_heard(at);
             }
             let offset = copy.fetch_offset(now).inspect_err(|pause| wait = wait.min(*pause)).ok();
             slot.wanted = offset.zip(epoch);
@@ -163,32 +199,35 @@ impl BrokerFetcher {
             tracing::info!(mirror = self.shared.mirror, broker = self.node, "a broker of the source answers again");
         }
         self.session.on_response(response.session_id);
-        let answered_at = rt::now();
-        let answers = response.responses.iter().flat_map(|topic| &topic.partitions);
-        let bytes: usize = answers.filter_map(|answer| answer.records.as_ref().map(|records| records.len())).sum();
-        if bytes > 0 || response.throttle_time_ms > 0 || self.answered_at.is_none() {
-            self.empty_since = answered_at;
-        }
+        self.answered_at = Some(rt::now());
+        self.was_limited =
+            response.throttle_time_ms > 0 || 2 * size_of_records(&response) > self.shared.fetch_bytes() as usize;
+        self.distribute(&response).await;
+    }
+
+    /// Hands the answers to their partitions, once the limit of the mirror allows their bytes.
+    async fn distribute(&mut self, response: &FetchResponse) {
+        let (topics, bytes, mut is_first) = (&response.responses, size_of_records(response), true);
         if bytes > 0 && self.shared.bytes_per_second.get() > 0 {
             (self.shared.gate)(bytes as u64).await;
         }
-        self.answered_at = Some(answered_at);
-        self.distribute(&response.responses).await;
-    }
-
-    /// Hands the answers to their partitions.
-    async fn distribute(&mut self, topics: &[FetchableTopicResponse]) {
         let mut out_of_range = Vec::new();
         for (topic, answer) in topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it))) {
+            // No limit applies to the first batch of a response (KIP-74).
+            let is_unlimited = is_first;
+            is_first &= answer.records.as_ref().is_none_or(|records| records.len() == 0);
             let place = self.places.get(&(topic.topic.clone(), topic.topic_id, answer.partition_index));
             let Some((copy, (fetched, epoch))) = place.and_then(|at| Some((&self.copies[*at], self.slots[*at].sent?)))
             else {
                 continue;
             };
             match answer.error_code {
-                // The partition has gone to another fetcher, or the answer is that of an old leader.
+                // The partition has gone to another fetcher, or the answer is that of an old
+                // leader.
                 _ if copy.leader.get() != Some((self.node, epoch)) => {}
-                ErrorCode::None => self.shared.count(copy.on_answer(&self.shared.cluster, fetched, answer).await),
+                ErrorCode::None => {
+                    self.shared.count(copy.on_answer(&self.shared.cluster, fetched, answer, is_unlimited).await)
+                }
                 ErrorCode::OffsetOutOfRange => out_of_range.push((copy.clone(), fetched)),
                 code => {
                     copy.fail(source::fault_of_code(code));
@@ -220,10 +259,8 @@ impl BrokerFetcher {
         self.answered_at = None;
         for place in 0..self.slots.len() {
             let Some(position) = self.slots[place].sent else { continue };
-            let mut request = FetchRequest::default();
-            session::add(&mut request, &self.slots[place], position, 1);
-            match self.fetch(request, Duration::ZERO).await {
-                Ok(response) => self.distribute(&response.responses).await,
+            match self.fetch_alone(place, 1, Duration::ZERO).await {
+                Ok(response) => self.distribute(&response).await,
                 Err(error) if error.is_oversized() => {
                     let (offset, most) = (position.0, source::batch_bytes_max(&self.shared.cluster.settings()));
                     let why = format_args!(
@@ -252,6 +289,11 @@ impl BrokerFetcher {
         self.shared.note_stale();
         rt::sleep(FAILURE_PAUSE.1.min(FAILURE_PAUSE.0 * (1 << self.failures.min(8)))).await;
     }
+}
+
+fn size_of_records(response: &FetchResponse) -> usize {
+    let answers = response.responses.iter().flat_map(|topic| &topic.partitions);
+    answers.filter_map(|answer| answer.records.as_ref().map(|records| records.len())).sum()
 }
 
 impl Drop for BrokerFetcher {

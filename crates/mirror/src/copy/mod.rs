@@ -36,13 +36,13 @@ pub(crate) type LedPartition = (Rc<Partition>, Rc<str>, MirrorLink);
 /// The copies of all mirrors on one shard.
 #[derive(Default)]
 pub(crate) struct Copiers {
-    by_mirror: BTreeMap<MirrorId, Copier>,
+    by_mirror: BTreeMap<MirrorId, MirrorCopier>,
     fetchers: Rc<Cell<u64>>,
     totals: Rc<RefCell<CopiedBytes>>,
 }
 
 /// The copies of one mirror on one shard.
-struct Copier {
+struct MirrorCopier {
     shared: Rc<ShardCopies>,
     /// The task, with the source and the pause for which it was started.
     running: Option<(SourceAccess, bool, rt::Task<()>)>,
@@ -75,7 +75,7 @@ impl Copiers {
                 totals: self.totals.clone(),
             };
             let copier =
-                self.by_mirror.entry(id).or_insert_with(|| Copier { shared: Rc::new(shared()), running: None });
+                self.by_mirror.entry(id).or_insert_with(|| MirrorCopier { shared: Rc::new(shared()), running: None });
             copier.set_partitions(partitions);
             copier.apply(&mirror.definition);
         }
@@ -102,7 +102,7 @@ impl Copiers {
     }
 }
 
-impl Copier {
+impl MirrorCopier {
     fn set_partitions(&self, led: Vec<LedPartition>) {
         let mut before = self.shared.partitions.take();
         let (count, mut kept) = (before.len(), 0);

@@ -30,6 +30,12 @@ const RETRY_LATER: Duration = Duration::from_secs(3);
 const GRACE: Duration = Duration::from_secs(5);
 /// Time for which the other partitions of a response wait for the followers of this one.
 const STALL_TIME_MAX: Duration = Duration::from_millis(200);
+/// Time without the expected records after which a partition is fetched alone.
+const PROBE_AFTER: Duration = Duration::from_secs(1);
+/// The number of such fetches without records that show that compaction has removed the anchor.
+const PROBES_FOR_ANCHOR: u32 = 3;
+/// The number of such fetches without records after which operators are told.
+const PROBES_FOR_FAULT: u32 = 30;
 
 /// The last batch of the log.
 #[derive(Clone, Copy)]
@@ -57,8 +63,10 @@ pub(crate) struct PartitionCopy {
     /// The fault with the time of its beginning, and whether it was logged.
     fault: RefCell<Option<(CopyFault, Instant, bool)>>,
     retry_at: Cell<Instant>,
-    /// Whether the source returns no records, although it claims to have further ones.
-    is_withheld: Cell<bool>,
+    /// When the partition is fetched alone, unless records arrive.
+    pub(super) probe_at: Cell<Instant>,
+    /// The number of such fetches in a row that have had no records.
+    empty_probes: Cell<u32>,
 }
 
 impl PartitionCopy {
@@ -73,7 +81,8 @@ impl PartitionCopy {
             anchor: Cell::new(Anchor::Unread),
             fault: RefCell::default(),
             retry_at: Cell::new(Instant::ZERO),
-            is_withheld: Cell::new(false),
+            probe_at: Cell::new(rt::now() + PROBE_AFTER),
+            empty_probes: Cell::new(0),
         })
     }
 
@@ -99,16 +108,43 @@ impl PartitionCopy {
         if now < self.retry_at.get() {
             return Err(self.retry_at.get() - now);
         }
-        let source_start = self.progress.borrow().source.map_or(Offset::ZERO, |(start, _)| start);
         match self.anchor.get() {
             Anchor::Refuted => Err(RETRY_LATER),
-            Anchor::Unread => Err(RETRY_AFTER),
             _ if !self.leads() => Err(RETRY_AFTER),
             _ if self.partition.replica().log().is_stalled() => Err(STALL_TIME_MAX / 10),
-            _ if source_start >= self.end() => Ok(source_start),
-            Anchor::Unconfirmed(_) => Ok(self.end().plus(-1)),
-            Anchor::Confirmed(_) => Ok(self.end()),
+            _ => self.position().ok_or(RETRY_AFTER),
         }
+    }
+
+    /// Returns the offset from which the copy needs an answer, if it can use any.
+    fn position(&self) -> Option<Offset> {
+        let source_start = self.progress.borrow().source.map_or(Offset::ZERO, |(start, _)| start);
+        match self.anchor.get() {
+            Anchor::Refuted | Anchor::Unread => None,
+            _ if source_start >= self.end() => Some(source_start),
+            Anchor::Unconfirmed(_) => Some(self.end().plus(-1)),
+            Anchor::Confirmed(_) => Some(self.end()),
+        }
+    }
+
+    fn expects_records(&self) -> bool {
+        matches!(self.anchor.get(), Anchor::Unconfirmed(_)) || self.progress.borrow().is_behind(self.end())
+    }
+
+    /// Returns whether the partition should be fetched alone.
+    pub(super) fn is_stuck(&self) -> bool {
+        self.expects_records() && self.probe_at.get() <= rt::now()
+    }
+
+    /// Counts a fetch of this partition alone, before its answer is handled.
+    pub(super) fn on_probed(&self, is_empty: bool) {
+        self.empty_probes.update(|count| count.saturating_add(is_empty.into()));
+        self.probe_at.set(rt::now() + if self.empty_probes.get() < PROBES_FOR_FAULT { PROBE_AFTER } else { GRACE });
+    }
+
+    fn postpone_probe(&self) {
+        self.empty_probes.set(0);
+        self.probe_at.set(rt::now() + PROBE_AFTER);
     }
 
     /// Returns whether [`PartitionCopy::read_anchor`] must precede the next fetch.
@@ -138,6 +174,7 @@ impl PartitionCopy {
     fn interrupt(&self) {
         if let Anchor::Confirmed(Some(header)) = self.anchor.get() {
             self.anchor.set(Anchor::Unconfirmed(header));
+            self.postpone_probe();
         }
     }
 
@@ -159,7 +196,7 @@ impl PartitionCopy {
         let mut progress = self.progress.borrow_mut();
         progress.source = Some(range);
         progress.confirm(self.end(), rt::now());
-        self.is_withheld.set(false);
+        self.postpone_probe();
         self.fault.borrow_mut().take_if(|(fault, ..)| fault.kind.may_pass());
     }
 
@@ -188,13 +225,15 @@ impl PartitionCopy {
     }
 
     /// Records that the source has answered a fetch of this partition at this time, perhaps by
-    /// leaving it out. `is_withholding` says that no answer has had records for a long time.
-    pub(super) fn on_heard(&self, at: Instant, is_withholding: bool) {
+    /// leaving it out.
+    pub(super) fn on_heard(&self, at: Instant) {
         let end = self.end();
         if matches!(self.anchor.get(), Anchor::Confirmed(_)) && self.fault.borrow().is_none() {
             self.progress.borrow_mut().confirm(end, at);
         }
-        self.is_withheld.set(is_withholding && self.progress.borrow().is_behind(end));
+        if !self.expects_records() {
+            self.postpone_probe();
+        }
     }
 
     /// Takes the offsets of the source, after it has refused a fetch as out of range.
@@ -213,17 +252,34 @@ impl PartitionCopy {
     }
 
     /// Stores the answer to a fetch from the offset `fetched`. Returns the size of the new batches.
-    pub(super) async fn on_answer(&self, cluster: &ClusterShard, fetched: Offset, answer: &PartitionData) -> u64 {
+    /// `is_unlimited` says that no limit of the response has cut its first batch off.
+    pub(super) async fn on_answer(
+        &self,
+        cluster: &ClusterShard,
+        fetched: Offset,
+        answer: &PartitionData,
+        is_unlimited: bool,
+    ) -> u64 {
+        // After an interruption, the first batch of this answer would be taken for the anchor.
+        if self.position() != Some(fetched) {
+            self.postpone(RETRY_AFTER);
+            return 0;
+        }
         let (start, end) = (Offset(answer.log_start_offset.max(0)), Offset(answer.high_watermark));
         if start > end || end >= OFFSET_MAX {
             self.fail(FaultKind::Damaged.because(format_args!("the source claims the offsets {start} to {end}")));
             return 0;
         }
-        self.progress.borrow_mut().source = Some((start, end));
         let records = answer.records.as_ref().map(Records::to_bytes).unwrap_or_default();
         let (mut batches, mut fault) = batches::split(&records, fetched, end);
-        if batches.is_empty() && fault.is_none() && !records.is_empty() {
-            // Only a limit of the response has cut the first batch off.
+        let end = batches.last().map_or(end, |last| end.max(last.header.next_offset()));
+        self.progress.borrow_mut().source = Some((start, end));
+        if !batches.is_empty() {
+            self.postpone_probe();
+        } else if fault.is_none() && !records.is_empty() {
+            if is_unlimited {
+                self.fail(FaultKind::Damaged.because(format_args!("the batch at offset {fetched} is incomplete")));
+            }
             return 0;
         }
         let bytes_before = self.progress.borrow().bytes;
@@ -234,7 +290,9 @@ impl PartitionCopy {
             };
             fault = stored.err().or(fault);
         }
-        match fault.or_else(|| self.missed_marker(start, Offset(answer.last_stable_offset))) {
+        // A broker may read the stable offset later than the records.
+        let stable = Some(Offset(answer.last_stable_offset)).filter(|stable| *stable <= end);
+        match fault.or_else(|| self.missed_marker(start, stable?)) {
             Some(fault) => self.fail(fault),
             None if matches!(self.anchor.get(), Anchor::Confirmed(_)) => self.recover(),
             None => {}
@@ -260,7 +318,7 @@ impl PartitionCopy {
                 return Err(FaultKind::Unreachable.because(self.truncated(end).reason));
             }
             (Anchor::Unconfirmed(own), _) if start >= self.end() => self.anchor.set(Anchor::Confirmed(Some(own))),
-            (Anchor::Unconfirmed(own), None) if is_compacted && end == self.end() => {
+            (Anchor::Unconfirmed(own), None) if is_compacted && self.empty_probes.get() >= PROBES_FOR_ANCHOR => {
                 let is_known = self.fault.borrow().as_ref().is_some_and(|(it, ..)| it.kind == FaultKind::Diverged);
                 self.anchor.set(if is_known { Anchor::Unconfirmed(own) } else { Anchor::Confirmed(Some(own)) });
             }
@@ -299,11 +357,14 @@ impl PartitionCopy {
         let first = batches.first().map(|first| Offset(first.header.base_offset)).or((start == end).then_some(end));
         let resumes_at = first.map(|first| first.min(start)).filter(|offset| *offset > self.end());
         let mut stored = resumes_at.map_or(Ok(()), |offset| self.skip_to(offset));
-        let (mut rest, mut expected) = (batches, self.end());
+        let (mut rest, mut expected, leader) = (batches, self.end(), self.leader.get());
         while let (Ok(()), Some(batch)) = (&stored, rest.first()) {
             cluster.until_space().await;
             if let Some(slot) = self.partition.enter_backlog() {
                 _ = rt::timeout(STALL_TIME_MAX, slot.until_due()).await;
+            }
+            if self.leader.get() != leader || !matches!(self.anchor.get(), Anchor::Confirmed(_)) {
+                break;
             }
             stored = if self.end() == expected { self.append(batch) } else { Err(AppendRefusal::NotLeader) };
             (rest, expected) = (&rest[1..], self.end());
@@ -342,7 +403,6 @@ impl PartitionCopy {
         self.anchor.set(Anchor::Confirmed(None));
         self.partition.skip_to(offset)?;
         if end > Offset::ZERO {
-            self.progress.borrow_mut().skipped += offset.since(end) as u64;
             tracing::warn!(
                 topic = &*self.topic, partition = self.index(), from = %end, to = %offset,
                 "the source has deleted records before the mirror could copy them"
@@ -372,16 +432,25 @@ impl PartitionCopy {
         })
     }
 
+    /// Returns a fault if the source returns no records, although it claims to have further ones.
+    /// The copy does not skip them: a source that cannot reach its object store looks the same.
+    fn withheld(&self) -> Option<CopyFault> {
+        (self.empty_probes.get() >= PROBES_FOR_FAULT).then(|| {
+            let hint = "; if compaction has removed its last records, write one more there";
+            let hint = if self.partition.config().cleanup_policy.compact { hint } else { "" };
+            FaultKind::Unreachable
+                .because(format_args!("the source returns nothing from offset {} on{hint}", self.end()))
+        })
+    }
+
     /// Returns the figures and the fault of the copy.
     pub(crate) fn status(&self) -> CopyStatus {
         let fault = self.fault.borrow();
         let figures = self.progress.borrow().status(self.end(), fault.is_some(), rt::now(), rt::unix_ms());
         let due = fault.as_ref().filter(|(fault, since, _)| is_due(fault, *since)).map(|(it, ..)| it.clone());
-        let withheld =
-            || FaultKind::Unreachable.because(format_args!("the source returns nothing from offset {} on", self.end()));
         CopyStatus {
             is_confirmed: matches!(self.anchor.get(), Anchor::Confirmed(_)) && fault.is_none(),
-            fault: due.or_else(|| self.is_withheld.get().then(withheld)),
+            fault: due.or_else(|| self.withheld()),
             stopped_ms: fault.as_ref().map_or(0, |(_, since, _)| since.elapsed().as_millis() as u64),
             ..figures
         }

@@ -2,13 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_client::admin::groups::Committed;
+use ailurus_client::{ClientError, TopicPartition};
 use ailurus_cluster::controller::command::Command;
 use ailurus_cluster::metadata::mirrors::MirrorId;
 use ailurus_cluster::{ClusterShard, OFFSETS_TOPIC};
 use ailurus_model::{PartitionId, Revision, TopicIdPartition};
 use ailurus_rt as rt;
+use ailurus_wire::ErrorCode;
 
-use super::notes::Notes;
+use super::notes::MirrorNotes;
 use crate::messages::{CopyFault, CopyStatus, GroupOffsets, MirrorAnswer, MirrorCall};
 use crate::service::MirrorService;
 use crate::source::{self, SourceCluster};
@@ -25,17 +28,19 @@ pub(crate) struct SourceGroup {
     pub(crate) id: String,
     /// Whether it has members there.
     pub(crate) is_active: bool,
+    /// Whether an open transaction is about to change its offsets.
+    pub(crate) is_unstable: bool,
     /// See [`GroupOffsets::offsets`].
     offsets: Vec<(String, i32, i64, String)>,
 }
 
 /// Returns the groups that have offsets in the topics for which `is_wanted` returns true. With
-/// `is_stable`, waits for the offsets of open transactions.
+/// `is_stable`, waits for the open transactions that have offsets for these partitions.
 pub(crate) async fn read(
     source: &SourceCluster,
     is_wanted: &dyn Fn(&str) -> bool,
-    is_stable: bool,
-    notes: &mut Notes,
+    mut is_stable: bool,
+    notes: &mut MirrorNotes,
 ) -> Result<Vec<SourceGroup>, CopyFault> {
     let mut listed = source.client().list_groups().await.map_err(|error| source::fault_of(&error))?;
     for group in listed.extract_if(.., |group| group.group_type.eq_ignore_ascii_case("share")) {
@@ -45,25 +50,50 @@ pub(crate) async fn read(
     for part in listed.chunks(REQUESTS_MAX) {
         let ask = |id: String| {
             let client = source.client().clone();
-            rt::spawn(rt::TaskClass::Admin, async move { client.all_offsets(&id, is_stable).await })
+            rt::spawn(rt::TaskClass::Admin, async move { client.all_offsets(&id).await })
         };
         for (group, answer) in part.iter().zip(part.iter().map(|group| ask(group.id.clone())).collect::<Vec<_>>()) {
-            let committed = match answer.await {
+            let mut committed = match answer.await {
                 Err(error) if error.missing_group().is_some() => continue,
                 Err(error) if error.code().is_some() => {
                     let why = error.code().map(|code| format!("the offsets are not copied: the source answers {code}"));
-                    notes.about("group", &group.id, true, why.unwrap_or_default());
+                    // The rights of a mirror may leave out the groups of other teams.
+                    let is_problem = error.code() != Some(ErrorCode::GroupAuthorizationFailed);
+                    notes.about("group", &group.id, is_problem, why.unwrap_or_default());
                     continue;
                 }
                 answer => answer.map_err(|error| source::fault_of(&error))?,
             };
-            let wanted = committed.into_iter().filter(|((topic, _), _)| is_wanted(topic));
-            let offsets: Vec<_> = wanted.map(|((topic, index), it)| (topic, index, it.offset, it.metadata)).collect();
+            committed.retain(|(topic, _), _| is_wanted(topic));
+            if committed.is_empty() {
+                continue;
+            }
+            let is_unstable = is_stable && !stabilize(source, &group.id, &mut committed).await?;
+            // One such group is reason enough to try again later.
+            is_stable &= !is_unstable;
+            let offsets = committed.into_iter().map(|((topic, index), it)| (topic, index, it.offset, it.metadata));
             let is_active = !matches!(&*group.state, "" | "Empty" | "Dead");
-            groups.extend((!offsets.is_empty()).then(|| SourceGroup { id: group.id.clone(), is_active, offsets }));
+            groups.push(SourceGroup { id: group.id.clone(), is_active, is_unstable, offsets: offsets.collect() });
         }
     }
     Ok(groups)
+}
+
+/// Reads `committed` again, once no open transaction has offsets for these partitions. Returns
+/// false if one stays open.
+async fn stabilize(
+    source: &SourceCluster,
+    group: &str,
+    committed: &mut BTreeMap<TopicPartition, Committed>,
+) -> Result<bool, CopyFault> {
+    match source.client().stable_offsets(group, &Vec::from_iter(committed.keys().cloned())).await {
+        Ok(stable) => *committed = stable,
+        Err(ClientError::Timeout { last: Some(last), .. }) if last.code() == Some(ErrorCode::UnstableOffsetCommit) => {
+            return Ok(false);
+        }
+        Err(error) => return Err(source::fault_of(&error)),
+    }
+    Ok(true)
 }
 
 /// Commits the offsets of `groups` here, but none beyond the end of its copy in `statuses`. For
@@ -74,7 +104,7 @@ pub(crate) async fn apply(
     groups: &[SourceGroup],
     statuses: &BTreeMap<TopicIdPartition, CopyStatus>,
     promoted_at: Option<Revision>,
-    notes: &mut Notes,
+    notes: &mut MirrorNotes,
 ) -> bool {
     let cluster = &service.cluster;
     if !groups.is_empty() && cluster.state().topic(OFFSETS_TOPIC).is_none() {

@@ -1,5 +1,5 @@
-//! Keeps everything beside the records like the source: topics, settings, ACLs and committed
-//! offsets. The broker that is the controller compares them every few seconds.
+//! Copies topics, settings, ACLs and committed offsets from the source. The broker that is the
+//! controller compares them every few seconds.
 //!
 //! A comparison needs no memory of the previous one, so any broker can make the next.
 //!
@@ -24,7 +24,7 @@ use ailurus_rt as rt;
 use crate::messages::CopyFault;
 use crate::service::MirrorService;
 use crate::source::SourceCluster;
-use notes::Notes;
+use notes::MirrorNotes;
 use orders::OrderSender;
 
 /// The shortest time between two comparisons.
@@ -59,7 +59,7 @@ async fn follow(service: Rc<MirrorService>, mirror: MirrorId) {
     let (mut pause, mut had_problems) = (INTERVAL, false);
     loop {
         rt::sleep(pause).await;
-        let (began, mut notes) = (rt::now(), Notes::default());
+        let (began, mut notes) = (rt::now(), MirrorNotes::default());
         if let Err(fault) = compare(&service, &submit, mirror, &mut notes).await {
             notes.problem(format_args!("topics, offsets and ACLs do not follow the source: {}", fault.reason));
         }
@@ -80,7 +80,7 @@ async fn compare(
     service: &MirrorService,
     submit: OrderSender<'_>,
     mirror: MirrorId,
-    notes: &mut Notes,
+    notes: &mut MirrorNotes,
 ) -> Result<(), CopyFault> {
     let source = service.source(mirror).await?;
     follow_topics_and_acls(service, submit, &source, mirror, notes).await?;
@@ -106,17 +106,19 @@ pub(crate) async fn follow_topics_and_acls(
     submit: OrderSender<'_>,
     source: &SourceCluster,
     mirror: MirrorId,
-    notes: &mut Notes,
+    notes: &mut MirrorNotes,
 ) -> Result<(), CopyFault> {
     let (cluster, Some(definition)) = (&service.cluster, service.definition(mirror)) else { return Ok(()) };
     let wanted = topics::read(cluster, source, (Some(mirror), &definition), notes).await?;
-    // The denials of a topic must be in place before its records are.
-    match acls::read(cluster, source, &definition, notes).await {
+    let has_acls = match acls::read(cluster, source, &definition, notes).await {
         Ok(Some(acls)) => acls::apply(cluster, submit, mirror, &acls, notes).await,
-        Ok(None) => {}
-        Err(fault) => notes.problem(format_args!("the ACLs do not follow the source: {}", fault.reason)),
-    }
-    topics::apply(cluster, submit, mirror, wanted, notes).await;
+        Ok(None) => true,
+        Err(fault) => {
+            notes.problem(format_args!("the ACLs and new topics do not follow the source: {}", fault.reason));
+            false
+        }
+    };
+    topics::apply(cluster, submit, mirror, wanted, has_acls, notes).await;
     Ok(())
 }
 

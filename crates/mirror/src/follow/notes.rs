@@ -12,10 +12,10 @@ const NAMES_MAX: usize = 5;
 const NOTES_MAX: usize = 100;
 
 /// Sentences, each with the topics or groups that it concerns.
-#[derive(Clone, Default)]
-pub(crate) struct Notes(BTreeMap<(bool, String, &'static str), Vec<String>>);
+#[derive(Default)]
+pub(crate) struct MirrorNotes(BTreeMap<(bool, String, &'static str), Vec<String>>);
 
-impl Notes {
+impl MirrorNotes {
     /// Adds a sentence about something that is missing.
     pub(crate) fn problem(&mut self, text: impl ToString) {
         self.0.entry((true, shortened(text.to_string()), "")).or_default();
@@ -29,6 +29,14 @@ impl Notes {
     /// Adds a sentence about the topic or group `name`. `noun` says which of the two it is.
     pub(crate) fn about(&mut self, noun: &'static str, name: &str, is_problem: bool, text: impl ToString) {
         self.0.entry((is_problem, shortened(text.to_string()), noun)).or_default().push(shortened(name.to_owned()));
+    }
+
+    /// Returns the first problem, except for those of topics for which `matters` returns false.
+    pub(crate) fn first_problem(&self, matters: &dyn Fn(&str) -> bool) -> Option<String> {
+        self.0.iter().filter(|((is_problem, ..), _)| *is_problem).find_map(|(key, names)| {
+            let names: Vec<_> = names.iter().filter(|name| key.2 != "topic" || matters(name)).cloned().collect();
+            (key.2.is_empty() || !names.is_empty()).then(|| note((key.clone(), names)).text)
+        })
     }
 
     /// Returns the notes, the problems first.
@@ -61,10 +69,18 @@ mod tests {
 
     #[test]
     fn one_sentence_names_all_its_topics_and_problems_come_first() {
-        let mut notes = Notes::default();
+        let mut notes = MirrorNotes::default();
         "gfedcba".chars().for_each(|name| notes.about("topic", &name.to_string(), false, "differs"));
         notes.about("group", "g", true, "is missing");
         let texts: Vec<_> = notes.into_list().into_iter().map(|note| note.text).collect();
         assert_eq!(texts, ["group g: is missing", "topics a, b, c, d, e and 2 more: differs"]);
+    }
+
+    #[test]
+    fn a_problem_is_found_for_a_topic_that_the_note_only_counts() {
+        let mut notes = MirrorNotes::default();
+        "abcdefg".chars().for_each(|name| notes.about("topic", &name.to_string(), true, "is missing"));
+        assert_eq!(notes.first_problem(&|name| name == "g").as_deref(), Some("topic g: is missing"));
+        assert_eq!(notes.first_problem(&|name| name == "x"), None);
     }
 }

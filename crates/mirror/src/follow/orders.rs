@@ -9,7 +9,8 @@ use ailurus_rt::BorrowingFuture;
 /// Maximum number of topics or ACLs in one command, so that its delta stays small.
 const ORDERS_MAX: usize = 200;
 
-/// A function that sends a command to the controller. That of a request also audits it.
+/// A function that sends a command to the controller. The sender of a request audits the
+/// command, too.
 pub type OrderSender<'a> = &'a dyn Fn(Command) -> BorrowingFuture<'a, Result<Reply, Unavailable>>;
 
 /// Returns the outcome of each of `orders`.

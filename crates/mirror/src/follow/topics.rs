@@ -13,7 +13,7 @@ use ailurus_rt as rt;
 use ailurus_settings::Texts;
 use ailurus_wire::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 
-use super::notes::Notes;
+use super::notes::MirrorNotes;
 use super::orders::{self, OrderSender};
 use super::settings::SettingsTranslator;
 use crate::messages::CopyFault;
@@ -35,7 +35,9 @@ pub(crate) enum TopicStanding {
     Copied,
     /// The mirror has copied it, or has copied a topic with its name that the source has deleted.
     Ended,
-    /// An ordinary topic has its name.
+    /// An ordinary topic with its name is to become the copy.
+    Adopted,
+    /// Another ordinary topic has its name.
     Taken,
     /// Another mirror copies a topic with its name.
     Foreign,
@@ -47,7 +49,7 @@ pub(crate) async fn read(
     cluster: &ClusterShard,
     source: &SourceCluster,
     (mirror, definition): (Option<MirrorId>, &MirrorDefinition),
-    notes: &mut Notes,
+    notes: &mut MirrorNotes,
 ) -> Result<Vec<FollowedTopic>, CopyFault> {
     let mut topics = source.metadata(None).await?.topics;
     topics.retain(|topic| match standing(cluster, mirror, &topic.name, topic.id) {
@@ -84,13 +86,18 @@ fn is_selected(definition: &MirrorDefinition, TopicMetadata { name, internal, ..
 /// Returns the relation of the source's topic with this name and id to this cluster.
 pub(crate) fn standing(cluster: &ClusterShard, mirror: Option<MirrorId>, name: &str, id: TopicId) -> TopicStanding {
     let is_other = |known: TopicId| known != id && ![known, id].contains(&TopicId::NONE);
-    match cluster.state().topic(name).map(|topic| topic.mirror) {
+    let state = cluster.state();
+    let definition = mirror.and_then(|id| state.mirrors().get(id)).map(|mirror| &mirror.definition);
+    let is_adopted = definition.zip(state.topic(name)).is_some_and(|(it, topic)| it.adopted.contains(&topic.id));
+    match state.topic(name).map(|topic| topic.mirror) {
+        _ if definition.is_some_and(|it| it.released.contains(name)) => TopicStanding::Ended,
         None => TopicStanding::Missing,
         Some(Some(link)) if Some(link.mirror) == mirror && (link.is_promoted || is_other(link.source_id)) => {
             TopicStanding::Ended
         }
         Some(Some(link)) if Some(link.mirror) == mirror => TopicStanding::Copied,
         Some(Some(link)) if !link.is_promoted => TopicStanding::Foreign,
+        Some(_) if is_adopted => TopicStanding::Adopted,
         Some(_) => TopicStanding::Taken,
     }
 }
@@ -99,7 +106,7 @@ async fn read_settings(
     source: &SourceCluster,
     topics: &[TopicMetadata],
     translator: &SettingsTranslator,
-    notes: &mut Notes,
+    notes: &mut MirrorNotes,
 ) -> Result<BTreeMap<String, Texts>, CopyFault> {
     let resource = |topic: &TopicMetadata| DescribeConfigsResource {
         resource_type: TOPIC_RESOURCE,
@@ -131,8 +138,8 @@ fn copy_of(
 ) -> FollowedTopic {
     let broker = cluster.settings();
     let factor = (source.partitions[0].replicas.len() as i32).max(broker.default_replication_factor);
-    let is_registry =
-        source.name == SCHEMAS_TOPIC && source.partitions.len() == 1 && broker.registry_listener.is_some();
+    let may_serve = source.name == SCHEMAS_TOPIC && source.partitions.len() == 1 && broker.registry_listener.is_some();
+    let is_registry = cluster.state().topic(&source.name).map_or(may_serve, |topic| topic.is_registry());
     match is_registry {
         true => configs = Texts::from([(REGISTRY_SETTING.to_owned(), "true".to_owned())]),
         false => configs.extend(mirror.settings.clone()),
@@ -145,21 +152,22 @@ fn copy_of(
         assignments: Vec::new(),
         configs,
     };
-    FollowedTopic { topic, source_id: source.id, adopts: false }
+    FollowedTopic { topic, source_id: source.id }
 }
 
-/// Creates the missing ones of `topics`, and gives the others their partitions and settings.
+/// Creates the missing ones of `topics`, and gives the others their partitions and settings. A
+/// topic is only added if `has_acls`, because its denials must be in place before its records are.
 pub(crate) async fn apply(
     cluster: &ClusterShard,
     submit: OrderSender<'_>,
     mirror: MirrorId,
     mut topics: Vec<FollowedTopic>,
-    notes: &mut Notes,
+    has_acls: bool,
+    notes: &mut MirrorNotes,
 ) {
-    topics.retain(|FollowedTopic { topic: wanted, adopts, source_id }| {
+    topics.retain(|FollowedTopic { topic: wanted, source_id }| {
         match standing(cluster, Some(mirror), &wanted.name, *source_id) {
-            TopicStanding::Missing => true,
-            TopicStanding::Taken if *adopts => true,
+            TopicStanding::Missing | TopicStanding::Adopted => has_acls,
             TopicStanding::Copied => cluster.state().topic(&wanted.name).is_some_and(|topic| {
                 wanted.partitions > Some(topic.partitions.len() as i32)
                     || followed_settings(topic, &wanted.configs) != topic.configs

@@ -82,6 +82,12 @@ impl SourceCluster {
         when: When,
         isolation: Isolation,
     ) -> Result<BTreeMap<TopicPartition, Offset>, CopyFault> {
+        let mut topics: Vec<_> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
+        topics.dedup();
+        // The client would ask for the leaders of one unknown topic after the other.
+        if topics.len() > 1 {
+            self.metadata(Some(&topics)).await?;
+        }
         let found = self.client.list_offsets(partitions, when, isolation).await.map_err(|error| fault_of(&error))?;
         Ok(found.into_iter().map(|(partition, found)| (partition, Offset(found.offset))).collect())
     }

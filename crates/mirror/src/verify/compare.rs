@@ -9,17 +9,20 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ailurus_base::crc;
 use ailurus_client::admin::mirrors::{IN_MIRROR, IN_SOURCE, IS_TOMBSTONE};
+use ailurus_model::Offset;
 use ailurus_partition::Background;
 use ailurus_record::header::CRC_START;
-use ailurus_record::{Limits, Record, read_records};
+use ailurus_record::{Limits, Record, RecordError, read_records};
 use ailurus_wire::verify_mirror::VerifyMirrorResponse;
+use bytes::Bytes;
 
 use crate::copy::batches::SourceBatch;
 
 /// Maximum number of differences that one response describes.
 const DIFFERENCES_MAX: usize = 5;
-/// Size in bytes of the largest compressed record that is compared by itself.
-const RECORD_BYTES_MAX: usize = 16 << 20;
+/// The sizes in bytes that are reserved for a compressed record, one after the other until it fits.
+/// A small broker cannot reserve the last ones.
+const RECORD_BYTES: [usize; 5] = [64 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20];
 
 /// A batch of one side, and whether its transaction was aborted.
 pub(super) type SideBatch = (SourceBatch, bool);
@@ -73,24 +76,28 @@ impl Comparison {
         }
     }
 
-    /// Compares the batches of the two sides for the same offsets.
-    pub(super) async fn add(&mut self, source: Vec<SideBatch>, mirror: Vec<SideBatch>) {
+    /// Compares the batches of the two sides for the same offsets. Either side may have erased the
+    /// records before `start`.
+    pub(super) async fn add(&mut self, source: Vec<SideBatch>, mirror: Vec<SideBatch>, start: Offset) {
         let mut pairs = BTreeMap::<i64, (Option<SideBatch>, Option<SideBatch>)>::new();
         for batch in source {
             self.response.batches += 1;
             self.response.size_bytes += batch.0.bytes.len() as i64;
-            self.response.source_checksum = self.response.source_checksum.wrapping_add(checksum(&batch.0));
             pairs.entry(batch.0.header.base_offset).or_default().0 = Some(batch.clone());
         }
         for batch in mirror {
-            self.response.mirror_checksum = self.response.mirror_checksum.wrapping_add(checksum(&batch.0));
             pairs.entry(batch.0.header.base_offset).or_default().1 = Some(batch.clone());
         }
         for (offset, (source, mirror)) in pairs {
             let is_equal = source.as_ref().map(content) == mirror.as_ref().map(content);
-            match (self.response.is_compacted, is_equal, &source, &mirror) {
-                (true, false, ..) => self.add_records(offset, source, mirror).await,
-                (true, true, ..) if self.wants_keys => self.add_records(offset, source, mirror).await,
+            let is_cut = offset < start.0 && !is_equal;
+            let VerifyMirrorResponse { source_checksum, mirror_checksum, .. } = &mut self.response;
+            for (sum, batch) in [(source_checksum, &source), (mirror_checksum, &mirror)] {
+                *sum = sum.wrapping_add(batch.as_ref().filter(|_| !is_cut).map_or(0, |(batch, _)| checksum(batch)));
+            }
+            match (self.response.is_compacted || is_cut, is_equal, &source, &mirror) {
+                (true, false, ..) => self.add_records(offset, [source, mirror], start).await,
+                (true, true, ..) if self.wants_keys => self.add_records(offset, [source, mirror], start).await,
                 (_, true, ..) => {}
                 (.., None) => self.differs(format!("only the source has the batch at offset {offset}")),
                 (_, _, None, _) => self.differs(format!("only the mirror has the batch at offset {offset}")),
@@ -100,18 +107,20 @@ impl Comparison {
         }
     }
 
-    async fn add_records(&mut self, base: i64, source: Option<SideBatch>, mirror: Option<SideBatch>) {
+    async fn add_records(&mut self, base: i64, sides: [Option<SideBatch>; 2], start: Offset) {
         let mut pairs = BTreeMap::<i64, [Option<RecordDigest>; 2]>::new();
-        for (side, batch) in [source, mirror].into_iter().enumerate() {
+        for (side, batch) in sides.into_iter().enumerate() {
             let Some((batch, false)) = batch.filter(|(batch, _)| !batch.header.is_control()) else { continue };
             let add = |record: Record| pairs.entry(record.offset.0).or_default()[side] = Some(digest(&record));
-            if let Err(error) = read_records(&batch.bytes, &Limits::STORED, RECORD_BYTES_MAX, &Background, add).await {
+            if let Err(error) = visit_records(&batch.bytes, add).await {
                 return self.differs(format!("the records of the batch at offset {base} cannot be compared: {error}"));
             }
         }
-        for (offset, pair) in pairs {
+        for (offset, pair) in pairs.split_off(&start.0) {
             let (record, sides) = match pair {
-                [Some(source), Some(mirror)] if source != mirror => {
+                [source, mirror]
+                    if source != mirror && (!self.response.is_compacted || source.and(mirror).is_some()) =>
+                {
                     self.differs(format!("the records at offset {offset} differ"));
                     continue;
                 }
@@ -128,6 +137,18 @@ impl Comparison {
             }
         }
     }
+}
+
+/// Calls `visit` with each record of a batch, with some of them more than once.
+async fn visit_records(batch: &Bytes, mut visit: impl FnMut(Record)) -> Result<(), RecordError> {
+    let mut outcome = Ok(());
+    for bytes_max in RECORD_BYTES {
+        outcome = read_records(batch, &Limits::STORED, bytes_max, &Background, &mut visit).await;
+        if !matches!(outcome, Err(RecordError::TooLarge { .. })) {
+            break;
+        }
+    }
+    outcome
 }
 
 /// Returns everything of a batch that both sides must have in common, beside its offset.

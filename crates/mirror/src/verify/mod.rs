@@ -84,7 +84,7 @@ impl Sides<'_> {
             [&mut source, &mut mirror].into_iter().for_each(|side| {
                 side.retain(|(batch, _)| batch.header.base_offset < next.0 && !is_filler(&batch.bytes));
             });
-            comparison.add(source, mirror).await;
+            comparison.add(source, mirror, start.max(source_start)).await;
         }
         let status = self.service.status(&self.partition).ok_or_else(not_leader)?;
         let is_paused = self.service.definition(self.link.mirror).is_none_or(|mirror| mirror.is_paused);
@@ -93,7 +93,8 @@ impl Sides<'_> {
         }
         let response = &mut comparison.response;
         response.is_final = next >= end && (seal.is_some() || is_paused || status.fault.is_some());
-        (response.next_offset, response.source_end_offset) = (next.0, source_end.0);
+        // The source may begin after the end of the copy.
+        (response.next_offset, response.source_end_offset) = (next.min(end.max(from)).0, source_end.0);
         Ok(())
     }
 

@@ -30,6 +30,8 @@ pub struct TierEntry {
 pub struct MirrorEntry {
     /// Rises each time that the topic becomes a copy.
     pub epoch: u64,
+    /// The number of offsets that the source has deleted before they were copied.
+    pub missed: u64,
     /// Set if the copy has ended.
     pub seal: Option<MirrorSeal>,
 }
@@ -71,9 +73,11 @@ impl ControlEntry {
             ControlEntry::Tier(Some(tier)) => {
                 out.u8(TIER).flag(true).i64(tier.start.0).i64(tier.end.0).blob(&tier.list)
             }
-            ControlEntry::Mirror(MirrorEntry { epoch, seal: None }) => out.u8(MIRROR).u64(*epoch).flag(false),
-            ControlEntry::Mirror(MirrorEntry { epoch, seal: Some(seal) }) => {
-                out.u8(MIRROR).u64(*epoch).flag(true).i64(seal.copied_end.0).i64(seal.end.0)
+            ControlEntry::Mirror(MirrorEntry { epoch, missed, seal: None }) => {
+                out.u8(MIRROR).u64(*epoch).u64(*missed).flag(false)
+            }
+            ControlEntry::Mirror(MirrorEntry { epoch, missed, seal: Some(seal) }) => {
+                out.u8(MIRROR).u64(*epoch).u64(*missed).flag(true).i64(seal.copied_end.0).i64(seal.end.0)
             }
         };
         out.finish().head
@@ -97,6 +101,7 @@ impl ControlEntry {
             TIER => ControlEntry::Tier(None),
             MIRROR => ControlEntry::Mirror(MirrorEntry {
                 epoch: reader.u64()?,
+                missed: reader.u64()?,
                 seal: match reader.flag()? {
                     true => Some(MirrorSeal { copied_end: reader.offset()?, end: reader.offset()? }),
                     false => None,

@@ -145,3 +145,18 @@ fn entries_with_a_gap_or_a_falling_term_are_refused() {
     assert!(describe(EntryId { index: Index(3), ..LAST }, &frames(), Index(0)).is_err());
     assert!(describe(EntryId { term: Term(4), ..LAST }, &frames(), Index(0)).is_err());
 }
+
+/// These bytes are stored on disks.
+#[test]
+fn the_entries_of_a_mirror_have_the_documented_format() {
+    use crate::format::control::{MirrorEntry, MirrorSeal};
+    let number = |value: u64| value.to_le_bytes();
+    let head = [&[5][..], &number(7), &number(2)].concat();
+    let sealed =
+        (Some(MirrorSeal { copied_end: Offset(3), end: Offset(4) }), [&[1][..], &number(3), &number(4)].concat());
+    for (seal, rest) in [(None, vec![0]), sealed] {
+        let entry = ControlEntry::Mirror(MirrorEntry { epoch: 7, missed: 2, seal });
+        assert_eq!(entry.encode(), [&head[..], &rest].concat());
+        assert_eq!(ControlEntry::decode(&entry.encode()).ok(), Some(entry));
+    }
+}

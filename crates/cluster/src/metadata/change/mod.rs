@@ -298,6 +298,38 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_mirror_needs_version_9() {
+        use crate::metadata::mirrors::{MirrorChange, MirrorDefinition, MirrorId, MirrorLink, MirrorNote};
+        let (id, source_id) = (MirrorId(4), ailurus_model::TopicId(5));
+        let mut definition =
+            MirrorDefinition { name: "m".into(), created_ms: 1, copies_acls: true, ..Default::default() };
+        (definition.source.addresses, definition.source.credentials) = (vec!["a".into()], vec![7]);
+        (definition.selection.included, definition.bytes_per_second) = (vec!["*".into()], 3);
+        (definition.adopted, definition.released) = ([source_id].into(), ["r".into()].into());
+        let defined = [0, 4, 1, b'm', 2, 1, 1, b'a', 0, 1, 7, 1, 1, b'*', 0, 1, 5, 1, 1, b'r', 0, 0, 1, 0, 3, 0, 0];
+        let link = MirrorLink { mirror: id, source_id, epoch: 6, is_promoted: true };
+        for (change, fields) in [
+            (MirrorChange::Defined(id, Box::new(definition)), &defined[..]),
+            (MirrorChange::Removed(id), &[1, 4]),
+            (MirrorChange::Linked(ailurus_model::TopicId(9), link), &[2, 9, 4, 5, 6, 1]),
+            (MirrorChange::Noted(id, vec![MirrorNote { is_problem: true, text: "n".into() }]), &[3, 4, 1, 1, 1, b'n']),
+            (MirrorChange::AclCopied(id, 8, true), &[4, 4, 8, 1]),
+            (MirrorChange::ProducerIdsFrom(3), &[5, 6]),
+            (MirrorChange::Recopied(CONTROLLER), &[6, 1, 0]),
+        ] {
+            let snapshot = Snapshot { mirrors: vec![change.clone()], ..Snapshot::default() };
+            for (change, head) in [
+                (Change::Mirror(change), vec![9, 1, 17]),
+                (Change::Snapshot(Box::new(snapshot)), [&[9, 1, 7][..], &[0; 18], &[1]].concat()),
+            ] {
+                let (delta, bytes) = (Delta { changes: vec![change] }, [&head, fields].concat());
+                assert_eq!(delta.encode(), bytes);
+                assert_eq!(Delta::decode(&bytes), Ok(delta));
+            }
+        }
+    }
+
     /// Version 1 stored these bytes.
     #[test]
     fn a_snapshot_of_version_1_is_converted() {
@@ -316,7 +348,7 @@ mod tests {
 
     #[test]
     fn the_error_names_an_unknown_version() {
-        assert_eq!(Delta::decode(&[9, 0]), Err(DecodeError::Version(9)));
+        assert_eq!(Delta::decode(&[10, 0]), Err(DecodeError::Version(10)));
         assert_eq!(Delta::decode(&[]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[1, 77]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[2, 77]), Err(DecodeError::Malformed));

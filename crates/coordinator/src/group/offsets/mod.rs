@@ -315,7 +315,7 @@ fn replaces(copy: &CommittedOffset, stored: &CommittedOffset, since_ms: i64, ret
     }
     match stored.leader_epoch {
         MIRRORED_EPOCH => {
-            let may_expire = copy.commit_timestamp.saturating_sub(stored.commit_timestamp) > retention_ms / 2;
+            let may_expire = copy.commit_timestamp.saturating_sub(stored.commit_timestamp) > retention_ms / 16;
             may_expire || (copy.offset, &copy.metadata) != (stored.offset, &stored.metadata)
         }
         _ => stored.commit_timestamp < since_ms || stored.offset < copy.offset,

@@ -1,7 +1,7 @@
 //! Handles AlterMirror, DescribeMirrors and VerifyMirror, three requests that only Ailurus has.
 
 use ailurus_cluster::controller::command::Command;
-use ailurus_mirror::ActionError;
+use ailurus_mirror::MirrorActionError;
 use ailurus_model::Offset;
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
@@ -21,10 +21,12 @@ pub(crate) async fn alter_mirror(request: &mut RequestContext, body: AlterMirror
     let submit = |command: Command| -> rt::BorrowingFuture<'_, _> { Box::pin(request.submit(command)) };
     request.shard().mirrors().alter(&body, &submit).await.unwrap_or_else(|error| {
         let (error_code, why) = match error {
-            ActionError::UnknownMirror => (ErrorCode::ResourceNotFound, "there is no such mirror".to_owned()),
-            ActionError::Refused(why) => (ErrorCode::InvalidRequest, why),
-            ActionError::SourceUnreachable(why) => (ErrorCode::NetworkException, why),
-            ActionError::NoController => (ErrorCode::RequestTimedOut, "the controller has not answered".to_owned()),
+            MirrorActionError::UnknownMirror => (ErrorCode::ResourceNotFound, "there is no such mirror".to_owned()),
+            MirrorActionError::Refused(why) => (ErrorCode::InvalidRequest, why),
+            MirrorActionError::SourceUnreachable(why) => (ErrorCode::NetworkException, why),
+            MirrorActionError::NoController => {
+                (ErrorCode::RequestTimedOut, "the controller has not answered".to_owned())
+            }
         };
         AlterMirrorResponse { error_code, error_message: Some(why.into()), ..Default::default() }
     })

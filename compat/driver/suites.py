@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import admin, brokers, console, embedded, helm, images, installations, kafka_python, kgo, librdkafka, releases, sarama, schemas, small, stores, tools
+from . import admin, brokers, console, embedded, helm, images, installations, kafka_python, kgo, librdkafka, mirrors, releases, sarama, schemas, small, stores, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -417,6 +417,21 @@ class SchemasAvroSuite(Suite):
         schemas.compare_avro(broker, options, out)
 
 
+class MirrorSuite(Suite):
+    """A mirror of Apache Kafka: compat/mirror."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        mirrors.prepare(self.name, out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        mirrors.run(self.name, broker.program, options, out)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
 class SaramaSuite(Suite):
     """sarama's own test of UpdateFeatures."""
 
@@ -731,6 +746,8 @@ def _all() -> list[Suite]:
         TieredFaultsSuite("tiered-faults", "the suite `faults` with a tiered topic in MinIO (Linux, as root)"),
         SchemasSuite("schemas", "the schema registry with four clients, validation, rights and faults; --full: cuts too (Linux, as root)"),
         SchemasAvroSuite("schemas-avro", "the registry and Apache Avro's Java library agree on the compatibility of random schemas"),
+        MirrorSuite("mirror", "topics, groups and Kafka Streams move from Apache Kafka while brokers of both sides are killed"),
+        MirrorSuite("mirror-old", "a mirror of Kafka 2.8 with TLS, SCRAM and ACLs follows changes and faults, and loses its source"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
         ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),
         ScenarioSuite("copier", "TransactionalMessageCopier while copiers and brokers are killed", script="transactions/copier.py", project="java"),

@@ -154,7 +154,8 @@ class Move:
 
         The broker of Kafka returns only for the next round, so it is missing at the promotion.
         """
-        self.source.cluster.start(self._dead)
+        for id in self._dead:
+            self.source.cluster.members[id].start()
         self.source.wait_until_in_sync()
         self._dead = [VICTIMS[self._kills % len(VICTIMS)]]
         self._kills += 1

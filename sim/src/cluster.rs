@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_broker::StartError;
-use ailurus_client::{ClientError, Isolation};
+use ailurus_client::Isolation;
 use ailurus_model::{Acks, FormatLevel, ShardId};
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, ProcessHandle, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
@@ -373,7 +373,8 @@ impl Cluster {
         }
     }
 
-    fn context(&self, name: &str) -> Context {
+    /// Returns the environment of a client of this cluster.
+    pub(crate) fn context(&self, name: &str) -> Context {
         let mut bootstrap: Vec<String> = self.brokers.iter().map(|broker| broker.arguments.addr.to_string()).collect();
         bootstrap.rotate_left(usize::from(self.machines) % self.brokers.len());
         Context {
@@ -470,11 +471,11 @@ impl Cluster {
     }
 
     /// Starts a step of the auditor on a machine of its own.
-    pub fn audit<F: Future<Output = Result<(), ClientError>> + 'static>(
+    pub fn audit<T: 'static, F: Future<Output = T> + 'static>(
         &mut self,
         world: &mut World,
         step: impl FnOnce(Context) -> F + 'static,
-    ) -> ProcessHandle<Result<(), ClientError>> {
+    ) -> ProcessHandle<T> {
         let name = format!("auditor-{}-{}", self.place, self.machines);
         let (machine, _) = self.add_machine(world, &name, MachineConfig { shards: 1, ..MachineConfig::default() });
         let context = self.context(&name);

@@ -13,7 +13,8 @@
 //! In a quarter of the runs, the cluster begins with the previous release, and is
 //! [upgraded](upgrade). In a quarter of the others, topics are [tiered](tiering).
 //!
-//! Separate runs [overload] the CPUs of the brokers, and count the traffic of a [large] cluster.
+//! Separate runs [overload] the CPUs of the brokers, count the traffic of a [large] cluster, and
+//! let one cluster [mirror] another.
 //!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
@@ -29,6 +30,7 @@ pub mod example;
 pub mod faults;
 pub mod history;
 pub mod large;
+pub mod mirror;
 pub mod monitor;
 pub mod overload;
 pub mod planted;

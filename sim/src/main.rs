@@ -45,9 +45,19 @@ struct Options {
     /// traffic.
     #[arg(long, value_name = "PARTITIONS", value_parser = 768..=10_000, conflicts_with_all = ["seed", "count", "minutes", "plant", "twice"])]
     large: Option<i64>,
+    /// Run two clusters of which one mirrors the other.
+    #[arg(long, conflicts_with = "large")]
+    mirror: bool,
     /// Number of threads. The default is the number of CPU cores.
     #[arg(long)]
     threads: Option<usize>,
+}
+
+impl Options {
+    /// Performs the run of a seed, of the kind that the options select.
+    fn run(&self, seed: u64, bug: Option<&'static str>) -> Report {
+        if self.mirror { ailurus_sim::mirror::run(seed, bug) } else { ailurus_sim::run_with(seed, bug) }
+    }
 }
 
 fn main() -> ExitCode {
@@ -60,17 +70,20 @@ fn main() -> ExitCode {
         return print_result(&ailurus_sim::large::run(first, partitions as i32));
     }
     match options.seed {
-        Some(seed) => replay(seed, bug),
+        Some(seed) => replay(&options, seed, bug),
         None if options.minutes.is_some() || options.count > SEEDS_PER_PROCESS => explore_in_processes(&options, first),
         None => explore(&options, first, bug),
     }
 }
 
 /// Runs one seed and prints everything about it.
-fn replay(seed: u64, bug: Option<&'static str>) -> ExitCode {
+fn replay(options: &Options, seed: u64, bug: Option<&'static str>) -> ExitCode {
     ailurus_sim::timeline::print();
-    println!("{}", ailurus_sim::scenario::Scenario::draw(seed));
-    let report = ailurus_sim::run_with(seed, bug);
+    match options.mirror {
+        true => println!("{:?}", ailurus_sim::mirror::MirrorRunPlan::draw(seed)),
+        false => println!("{}", ailurus_sim::scenario::Scenario::draw(seed)),
+    }
+    let report = options.run(seed, bug);
     println!();
     print_result(&report)
 }
@@ -119,6 +132,7 @@ fn explore_in_processes(options: &Options, first: u64) -> ExitCode {
         let status = Command::new(&program)
             .args([format!("--first={}", first + done), format!("--count={count}")])
             .args(options.twice.then_some("--twice"))
+            .args(options.mirror.then_some("--mirror"))
             .args(options.threads.map(|threads| format!("--threads={threads}")))
             .args(options.plant.as_ref().map(|bug| format!("--plant={bug}")))
             .status();
@@ -144,19 +158,19 @@ fn explore(options: &Options, first: u64, bug: Option<&'static str>) -> ExitCode
                     if seed >= first + options.count {
                         return;
                     }
-                    try_seed(seed, bug, options.twice, &totals);
+                    try_seed(options, seed, bug, &totals);
                 }
             });
         }
     });
-    conclude(first, start.elapsed(), totals)
+    conclude(options, first, start.elapsed(), totals)
 }
 
 /// Runs one seed and adds the result to the totals.
-fn try_seed(seed: u64, bug: Option<&'static str>, twice: bool, totals: &Totals) {
+fn try_seed(options: &Options, seed: u64, bug: Option<&'static str>, totals: &Totals) {
     let outcome = std::panic::catch_unwind(|| {
-        let report = ailurus_sim::run_with(seed, bug);
-        let repeated = twice.then(|| ailurus_sim::run_with(seed, bug).fingerprint);
+        let report = options.run(seed, bug);
+        let repeated = options.twice.then(|| options.run(seed, bug).fingerprint);
         (report, repeated)
     });
     let problem = match &outcome {
@@ -180,7 +194,7 @@ fn try_seed(seed: u64, bug: Option<&'static str>, twice: bool, totals: &Totals) 
     }
 }
 
-fn conclude(first: u64, took: Duration, totals: Totals) -> ExitCode {
+fn conclude(options: &Options, first: u64, took: Duration, totals: Totals) -> ExitCode {
     let runs = totals.runs.into_inner();
     let per = |count: f64, unit: f64| count / took.as_secs_f64() * unit;
     println!(
@@ -197,7 +211,8 @@ fn conclude(first: u64, took: Duration, totals: Totals) -> ExitCode {
     match failed.first() {
         None => ExitCode::SUCCESS,
         Some(seed) => {
-            println!("{} seeds failed. Repeat one with `cargo xtask sim --seed {seed}`.", failed.len());
+            let kind = if options.mirror { " --mirror" } else { "" };
+            println!("{} seeds failed. Repeat one with `cargo xtask sim{kind} --seed {seed}`.", failed.len());
             ExitCode::FAILURE
         }
     }

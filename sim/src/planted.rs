@@ -54,3 +54,11 @@ pub const REGISTRY_BUGS: [(&str, u64); 1] = [("confirm schemas before they are s
 
 /// Like [`BUGS`], for a cluster under [overload](crate::overload).
 pub const OVERLOAD_BUGS: [(&str, u64); 1] = [("begin rounds however much they cost", 4)];
+
+/// Like [`BUGS`], for two clusters with a [mirror](crate::mirror).
+pub const MIRROR_BUGS: [(&str, u64); 4] = [
+    ("leave transactions open at a promotion", 5),
+    ("keep the producers of a promoted mirror", 5),
+    ("trust a source that has changed", 10),
+    ("copy offsets beyond the end of a mirror", 10),
+];

@@ -91,6 +91,19 @@ pub(crate) fn run_script(
     bug: Option<&'static str>,
     script: fn(&mut Stage, &Scenario) -> Result<(), String>,
 ) -> Report {
+    run_stage(scenario, bug, |stage, scenario| match script(stage, scenario).and_then(|()| stage.conclude()) {
+        Ok(()) => stage.check(),
+        Err(violation) => vec![violation],
+    })
+}
+
+/// Builds the world of a scenario, and leaves the whole run to `perform`, which returns the
+/// violations.
+pub(crate) fn run_stage(
+    scenario: Scenario,
+    bug: Option<&'static str>,
+    perform: impl FnOnce(&mut Stage, &Scenario) -> Vec<String>,
+) -> Report {
     let mut world = World::new(scenario.seed, WorldConfig::default());
     if let Some(bug) = bug {
         world.plant(bug);
@@ -99,10 +112,7 @@ pub(crate) fn run_script(
     let clusters = (0..).zip(&scenario.clusters).map(|(place, plan)| Cluster::new(&mut world, place, plan.clone()));
     let clusters = clusters.collect();
     let mut stage = Stage { world, clusters, faults: 0 };
-    let violations = match script(&mut stage, &scenario).and_then(|()| stage.conclude()) {
-        Ok(()) => stage.check(),
-        Err(violation) => vec![violation],
-    };
+    let violations = perform(&mut stage, &scenario);
     let fingerprint = Fingerprint {
         trace: stage.world.trace_hash(),
         random: stage.world.next_random(),
@@ -138,7 +148,7 @@ fn committed(cluster: &Cluster) -> usize {
 pub(crate) struct Stage {
     pub(crate) world: World,
     pub(crate) clusters: Vec<Cluster>,
-    faults: usize,
+    pub(crate) faults: usize,
 }
 
 impl Stage {
@@ -259,7 +269,7 @@ impl Stage {
     }
 
     /// Switches on the faults of the network and of the disks.
-    fn begin_faults(&mut self, scenario: &Scenario) {
+    pub(crate) fn begin_faults(&mut self, scenario: &Scenario) {
         self.world.network().set_faults(scenario.network.clone());
         for cluster in &self.clusters {
             self.world.store().set_faults(cluster.plan.store.clone().unwrap_or_default());
@@ -376,7 +386,7 @@ impl Stage {
     }
 
     /// Ends all faults.
-    fn heal(&mut self) {
+    pub(crate) fn heal(&mut self) {
         timeline::set_time(self.world.now());
         tracing::info!("the faults end");
         self.world.network().heal();
@@ -415,7 +425,7 @@ impl Stage {
     }
 }
 
-fn break_network(world: &mut World, broker: MachineId, other: MachineId, how: Break) {
+pub(crate) fn break_network(world: &mut World, broker: MachineId, other: MachineId, how: Break) {
     tracing::info!(machine = broker.0, other = other.0, ?how, "the network fails");
     match how {
         Break::Outgoing => world.network().cut_one_way(broker, other),

@@ -4,9 +4,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
+use ailurus_sim::mirror::{self, MirrorEnding, MirrorRunPlan, SourceMishap};
 use ailurus_sim::planted::{
-    BUGS, CLUSTER_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS, TIERED_TRANSACTION_BUGS, TIERING_BUGS, TRANSACTION_BUGS,
-    UPGRADE_BUGS,
+    BUGS, CLUSTER_BUGS, MIRROR_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS, TIERED_TRANSACTION_BUGS, TIERING_BUGS,
+    TRANSACTION_BUGS, UPGRADE_BUGS,
 };
 use ailurus_sim::scenario::{FaultPlan, Scenario};
 use ailurus_sim::{Report, overload, run_scenario};
@@ -45,6 +46,18 @@ fn every_planted_bug_of_tiered_storage_is_found() {
 #[test]
 fn every_planted_bug_of_the_registry_is_found() {
     find(&REGISTRY_BUGS, registry);
+}
+
+#[test]
+fn every_planted_bug_of_mirrors_is_found() {
+    find_with(&MIRROR_BUGS, |seed, bug| mirror::run_plan(forced_promotion(seed), bug));
+}
+
+/// Returns a cheap plan with two single brokers, whose source loses records in every second seed.
+fn forced_promotion(seed: u64) -> MirrorRunPlan {
+    let mishap = (seed % 2 == 1).then_some(SourceMishap::LosesRecords);
+    let plan = MirrorRunPlan { brokers: [1, 1], is_operated: true, is_reversed: false, ..MirrorRunPlan::draw(seed) };
+    MirrorRunPlan { mishap, ending: MirrorEnding::Forced, ..plan }
 }
 
 /// Returns a cheap scenario in which a broker with a slow disk often loses power.

@@ -1,7 +1,7 @@
 //! A few seeds of the simulator. `cargo xtask sim` runs many more.
 
 use ailurus_rt::sim::seeds;
-use ailurus_sim::{Report, overload, run};
+use ailurus_sim::{Report, mirror, overload, run};
 
 #[test]
 fn clients_lose_nothing_and_each_seed_is_repeatable() {
@@ -26,5 +26,14 @@ fn an_overloaded_cluster_recovers_from_each_failure() {
     for seed in seeds(overload::FAILURES.len() as u64) {
         let violations = overload::run(seed, None).violations;
         assert!(violations.is_empty(), "seed {seed}: {violations:#?}");
+    }
+}
+
+#[test]
+fn a_mirror_copies_its_source_and_each_seed_is_repeatable() {
+    for seed in seeds(9) {
+        let Report { violations, fingerprint, stored, .. } = mirror::run(seed, None);
+        assert!(violations.is_empty() && stored > 0, "seed {seed}: {violations:#?}");
+        assert!(seed % 3 > 0 || mirror::run(seed, None).fingerprint == fingerprint, "seed {seed}: two runs differ");
     }
 }

@@ -12,11 +12,11 @@ mod redundancy;
 mod voters;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use ailurus_cluster::metadata::state::PlacedReplica;
-use ailurus_model::TopicIdPartition;
+use ailurus_model::{ReplicaId, TopicIdPartition};
 use ailurus_replica::Inspection;
 use ailurus_rt::sim::{self, MachineId};
 
@@ -34,6 +34,7 @@ struct State {
     logs: BTreeMap<TopicIdPartition, Rules>,
     violation: Option<String>,
     may_lose_replicas: bool,
+    may_refound: bool,
 }
 
 /// The memory of all rules about one replicated log.
@@ -45,12 +46,37 @@ struct Rules {
     redundancy: redundancy::Redundancy,
     majority: majority::Majority,
     voters: voters::Voters,
+    /// The replicas that are known so far, if logs may be founded again.
+    seen: BTreeSet<ReplicaId>,
+    /// The replica that has founded the log again. Those with lower ids belong to the previous log.
+    founder: Option<ReplicaId>,
+}
+
+impl Rules {
+    /// Forgets the log if a new replica founds it again. Returns whether `replica` belongs to the
+    /// present log.
+    fn follow_refounding(&mut self, replica: &Inspection<'_>) -> bool {
+        let id = replica.own.replica;
+        if let [founder] = *replica.voters
+            && !self.seen.contains(&founder)
+            && self.founder < Some(founder)
+        {
+            *self = Rules { founder: Some(founder), ..Rules::default() };
+        }
+        self.seen.extend(replica.voters.iter().chain([&id]));
+        self.founder <= Some(id)
+    }
 }
 
 impl Monitor {
     /// Creates the monitor. With `may_lose_replicas`, faults may leave a log with fewer voters.
     pub fn new(may_lose_replicas: bool) -> Monitor {
         Monitor(Rc::new(RefCell::new(State { may_lose_replicas, ..State::default() })))
+    }
+
+    /// Allows that a log begins anew, as that of a mirrored partition which is copied again.
+    pub fn allow_refounding(&self) {
+        self.0.borrow_mut().may_refound = true;
     }
 
     /// Lets this monitor check the replicas on `machine`.
@@ -94,8 +120,11 @@ pub fn inspect(replica: &Inspection<'_>) {
     let (machine, _, time) = sim::here().expect("a replica runs on a simulated machine");
     let monitor = MONITORS.with_borrow(|monitors| monitors[&machine].clone());
     let (mut state, log) = (monitor.0.borrow_mut(), replica.log.id().topic);
-    let is_exempt = state.may_lose_replicas;
+    let (is_exempt, may_refound) = (state.may_lose_replicas, state.may_refound);
     let rules = state.logs.entry(log).or_default();
+    if may_refound && !rules.follow_refounding(replica) {
+        return;
+    }
     rules.voters.note(machine, replica);
     let results = [
         ("a term has one leader", rules.leaders.check(replica)),

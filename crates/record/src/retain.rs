@@ -27,8 +27,8 @@ pub enum Retained {
     Unchanged,
     /// Some records were removed, or the delete horizon was set.
     Rewritten(Bytes),
-    /// No records are left. The bytes are a batch without records, for a caller that must keep the
-    /// batch because it is the last one of an active producer or the end of the log.
+    /// No records are left. The bytes are a batch without records and codec, for a caller that must
+    /// keep the batch because it is the last one of an active producer or the end of the log.
     Emptied(Bytes),
 }
 
@@ -55,8 +55,8 @@ const RECORD_BYTES_MIN: u64 = 7;
 const GROWN_BYTES_MAX: usize = 64 << 20;
 
 /// Removes the records of `batch` that `judge` does not keep. The base offset, last offset,
-/// producer, codec and timestamp type of the batch do not change. The largest timestamp becomes
-/// that of the remaining records.
+/// producer and timestamp type of the batch do not change, nor does the codec if a record stays.
+/// The largest timestamp becomes that of the remaining records.
 ///
 /// `delete_horizon` is the time from which tombstones may be removed (KIP-534). It is written to
 /// the batch if a tombstone or a transaction marker is kept and the batch has no delete horizon
@@ -85,10 +85,8 @@ pub async fn retain(
     let mut header = header;
     header.records_count = survey.count;
     if survey.count == 0 {
-        return Ok(Retained::Emptied(match batch.len() {
-            HEADER_LEN => batch.clone(),
-            _ => with_header(header, header.codec()?, vec![0; HEADER_LEN]),
-        }));
+        // No codec has an empty stream, and librdkafka would try to decompress one.
+        return Ok(Retained::Emptied(with_header(header, Codec::None, vec![0; HEADER_LEN])));
     }
     let first = rewritten_len_guess(header.codec()?, batch.len());
     let copy = async |limit| copy(batch, limits, workspace, &survey, horizon, limit).await;

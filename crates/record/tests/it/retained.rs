@@ -71,7 +71,7 @@ proptest! {
             prop_assert_eq!((after.producer_id, after.producer_epoch), (before.producer_id, before.producer_epoch));
             prop_assert_eq!(after.partition_leader_epoch, before.partition_leader_epoch);
             prop_assert_eq!(after.timestamp_type(), before.timestamp_type());
-            prop_assert_eq!(after.codec().unwrap(), codec);
+            prop_assert_eq!(after.codec().unwrap(), if expected.is_empty() { Codec::None } else { codec });
             if !expected.is_empty() {
                 prop_assert_eq!(after.delete_horizon(), had_horizon.or(horizon));
                 prop_assert_eq!(after.max_timestamp, expected.iter().map(|(_, r)| r.timestamp).max().unwrap());

@@ -154,7 +154,7 @@ impl Sieve<'_> {
             Ok(Retained::Unchanged) => Sieved::Whole,
             Ok(Retained::Rewritten(part)) => Sieved::Part(part),
             Ok(Retained::Emptied(_)) if !self.is_last_of_producer(header) => Sieved::Gone,
-            Ok(Retained::Emptied(_)) if header.records_count == 0 => Sieved::Whole,
+            Ok(Retained::Emptied(empty)) if empty == *batch => Sieved::Whole,
             Ok(Retained::Emptied(empty)) => Sieved::Part(empty),
             Err(error) => {
                 self.unread.note(Offset(header.base_offset), error);

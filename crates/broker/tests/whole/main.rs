@@ -29,6 +29,7 @@ mod levels;
 mod limits;
 mod listeners;
 mod memory;
+mod mirror;
 mod nodes;
 mod partitions;
 mod produce;

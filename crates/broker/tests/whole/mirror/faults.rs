@@ -1,0 +1,215 @@
+//! Sources that fail, lose records or send damaged ones. A fault stops only its partitions.
+
+use ailurus_record::HEADER_LEN;
+
+use super::scripted::{MAGIC_AT, ScriptedSource, batch_at};
+use super::side::{MirrorSide, with_two};
+use super::stage::on_stage;
+use super::*;
+
+/// Runs `test` with a mirror that has copied three batches in each of two partitions.
+fn with_scripted_source(size: i32, test: impl AsyncFnOnce(ScriptedSource, MirrorSide) + 'static) {
+    on_stage(async move |stage| {
+        let (old, new) = (ScriptedSource::start(&[0, 0]).await, MirrorSide::start(&stage, "new", size, &[]).await);
+        for index in 0..2 {
+            (0..).zip(["a", "b", "c"]).for_each(|(offset, value)| old.push(index, batch_at(offset, &[value])));
+        }
+        new.alter(ScriptedSource::creation()).await;
+        new.until_range("t", 0, 0..3).await;
+        new.until_range("t", 1, 0..3).await;
+        test(old, new).await;
+    });
+}
+
+#[test]
+fn a_mirror_reports_an_unreachable_source_and_continues_by_itself() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.write("t", &["a"]).await;
+        new.alter(old.as_source()).await;
+        new.until_copied(&old, "t", 0).await;
+        old.crash(1);
+        new.until_stopped(&["t:0"], "old1").await;
+        let before = new.status().await.total;
+        assert_refused(new.client.alter_mirror(&planned_promotion()).await, ErrorCode::NetworkException, "t:0");
+        rt::sleep(Duration::from_secs(2)).await;
+        assert!(before.stopped_partitions == 1 && new.status().await.total.lag_ms >= before.lag_ms + 2000);
+        assert_eq!(new.values("t").await, ["a"]);
+
+        old.start_again(&[1]).await;
+        old.write("t", &["b"]).await;
+        new.until_copied(&old, "t", 0).await;
+        new.until_healthy().await;
+    });
+}
+
+#[test]
+fn a_copy_outlives_the_deletion_of_its_source_and_is_not_mixed_with_a_new_topic() {
+    with_two(async |old, new| {
+        for topic in ["t", "u"] {
+            old.create(topic, 1, &[]).await;
+            old.write(topic, &["a"]).await;
+        }
+        new.alter(old.as_source()).await;
+        new.until_copied(&old, "t", 0).await;
+        old.delete("t").await;
+        new.until_stopped(&["t:0"], "has deleted the topic").await;
+        new.expect_refusal(planned_promotion(), "t:0 is stopped").await;
+        assert_refused(new.client.verify_mirror("t", 0).await, ErrorCode::InvalidRequest, "deleted");
+
+        old.create("t", 2, &[]).await;
+        old.write("t", &["x"]).await;
+        old.write("t", &["y"]).await;
+        old.commit("g", 1).await;
+        old.write("u", &["b"]).await;
+        new.until_stopped(&["t:0"], "has created it again").await;
+        new.until_copied(&old, "u", 0).await;
+        rt::sleep(ROUNDS).await;
+        assert_eq!(new.values("t").await, ["a"]);
+        assert_eq!(new.topics().await, ["t:1", "u:1"]);
+        assert_eq!(new.committed("g").await, -1, "the offset belongs to the new topic");
+
+        new.delete("t").await;
+        new.until_copied(&old, "t", 0).await;
+        new.until_healthy().await;
+    });
+}
+
+#[test]
+fn records_that_the_source_deletes_too_early_are_reported() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.fill("t", 2).await;
+        new.alter(old.as_source()).await;
+        new.until_copied(&old, "t", 0).await;
+        new.alter(action("pause")).await;
+        old.fill("t", 5).await;
+        old.trim("t", 5).await.unwrap();
+        new.alter(action("resume")).await;
+        new.until_copied(&old, "t", 0).await;
+        new.restart().await;
+        until_equal("the number outlives a restart", async || new.status().await.total.skipped_offsets, 3).await;
+        new.restart().await;
+        until_equal("the count survives", async || new.status().await.total.skipped_offsets, 3).await;
+        assert!(
+            matches!(&new.findings().await[..], [risk] if !risk.is_problem && risk.what.contains("missed records"))
+        );
+    });
+}
+
+#[test]
+fn a_new_topic_whose_name_is_taken_is_reported_and_prevents_a_planned_promotion() {
+    with_two(async |old, new| {
+        new.create("taken", 1, &[]).await;
+        new.alter(old.as_source()).await;
+        for topic in ["taken", "u"] {
+            old.create(topic, 1, &[]).await;
+            old.write(topic, &["a"]).await;
+        }
+        new.until_copied(&old, "u", 0).await;
+        new.until_note("another topic has the name here").await;
+        assert!(matches!(&new.findings().await[..], [problem] if problem.is_problem && problem.why.contains("taken")));
+        new.expect_refusal(planned_promotion(), "the mirror is incomplete").await;
+        new.expect_refusal(AlterMirrorRequest { topics: names(&["*"]), ..planned_promotion() }, "topic taken").await;
+        assert_eq!(new.write("taken", &["own"]).await, 0);
+
+        new.alter(AlterMirrorRequest { excluded: names(&["taken"]), ..action("alter") }).await;
+        new.until_healthy().await;
+        new.promote().await;
+    });
+}
+
+#[test]
+fn a_damaged_batch_stops_its_partition_until_the_source_repairs_it() {
+    with_scripted_source(1, async |old, new| {
+        let cases = [(3, HEADER_LEN + 2, "does not match its checksum"), (6, MAGIC_AT, "has the unknown format 3")];
+        for (end, at, reason) in cases {
+            let intact = batch_at(end + 1, &["damaged"]);
+            let mut damaged = intact.to_vec();
+            damaged[at] ^= 1;
+            old.edit(0, |log| log.extend([batch_at(end, &["before"]), damaged.into(), batch_at(end + 2, &["after"])]));
+            new.until_stopped(&["t:0"], &format!("the batch at offset {} {reason}", end + 1)).await;
+            old.push(1, batch_at(end, &["x", "y", "z"]));
+            new.until_range("t", 1, 0..end + 3).await;
+            assert_eq!(new.range("t", 0).await, 0..end + 1);
+            new.expect_refusal(planned_promotion(), reason).await;
+
+            old.edit(0, |log| log[end as usize + 1] = intact);
+            new.until_range("t", 0, 0..end + 3).await;
+            new.until_healthy().await;
+        }
+        assert_eq!(new.batches("t", 0).await, old.batches(0));
+    });
+}
+
+#[test]
+fn a_source_that_has_lost_records_stops_the_partition_until_a_recopy() {
+    with_scripted_source(3, async |old, new| {
+        old.edit(0, |log| log.truncate(1));
+        new.until_stopped(&["t:0"], "the source ends at offset 1, and the copy at 3").await;
+        (1..5).for_each(|offset| old.push(0, batch_at(offset, &["other"])));
+        old.push(1, batch_at(3, &["d"]));
+        new.until_stopped(&["t:0"], "other records than the copy at offset 2").await;
+        new.until_range("t", 1, 0..4).await;
+        assert_eq!(new.values("t").await, ["a", "b", "c"]);
+        assert!(!new.differences("t", 0).await.is_empty());
+
+        assert_eq!(new.alter(action("recopy")).await.topics[0].partitions, 1);
+        new.until_range("t", 0, 0..5).await;
+        new.until_healthy().await;
+        new.crash(new.leader("t", 0).await);
+        assert_eq!(new.batches("t", 0).await, old.batches(0));
+        assert_eq!(new.batches("t", 1).await, old.batches(1));
+    });
+}
+
+#[test]
+fn verify_finds_a_changed_and_a_missing_batch_behind_the_end_of_the_copy() {
+    with_scripted_source(1, async |old, new| {
+        old.edit(0, |log| log[1] = batch_at(1, &["B"]));
+        old.edit(1, |log| _ = log.remove(1));
+        for index in 0..2 {
+            let found = new.client.verify_mirror("t", index).await.unwrap();
+            assert_ne!(found.checksums.0, found.checksums.1);
+            assert!(matches!(&found.differences[..], [text] if text.contains("offset 1")), "{found:?}");
+        }
+    });
+}
+
+#[test]
+fn a_batch_that_never_arrives_whole_stops_its_partition() {
+    with_scripted_source(1, async |old, new| {
+        old.push(0, batch_at(3, &["cut"]).slice(..HEADER_LEN + 2));
+        new.until_stopped(&["t:0"], "the batch at offset 3 is incomplete").await;
+        old.edit(0, |log| log[3] = batch_at(3, &["cut"]));
+        new.until_range("t", 0, 0..4).await;
+    });
+}
+
+#[test]
+fn records_that_the_source_withholds_are_reported_and_never_skipped() {
+    with_scripted_source(1, async |old, new| {
+        old.withheld_from.set(Some(3));
+        old.push(0, batch_at(3, &["late"]));
+        rt::sleep(Duration::from_secs(20)).await;
+        new.until_stopped(&["t:0"], "returns nothing from offset 3 on").await;
+        assert_eq!(new.range("t", 0).await, 0..3);
+        old.withheld_from.set(None);
+        new.until_healthy().await;
+        assert_eq!(new.batches("t", 0).await, old.batches(0));
+    });
+}
+
+#[test]
+fn verify_finds_a_copy_that_ends_before_the_start_of_its_source() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.fill("t", 2).await;
+        new.alter(old.as_source()).await;
+        new.until_copied(&old, "t", 0).await;
+        new.alter(action("pause")).await;
+        old.fill("t", 3).await;
+        old.trim("t", 5).await.unwrap();
+        assert_eq!(new.differences("t", 0).await, ["the mirror lacks the offsets from 2 to 4"]);
+    });
+}

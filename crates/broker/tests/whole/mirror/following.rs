@@ -1,0 +1,200 @@
+//! The things beside the records that follow the source: topics, offsets, ACLs and schemas.
+
+use std::collections::BTreeSet;
+
+use ailurus_client::admin::{ConfigUpdate, Resource};
+use ailurus_client::{Member, MemberConfig, Target};
+use ailurus_security::acl::{Acl, Operation, ResourceType};
+use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use serde_json::json;
+
+use super::side::{with_settings, with_two};
+use super::*;
+use crate::registry::{get, record, register};
+
+const AUTHORIZER: Settings = &[
+    ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+    ("super.users", "User:ANONYMOUS"),
+];
+const REGISTRY: Settings = &[("registry.listener", "localhost:8081")];
+
+fn may_read(user: &str, resource_type: ResourceType, name: &str) -> Acl {
+    let (principal, operation) = (format!("User:{user}"), Operation::Read);
+    Acl { resource_type, name: name.into(), is_prefix: false, principal, host: "*".into(), operation, allows: true }
+}
+
+#[test]
+fn selected_topics_follow_with_their_partitions_and_settings() {
+    with_settings(&[("log.retention.ms", "123456789")], &[], async |old, new| {
+        for topic in ["a-1", "a-secret", "b"] {
+            old.create(topic, 1, &[("max.message.bytes", "5000"), ("write.caching", "true")]).await;
+        }
+        new.alter(AlterMirrorRequest { topics: names(&["a-*"]), excluded: names(&["*secret"]), ..old.as_source() })
+            .await;
+        assert_eq!(new.topics().await, ["a-1:1"]);
+        for (name, value) in [("max.message.bytes", "5000"), ("retention.ms", "123456789"), ("write.caching", "false")]
+        {
+            assert_eq!(new.setting("a-1", name).await, value, "{name}");
+        }
+
+        old.create("a-2", 2, &[]).await;
+        old.grow("a-1", 3).await.unwrap();
+        old.send("a-1", 2, batch(&["a"])).await.unwrap();
+        let changes =
+            [ConfigUpdate::Delete("max.message.bytes".into()), ConfigUpdate::Set("segment.ms".into(), "77000".into())];
+        old.client.alter_configs(&Resource::Topic("a-1".into()), &changes, false).await.unwrap();
+        until_equal("the topics follow", async || new.topics().await, ["a-1:3", "a-2:2"]).await;
+        new.until_copied(&old, "a-1", 2).await;
+        until_equal("a setting follows", async || new.setting("a-1", "segment.ms").await, "77000").await;
+        assert_eq!(new.setting("a-1", "max.message.bytes").await, old.setting("a-1", "max.message.bytes").await);
+
+        new.alter(AlterMirrorRequest { topics: names(&["b"]), ..action("alter") }).await;
+        old.write("a-2", &["b"]).await;
+        until_equal("the topics follow", async || new.topics().await, ["a-1:3", "a-2:2", "b:1"]).await;
+        new.until_copied(&old, "a-2", 0).await;
+    });
+}
+
+#[test]
+fn a_copied_offset_has_no_leader_epoch_and_does_not_exceed_the_copy() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.write("t", &["a", "b", "c"]).await;
+        old.commit("ahead", 5).await;
+        let partitions = vec![OffsetCommitRequestPartition {
+            committed_offset: 2,
+            committed_leader_epoch: 1,
+            committed_metadata: Some("text".into()),
+            ..Default::default()
+        }];
+        let topics = vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() }];
+        let request = OffsetCommitRequest { group_id: "g".into(), topics, ..Default::default() };
+        old.commit("g", 0).await;
+        old.client.call_in(Target::Coordinator("g"), 8..=8, &request).await.unwrap();
+        assert_eq!(old.client.committed("g").await.unwrap().pop_first().unwrap().1.leader_epoch, 1);
+
+        new.alter(old.as_source()).await;
+        let offsets = async || [new.committed("g").await, new.committed("ahead").await];
+        until_equal("the offsets follow", offsets, [2, 3]).await;
+        let (_, copied) = new.client.committed("g").await.unwrap().pop_first().unwrap();
+        assert_eq!((copied.leader_epoch, &*copied.metadata), (-1, "text"));
+
+        new.restart().await;
+        old.commit("g", 1).await;
+        old.write("t", &["d", "e", "f"]).await;
+        until_equal("the offsets follow in both directions", offsets, [1, 5]).await;
+    });
+}
+
+#[test]
+fn the_members_and_the_commits_of_this_cluster_take_precedence() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.fill("t", 9).await;
+        new.alter(old.as_source()).await;
+        let (session_timeout, rebalance_timeout) = (Duration::from_secs(120), Duration::from_secs(10));
+        let (group, topics) = ("active".to_owned(), vec!["t".to_owned()]);
+        let config = MemberConfig { group, topics, instance_id: None, session_timeout, rebalance_timeout };
+        let member = Member::start(new.client.clone(), config).await.unwrap();
+        new.commit("local", 5).await;
+        let groups = ["active", "local", "idle"];
+        for group in groups {
+            old.commit(group, 3).await;
+        }
+        let offsets =
+            async || [new.committed(groups[0]).await, new.committed(groups[1]).await, new.committed(groups[2]).await];
+        new.until_note("while it has members here").await;
+        rt::sleep(ROUNDS).await;
+        assert_eq!(offsets().await, [-1, 5, 3]);
+
+        member.leave().await.unwrap();
+        old.commit("local", 7).await;
+        until_equal("the offsets follow", offsets, [3, 7, 3]).await;
+    });
+}
+
+#[test]
+fn acls_follow_and_those_of_this_cluster_stay() {
+    with_settings(AUTHORIZER, AUTHORIZER, async |old, new| {
+        let [own, on_topic, elsewhere, later] = [("own", "t"), ("a", "t"), ("a", "u"), ("b", "t")]
+            .map(|(user, topic)| may_read(user, ResourceType::Topic, topic));
+        let on_group = may_read("a", ResourceType::Group, "g");
+        let until_acls = async |mut expected: Vec<&Acl>| {
+            expected.sort();
+            let sorted = async || Vec::from_iter(BTreeSet::from_iter(new.client.all_acls().await.unwrap()));
+            until_equal("the ACLs follow", sorted, Vec::from_iter(expected.into_iter().cloned())).await;
+        };
+        old.create("t", 1, &[]).await;
+        old.client.create_acls(&[on_topic.clone(), on_group.clone(), elsewhere]).await.unwrap();
+        new.client.create_acls(std::slice::from_ref(&own)).await.unwrap();
+        assert_eq!(new.alter(AlterMirrorRequest { topics: names(&["t"]), ..old.as_source() }).await.acls, 2);
+        until_acls(vec![&own, &on_topic, &on_group]).await;
+
+        new.restart().await;
+        old.client.delete_acls(&[on_topic]).await.unwrap();
+        old.client.create_acls(std::slice::from_ref(&later)).await.unwrap();
+        until_acls(vec![&own, &later, &on_group]).await;
+        new.alter(action("remove")).await;
+        until_acls(vec![&own, &later, &on_group]).await;
+    });
+}
+
+#[test]
+fn schemas_keep_their_ids_and_are_read_only_until_the_promotion() {
+    with_settings(REGISTRY, REGISTRY, async |old, new| {
+        let schema = async |id: i32| get(&new.client, &format!("/schemas/ids/{id}")).await["schema"].clone();
+        let first = register(&old.client, "first", &record("a")).await;
+        new.alter(AlterMirrorRequest { topics: names(&["t"]), ..old.as_source() }).await;
+        until_equal("a schema follows", async || schema(first).await, record("a")).await;
+        let second = register(&old.client, "second", &record("b")).await;
+        until_equal("a later schema follows", async || schema(second).await, record("b")).await;
+
+        let body = json!({ "schema": record("c") }).to_string();
+        let refused = new.client.call_registry("POST", "/subjects/third/versions", body.into()).await.unwrap();
+        assert!(refused.status == 422 && String::from_utf8_lossy(&refused.body).contains("mirror"), "{refused:?}");
+        assert_eq!(register(&new.client, "first", &record("a")).await, first, "a producer finds its schema");
+
+        new.promote().await;
+        assert_eq!(register(&new.client, "third", &record("c")).await, second + 1);
+    });
+}
+
+#[test]
+fn groups_acls_and_schemas_can_be_left_out() {
+    const BOTH: Settings = &[AUTHORIZER[0], AUTHORIZER[1], REGISTRY[0]];
+    with_settings(BOTH, BOTH, async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.write("t", &["a"]).await;
+        old.commit("g", 1).await;
+        old.client.create_acls(&[may_read("a", ResourceType::Topic, "t")]).await.unwrap();
+        register(&old.client, "s", &record("a")).await;
+        new.alter(AlterMirrorRequest { skips_groups: true, skips_acls: true, skips_schemas: true, ..old.as_source() })
+            .await;
+        rt::sleep(ROUNDS).await;
+        new.promote().await;
+        assert_eq!(new.topics().await, ["t:1"]);
+        assert_eq!((new.committed("g").await, new.client.all_acls().await.unwrap()), (-1, vec![]));
+    });
+}
+
+#[test]
+fn the_source_decides_nothing_about_a_promoted_topic_or_an_equal_acl() {
+    with_settings(AUTHORIZER, AUTHORIZER, async |old, new| {
+        let [shared, on_u] = ["shared", "a"].map(|user| may_read(user, ResourceType::Topic, "u"));
+        let on_prefix = Acl { is_prefix: true, ..may_read("a", ResourceType::Topic, "t") };
+        let all = [shared.clone(), on_prefix.clone(), on_u];
+        old.create("t", 1, &[]).await;
+        old.create("u", 1, &[]).await;
+        old.client.create_acls(&all).await.unwrap();
+        new.client.create_acls(std::slice::from_ref(&shared)).await.unwrap();
+        new.alter(old.as_source()).await;
+        new.alter(AlterMirrorRequest { topics: names(&["t"]), ..forced_promotion() }).await;
+
+        old.client.delete_acls(&all).await.unwrap();
+        new.delete("t").await;
+        new.until_note("promoted topics may need them").await;
+        rt::sleep(ROUNDS).await;
+        assert_eq!(BTreeSet::from_iter(new.client.all_acls().await.unwrap()), [shared, on_prefix].into());
+        assert_eq!(new.topics().await, ["u:1"]);
+    });
+}

@@ -1,0 +1,193 @@
+//! A source that is not Ailurus. It has one broker and the topic `t`, and returns whatever batches
+//! a test gives it. Like Kafka before 3.1, it identifies topics by name.
+
+use std::cell::{Cell, RefCell};
+use std::net::Ipv4Addr;
+use std::rc::Rc;
+
+use ailurus_model::{Offset, Term};
+use ailurus_record::{BatchHeader, HEADER_LEN};
+use ailurus_rt::{Conn, Lane, Listener, StopRequest};
+use ailurus_wire::api_versions::{ApiVersion, ApiVersionsResponse};
+use ailurus_wire::describe_configs::{DescribeConfigsResponse, DescribeConfigsResult};
+use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
+use ailurus_wire::list_offsets::{
+    ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
+    ListOffsetsTopicResponse,
+};
+use ailurus_wire::metadata::{
+    MetadataResponse, MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
+};
+use ailurus_wire::{ApiKey, Message, RequestHeader, encode_response};
+use bytes::Bytes;
+
+use super::side::{ComparedBatch, compared};
+use super::stage::TEST_HOST;
+use super::*;
+use crate::PORT;
+
+/// The requests that the source answers, each with its highest version.
+const APIS: [(ApiKey, i16); 5] = [
+    (ApiKey::Fetch, 12),
+    (ApiKey::ListOffsets, 6),
+    (ApiKey::Metadata, 9),
+    (ApiKey::ApiVersions, 3),
+    (ApiKey::DescribeConfigs, 4),
+];
+/// The timestamp in ListOffsets that stands for the start of a log.
+const EARLIEST: i64 = -2;
+/// The position of the byte in a batch that names its format.
+pub(super) const MAGIC_AT: usize = 16;
+
+/// The source, which listens on the machine of the test.
+#[derive(Clone)]
+pub(super) struct ScriptedSource {
+    /// The start and the batches of each partition.
+    logs: Rc<RefCell<Vec<(i64, Vec<Bytes>)>>>,
+    /// If set, no fetch returns a batch that ends after this offset.
+    pub(super) withheld_from: Rc<Cell<Option<i64>>>,
+}
+
+/// Returns a batch that begins at `offset`, and has a leader epoch that no copy reaches.
+pub(super) fn batch_at(offset: i64, values: &[&str]) -> Bytes {
+    batch(values).at(Offset(offset), Term(77)).build()
+}
+
+/// Returns the offset after a batch, even if its format is unknown.
+fn end_of(batch: &Bytes) -> i64 {
+    let mut header = batch[..HEADER_LEN].to_vec();
+    header[MAGIC_AT] = 2;
+    BatchHeader::parse(&header).unwrap().next_offset().0
+}
+
+impl ScriptedSource {
+    /// Starts a source with one empty partition for each of `starts`.
+    pub(super) async fn start(starts: &[i64]) -> ScriptedSource {
+        let logs = Rc::new(RefCell::new(starts.iter().map(|start| (*start, Vec::new())).collect()));
+        let listener = Listener::bind((Ipv4Addr::UNSPECIFIED, PORT).into()).await.unwrap();
+        let source = ScriptedSource { logs, withheld_from: Rc::default() };
+        let shared = source.clone();
+        let serve = move |connection| shared.clone().serve(connection);
+        rt::spawn(rt::TaskClass::Kafka, listener.serve_here(Lane::Kafka, StopRequest::new(), serve)).detach();
+        source
+    }
+
+    /// Returns the request that creates a mirror of the source.
+    pub(super) fn creation() -> AlterMirrorRequest {
+        let addresses = names(&[&format!("{TEST_HOST}:{PORT}")]);
+        AlterMirrorRequest { addresses, skips_groups: true, skips_acls: true, ..action("create") }
+    }
+
+    /// Appends a batch to a partition.
+    pub(super) fn push(&self, index: usize, batch: Bytes) {
+        self.logs.borrow_mut()[index].1.push(batch);
+    }
+
+    /// Lets `change` alter the batches of a partition.
+    pub(super) fn edit(&self, index: usize, change: impl FnOnce(&mut Vec<Bytes>)) {
+        change(&mut self.logs.borrow_mut()[index].1);
+    }
+
+    pub(super) fn batches(&self, index: usize) -> Vec<ComparedBatch> {
+        let (start, batches) = &self.logs.borrow()[index];
+        batches.iter().filter_map(|batch| compared(batch, *start)).collect()
+    }
+
+    async fn serve(self, connection: Conn) {
+        let (mut rx, mut tx) = connection.split();
+        while let Ok(Some(length)) = rx.read(4).await
+            && let Ok(Some(frame)) = rx.read(u32::from_be_bytes(length[..].try_into().unwrap()) as usize).await
+            && tx.write(self.answer(frame).await).await.is_ok()
+        {}
+    }
+
+    async fn answer(&self, mut frame: Bytes) -> Vec<Bytes> {
+        let header = RequestHeader::decode(&mut frame).unwrap();
+        let (id, version) = (header.correlation_id, header.api_version);
+        let encoded = match header.api().unwrap() {
+            ApiKey::ApiVersions => {
+                let api =
+                    |(api, max_version): (ApiKey, i16)| ApiVersion { api_key: api as i16, min_version: 0, max_version };
+                encode_response(
+                    id,
+                    version,
+                    &ApiVersionsResponse { api_keys: APIS.map(api).into(), ..Default::default() },
+                )
+            }
+            ApiKey::Metadata => encode_response(id, version, &self.metadata()),
+            ApiKey::DescribeConfigs => {
+                let results = vec![DescribeConfigsResult { resource_name: "t".into(), ..Default::default() }];
+                encode_response(id, version, &DescribeConfigsResponse { results, ..Default::default() })
+            }
+            ApiKey::ListOffsets => {
+                encode_response(id, version, &self.offsets(&ListOffsetsRequest::decode(&mut frame, version).unwrap()))
+            }
+            ApiKey::Fetch => {
+                encode_response(id, version, &self.fetch(&FetchRequest::decode(&mut frame, version).unwrap()).await)
+            }
+            other => panic!("the source has not advertised {}", other.name()),
+        };
+        encoded.unwrap()
+    }
+
+    fn metadata(&self) -> MetadataResponse {
+        let partition = |partition_index| MetadataResponsePartition {
+            partition_index,
+            leader_id: 1,
+            leader_epoch: 77,
+            replica_nodes: vec![1],
+            isr_nodes: vec![1],
+            ..Default::default()
+        };
+        let partitions = (0..self.logs.borrow().len() as i32).map(partition).collect();
+        MetadataResponse {
+            brokers: vec![MetadataResponseBroker { node_id: 1, host: TEST_HOST.into(), port: PORT.into(), rack: None }],
+            cluster_id: Some("scripted".into()),
+            topics: vec![MetadataResponseTopic { name: Some("t".into()), partitions, ..Default::default() }],
+            ..Default::default()
+        }
+    }
+
+    fn range(&self, index: i32) -> (i64, i64) {
+        let (start, batches) = &self.logs.borrow()[index as usize];
+        (*start, batches.last().map_or(*start, end_of))
+    }
+
+    fn offsets(&self, request: &ListOffsetsRequest) -> ListOffsetsResponse {
+        let answer = |&ListOffsetsPartition { partition_index, timestamp, .. }| {
+            let (start, end) = self.range(partition_index);
+            let offset = if timestamp == EARLIEST { start } else { end };
+            ListOffsetsPartitionResponse { partition_index, offset, ..Default::default() }
+        };
+        let partitions = request.topics.iter().flat_map(|topic| &topic.partitions).map(answer).collect();
+        let topics = vec![ListOffsetsTopicResponse { name: "t".into(), partitions }];
+        ListOffsetsResponse { topics, ..Default::default() }
+    }
+
+    async fn fetch(&self, request: &FetchRequest) -> FetchResponse {
+        let wanted = || request.topics.iter().flat_map(|topic| &topic.partitions);
+        if wanted().all(|it| it.fetch_offset == self.withheld_from.get().unwrap_or(self.range(it.partition).1)) {
+            rt::sleep(Duration::from_millis(request.max_wait_ms as u64)).await;
+        }
+        let partitions = wanted().map(|it| self.read(it)).collect();
+        let responses = vec![FetchableTopicResponse { topic: "t".into(), partitions, ..Default::default() }];
+        FetchResponse { responses, ..Default::default() }
+    }
+
+    fn read(&self, &FetchPartition { partition, fetch_offset, .. }: &FetchPartition) -> PartitionData {
+        let ((start, end), answer) = (self.range(partition), PartitionData::default());
+        if !(start..=end).contains(&fetch_offset) {
+            return PartitionData { partition_index: partition, error_code: ErrorCode::OffsetOutOfRange, ..answer };
+        }
+        let batches = &self.logs.borrow()[partition as usize].1;
+        let returned = fetch_offset + 1..=self.withheld_from.get().unwrap_or(end);
+        PartitionData {
+            partition_index: partition,
+            high_watermark: end,
+            last_stable_offset: end,
+            log_start_offset: start,
+            records: Some(batches.iter().filter(|batch| returned.contains(&end_of(batch))).cloned().collect()),
+            ..answer
+        }
+    }
+}

@@ -10,6 +10,7 @@ mod direct;
 mod kubernetes;
 mod logging;
 mod memory;
+mod mirrors;
 mod positions;
 mod rest;
 #[path = "../support/mod.rs"]

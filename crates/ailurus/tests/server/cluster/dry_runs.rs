@@ -29,6 +29,7 @@ fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
             groups,
             rights,
             schemas,
+            mirrors,
             a_restore,
             an_upgrade,
             a_lost_broker,
@@ -141,6 +142,27 @@ fn schemas(compared: &Compared) {
             scene.compare(&["1 schema take-over --yes", "1 schema delete s", &format!("0 {import}")]);
             scene.compare(&["0 schema delete s", &format!("1 {import}")]);
             scene.compare(&["0 schema take-over --give-back --yes", "0 schema take-over --yes"]);
+        });
+    });
+}
+
+fn mirrors(compared: &Compared) {
+    alone("mirror-source", "", compared, |source| {
+        source.prepare("topic create t u");
+        source.broker.feed(&words("produce t"), "a\n");
+        let create = format!("mirror create m --from {}", source.broker.address());
+        alone("mirror", "", compared, |scene| {
+            let total = || scene.broker.json(&words("mirror status m"))["total"].clone();
+            scene.prepare("topic create t");
+            scene.broker.feed(&words("produce t"), "b\n");
+            scene.compare(&["1 mirror promote m", "1 mirror recopy m --yes", "1 mirror remove m --yes"]);
+            scene.compare(&[&format!("1 {create}"), &format!("0 {create} --adopt --yes")]);
+            until("the adopted topic differs", || total()["stopped_partitions"] == 1);
+            check_json("mirror recopy", &[&scene.broker.json(&words("mirror recopy m --dry-run"))]);
+            scene.compare(&["1 mirror promote m --quiet 50ms", "0 mirror recopy m --yes"]);
+            until("the topic is copied again", || total()["remaining_ms"] == 0);
+            scene.compare(&["0 mirror promote m --topics t --quiet 50ms", "0 mirror remove m --delete-topics --yes"]);
+            assert_eq!(scene.broker.out(&words("consume t -e")), "a\n");
         });
     });
 }

@@ -111,9 +111,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} stopped partitions in the mirror {{ $labels.mirror }}; see ailurus mirror status"
+      - alert: AilurusMirrorIncomplete
+        expr: max by (job, mirror) (ailurus_mirror_problems) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} lacks topics, offsets or ACLs of its source; see ailurus mirror status"
       - alert: AilurusMirrorBehind
-        # The first copy and a pause raise this alert too.
-        expr: max by (instance, mirror) (ailurus_mirror_lag_seconds) > 300
+        # The first copy raises this alert too.
+        expr: max by (instance, mirror) (ailurus_mirror_lag_seconds) > 300 unless on (instance, mirror) ailurus_mirror_paused == 1
         for: 10m
         labels: { severity: warning }
         annotations:

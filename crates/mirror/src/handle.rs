@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::health::Finding;
-use ailurus_cluster::metadata::mirrors::MirrorId;
+use ailurus_cluster::metadata::mirrors::{Mirror, MirrorId};
 use ailurus_coordinator::Groups;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, BorrowingFuture, Lane, LocalBoxFuture, Sharded};
@@ -117,6 +117,16 @@ impl Mirrors {
     /// Returns the bytes that this shard has copied since the broker started, by mirror.
     pub fn copied_bytes_here(self) -> BTreeMap<String, u64> {
         self.parts.local().copiers.borrow().totals()
+    }
+
+    /// Returns whether each mirror is paused, and the number of its problems, by its name.
+    pub fn states(self) -> BTreeMap<String, (bool, usize)> {
+        let service = self.parts.local();
+        let state = service.cluster.state();
+        let of_mirror = |(_, Mirror { definition, notes, .. }): (_, &Mirror)| {
+            (definition.name.clone(), (definition.is_paused, notes.iter().filter(|note| note.is_problem).count()))
+        };
+        state.mirrors().iter().map(of_mirror).collect()
     }
 
     fn ids(self, name: Option<&str>) -> Vec<MirrorId> {

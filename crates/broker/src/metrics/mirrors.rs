@@ -18,6 +18,8 @@ pub(crate) struct ShardMirrorMetrics {
     pub(crate) topics: BTreeMap<(String, String), TopicCopyMetrics>,
     /// The bytes that the shard has copied, by mirror.
     pub(crate) bytes: BTreeMap<String, u64>,
+    /// Whether each mirror of the cluster is paused, and its number of problems.
+    pub(crate) states: BTreeMap<String, (bool, usize)>,
 }
 
 /// The name and the description of a gauge of each topic, and the function for its value.
@@ -49,7 +51,7 @@ const GAUGES: [TopicGauge; 6] = [
     }),
     (
         "ailurus_mirror_missed_records",
-        "Offsets that the source has deleted before they were copied, since this broker leads their partitions.",
+        "Offsets that the source has deleted before they were copied to these partitions.",
         |it| it.skipped_offsets as f64,
     ),
 ];
@@ -61,8 +63,8 @@ pub(crate) fn source(kafka: Sharded<KafkaShard>) -> Source {
 }
 
 async fn ask(shard: Rc<KafkaShard>) -> ShardMirrorMetrics {
-    let bytes = shard.mirrors().copied_bytes_here();
-    ShardMirrorMetrics { topics: shard.mirrors().metrics_here().await, bytes }
+    let (bytes, states) = (shard.mirrors().copied_bytes_here(), shard.mirrors().states());
+    ShardMirrorMetrics { topics: shard.mirrors().metrics_here().await, bytes, states }
 }
 
 /// Sums up the numbers of the shards.
@@ -71,8 +73,9 @@ pub(crate) fn families(shards: Vec<ShardMirrorMetrics>) -> Vec<Family> {
     for shard in shards {
         shard.topics.into_iter().for_each(|(names, sums)| all.topics.entry(names).or_default().join(&sums));
         shard.bytes.into_iter().for_each(|(name, bytes)| *all.bytes.entry(name).or_default() += bytes);
+        all.states = shard.states;
     }
-    if all.bytes.is_empty() {
+    if all.states.is_empty() {
         return Vec::new();
     }
     let gauge = |(name, help, value): TopicGauge| {
@@ -82,5 +85,14 @@ pub(crate) fn families(shards: Vec<ShardMirrorMetrics>) -> Vec<Family> {
     };
     let copied = Family::counter("ailurus_mirror_copied_bytes_total", "Bytes that this broker has copied.");
     let copied = all.bytes.iter().fold(copied, |family, (name, bytes)| family.count(&[("mirror", name)], *bytes));
-    GAUGES.into_iter().map(gauge).chain([copied]).collect()
+    let mut paused = Family::gauge("ailurus_mirror_paused", "1 if an operator has paused the mirror.");
+    let mut problems = Family::gauge(
+        "ailurus_mirror_problems",
+        "The number of reasons why topics, offsets or ACLs of the source are missing.",
+    );
+    for (name, (is_paused, count)) in &all.states {
+        paused = paused.level(&[("mirror", name)], f64::from(*is_paused));
+        problems = problems.level(&[("mirror", name)], *count as f64);
+    }
+    GAUGES.into_iter().map(gauge).chain([copied, paused, problems]).collect()
 }

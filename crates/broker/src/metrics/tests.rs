@@ -45,7 +45,8 @@ fn all_families() -> Vec<Family> {
     let topics = [("t".to_owned(), Default::default())].into();
     families.extend(tiering::families(vec![Some(tiering::ShardTierMetrics { topics, ..Default::default() })]));
     let (topics, bytes) = ([(("m".into(), "t".into()), Default::default())].into(), [("m".into(), 0)].into());
-    families.extend(mirrors::families(vec![mirrors::ShardMirrorMetrics { topics, bytes }]));
+    let states = [("m".into(), (false, 0))].into();
+    families.extend(mirrors::families(vec![mirrors::ShardMirrorMetrics { topics, bytes, states }]));
     families.extend(registry::families(vec![Some(Default::default())]));
     let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
     families.extend(listeners::families(vec![listeners::Handshakes { in_progress: 0, ended }]));

@@ -83,6 +83,7 @@ def _promote(plan: Plan, topics: list[str]) -> Promotion:
 def _advance(plan: Plan, topics: list[str]) -> Offsets:
     """Adds a record to each partition of the source, and commits the new ends for all groups. Returns these ends."""
     _write_everywhere(plan.source, topics)
+    observe.until("the source serves all partitions", lambda: min(_ends(plan, plan.source, topics).values()) > 0)
     offsets = _ends(plan, plan.source, topics)
     partitions = [TopicPartition(topic, partition, offset) for (topic, partition), offset in offsets.items()]
     admin = observe.admin(plan.source.address)

@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_version_holds_until_the_next_row() {
-        assert_eq!([1, 2, 3].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 8, 8]);
+        assert_eq!([1, 2, 3].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 9, 9]);
         assert_eq!(Format::Segment.newest(), Format::Segment.only_version());
     }
 

@@ -24,7 +24,7 @@ fn says(broker: &Broker, line: &str, texts: &[&str]) {
 #[track_caller]
 fn fails(broker: &Broker, line: &str, code: i32, text: &str) {
     let output = broker.run(&words(line), "");
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).expect("the output is text");
     assert!(output.status.code() == Some(code) && said.contains(text), "{line}: {}: {said}", output.status);
 }
 

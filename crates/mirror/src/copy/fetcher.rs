@@ -215,7 +215,7 @@ impl BrokerFetcher {
         for (topic, answer) in topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it))) {
             // No limit applies to the first batch of a response (KIP-74).
             let is_unlimited = is_first;
-            is_first &= answer.records.as_ref().is_none_or(|records| records.len() == 0);
+            is_first &= answer.records.as_ref().is_none_or(|records| records.is_empty());
             let place = self.places.get(&(topic.topic.clone(), topic.topic_id, answer.partition_index));
             let Some((copy, (fetched, epoch))) = place.and_then(|at| Some((&self.copies[*at], self.slots[*at].sent?)))
             else {

@@ -39,11 +39,13 @@ const EARLIEST: i64 = -2;
 /// The position of the byte in a batch that names its format.
 pub(super) const MAGIC_AT: usize = 16;
 
+/// The start and the batches of a partition.
+type ScriptedLog = (i64, Vec<Bytes>);
+
 /// The source, which listens on the machine of the test.
 #[derive(Clone)]
 pub(super) struct ScriptedSource {
-    /// The start and the batches of each partition.
-    logs: Rc<RefCell<Vec<(i64, Vec<Bytes>)>>>,
+    logs: Rc<RefCell<Vec<ScriptedLog>>>,
     /// If set, no fetch returns a batch that ends after this offset.
     pub(super) withheld_from: Rc<Cell<Option<i64>>>,
 }

@@ -41,7 +41,7 @@ struct SourceFlags {
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     ailurus mirror create old --from kafka-1:9092 --topics '*' --dry-run\n  \
-    ailurus mirror create old --from kafka-1:9093 --from-config client.properties --limit 50MiB\n  \
+    ailurus mirror create old --from kafka-1:9093 --from-config client.properties\n  \
     ailurus mirror create back --from new-1:9092 --adopt")]
 pub(crate) struct CreateMirrorArgs {
     /// A name for the mirror.
@@ -72,6 +72,7 @@ pub(crate) struct CreateMirrorArgs {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("change").args(["from", "from_config", "topics", "exclude", "limit"])
     .required(true).multiple(true)))]
+#[command(override_usage = "ailurus mirror alter <NAME> <--limit|--topics|--exclude|--from ...>")]
 #[command(after_help = "Examples:\n  \
     ailurus mirror alter old --limit 200MiB\n  \
     ailurus mirror alter old --from kafka-1:9093 --from-config client.properties")]

@@ -256,6 +256,20 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "sim-mirrors",
+        about: "1,000 seeds of two simulated clusters of which one mirrors the other; no property is violated",
+        command: "cargo xtask sim --mirror --first 0 --count 1000",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
+        name: "mirrors",
+        about: "mirrors of Apache Kafka 4.4 and 2.8, while brokers of both sides are killed",
+        command: "compat/run --full mirror mirror-old",
+        minutes_max: 40,
+        summary: last_line,
+    },
+    Step {
         name: "admin",
         about: "100 seeds of administrative requests and regular expressions, compared with Apache Kafka",
         command: "compat/run --full admin",

@@ -85,7 +85,7 @@ pub async fn retain(
     let mut header = header;
     header.records_count = survey.count;
     if survey.count == 0 {
-        // No codec has an empty stream, and librdkafka would try to decompress one.
+        // Zero bytes are not valid for any codec, and librdkafka would try to decompress them.
         return Ok(Retained::Emptied(with_header(header, Codec::None, vec![0; HEADER_LEN])));
     }
     let first = rewritten_len_guess(header.codec()?, batch.len());

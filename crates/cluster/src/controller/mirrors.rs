@@ -212,7 +212,6 @@ fn alter(id: MirrorId, mirror: &Mirror, alteration: MirrorAlteration) -> Result<
         MirrorAlteration::Limit(bytes_per_second) => definition.bytes_per_second = bytes_per_second,
         _ if definition.is_promoted => return Err(invalid("the mirror is promoted, and copies nothing any more")),
         MirrorAlteration::Selection(selection) => definition.selection = selection,
-
         MirrorAlteration::Paused(is_paused) => definition.is_paused = is_paused,
     }
     let is_new = *definition != mirror.definition;

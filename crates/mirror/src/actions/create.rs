@@ -61,7 +61,6 @@ fn define(action: Action<'_>) -> Result<MirrorDefinition, MirrorActionError> {
     Ok(MirrorDefinition {
         name: request.name.to_string(),
         created_ms: rt::unix_ms(),
-
         selection: MirrorSelection {
             included: request.topics.as_deref().map_or(Ok(vec!["*".to_owned()]), patterns)?,
             excluded: patterns(request.excluded.as_deref().unwrap_or_default())?,
@@ -155,8 +154,8 @@ async fn survey(
     let (ranges, sizes) = (ranges.unwrap_or_default(), sizes(source, notes).await);
     for (topic, partitions) in response.topics.iter_mut().zip(&partitions) {
         let offsets = partitions.iter().map(|it| ranges.get(it).map(|(start, end)| end.since(*start)));
-        topic.offsets = offsets.sum::<Option<i64>>().unwrap_or(-1);
-        topic.size_bytes = partitions.iter().map(|it| sizes.get(it)).sum::<Option<i64>>().unwrap_or(-1);
+        topic.offsets = offsets.into_iter().try_fold(0, |sum: i64, count| sum.checked_add(count?)).unwrap_or(-1);
+        topic.size_bytes = partitions.iter().try_fold(0, |sum: i64, it| sum.checked_add(*sizes.get(it)?)).unwrap_or(-1);
     }
     if definition.copies_groups {
         let is_wanted = |name: &str| response.topics.binary_search_by(|topic| (*topic.name).cmp(name)).is_ok();

@@ -180,7 +180,8 @@ impl Attempt<'_> {
         let mut found: Option<(String, i64)> = None;
         for (topic, id) in self.topics.iter().flat_map(|topic| topic.partitions().map(move |id| (topic, id))) {
             if let Some(lag) = self.statuses.get(&id).and_then(|it| lag(&(topic.name.clone(), id.partition.0), it)) {
-                found.get_or_insert_with(|| (format!("{}:{}", topic.name, id.partition), 0)).1 += lag;
+                let (_, sum) = found.get_or_insert_with(|| (format!("{}:{}", topic.name, id.partition), 0));
+                *sum = sum.saturating_add(lag);
             }
         }
         found
@@ -283,7 +284,11 @@ impl Attempt<'_> {
         AffectedTopic {
             name: (&topic.name).into(),
             partitions: topic.count as i32,
-            offsets: if unknown == topic.count { -1 } else { statuses.iter().map(|status| status.lag()).sum() },
+            offsets: if unknown == topic.count {
+                -1
+            } else {
+                statuses.iter().map(|status| status.lag()).fold(0, i64::saturating_add)
+            },
             remark: (!remark.is_empty()).then(|| remark.into()),
             ..Default::default()
         }

@@ -34,8 +34,8 @@ pub(crate) fn split(records: &Bytes, from: Offset, end: Offset) -> (Vec<SourceBa
         // The checksum does not cover the base offset, so either of two batches may have a wrong
         // one.
         let overlaps = !batches.is_empty() && header.base_offset < next.0;
-        // A broker may read its end earlier than the records, so only a gap must not lead beyond
-        // it.
+        // A broker may read its end earlier than the records, so a batch may lie beyond the end.
+        // A batch after a gap must not.
         let is_beyond = header.base_offset > next.0 && header.next_offset() > end;
         if overlaps || header.base_offset < 0 || header.next_offset() <= from || is_beyond {
             batches.pop_if(|_| overlaps);

@@ -101,9 +101,11 @@ impl BrokerFetcher {
         fetched.filter(|place| self.copies[*place].is_stuck()).min_by_key(|place| self.copies[*place].probe_at.get())
     }
 
-    /// Fetches a partition alone. Only then does an empty answer say that the source has nothing.
+    /// Fetches a partition alone. An empty answer then shows that no limit kept its records out.
     async fn probe(&mut self, place: usize) {
-        match self.fetch_alone(place, self.shared.fetch_bytes(), PROBE_WAIT).await {
+        // The other partitions wait meanwhile.
+        let wait = if self.copies[place].was_probed() { Duration::ZERO } else { PROBE_WAIT };
+        match self.fetch_alone(place, self.shared.fetch_bytes(), wait).await {
             Ok(response) => {
                 let is_plain = response.error_code == ErrorCode::None && response.throttle_time_ms == 0;
                 let has_error =
@@ -158,7 +160,6 @@ impl BrokerFetcher {
     /// that must be decided again.
     async fn prepare(&mut self) -> (bool, Duration) {
         let (now, mut is_wanted, mut wait) = (rt::now(), false, WAIT_MAX);
-
         for (copy, slot) in self.copies.iter().zip(&mut self.slots) {
             if copy.lacks_anchor(now) {
                 Box::pin(copy.read_anchor()).await;

@@ -136,6 +136,11 @@ impl PartitionCopy {
         self.expects_records() && self.probe_at.get() <= rt::now()
     }
 
+    /// Returns whether the last fetch of this partition alone has had no records.
+    pub(super) fn was_probed(&self) -> bool {
+        self.empty_probes.get() > 0
+    }
+
     /// Counts a fetch of this partition alone, before its answer is handled.
     pub(super) fn on_probed(&self, is_empty: bool) {
         self.empty_probes.update(|count| count.saturating_add(is_empty.into()));
@@ -318,7 +323,9 @@ impl PartitionCopy {
                 return Err(FaultKind::Unreachable.because(self.truncated(end).reason));
             }
             (Anchor::Unconfirmed(own), _) if start >= self.end() => self.anchor.set(Anchor::Confirmed(Some(own))),
-            (Anchor::Unconfirmed(own), None) if is_compacted && self.empty_probes.get() >= PROBES_FOR_ANCHOR => {
+            (Anchor::Unconfirmed(own), None)
+                if is_compacted && end == self.end() && self.empty_probes.get() >= PROBES_FOR_ANCHOR =>
+            {
                 let is_known = self.fault.borrow().as_ref().is_some_and(|(it, ..)| it.kind == FaultKind::Diverged);
                 self.anchor.set(if is_known { Anchor::Unconfirmed(own) } else { Anchor::Confirmed(Some(own)) });
             }

@@ -16,7 +16,6 @@ pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct CopyProgress {
     /// The start and the high watermark of the source.
     pub(crate) source: Option<(Offset, Offset)>,
-
     /// The size of the copied batches.
     pub(crate) bytes: u64,
     /// The largest timestamp of the last copied batch; negative if unknown.
@@ -34,7 +33,6 @@ impl CopyProgress {
     pub(crate) fn new(now: Instant) -> Self {
         CopyProgress {
             source: None,
-
             bytes: 0,
             last_timestamp: -1,
             began_at: now,
@@ -88,7 +86,6 @@ impl CopyProgress {
         CopyStatus {
             source: self.source,
             lag_ms: lag_ms.unwrap_or((now - self.began_at).as_millis() as u64),
-
             bytes_per_second,
             gain_per_second,
             ..CopyStatus::default()

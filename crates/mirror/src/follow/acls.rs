@@ -6,7 +6,7 @@ use ailurus_cluster::controller::mirrors::{MirrorOrder, acl_digest};
 use ailurus_cluster::metadata::mirrors::{Mirror, MirrorDefinition, MirrorId};
 use ailurus_cluster::{ClusterShard, SCHEMAS_TOPIC};
 use ailurus_rt as rt;
-use ailurus_security::acl::{Acl, ResourceType, WILDCARD};
+use ailurus_security::acl::{Acl, Operation, ResourceType, WILDCARD};
 use ailurus_wire::ErrorCode;
 
 use super::notes::MirrorNotes;
@@ -35,7 +35,8 @@ pub(crate) async fn read(
         }
         Err(error) => return Err(source::fault_of(&error)),
     };
-    let acls: BTreeSet<Acl> = acls.into_iter().filter(|acl| concerns(cluster, definition, acl)).collect();
+    let further = further_topics(cluster, definition);
+    let acls: BTreeSet<Acl> = acls.into_iter().filter(|acl| concerns(definition, &further, acl)).collect();
     if !acls.is_empty() && cluster.authorizer().is_none() {
         notes.difference("the ACLs are stored, but not enforced until the brokers have authorizer.class.name");
     }
@@ -45,28 +46,52 @@ pub(crate) async fn read(
     Ok(Some(acls))
 }
 
-/// Returns whether an ACL may apply to something that the mirror copies.
-fn concerns(cluster: &ClusterShard, definition: &MirrorDefinition, acl: &Acl) -> bool {
+/// Returns the topics that a mirror copies although its selection may not include them.
+fn further_topics(cluster: &ClusterShard, definition: &MirrorDefinition) -> BTreeSet<String> {
+    let state = cluster.state();
+    let linked = state.mirrors().named(&definition.name).into_iter().flat_map(|(id, _)| state.topics_of(id));
+    linked
+        .map(|(topic, _)| &*topic.name)
+        .chain(definition.copies_schemas.then_some(SCHEMAS_TOPIC))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Returns whether an ACL for topics applies to one of `names`.
+fn covers(acl: &Acl, names: &BTreeSet<String>) -> bool {
+    match acl.is_prefix {
+        true => names.range(acl.name.clone()..).next().is_some_and(|name| name.starts_with(&acl.name)),
+        false => names.contains(&acl.name) || (acl.name == WILDCARD && !names.is_empty()),
+    }
+}
+
+/// Returns whether an ACL may apply to something that the mirror copies. For `further`, see
+/// [`further_topics`].
+fn concerns(definition: &MirrorDefinition, further: &BTreeSet<String>, acl: &Acl) -> bool {
     let (selection, name) = (&definition.selection, acl.name.as_str());
     let shares_names = |pattern: &String| match pattern.split_once(['*', '?']) {
         Some((start, _)) => start.starts_with(name) || name.starts_with(start),
         None => pattern.starts_with(name),
     };
     match acl.resource_type {
+        ResourceType::Topic if covers(acl, further) => true,
         ResourceType::Topic if acl.is_prefix => selection.included.iter().any(shares_names),
-        ResourceType::Topic => {
-            let is_schemas = definition.copies_schemas && name == SCHEMAS_TOPIC;
-            let state = cluster.state();
-            let owner = state.topic(name).and_then(|topic| state.mirrors().get(topic.mirror?.mirror));
-            let is_copied = owner.is_some_and(|owner| owner.definition.name == definition.name);
-            name == WILDCARD || is_schemas || is_copied || selection.selects(name)
-        }
+        ResourceType::Topic => name == WILDCARD || selection.selects(name),
         _ => true,
     }
 }
 
+/// Returns whether the clients of the `promoted` topics may depend on an ACL.
+fn may_serve(acl: &Acl, promoted: &BTreeSet<String>) -> bool {
+    match acl.resource_type {
+        ResourceType::Topic => covers(acl, promoted),
+        ResourceType::Cluster if acl.operation != Operation::IdempotentWrite => false,
+        _ => !promoted.is_empty(),
+    }
+}
+
 /// Adds the `wanted` ACLs, and removes the copied ones that the source no longer has. Returns
-/// whether all changes are made.
+/// false if this cluster may still allow more than the source.
 pub(crate) async fn apply(
     cluster: &ClusterShard,
     submit: OrderSender<'_>,
@@ -75,9 +100,10 @@ pub(crate) async fn apply(
     notes: &mut MirrorNotes,
 ) -> bool {
     let own: Vec<Acl> = cluster.state().security().acls().all().difference(wanted).cloned().collect();
-    let mut changes = Vec::new();
+    let further = cluster.state().mirrors().get(mirror).map(|it| further_topics(cluster, &it.definition));
+    let (further, mut changes) = (further.unwrap_or_default(), Vec::new());
     for (acl, is_wanted) in wanted.iter().map(|acl| (acl, true)).chain(own.iter().map(|acl| (acl, false))) {
-        if needs_change(cluster, mirror, acl, is_wanted, notes) {
+        if needs_change(cluster, mirror, &further, (acl, is_wanted), notes) {
             changes.push((acl.clone(), is_wanted));
         }
         rt::yield_if_needed().await;
@@ -85,22 +111,25 @@ pub(crate) async fn apply(
     // No step may allow more than the source does.
     changes.sort_by_key(|(acl, is_wanted)| acl.allows == *is_wanted);
     let (limits, grants) = changes.split_at(changes.partition_point(|(acl, is_wanted)| acl.allows != *is_wanted));
-    for step in [limits, grants] {
+    for (step, are_limits_set) in [(limits, false), (grants, true)] {
         let all = step.iter().map(|(acl, is_wanted)| MirrorOrder::FollowAcl(mirror, acl.clone(), *is_wanted));
         let outcomes = orders::send(submit, all.collect()).await;
         if let Some(((acl, _), Err(refusal))) = step.iter().zip(outcomes).find(|(_, outcome)| outcome.is_err()) {
-            notes.problem(format_args!(
-                "the ACLs are incomplete, so no topic is added: {}: {acl}",
-                orders::reason(&refusal)
-            ));
-            return false;
+            notes.problem(format_args!("the ACLs are incomplete: {}: {acl}", orders::reason(&refusal)));
+            return are_limits_set;
         }
     }
     true
 }
 
 /// Returns whether an ACL must be added, or with `is_wanted` false be removed.
-fn needs_change(cluster: &ClusterShard, mirror: MirrorId, acl: &Acl, is_wanted: bool, notes: &mut MirrorNotes) -> bool {
+fn needs_change(
+    cluster: &ClusterShard,
+    mirror: MirrorId,
+    further: &BTreeSet<String>,
+    (acl, is_wanted): (&Acl, bool),
+    notes: &mut MirrorNotes,
+) -> bool {
     let state = cluster.state();
     let Some(Mirror { definition, acls: copied, .. }) = state.mirrors().get(mirror) else { return false };
     let names_topic = acl.resource_type == ResourceType::Topic && !acl.is_prefix && acl.name != WILDCARD;
@@ -114,7 +143,7 @@ fn needs_change(cluster: &ClusterShard, mirror: MirrorId, acl: &Acl, is_wanted: 
         return !state.security().acls().all().contains(acl) || (!is_copy && !definition.adopted.is_empty());
     }
     let (is_removed, may_serve_promoted) =
-        (is_copy && concerns(cluster, definition, acl), !names_topic && !definition.released.is_empty());
+        (is_copy && concerns(definition, further, acl), may_serve(acl, &definition.released));
     if is_removed && may_serve_promoted {
         notes.difference("some ACLs that the source has removed stay, because promoted topics may need them");
     }

@@ -35,7 +35,7 @@ pub(crate) struct SourceGroup {
 }
 
 /// Returns the groups that have offsets in the topics for which `is_wanted` returns true. With
-/// `is_stable`, waits for the open transactions that have offsets for these partitions.
+/// `is_stable`, waits for open transactions that change these offsets.
 pub(crate) async fn read(
     source: &SourceCluster,
     is_wanted: &dyn Fn(&str) -> bool,

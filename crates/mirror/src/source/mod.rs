@@ -11,6 +11,7 @@ use ailurus_model::Offset;
 use ailurus_settings::BrokerConfig;
 use ailurus_wire::ErrorCode;
 
+use crate::copy::batches::OFFSET_MAX;
 use crate::messages::{CopyFault, FaultKind};
 
 /// The client id of all requests to a source, for its quotas and logs.
@@ -89,6 +90,11 @@ impl SourceCluster {
             self.metadata(Some(&topics)).await?;
         }
         let found = self.client.list_offsets(partitions, when, isolation).await.map_err(|error| fault_of(&error))?;
+        if let Some(((topic, index), it)) = found.iter().find(|(_, it)| !(-1..OFFSET_MAX.0).contains(&it.offset)) {
+            return Err(
+                FaultKind::Damaged.because(format_args!("the source claims offset {} in {topic}:{index}", it.offset))
+            );
+        }
         Ok(found.into_iter().map(|(partition, found)| (partition, Offset(found.offset))).collect())
     }
 

@@ -213,3 +213,12 @@ fn verify_finds_a_copy_that_ends_before_the_start_of_its_source() {
         assert_eq!(new.differences("t", 0).await, ["the mirror lacks the offsets from 2 to 4"]);
     });
 }
+
+#[test]
+fn a_source_that_claims_a_huge_offset_is_refused() {
+    with_scripted_source(1, async |old, new| {
+        (0..2).for_each(|index| old.push(index, batch_at(1 << 62, &["x"])));
+        new.expect_refusal(planned_promotion(), "the source claims").await;
+        assert_eq!(new.alter(forced_promotion()).await.topics[0].offsets, 0);
+    });
+}

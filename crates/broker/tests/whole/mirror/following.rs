@@ -181,8 +181,9 @@ fn groups_acls_and_schemas_can_be_left_out() {
 fn the_source_decides_nothing_about_a_promoted_topic_or_an_equal_acl() {
     with_settings(AUTHORIZER, AUTHORIZER, async |old, new| {
         let [shared, on_u] = ["shared", "a"].map(|user| may_read(user, ResourceType::Topic, "u"));
-        let on_prefix = Acl { is_prefix: true, ..may_read("a", ResourceType::Topic, "t") };
-        let all = [shared.clone(), on_prefix.clone(), on_u];
+        let [on_prefix, on_other] =
+            ["t", "u"].map(|name| Acl { is_prefix: true, ..may_read("a", ResourceType::Topic, name) });
+        let all = [shared.clone(), on_prefix.clone(), on_other, on_u];
         old.create("t", 1, &[]).await;
         old.create("u", 1, &[]).await;
         old.client.create_acls(&all).await.unwrap();
@@ -196,5 +197,21 @@ fn the_source_decides_nothing_about_a_promoted_topic_or_an_equal_acl() {
         rt::sleep(ROUNDS).await;
         assert_eq!(BTreeSet::from_iter(new.client.all_acls().await.unwrap()), [shared, on_prefix].into());
         assert_eq!(new.topics().await, ["u:1"]);
+    });
+}
+
+#[test]
+fn prefixed_acls_follow_for_schemas_and_for_a_copy_that_is_no_longer_selected() {
+    with_settings(AUTHORIZER, AUTHORIZER, async |old, new| {
+        old.create("t1", 1, &[]).await;
+        new.alter(old.as_source()).await;
+        new.alter(AlterMirrorRequest { topics: names(&["other"]), ..action("alter") }).await;
+        let all = ["_", "t", "x"].map(|name| Acl {
+            is_prefix: true,
+            allows: false,
+            ..may_read("a", ResourceType::Topic, name)
+        });
+        old.client.create_acls(&all).await.unwrap();
+        until_equal("the denials follow", async || new.client.all_acls().await.unwrap(), &all[..2]).await;
     });
 }

@@ -108,7 +108,7 @@ function remarks({ problems, notes, figures: { missed_records: missed } }) {
   const sentences = (/** @type {string[]} */ all) => all.map((text) => sentence(visible(text)));
   return [
     problems.length > 0 && notice("bad", sentences(problems)),
-    missed > 0 && notice("warn", `The source has deleted ${format.plural(missed, "record")} before the copy.`),
+    missed > 0 && notice("warn", `The source has deleted ${format.plural(missed, "record")} before they were copied.`),
     notes.length > 0 && notice("info", sentences(notes)),
   ];
 }

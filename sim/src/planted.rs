@@ -59,6 +59,6 @@ pub const OVERLOAD_BUGS: [(&str, u64); 1] = [("begin rounds however much they co
 pub const MIRROR_BUGS: [(&str, u64); 4] = [
     ("leave transactions open at a promotion", 5),
     ("keep the producers of a promoted mirror", 5),
-    ("trust a source that has changed", 10),
+    ("trust a source that has changed", 60),
     ("copy offsets beyond the end of a mirror", 10),
 ];

@@ -60,7 +60,7 @@ pub enum MirrorOrder {
     Remove {
         /// The mirror.
         id: MirrorId,
-        /// Its name, for the audit log.
+        /// The name of the mirror, for the audit log.
         name: String,
         /// Whether its topics that are not promoted are deleted. Otherwise there must be none.
         deletes_topics: bool,

@@ -109,7 +109,7 @@ pub enum MirrorChange {
     AclCopied(MirrorId, u64, bool),
     /// No producer id below this one is given out any more, even if it is reserved.
     ProducerIdsFrom(i64),
-    /// The same delta empties this partition, so that it is copied again.
+    /// The mirror copies this partition again. Other changes in the same delta empty it.
     Recopied(TopicIdPartition),
 }
 

@@ -138,7 +138,7 @@ pub struct SourceCredentials {
     pub trusted_certificates: Bytes,
     /// The client's certificate as PEM, if it has one.
     pub certificate_chain: Bytes,
-    /// Its key as PEM.
+    /// The private key of the client's certificate as PEM.
     pub private_key: Bytes,
     /// Whether the certificates of the source must name their hosts.
     pub verifies_host: bool,
@@ -191,7 +191,7 @@ impl SourceCredentials {
 pub struct MirrorSetting {
     /// The name of the setting.
     pub name: Str,
-    /// Its value.
+    /// The value of the setting.
     pub value: Str,
 }
 

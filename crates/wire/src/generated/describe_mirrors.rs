@@ -112,7 +112,7 @@ pub struct DescribedMirror {
     pub source_cluster_id: Str,
     /// The names and patterns of the topics to copy.
     pub included: Vec<Str>,
-    /// Those of the topics to leave out.
+    /// The names and patterns of the topics to leave out.
     pub excluded: Vec<Str>,
     /// The limit of the bandwidth; 0 for none.
     pub bytes_per_second: i64,

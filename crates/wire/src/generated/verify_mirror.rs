@@ -101,7 +101,7 @@ pub struct VerifyMirrorResponse {
     pub size_bytes: i64,
     /// The sum of a checksum of each batch of the source, with its offset.
     pub source_checksum: i64,
-    /// The same sum for the copy.
+    /// The sum of a checksum of each batch of the copy, with its offset.
     pub mirror_checksum: i64,
     /// Sentences about the first differences.
     pub differences: Vec<Str>,

@@ -111,7 +111,9 @@ class ControlPlane:
         shared = [f"--kubeconfig={self.config}", "--leader-elect=false", "--secure-port=0"]
         own = [f"--controllers={CONTROLLERS}", f"--root-ca-file={keys}/ca.crt", "--pvclaimbinder-sync-period=1s"]
         self._start("kube-controller-manager", *shared, *own)
-        self._start("kube-scheduler", *shared)
+        # The scheduler of 1.34 can miss that a claim was bound, and by default tries such a pod again
+        # after five minutes. With this flag, it does so within 30 s.
+        self._start("kube-scheduler", *shared, "--pod-max-in-unschedulable-pods-duration=1s")
 
     def _write_config(self, authority: pathlib.Path) -> None:
         cluster = {"server": f"https://{self.host}:{PORT}", "certificate-authority": str(authority)}

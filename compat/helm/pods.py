@@ -283,6 +283,17 @@ RELEASES: dict[Scenario, str] = {
 }
 
 
+def describe(nodes: Nodes) -> None:
+    """Prints the state after a failure. The pods that are not ready come last, where CI shows them."""
+    for event in nodes.plane.items("/api/v1/events?fieldSelector=type=Warning"):
+        print(f"{event['metadata']['namespace']}/{event['involvedObject']['name']}: {event['message']}")
+    for worker in sorted(nodes.workers, key=lambda it: not it.has_ended and not it.is_ready):
+        print(f"---- {worker.namespace}/{worker.name}, exit codes {worker.exit_codes}, ready: {worker.is_ready}")
+        print(*worker.log().splitlines()[-25:], sep="\n")
+    for pod in nodes.plane.items("/api/v1/pods?fieldSelector=status.phase=Pending"):
+        print(f"---- {pod['metadata']['namespace']}/{pod['metadata']['name']} is pending: {pod['status']}")
+
+
 def play(nodes: Nodes, program: pathlib.Path, scenarios: list[Scenario]) -> bool:
     """Runs the scenarios, and returns false at the first failure of any thread."""
     ends: queue.Queue[BaseException | None] = queue.Queue()
@@ -298,11 +309,7 @@ def play(nodes: Nodes, program: pathlib.Path, scenarios: list[Scenario]) -> bool
         threading.Thread(target=lane, args=(share,), daemon=True).start()
     failure = ends.get() or ends.get()
     if failure:
-        for event in nodes.plane.items("/api/v1/events?fieldSelector=type=Warning"):
-            print(f"{event['metadata']['namespace']}/{event['involvedObject']['name']}: {event['message']}")
-        for worker in nodes.workers:
-            print(f"---- {worker.namespace}/{worker.name}, exit codes {worker.exit_codes}")
-            print(*worker.log().splitlines()[-25:], sep="\n")
+        describe(nodes)
         traceback.print_exception(failure, file=sys.stdout)
     return failure is None
 

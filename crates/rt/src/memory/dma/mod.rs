@@ -190,6 +190,15 @@ impl Drop for DmaBuf {
     }
 }
 
+/// Returns `bytes` for code that acts on their place within a page. The allocator chooses this place
+/// for bytes on the heap, so a simulation gets a copy that begins with a page.
+pub fn with_repeatable_place(bytes: &Bytes) -> Bytes {
+    match Shard::try_with(|shard| shard.is_simulated()) {
+        Some(true) => DmaBuf::from_slice(bytes).freeze(),
+        _ => bytes.clone(),
+    }
+}
+
 /// Sends `value` to the shard that owns the inbox `home`. This happens immediately on that shard
 /// itself, with the next batch of messages from another shard of the same runtime, and through the
 /// inbox from any other thread.

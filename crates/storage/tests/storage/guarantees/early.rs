@@ -43,6 +43,22 @@ fn crashed_with_references(seed: u64) -> Sim {
     sim
 }
 
+#[test]
+fn a_simulation_journals_recovered_batches_alike_wherever_they_are_allocated() {
+    let mut kept = Vec::new();
+    let written = [(); 8].map(|()| {
+        let mut sim = crashed_with_references(1);
+        kept.push(vec![1_u8; 3000 + 1000 * kept.len()]);
+        sim.run(|| async {
+            let (_dir, storage, _logs) = open_with(config()).await.expect("it opens");
+            storage.shutdown().await;
+            storage.stats().journal.bytes
+        })
+        .finished()
+    });
+    assert!(written[0] > 4 * 3000 && written == [written[0]; 8], "{written:?}");
+}
+
 async fn segment_path() -> PathBuf {
     let dir = PathBuf::from(format!("/data/topics/{}/1-1", TopicId(7)));
     let names = rt::fs::read_dir(&dir).await.expect("it is there");

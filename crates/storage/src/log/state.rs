@@ -70,6 +70,8 @@ pub(super) struct LogState {
     /// The producer state in the checkpoint that recovery found, and the last index that it
     /// includes.
     pub(super) recovered: Option<(Index, Bytes)>,
+    /// The index after the entries that the producer state of the last checkpoint includes.
+    pub(super) saved_state_end: Index,
     pub(super) last_append: rt::Instant,
 }
 
@@ -84,6 +86,7 @@ impl LogState {
         spill: &SpillFiles,
     ) -> Self {
         let checkpoint = found.checkpoint;
+        let saved_state_end = checkpoint.state_end();
         let extents = checkpoint.spilled.into_iter().flat_map(|listed| listed.extents);
         let spilled = Spilled::recovered(segment_checkpoint.end, extents.map(|extent| spill.hold(extent)).collect());
         let mut epochs = checkpoint.epochs;
@@ -122,6 +125,7 @@ impl LogState {
             journal: JournalProgress::recovered(found.last.1, last, segment_checkpoint),
             drained: checkpoint.drained,
             recovered: checkpoint.state,
+            saved_state_end,
             last_append: rt::now(),
         }
     }

@@ -231,6 +231,11 @@ impl<'a> LogWriter<'a> {
             }
             state.move_start(start);
         }
+        if self.log.retention().has_uploaded() {
+            // The records remain readable, so a repeated batch must be recognized. The next start
+            // may drop them before their producers are rebuilt.
+            self.log.checkpointer().save_state_before(start.index);
+        }
         let offset = start.offset.0.to_le_bytes();
         let ticket = self.log.journal().add(EntryKind::TruncatePrefix, start.term, start.index, &[&offset]);
         self.log.state_mut().on_start_journaled(ticket.0);

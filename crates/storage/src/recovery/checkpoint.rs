@@ -76,6 +76,11 @@ impl Checkpoint {
         }
     }
 
+    /// Returns the index after the entries that the producer state includes.
+    pub(crate) fn state_end(&self) -> Index {
+        self.state.as_ref().map_or(Index::ZERO, |(last, _)| last.next())
+    }
+
     /// Encodes the checkpoint as in a journal entry.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = vec![if self.spilled.is_some() { VERSION } else { VERSION_WITHOUT_EXTENTS }];

@@ -4,10 +4,11 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_model::Offset;
+use ailurus_model::{Index, Offset};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
+use crate::entry::JournalTicket;
 use crate::error::StorageError;
 use crate::journal::format::EntryKind;
 use crate::journal::gather::Due;
@@ -122,10 +123,26 @@ impl<'a> Checkpointer<'a> {
         self.write_checkpoint(last);
     }
 
+    /// Writes a checkpoint unless the last one has the producer state of the entries before `end`.
+    /// It needs no maintenance lock, because it repeats the segments and extents of the last one.
+    pub(in crate::log) fn save_state_before(self, end: Index) {
+        if self.log.hooks().has_state_source() && self.log.state().saved_state_end < end {
+            let last = self.log.state().journal.last_checkpoint().clone();
+            self.add_to_journal(last);
+        }
+    }
+
     fn write_checkpoint(self, segments: SegmentCheckpoint) {
         if self.log.is_gone() {
             return;
         }
+        if let (ticket, None) = self.add_to_journal(segments) {
+            self.log.early_state().on_checkpoint_without_extents(ticket);
+        }
+    }
+
+    /// Returns the ticket of the new checkpoint, and the extents that it lists.
+    fn add_to_journal(self, segments: SegmentCheckpoint) -> (JournalTicket, Option<ListedExtents>) {
         let checkpoint = self.current(&segments);
         let (term, drained) = (checkpoint.drained.term, checkpoint.drained.index);
         let encoded = checkpoint.encode();
@@ -133,10 +150,10 @@ impl<'a> Checkpointer<'a> {
         // the journal itself.
         let due = Due::By(rt::now() + CHECKPOINT_AFTER);
         let ticket = self.log.journal().add_by(due, EntryKind::Checkpoint, term, drained, &[&encoded]);
-        if checkpoint.spilled.is_none() {
-            self.log.early_state().on_checkpoint_without_extents(ticket);
-        }
-        self.log.state_mut().journal.on_checkpoint_added(ticket.0, segments, encoded.len() as u64);
+        let mut state = self.log.state_mut();
+        state.journal.on_checkpoint_added(ticket.0, segments, encoded.len() as u64);
+        state.saved_state_end = checkpoint.state_end();
+        (ticket, checkpoint.spilled)
     }
 
     /// Returns the checkpoint of the current state, for segments that are flushed up to `segments`.

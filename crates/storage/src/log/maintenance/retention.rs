@@ -80,11 +80,17 @@ impl LogRetention<'_> {
         self.log.maintenance().uploaded.set((offsets.start, offsets.end));
     }
 
+    /// Returns whether an object store has records of the log.
+    pub(in crate::log) fn has_uploaded(self) -> bool {
+        let (start, end) = self.log.maintenance().uploaded.get();
+        start < end
+    }
+
     /// Returns the offset from which retention deletes nothing. While uploads are paused, the older
     /// records in the store must expire first, or the log would have a gap.
     fn kept_from(self) -> Offset {
-        let (start, end) = self.log.maintenance().uploaded.get();
-        let waits = self.log.borrow_config().is_uploaded || start < end;
+        let (_, end) = self.log.maintenance().uploaded.get();
+        let waits = self.log.borrow_config().is_uploaded || self.has_uploaded();
         if waits && !ailurus_rt::planted!("delete records before they are uploaded") { end } else { Offset(i64::MAX) }
     }
 

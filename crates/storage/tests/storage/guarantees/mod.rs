@@ -425,6 +425,29 @@ fn a_truncation_leaves_the_state_of_the_committed_entries() {
     .finished();
 }
 
+#[test]
+fn uploaded_batches_leave_the_disk_only_with_the_state_of_their_producers() {
+    let config = || StorageConfig { drain_idle: Duration::MAX, clean_interval: Duration::from_secs(3600), ..tiny() };
+    let mut sim = sim(8, DiskFaults::default());
+    sim.run(move || async move {
+        let (_dir, storage, _) = open_with(config()).await.expect("it opens");
+        let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
+        log.hooks().set_state_source(Rc::new(|committed| Bytes::from(committed.to_string())));
+        append(&log, 10);
+        commit(&log, append(&log, 10)).await;
+        log.retention().set_uploaded(Offset(0)..Offset(2));
+        log.writer().set_log_start(log.start_at(Offset(2))).await.expect("it is open");
+    })
+    .finished();
+    sim.crash();
+    sim.run(move || async move {
+        let (_dir, _storage, logs) = open_with(config()).await.expect("it opens");
+        assert_eq!(logs[0].log_start().offset, Offset(2));
+        assert_eq!(logs[0].recovered_state(), Some((Index(1), Bytes::from_static(b"2"))));
+    })
+    .finished();
+}
+
 /// The creation of a spare journal file may fail just after another file was recycled.
 #[test]
 fn a_disk_that_was_full_at_any_moment_takes_records_again() {

@@ -112,7 +112,7 @@ class ControlPlane:
         own = [f"--controllers={CONTROLLERS}", f"--root-ca-file={keys}/ca.crt", "--pvclaimbinder-sync-period=1s"]
         self._start("kube-controller-manager", *shared, *own)
         # The scheduler of 1.34 can miss that a claim was bound, and by default tries such a pod again
-        # after five minutes. With this flag, it does so within 30 s.
+        # after five minutes. With this flag, it does so at its next check, which comes every 30 s.
         self._start("kube-scheduler", *shared, "--pod-max-in-unschedulable-pods-duration=1s")
 
     def _write_config(self, authority: pathlib.Path) -> None:

@@ -300,7 +300,7 @@ impl<'a> CopyReceiver<'a> {
             self.log.journal().add(EntryKind::TruncateSuffix, old.term, old.index, &[]);
             ticket = self.log.journal().add(EntryKind::Checkpoint, end.term, end.index, &[&encoded]);
         });
-        // No checkpoint of the old log may follow, even if the copy has no producer state.
+        // This keeps `save_state_before` from adding a checkpoint of the old log after the new one.
         self.log.state_mut().saved_state_end = end.index;
         let durable = self.log.until_durable(ticket).await;
         let mut state = self.log.state_mut();

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use ailurus_model::{Index, Term};
-use ailurus_rt::memory::dma::with_repeatable_place;
+use ailurus_rt::memory::dma::with_repeatable_alignment;
 use bytes::Bytes;
 
 use super::replica_log::Log;
@@ -71,8 +71,8 @@ impl JournalWriter<'_> {
             return self.add_again(entry, None);
         };
         let head = self.head(entry.sequence, EntryKind::Batch, entry.frame.term, entry.frame.index, &[batch]);
-        // A recovered batch is on the heap, and its place decides the padding before it.
-        self.add_as(&head, Payload::Shared(&with_repeatable_place(batch)), None, Due::Now);
+        // A recovered batch is on the heap, and its address decides the padding before it.
+        self.add_as(&head, Payload::Shared(&with_repeatable_alignment(batch)), None, Due::Now);
     }
 
     /// Returns whether the journal may store a reference instead of `batch`. The broker's own logs

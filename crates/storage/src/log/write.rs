@@ -232,8 +232,8 @@ impl<'a> LogWriter<'a> {
             state.move_start(start);
         }
         if self.log.retention().has_uploaded() {
-            // The records remain readable, so a repeated batch must be recognized. The next start
-            // may drop them before their producers are rebuilt.
+            // The records remain readable, so a repeated batch must be recognized. After a restart,
+            // storage may drop these batches before the producer state is rebuilt.
             self.log.checkpointer().save_state_before(start.index);
         }
         let offset = start.offset.0.to_le_bytes();

@@ -190,9 +190,9 @@ impl Drop for DmaBuf {
     }
 }
 
-/// Returns `bytes` for code that acts on their place within a page. The allocator chooses this place
-/// for bytes on the heap, so a simulation gets a copy that begins with a page.
-pub fn with_repeatable_place(bytes: &Bytes) -> Bytes {
+/// Returns `bytes` for code that depends on their offset within a page. The allocator chooses this
+/// offset for bytes on the heap, so a simulation gets a page-aligned copy.
+pub fn with_repeatable_alignment(bytes: &Bytes) -> Bytes {
     match Shard::try_with(|shard| shard.is_simulated()) {
         Some(true) => DmaBuf::from_slice(bytes).freeze(),
         _ => bytes.clone(),

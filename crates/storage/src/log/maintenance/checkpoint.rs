@@ -124,7 +124,8 @@ impl<'a> Checkpointer<'a> {
     }
 
     /// Writes a checkpoint unless the last one has the producer state of the entries before `end`.
-    /// It needs no maintenance lock, because it repeats the segments and extents of the last one.
+    /// The caller need not hold the maintenance lock, because the checkpoint repeats the segments
+    /// and extents of the last one.
     pub(in crate::log) fn save_state_before(self, end: Index) {
         if self.log.hooks().has_state_source() && self.log.state().saved_state_end < end {
             let last = self.log.state().journal.last_checkpoint().clone();

@@ -1,17 +1,17 @@
-//! Carries out the requests of operators. `create` and `promote` have modules of their own, and
-//! `context` has what all actions share.
+//! Carries out the requests of operators. `create`, `promote` and `recopy` have modules of their
+//! own, and `context` has what all actions share.
 
 mod context;
 mod create;
 mod error;
 mod promote;
+mod recopy;
 
 use ailurus_cluster::controller::mirrors::{MirrorAlteration, MirrorOrder};
 use ailurus_cluster::metadata::mirrors::MirrorSelection;
 use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorRequest, AlterMirrorResponse};
 
 pub use crate::follow::orders::OrderSender;
-use crate::messages::FaultKind;
 use crate::service::MirrorService;
 use context::{Action, ChosenTopic, patterns};
 pub use error::MirrorActionError;
@@ -31,7 +31,7 @@ pub(crate) async fn run<'a>(
             action.order(vec![order]).await.map(|()| AlterMirrorResponse::default())
         }
         "promote" => Box::pin(promote::promote(action, request.is_forced)).await,
-        "recopy" => recopy(action).await,
+        "recopy" => Box::pin(recopy::recopy(action)).await,
         "remove" => remove(action).await,
         _ => Err(MirrorActionError::refused(
             "the action must be create, alter, pause, resume, promote, recopy or remove",
@@ -55,30 +55,6 @@ async fn alter(action: Action<'_>) -> Result<(), MirrorActionError> {
     }
     alterations.extend(u64::try_from(request.bytes_per_second).ok().map(MirrorAlteration::Limit));
     action.order(alterations.into_iter().map(|alteration| MirrorOrder::Alter(mirror, alteration)).collect()).await
-}
-
-/// Empties the partitions that have diverged from their source.
-async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {
-    let (mirror, mut response, mut orders) = (action.mirror()?, AlterMirrorResponse::default(), Vec::new());
-    let topics = action.chosen_topics(mirror)?;
-    let statuses = action.service.statuses(topics.iter().flat_map(ChosenTopic::partitions).collect()).await;
-    for topic in topics {
-        let has_diverged =
-            |id: &_| statuses.get(id).and_then(|it| it.fault.as_ref()).is_some_and(|it| it.kind == FaultKind::Diverged);
-        let diverged: Vec<_> = topic.partitions().filter(has_diverged).collect();
-        if !diverged.is_empty() {
-            let numbers: Vec<_> = diverged.iter().map(|id| id.partition.to_string()).collect();
-            response.topics.push(AffectedTopic {
-                name: topic.name.into(),
-                partitions: diverged.len() as i32,
-                offsets: diverged.iter().map(|id| statuses[id].end.since(statuses[id].start)).sum(),
-                remark: Some(crate::messages::shortened(format!("the partitions are {}", numbers.join(", "))).into()),
-                ..Default::default()
-            });
-        }
-        orders.extend(diverged.into_iter().map(|id| MirrorOrder::Recopy(mirror, id)));
-    }
-    action.order(orders).await.map(|()| response)
 }
 
 async fn remove(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {

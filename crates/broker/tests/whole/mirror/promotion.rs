@@ -226,3 +226,31 @@ fn a_former_source_keeps_the_records_that_were_never_copied_until_a_recopy() {
         old.until_healthy().await;
     });
 }
+
+#[test]
+fn a_recopy_needs_the_source_and_leaves_no_offset_beyond_the_emptied_partition() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.write("t", &["a", "b"]).await;
+        old.commit("g", 2).await;
+        new.alter(old.as_source()).await;
+        until_equal("the offset follows", async || new.committed("g").await, 2).await;
+        new.alter(forced_promotion()).await;
+        old.write("t", &["never copied"]).await;
+        new.write("t", &["c", "d"]).await;
+        old.alter(AlterMirrorRequest { adopts: true, ..new.as_source() }).await;
+        old.until_stopped(&["t:0"], "other records than the copy at offset 2").await;
+        old.alter(action("pause")).await;
+
+        new.crash(1);
+        assert!(old.client.alter_mirror(&action("recopy")).await.is_err());
+        assert_eq!((old.range("t", 0).await, old.committed("g").await), (0..3, 2));
+
+        new.start_again(&[1]).await;
+        old.alter(action("recopy")).await;
+        old.until_range("t", 0, 0..0).await;
+        assert_eq!(old.committed("g").await, 0);
+        old.alter(action("resume")).await;
+        until_equal("the offset follows", async || old.committed("g").await, 2).await;
+    });
+}

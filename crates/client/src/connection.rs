@@ -28,6 +28,9 @@ const SOFTWARE: &str = "ailurus";
 /// The first bytes of a TLS alert. As a length, they would announce a response of 336 MiB.
 const TLS_ALERT: [u8; 2] = [0x15, 0x03];
 
+/// A function that is awaited with the size of each response in bytes, before the response is read.
+pub type AdmitResponse = Rc<dyn Fn(usize) -> rt::LocalBoxFuture<()>>;
+
 /// A connection on which API versions have been negotiated. Dropping it closes the socket and fails
 /// all pending calls.
 pub(crate) struct BrokerConnection {
@@ -111,6 +114,7 @@ impl BrokerConnection {
         addr: SocketAddr,
         client_id: &str,
         frame_max: usize,
+        admit: Option<AdmitResponse>,
         security: &Security,
     ) -> Result<Rc<BrokerConnection>, ClientError> {
         let peer = addr.to_string();
@@ -122,7 +126,7 @@ impl BrokerConnection {
         let (rx, tx) = conn.split();
         let closer = rx.closer();
         let waiting = Rc::new(PendingCalls::default());
-        let reader = rt::spawn(rt::TaskClass::Kafka, read_answers(rx, waiting.clone(), frame_max));
+        let reader = rt::spawn(rt::TaskClass::Kafka, read_answers(rx, waiting.clone(), frame_max, admit));
         let link = Link::Socket { address: (host.to_owned(), addr), closer, _reader: reader };
         let connection = BrokerConnection::new(peer, link, client_id, waiting, security.login.clone());
         connection.tx.replace(Some(tx));
@@ -425,9 +429,9 @@ fn unwritable(api: ApiKey, error: WireError) -> ClientError {
     ClientError::Malformed { what: format!("the {api} request"), error }
 }
 
-async fn read_answers(mut rx: rt::ConnRx, waiting: Rc<PendingCalls>, frame_max: usize) {
+async fn read_answers(mut rx: rt::ConnRx, waiting: Rc<PendingCalls>, frame_max: usize, admit: Option<AdmitResponse>) {
     let error = loop {
-        match read_frame(&mut rx, frame_max).await {
+        match read_frame(&mut rx, frame_max, admit.as_ref()).await {
             Ok(frame) => deliver(&waiting, frame),
             Err(error) => break error,
         }
@@ -437,7 +441,7 @@ async fn read_answers(mut rx: rt::ConnRx, waiting: Rc<PendingCalls>, frame_max: 
 }
 
 /// Reads a response. An error of the kind `InvalidData` is a disagreement about TLS.
-async fn read_frame(rx: &mut rt::ConnRx, frame_max: usize) -> io::Result<Bytes> {
+async fn read_frame(rx: &mut rt::ConnRx, frame_max: usize, admit: Option<&AdmitResponse>) -> io::Result<Bytes> {
     let ended = || io::Error::other("the broker closed the connection");
     let mut head = rx.read(LENGTH_BYTES).await?.ok_or_else(ended)?;
     if head.starts_with(&TLS_ALERT) {
@@ -450,7 +454,11 @@ async fn read_frame(rx: &mut rt::ConnRx, frame_max: usize) -> io::Result<Bytes> 
     }
     let length = length.filter(|length| *length <= frame_max);
     let foreign = || io::Error::other("the response is not in Kafka's protocol; is this the Kafka port?");
-    rx.read(length.ok_or_else(foreign)?).await?.ok_or_else(ended)
+    let length = length.ok_or_else(foreign)?;
+    if let Some(admit) = admit {
+        admit(length).await;
+    }
+    rx.read(length).await?.ok_or_else(ended)
 }
 
 fn deliver(waiting: &PendingCalls, frame: Bytes) {

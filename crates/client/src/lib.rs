@@ -37,6 +37,7 @@ mod transport;
 pub use admin::dry_run::Rights;
 pub use admin::registry::RegistryResponse;
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
+pub use connection::AdmitResponse;
 pub use consumer::consumer_member::ConsumerMember;
 pub use consumer::fetcher::{Fetched, Fetcher, FetcherConfig};
 pub use consumer::member::{Member, MemberConfig, Sign};

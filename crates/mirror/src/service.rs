@@ -21,6 +21,8 @@ use crate::copy::{Copiers, LedPartition, SAMPLE_INTERVAL};
 use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall};
 use crate::source::SourceCluster;
 
+/// The number of parts that a shard verifies at a time, unless their batches may be large.
+pub(crate) const VERIFIED_PARTS_MAX: u64 = 2;
 /// The shortest time between two comparisons with the cluster's state.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// The further pause for each compared partition, so that comparisons take little of the time.
@@ -35,6 +37,8 @@ pub(crate) struct MirrorService {
     pub(crate) copiers: RefCell<Copiers>,
     /// Held while a part of a partition is verified, which takes a few megabytes.
     pub(crate) verify_turn: Rc<Semaphore>,
+    /// Held while a large batch is stored or compared; see [`crate::copy::admission`].
+    pub(crate) large_permit: Rc<Semaphore>,
     all: OnceCell<Sharded<MirrorService>>,
     sources: RefCell<BTreeMap<MirrorId, (SourceAccess, SourceCluster)>>,
     accounts: RefCell<BTreeMap<MirrorId, BandwidthAccount>>,
@@ -45,8 +49,9 @@ pub(crate) struct MirrorService {
 impl MirrorService {
     pub(crate) fn new(cluster: Rc<ClusterShard>, groups: Groups) -> Self {
         let (copiers, all, sources, accounts, tasks) = Default::default();
-        let (verify_turn, gate) = (Semaphore::new(2), rt::Gate::new());
-        MirrorService { cluster, groups, copiers, verify_turn, all, sources, accounts, tasks, gate }
+        let (verify_turn, large_permit, gate) =
+            (Semaphore::new(VERIFIED_PARTS_MAX), Semaphore::new(1), rt::Gate::new());
+        MirrorService { cluster, groups, copiers, verify_turn, large_permit, all, sources, accounts, tasks, gate }
     }
 
     /// Begins to follow the cluster's state. `all` is the service on all shards.
@@ -143,7 +148,9 @@ impl MirrorService {
             let changed = cluster.changed().notified();
             let (led, compared, is_done) = self.seal_and_list();
             let is_idle = led.is_empty() && is_done;
-            self.copiers.borrow_mut().reconcile(&cluster, led, |mirror| self.bandwidth_gate(mirror));
+            self.copiers
+                .borrow_mut()
+                .reconcile(&cluster, led, &self.large_permit, |mirror| self.bandwidth_gate(mirror));
             self.sources.borrow_mut().retain(|id, _| cluster.state().mirrors().get(*id).is_some());
             self.accounts.borrow_mut().retain(|id, _| cluster.state().mirrors().get(*id).is_some());
             rt::sleep(PAUSE_MIN + PAUSE_PER_PARTITION * compared).await;

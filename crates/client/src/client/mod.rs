@@ -30,7 +30,7 @@ use crate::client::availability::AvailabilityWatch;
 use crate::client::interceptor::{HeldRequest, Interceptor};
 use crate::client::obstacle::unless;
 use crate::client::retries::Retries;
-use crate::connection::BrokerConnection;
+use crate::connection::{AdmitResponse, BrokerConnection};
 use crate::error::check;
 use crate::exchange::{Exchange, TypedExchange};
 use crate::metadata::{Cache, Metadata, TopicMetadata};
@@ -158,6 +158,7 @@ struct ClientShared {
     cache: RefCell<Cache>,
     coordinators: RefCell<HashMap<(KeyType, String), i32>>,
     interceptor: RefCell<Option<Rc<dyn Interceptor>>>,
+    admit: RefCell<Option<AdmitResponse>>,
     observers: RefCell<Vec<Observer>>,
     is_lost: Cell<bool>,
     /// Whether a broker has answered a request that a listener with SASL serves only after a login.
@@ -190,6 +191,7 @@ impl Client {
             cache: RefCell::default(),
             coordinators: RefCell::default(),
             interceptor: RefCell::default(),
+            admit: RefCell::default(),
             observers: RefCell::default(),
             is_lost: Cell::new(false),
             was_served: Cell::new(false),
@@ -221,6 +223,11 @@ impl Client {
     /// Lets `interceptor` hold requests of this client.
     pub fn intercept(&self, interceptor: Rc<dyn Interceptor>) {
         self.0.interceptor.replace(Some(interceptor));
+    }
+
+    /// Lets `admit` delay the responses on all connections that are opened from now on.
+    pub fn admit_responses(&self, admit: AdmitResponse) {
+        self.0.admit.replace(Some(admit));
     }
 
     fn report_connection(&self, failure: Option<&ClientError>) {
@@ -728,8 +735,8 @@ impl Client {
     }
 
     async fn open(&self, host: &str, addr: SocketAddr) -> Result<Rc<BrokerConnection>, ClientError> {
-        let config = &self.0.config;
-        BrokerConnection::open(host, addr, &config.client_id, config.frame_max, &config.security).await
+        let (config, admit) = (&self.0.config, self.0.admit.borrow().clone());
+        BrokerConnection::open(host, addr, &config.client_id, config.frame_max, admit, &config.security).await
     }
 }
 

@@ -10,6 +10,7 @@ use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::fetch::{FetchRequest, FetchResponse};
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
+use super::admission::ResponseAdmission;
 use super::partition::PartitionCopy;
 use super::session::{self, FetchSlot, SourceSession};
 use super::shared::ShardCopies;
@@ -35,6 +36,7 @@ pub(super) struct BrokerFetcher {
     source: SourceCluster,
     node: i32,
     client: Client,
+    admission: Rc<ResponseAdmission>,
     /// The value of [`ShardCopies::version`] that `copies` and `slots` reflect.
     version: Option<u64>,
     copies: Vec<Rc<PartitionCopy>>,
@@ -49,14 +51,18 @@ pub(super) struct BrokerFetcher {
     was_limited: bool,
     failures: u32,
     time_max: Duration,
+    /// The size of the response that `time_max` was last doubled for, in bytes.
+    slow_bytes: usize,
 }
 
 impl BrokerFetcher {
     pub(super) fn new(shared: Rc<ShardCopies>, source: SourceCluster, broker: &BrokerMetadata) -> Self {
         let largest = source::batch_bytes_max(&shared.cluster.settings()).max(shared.fetch_bytes() as usize);
         shared.fetchers.update(|count| count + 1);
+        let client = source.client_of(broker, largest + RESPONSE_OVERHEAD);
         BrokerFetcher {
-            client: source.client_of(broker, largest + RESPONSE_OVERHEAD),
+            admission: ResponseAdmission::attach(&client, shared.large_permit.clone()),
+            client,
             shared,
             source,
             node: broker.id,
@@ -69,6 +75,7 @@ impl BrokerFetcher {
             was_limited: false,
             failures: 0,
             time_max: FETCH_TIME.0,
+            slow_bytes: 0,
         }
     }
 
@@ -111,7 +118,7 @@ impl BrokerFetcher {
                 let has_error =
                     response.responses.iter().flat_map(|it| &it.partitions).any(|it| it.error_code.is_error());
                 self.copies[place].on_probed(is_plain && !has_error && size_of_records(&response) == 0);
-                self.distribute(&response).await;
+                self.distribute(response).await;
             }
             Err(error) if error.is_oversized() => self.find_oversized().await,
             Err(error) => self.on_failure(source::fault_of(&error)).await,
@@ -180,15 +187,27 @@ impl BrokerFetcher {
         let request = FetchRequest { max_wait_ms, min_bytes: 1, max_bytes, ..request };
         let has_ids = self.slots.iter().all(|slot| slot.topic_id != TopicId::NONE);
         let newest = if has_ids { *ApiKey::Fetch.advertised().end() } else { NAMES_VERSION_MAX };
-        let after = self.time_max;
-        let outcome = rt::timeout(after, self.client.call_in(Target::Any, 7..=newest, &request)).await;
-        self.time_max = if outcome.is_ok() { FETCH_TIME.0 } else { FETCH_TIME.1.min(2 * after) };
-        let what = || format!("a fetch from broker {} of the source", self.node);
-        outcome.unwrap_or_else(|_| Err(ClientError::Timeout { what: what(), after, last: None }))
+        self.admission.expect(max_bytes as usize, self.slots.len());
+        let (after, call) = (self.time_max, self.client.call_in(Target::Any, 7..=newest, &request));
+        let Some(outcome) = self.admission.within(after, call).await else {
+            (self.time_max, self.slow_bytes) = (FETCH_TIME.1.min(2 * after), self.admission.announced_bytes());
+            self.admission.release();
+            // The old connection would continue to receive the response.
+            self.client = Client::new(self.client.config().clone());
+            self.admission = ResponseAdmission::attach(&self.client, self.shared.large_permit.clone());
+            let what = format!("a fetch from broker {} of the source", self.node);
+            return Err(ClientError::Timeout { what, after, last: None });
+        };
+        // After a timeout, the small response with the anchor precedes the slow one.
+        if outcome.is_ok() && 2 * self.admission.announced_bytes() >= self.slow_bytes {
+            (self.time_max, self.slow_bytes) = (FETCH_TIME.0, 0);
+        }
+        outcome.inspect_err(|_| self.admission.release())
     }
 
     async fn on_response(&mut self, response: FetchResponse) {
         if response.error_code.is_error() {
+            self.admission.release();
             self.session.restart();
             let has_session_ended = self.answered_at.take().is_some();
             if !has_session_ended {
@@ -203,15 +222,34 @@ impl BrokerFetcher {
         self.answered_at = Some(rt::now());
         self.was_limited =
             response.throttle_time_ms > 0 || 2 * size_of_records(&response) > self.shared.fetch_bytes() as usize;
-        self.distribute(&response).await;
+        self.distribute(response).await;
     }
 
-    /// Hands the answers to their partitions, once the limit of the mirror allows their bytes.
-    async fn distribute(&mut self, response: &FetchResponse) {
-        let (topics, bytes, mut is_first) = (&response.responses, size_of_records(response), true);
+    /// Hands the answers to their partitions, within the limit of the mirror.
+    async fn distribute(&mut self, response: FetchResponse) {
+        // A large response is charged afterwards, so that other fetchers do not wait for the limit.
+        let bytes = size_of_records(&response);
+        let (before, afterwards) = if self.admission.has_permit() { (0, bytes) } else { (bytes, 0) };
+        self.charge(before).await;
+        let out_of_range = self.store(response).await;
+        self.admission.release();
+        self.charge(afterwards).await;
+        if !out_of_range.is_empty() {
+            Box::pin(self.find_ranges(out_of_range)).await;
+        }
+    }
+
+    /// Waits until the limit of the mirror allows `bytes`.
+    async fn charge(&self, bytes: usize) {
         if bytes > 0 && self.shared.bytes_per_second.get() > 0 {
             (self.shared.gate)(bytes as u64).await;
         }
+    }
+
+    /// Returns the partitions that the source has refused as out of range, with the fetched
+    /// offsets.
+    async fn store(&self, response: FetchResponse) -> Vec<(Rc<PartitionCopy>, Offset)> {
+        let (topics, mut is_first) = (&response.responses, true);
         let mut out_of_range = Vec::new();
         for (topic, answer) in topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (topic, it))) {
             // No limit applies to the first batch of a response (KIP-74).
@@ -236,9 +274,7 @@ impl BrokerFetcher {
                 }
             }
         }
-        if !out_of_range.is_empty() {
-            Box::pin(self.find_ranges(out_of_range)).await;
-        }
+        out_of_range
     }
 
     /// Asks which offsets the source has of the partitions that it has refused as out of range.
@@ -261,7 +297,7 @@ impl BrokerFetcher {
         for place in 0..self.slots.len() {
             let Some(position) = self.slots[place].sent else { continue };
             match self.fetch_alone(place, 1, Duration::ZERO).await {
-                Ok(response) => self.distribute(&response).await,
+                Ok(response) => self.distribute(response).await,
                 Err(error) if error.is_oversized() => {
                     let (offset, most) = (position.0, source::batch_bytes_max(&self.shared.cluster.settings()));
                     let why = format_args!(

@@ -1,9 +1,10 @@
 //! Copies the records of the mirrored partitions that a shard leads.
 //!
 //! Reading order: this file; `shared`: the state of one mirror on the shard; `leaders`: the
-//! metadata of the source; `fetcher`, with `session` and `bandwidth`: the requests to one of its
-//! brokers; `partition`, with `batches` and `progress`: the answers.
+//! metadata of the source; `fetcher`, with `session`, `admission` and `bandwidth`: the requests to
+//! one of its brokers; `partition`, with `batches` and `progress`: the answers.
 
+pub(crate) mod admission;
 pub(crate) mod bandwidth;
 pub(crate) mod batches;
 mod fetcher;
@@ -17,7 +18,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_base::sync::Notify;
+use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::mirrors::{MirrorDefinition, MirrorId, MirrorLink, SourceAccess};
 use ailurus_model::TopicIdPartition;
@@ -54,6 +55,7 @@ impl Copiers {
         &mut self,
         cluster: &Rc<ClusterShard>,
         mut led: BTreeMap<MirrorId, Vec<LedPartition>>,
+        large_permit: &Rc<Semaphore>,
         gate: impl Fn(MirrorId) -> BandwidthGate,
     ) {
         let state = cluster.state();
@@ -72,6 +74,7 @@ impl Copiers {
                 is_stale: Cell::new(false),
                 bytes_per_second: Cell::new(0),
                 fetchers: self.fetchers.clone(),
+                large_permit: large_permit.clone(),
                 totals: self.totals.clone(),
             };
             let copier =

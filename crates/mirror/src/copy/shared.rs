@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_base::sync::Notify;
+use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
@@ -36,6 +36,8 @@ pub(crate) struct ShardCopies {
     pub(super) bytes_per_second: Cell<u64>,
     /// The number of fetchers of all mirrors on this shard.
     pub(super) fetchers: Rc<Cell<u64>>,
+    /// The shard's permit for a large response; see [`super::admission`].
+    pub(super) large_permit: Rc<Semaphore>,
     /// The bytes that were copied since the broker started.
     pub(super) totals: Rc<RefCell<CopiedBytes>>,
 }

@@ -24,6 +24,9 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
 const BATCH_BYTES_MAX: u64 = 100 << 20;
 /// A batch may have `memory.bytes` divided by this number.
 const BATCH_PART: u64 = 8;
+/// A batch may have a shard's part of `memory.bytes` divided by this number. The response and the
+/// copy in the log then use half of that part.
+const SHARD_BATCH_PART: u64 = 4;
 
 /// A client of the source.
 #[derive(Clone)]
@@ -111,7 +114,8 @@ impl SourceCluster {
 
 /// Returns the size in bytes of the largest batch that a broker with these settings copies.
 pub(crate) fn batch_bytes_max(settings: &BrokerConfig) -> usize {
-    settings.memory_bytes.map_or(BATCH_BYTES_MAX, |bytes| BATCH_BYTES_MAX.min(bytes as u64 / BATCH_PART)) as usize
+    let part = BATCH_PART.max(SHARD_BATCH_PART * u64::from(ailurus_rt::shard_count()));
+    settings.memory_bytes.map_or(BATCH_BYTES_MAX, |bytes| BATCH_BYTES_MAX.min(bytes as u64 / part)) as usize
 }
 
 /// Returns the fault that an error of the client stands for.

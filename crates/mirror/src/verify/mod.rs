@@ -17,9 +17,10 @@ use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ailurus_wire::verify_mirror::VerifyMirrorResponse;
 use bytes::Bytes;
 
+use crate::copy::admission::EXCESS_BYTES_MAX;
 use crate::copy::batches::{self, SourceBatch};
 use crate::messages::{CopyFault, FaultKind};
-use crate::service::MirrorService;
+use crate::service::{MirrorService, VERIFIED_PARTS_MAX};
 use crate::source::{self, SourceCluster};
 use compare::{Comparison, SideBatch, with_outcomes};
 
@@ -53,8 +54,9 @@ pub(crate) async fn part(
     from: Offset,
     wants_keys: bool,
 ) -> Result<VerifyMirrorResponse, VerifyRefusal> {
-    let _turn = service.verify_turn.acquire(1).await;
     let partition = service.cluster.partition(id).ok_or_else(not_leader)?;
+    let may_be_large = partition.config().max_message_bytes as usize > EXCESS_BYTES_MAX;
+    let _turn = service.verify_turn.acquire(if may_be_large { VERIFIED_PARTS_MAX } else { 1 }).await;
     let found = service.cluster.state().topic_by_id(id.topic).and_then(|it| Some((it.name.to_string(), it.mirror?)));
     let (topic, link) = found.ok_or((ErrorCode::InvalidRequest, "the topic is not mirrored".to_owned()))?;
     let source = service.source(link.mirror).await.map_err(refusal)?;
@@ -78,7 +80,12 @@ impl Sides<'_> {
         }
         let (mut next, below) = (from.max(start).max(source_start), end.min(source_end));
         while next < below && began.elapsed() < PART_MAX.0 && comparison.keys.len() < PART_MAX.1 {
-            let (mut source, mut mirror) = (self.read_source(next).await?, self.read_mirror(next).await?);
+            let mut source = self.read_source(next).await?;
+            let _permit = match source.iter().any(|(batch, _)| batch.bytes.len() > READ_BYTES + EXCESS_BYTES_MAX) {
+                true => Some(self.service.large_permit.acquire(1).await),
+                false => None,
+            };
+            let mut mirror = self.read_mirror(next).await?;
             let end_of = |side: &[SideBatch]| side.last().map_or(below, |(last, _)| last.header.next_offset());
             next = below.min(end_of(&source)).min(end_of(&mirror));
             [&mut source, &mut mirror].into_iter().for_each(|side| {

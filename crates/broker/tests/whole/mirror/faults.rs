@@ -222,3 +222,53 @@ fn a_source_that_claims_a_huge_offset_is_refused() {
         assert_eq!(new.alter(forced_promotion()).await.topics[0].offsets, 0);
     });
 }
+
+/// Settings with which a batch may have 4 MiB, and one of 3 MiB is large.
+const SMALL_BROKER: Settings = &[("memory.bytes", "33554432"), ("mirror.fetch.bytes", "1048576")];
+
+#[test]
+fn a_shard_receives_one_large_batch_at_a_time() {
+    on_stage(async |stage| {
+        let (old, new) =
+            (ScriptedSource::start(&[0; 6]).await, MirrorSide::start(&stage, "new", 1, SMALL_BROKER).await);
+        old.brokers.set(6);
+        // The last fetcher of a shard waits for longer than a fetch may take.
+        old.large_delay.set(Duration::from_secs(6));
+        let large = batch_at(0, &[&"x".repeat(3 << 20)]);
+        (0..6).for_each(|index| old.push(index, large.clone()));
+        new.alter(ScriptedSource::creation()).await;
+        for index in 0..6 {
+            new.until_range("t", index, 0..1).await;
+        }
+        let sent = old.large_responses.take();
+        assert_eq!(sent.len(), 6, "no response is requested twice");
+        let at_once = |time| sent.iter().filter(|other| other.contains(time)).count();
+        let most = sent.iter().map(|response| at_once(&response.start)).max().unwrap();
+        assert!((1..=usize::from(rt::sim::MachineConfig::default().shards)).contains(&most), "{most} at once");
+    });
+}
+
+#[test]
+fn a_batch_beyond_the_limit_stops_only_its_partition() {
+    on_stage(async |stage| {
+        let (old, new) =
+            (ScriptedSource::start(&[0; 4]).await, MirrorSide::start(&stage, "new", 1, SMALL_BROKER).await);
+        old.push(0, batch_at(0, &[&"x".repeat(9 << 20)]));
+        (1..4).for_each(|index| old.push(index, batch_at(0, &["small"])));
+        new.alter(ScriptedSource::creation()).await;
+        new.until_stopped(&["t:0"], "the batch at offset 0 has more than").await;
+        for index in 1..4 {
+            old.push(index as usize, batch_at(1, &["later"]));
+            new.until_range("t", index, 0..2).await;
+        }
+    });
+}
+
+#[test]
+fn a_batch_that_takes_long_to_arrive_is_copied() {
+    with_scripted_source(1, async |old, new| {
+        old.large_delay.set(Duration::from_secs(12));
+        old.push(0, batch_at(3, &[&"x".repeat(2 << 20)]));
+        new.until_range("t", 0, 0..4).await;
+    });
+}

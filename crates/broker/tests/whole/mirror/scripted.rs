@@ -1,8 +1,9 @@
-//! A source that is not Ailurus. It has one broker and the topic `t`, and returns whatever batches
-//! a test gives it. Like Kafka before 3.1, it identifies topics by name.
+//! A source that is not Ailurus. It has the topic `t`, and returns whatever batches a test gives
+//! it. Like Kafka before 3.1, it identifies topics by name.
 
 use std::cell::{Cell, RefCell};
 use std::net::Ipv4Addr;
+use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_model::{Offset, Term};
@@ -36,6 +37,8 @@ const APIS: [(ApiKey, i16); 5] = [
 ];
 /// The timestamp in ListOffsets that stands for the start of a log.
 const EARLIEST: i64 = -2;
+/// Batches and responses of more bytes are large.
+const LARGE_BYTES: usize = 1 << 20;
 /// The position of the byte in a batch that names its format.
 pub(super) const MAGIC_AT: usize = 16;
 
@@ -48,6 +51,12 @@ pub(super) struct ScriptedSource {
     logs: Rc<RefCell<Vec<ScriptedLog>>>,
     /// If set, no fetch returns a batch that ends after this offset.
     pub(super) withheld_from: Rc<Cell<Option<i64>>>,
+    /// The number of brokers, which lead the partitions in turn. They share one address.
+    pub(super) brokers: Rc<Cell<i32>>,
+    /// The time for which the second half of a large response is held back.
+    pub(super) large_delay: Rc<Cell<Duration>>,
+    /// The times within which the second halves of such responses were sent.
+    pub(super) large_responses: Rc<RefCell<Vec<Range<rt::Instant>>>>,
 }
 
 /// Returns a batch that begins at `offset`, and has a leader epoch that no copy reaches.
@@ -67,7 +76,9 @@ impl ScriptedSource {
     pub(super) async fn start(starts: &[i64]) -> ScriptedSource {
         let logs = Rc::new(RefCell::new(starts.iter().map(|start| (*start, Vec::new())).collect()));
         let listener = Listener::bind((Ipv4Addr::UNSPECIFIED, PORT).into()).await.unwrap();
-        let source = ScriptedSource { logs, withheld_from: Rc::default() };
+        let (withheld_from, large_delay, large_responses) = Default::default();
+        let source =
+            ScriptedSource { logs, withheld_from, brokers: Rc::new(Cell::new(1)), large_delay, large_responses };
         let shared = source.clone();
         let serve = move |connection| shared.clone().serve(connection);
         rt::spawn(rt::TaskClass::Kafka, listener.serve_here(Lane::Kafka, StopRequest::new(), serve)).detach();
@@ -99,8 +110,20 @@ impl ScriptedSource {
         let (mut rx, mut tx) = connection.split();
         while let Ok(Some(length)) = rx.read(4).await
             && let Ok(Some(frame)) = rx.read(u32::from_be_bytes(length[..].try_into().unwrap()) as usize).await
-            && tx.write(self.answer(frame).await).await.is_ok()
-        {}
+        {
+            let mut first = Bytes::from(self.answer(frame).await.concat());
+            let is_large = first.len() > LARGE_BYTES;
+            let second = first.split_off(first.len() / 2);
+            if tx.write(vec![first]).await.is_err() {
+                return;
+            }
+            let began = rt::now();
+            rt::sleep(if is_large { self.large_delay.get() } else { Duration::ZERO }).await;
+            if tx.write(vec![second]).await.is_err() {
+                return;
+            }
+            self.large_responses.borrow_mut().extend(is_large.then(|| began..rt::now()));
+        }
     }
 
     async fn answer(&self, mut frame: Bytes) -> Vec<Bytes> {
@@ -133,17 +156,20 @@ impl ScriptedSource {
     }
 
     fn metadata(&self) -> MetadataResponse {
+        let leader = |index: i32| 1 + index % self.brokers.get();
+        let broker =
+            |node_id| MetadataResponseBroker { node_id, host: TEST_HOST.into(), port: PORT.into(), rack: None };
         let partition = |partition_index| MetadataResponsePartition {
             partition_index,
-            leader_id: 1,
+            leader_id: leader(partition_index),
             leader_epoch: 77,
-            replica_nodes: vec![1],
-            isr_nodes: vec![1],
+            replica_nodes: vec![leader(partition_index)],
+            isr_nodes: vec![leader(partition_index)],
             ..Default::default()
         };
         let partitions = (0..self.logs.borrow().len() as i32).map(partition).collect();
         MetadataResponse {
-            brokers: vec![MetadataResponseBroker { node_id: 1, host: TEST_HOST.into(), port: PORT.into(), rack: None }],
+            brokers: (1..=self.brokers.get()).map(broker).collect(),
             cluster_id: Some("scripted".into()),
             topics: vec![MetadataResponseTopic { name: Some("t".into()), partitions, ..Default::default() }],
             ..Default::default()
@@ -183,12 +209,15 @@ impl ScriptedSource {
         }
         let batches = &self.logs.borrow()[partition as usize].1;
         let returned = fetch_offset + 1..=self.withheld_from.get().unwrap_or(end);
+        let batches = batches.iter().filter(|batch| returned.contains(&end_of(batch))).enumerate();
+        // Only the first batch may exceed the limit of a fetch.
+        let batches = batches.take_while(|(place, batch)| *place == 0 || batch.len() <= LARGE_BYTES);
         PartitionData {
             partition_index: partition,
             high_watermark: end,
             last_stable_offset: end,
             log_start_offset: start,
-            records: Some(batches.iter().filter(|batch| returned.contains(&end_of(batch))).cloned().collect()),
+            records: Some(batches.map(|(_, batch)| batch.clone()).collect()),
             ..answer
         }
     }

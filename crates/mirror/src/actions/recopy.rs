@@ -34,14 +34,14 @@ pub(super) async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, Mi
         }
         emptied.extend(diverged.into_iter().map(|id| (id, CopyStatus { end: Offset::ZERO, ..statuses[&id].clone() })));
     }
-    if !emptied.is_empty() && !action.request.validate_only {
+    if !emptied.is_empty() {
         rewind_groups(action, mirror, &emptied, &mut response).await?;
     }
     action.order(emptied.into_keys().map(|id| MirrorOrder::Recopy(mirror, id)).collect()).await.map(|()| response)
 }
 
-/// Moves the copied offsets to the start of the `emptied` partitions. If the source were lost
-/// during the new copy, groups would otherwise skip the records that get their offsets.
+/// Sets the copied offsets in the `emptied` partitions to 0. If the source were lost during the new
+/// copy, groups would otherwise skip new records that are written below their committed offsets.
 async fn rewind_groups(
     action: Action<'_>,
     mirror: MirrorId,
@@ -50,13 +50,13 @@ async fn rewind_groups(
 ) -> Result<(), MirrorActionError> {
     let (service, mut notes) = (action.service, MirrorNotes::default());
     let source = service.source(mirror).await?;
-    // The records here must not be given up for a source that is lost.
+    // The records here are kept if the source is unreachable.
     source.metadata(Some(&[])).await?;
-    if service.definition(mirror).is_some_and(|definition| definition.copies_groups) {
+    if !action.request.validate_only && service.definition(mirror).is_some_and(|it| it.copies_groups) {
         let is_emptied = |name: &str| response.topics.iter().any(|topic| &*topic.name == name);
         let groups = groups::read(&source, &is_emptied, false, &mut notes).await?;
         if !groups::apply(service, mirror, &groups, emptied, None, &mut notes).await {
-            notes.difference("a coordinator here is not available, so some groups keep their offsets for now");
+            return Err(MirrorActionError::refused("a coordinator of groups is not available here; repeat the recopy"));
         }
     }
     response.notes = listed(notes);

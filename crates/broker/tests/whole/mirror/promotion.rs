@@ -243,7 +243,9 @@ fn a_recopy_needs_the_source_and_leaves_no_offset_beyond_the_emptied_partition()
         old.alter(action("pause")).await;
 
         new.crash(1);
-        assert!(old.client.alter_mirror(&action("recopy")).await.is_err());
+        for validate_only in [true, false] {
+            assert!(old.client.alter_mirror(&AlterMirrorRequest { validate_only, ..action("recopy") }).await.is_err());
+        }
         assert_eq!((old.range("t", 0).await, old.committed("g").await), (0..3, 2));
 
         new.start_again(&[1]).await;

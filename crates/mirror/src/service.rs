@@ -37,7 +37,7 @@ pub(crate) struct MirrorService {
     pub(crate) copiers: RefCell<Copiers>,
     /// Held while a part of a partition is verified, which takes a few megabytes.
     pub(crate) verify_turn: Rc<Semaphore>,
-    /// Held while a large batch is stored or compared; see [`crate::copy::admission`].
+    /// Held while a large batch is received, stored or compared; see [`crate::copy::admission`].
     pub(crate) large_permit: Rc<Semaphore>,
     all: OnceCell<Sharded<MirrorService>>,
     sources: RefCell<BTreeMap<MirrorId, (SourceAccess, SourceCluster)>>,

@@ -26,8 +26,8 @@ pub(super) struct ResponseAdmission {
     /// The largest response that needs no permit, in bytes.
     ordinary_bytes: Cell<usize>,
     announced_bytes: Cell<usize>,
-    /// When the last wait for the permit ended. `None` while it lasts.
-    admitted_at: Cell<Option<Instant>>,
+    /// When the fetch began, or its wait for the permit ended. `None` during that wait.
+    timed_from: Cell<Option<Instant>>,
 }
 
 impl ResponseAdmission {
@@ -37,7 +37,7 @@ impl ResponseAdmission {
             permit: RefCell::default(),
             ordinary_bytes: Cell::new(EXCESS_BYTES_MAX),
             announced_bytes: Cell::new(0),
-            admitted_at: Cell::new(Some(Instant::ZERO)),
+            timed_from: Cell::new(Some(Instant::ZERO)),
         });
         let attached = admission.clone();
         client.admit_responses(Rc::new(move |bytes| Box::pin(attached.clone().admit(bytes))));
@@ -47,9 +47,9 @@ impl ResponseAdmission {
     async fn admit(self: Rc<Self>, bytes: usize) {
         self.announced_bytes.set(bytes);
         if bytes > self.ordinary_bytes.get() && !self.has_permit() {
-            self.admitted_at.set(None);
+            self.timed_from.set(None);
             self.permit.replace(Some(self.shard_permit.acquire(1).await));
-            self.admitted_at.set(Some(rt::now()));
+            self.timed_from.set(Some(rt::now()));
         }
     }
 
@@ -57,22 +57,26 @@ impl ResponseAdmission {
     pub(super) fn expect(&self, requested_bytes: usize, partitions: usize) {
         self.ordinary_bytes.set(requested_bytes + EXCESS_BYTES_MAX + partitions * PARTITION_OVERHEAD);
         self.announced_bytes.set(0);
+        self.timed_from.set(Some(rt::now()));
     }
 
-    /// Like [`rt::timeout`], but the time begins again after a wait for the permit. Returns `None`
-    /// if it has passed.
+    /// Returns the time that the fetch has taken, counted from its admission if it needed one.
+    pub(super) fn elapsed(&self) -> Duration {
+        self.timed_from.get().map_or(Duration::ZERO, |from| from.elapsed())
+    }
+
+    /// Returns the result of `call`, or `None` if [`Self::elapsed`] reaches `time_max` first.
     pub(super) async fn within<T>(&self, time_max: Duration, call: impl Future<Output = T>) -> Option<T> {
         let mut call = pin!(call);
-        loop {
-            let began = rt::now();
-            let outcome = rt::timeout(time_max, call.as_mut()).await.ok();
-            if outcome.is_some() || self.admitted_at.get().is_some_and(|at| at <= began) {
-                return outcome;
+        while self.elapsed() < time_max {
+            if let Ok(outcome) = rt::timeout(time_max.saturating_sub(self.elapsed()), call.as_mut()).await {
+                return Some(outcome);
             }
         }
+        None
     }
 
-    /// Returns the size of the expected response in bytes, or 0 if none of it has arrived.
+    /// Returns the size in bytes of the last response that has begun to arrive during the fetch.
     pub(super) fn announced_bytes(&self) -> usize {
         self.announced_bytes.get()
     }

@@ -198,8 +198,9 @@ impl BrokerFetcher {
             let what = format!("a fetch from broker {} of the source", self.node);
             return Err(ClientError::Timeout { what, after, last: None });
         };
-        // After a timeout, the small response with the anchor precedes the slow one.
-        if outcome.is_ok() && 2 * self.admission.announced_bytes() >= self.slow_bytes {
+        // After a timeout the anchor is fetched first, which may be smaller or just as slow.
+        let is_fast = self.admission.announced_bytes() >= self.slow_bytes && self.admission.elapsed() < FETCH_TIME.0;
+        if outcome.is_ok() && is_fast {
             (self.time_max, self.slow_bytes) = (FETCH_TIME.0, 0);
         }
         outcome.inspect_err(|_| self.admission.release())
@@ -301,7 +302,7 @@ impl BrokerFetcher {
                 Err(error) if error.is_oversized() => {
                     let (offset, most) = (position.0, source::batch_bytes_max(&self.shared.cluster.settings()));
                     let why = format_args!(
-                        "the batch at offset {offset} has more than {most} bytes, the limit with this memory.bytes"
+                        "the batch at offset {offset} has more than {most} bytes, the limit with this memory.bytes and shards"
                     );
                     self.copies[place].fail(FaultKind::Damaged.because(why));
                     self.copies[place].postpone(FETCH_TIME.1);

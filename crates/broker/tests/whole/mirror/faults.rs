@@ -265,10 +265,12 @@ fn a_batch_beyond_the_limit_stops_only_its_partition() {
 }
 
 #[test]
-fn a_batch_that_takes_long_to_arrive_is_copied() {
+fn batches_that_take_long_to_arrive_are_copied() {
     with_scripted_source(1, async |old, new| {
         old.large_delay.set(Duration::from_secs(12));
-        old.push(0, batch_at(3, &[&"x".repeat(2 << 20)]));
-        new.until_range("t", 0, 0..4).await;
+        for offset in 3..6 {
+            old.push(0, batch_at(offset, &[&"x".repeat(2 << 20)]));
+            new.until_range("t", 0, 0..offset + 1).await;
+        }
     });
 }

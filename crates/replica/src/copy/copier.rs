@@ -29,6 +29,9 @@ use crate::replica::Replica;
 
 /// Size in bytes of the largest response: the largest request of a client, and the producer state.
 const RESPONSE_BYTES_MAX: u32 = 101 << 20;
+/// Size in bytes of a response for which a connection has room beside its other calls. The largest
+/// one needs the whole connection, and waits for the polls that stay open there for a second.
+const RESPONSE_BYTES_SHARED: u32 = 4 << 20;
 
 /// The reason why a copy has ended early. Segments that were installed before are kept.
 #[derive(Debug, thiserror::Error)]
@@ -125,10 +128,13 @@ impl<'a> SegmentCopier<'a> {
     ) -> Result<PieceResponse, CopyError> {
         let (bytes, begun) = (self.piece_bytes(), rt::now());
         let request = PieceRequest { source: self.source, term: self.replica.term(), from, until, bytes };
-        let response = match self.call(request, bytes + bytes / 2).await {
-            Err(CopyError::Call(CallError::TooLarge)) => self.call(request, RESPONSE_BYTES_MAX).await?,
-            response => response?,
-        };
+        let mut response = self.call(request, bytes + bytes / 2).await;
+        for bytes_max in [RESPONSE_BYTES_SHARED, RESPONSE_BYTES_MAX] {
+            if matches!(response, Err(CopyError::Call(CallError::TooLarge))) {
+                response = self.call(request, bytes_max).await;
+            }
+        }
+        let response = response?;
         self.throttle.pay(begun, response.bytes() as u64).await;
         Ok(PieceResponse::decode(&response)?)
     }

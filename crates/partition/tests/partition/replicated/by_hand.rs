@@ -44,6 +44,8 @@ pub(crate) struct Wire {
     pub(crate) fault_ppm: u32,
     /// The time that a packet without a fault takes.
     pub(crate) latency: Duration,
+    /// The largest response for which a call has reserved space, in bytes.
+    pub(crate) reserved_bytes_max: u32,
     /// The times at which packets arrive, with their places in `sent`.
     arrivals: BTreeSet<(rt::Instant, usize)>,
     dice: Dice,
@@ -58,6 +60,7 @@ impl Wire {
             deaf: None,
             fault_ppm: 0,
             latency: Duration::from_micros(200),
+            reserved_bytes_max: 0,
             arrivals,
             dice: Dice::new(seed),
         }
@@ -149,6 +152,8 @@ impl ReplicaNetwork for ByHand {
     fn call(&self, to: ShardAddress, request: Content, bytes_max: u32) -> LocalBoxFuture<Result<Received, CallError>> {
         let (call, (sender, response)) = (self.wire.borrow().sent.len(), oneshot::channel());
         self.calls.borrow_mut().insert(call, sender);
+        let reserved = self.wire.borrow().reserved_bytes_max.max(bytes_max);
+        self.wire.borrow_mut().reserved_bytes_max = reserved;
         self.put(to.node.0 as usize, Kind::Request(call), &request);
         Box::pin(async move {
             match rt::timeout(CALL_TIME_MAX, response).await {

@@ -34,6 +34,16 @@ fn from_the_tail() {
 }
 
 #[test]
+fn a_large_producer_state_does_not_reserve_a_whole_connection() {
+    let mut cluster = missing(1, Setup::new(Net::ByHand), (1..100).map(|producer| Batch::of(producer, 0)));
+    cluster.start(2);
+    assert_eq!(cluster.agreed(0).end, 119);
+    // A piece has 1 KiB here, and all calls of a connection share 8 MiB.
+    let reserved = cluster.wire.borrow().reserved_bytes_max;
+    assert!((2 << 10..8 << 20).contains(&reserved), "{reserved}");
+}
+
+#[test]
 fn a_few_drained_entries_need_no_file() {
     let mut cluster = missing(1, Setup::new(Net::ByHand), [Batch::plain(20)]);
     cluster.start(2);

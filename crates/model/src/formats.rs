@@ -18,10 +18,12 @@ pub struct FormatLevel(pub u16);
 impl FormatLevel {
     /// The formats of release `0e9bfa30`, which does not know levels.
     pub const FIRST: FormatLevel = FormatLevel(1);
-    /// The formats of release 0.2.0.
+    /// The formats of release `03f02289`.
     pub const SECOND: FormatLevel = FormatLevel(2);
+    /// The formats of release 0.2.0.
+    pub const THIRD: FormatLevel = FormatLevel(3);
     /// The highest level that this program supports.
-    pub const NEWEST: FormatLevel = FormatLevel::SECOND;
+    pub const NEWEST: FormatLevel = FormatLevel::THIRD;
 
     /// Checks that a cluster at this level may use `subject`, which needs the level `needed`.
     ///
@@ -93,8 +95,9 @@ impl Format {
     pub const fn versions(self) -> &'static [(FormatLevel, u32)] {
         const FIRST: FormatLevel = FormatLevel::FIRST;
         const SECOND: FormatLevel = FormatLevel::SECOND;
+        const THIRD: FormatLevel = FormatLevel::THIRD;
         match self {
-            Format::DataDirectory => &[(FIRST, 5), (SECOND, 6)],
+            Format::DataDirectory => &[(FIRST, 5), (SECOND, 6), (THIRD, 7)],
             Format::Identity => &[(FIRST, 2)],
             Format::Journal => &[(FIRST, 3), (SECOND, 4)],
             Format::CheckpointFile => &[(FIRST, 3), (SECOND, 4)],

@@ -10,7 +10,7 @@ use crate::source::ConfigSource;
 
 /// The settings that can be stored in the controller's log only from a level on. An older release
 /// does not know these names, and drops them when it alters another setting of the same topic.
-const STORED: [(&str, FormatLevel); 9] = [
+const STORED: &[(&str, FormatLevel)] = &[
     ("max.decompressed.message.bytes", FormatLevel::SECOND),
     ("log.message.timestamp.difference.max.ms", FormatLevel::SECOND),
     ("confluent.key.schema.validation", FormatLevel::SECOND),
@@ -20,6 +20,8 @@ const STORED: [(&str, FormatLevel); 9] = [
     ("confluent.schema.validation.context.name", FormatLevel::SECOND),
     ("schema.validation.decode", FormatLevel::SECOND),
     ("registry.managed", FormatLevel::SECOND),
+    ("remote.delete.delay.ms", FormatLevel::THIRD),
+    ("log.remote.delete.delay.ms", FormatLevel::THIRD),
 ];
 
 /// The limits that can exceed their defaults only from a level on. An older release can neither

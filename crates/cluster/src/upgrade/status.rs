@@ -7,7 +7,7 @@ use crate::metadata::release::Release;
 use crate::metadata::state::ClusterState;
 
 /// What each format level allows beyond the level before it.
-const GAINS: [(FormatLevel, &str); 9] = [
+const GAINS: &[(FormatLevel, &str)] = &[
     (FormatLevel::SECOND, "busy partitions write their records to the disk once instead of twice"),
     (FormatLevel::SECOND, "thousands of slow partitions share files for their recent records"),
     (FormatLevel::SECOND, "`kafka-features` can change group.version, share.version and transaction.version"),

@@ -245,6 +245,8 @@ settings! {
     storage_write_caching_max_bytes: i64 = "storage.write.caching.max.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 16), example: "4194304" }
     "The object store for tiered topics: `s3://bucket/prefix`, `gs://bucket/prefix`, `az://container/prefix` or `file:///folder`. All brokers of a cluster name the same place, and no other cluster does."
     remote_storage_url: Option<String> = "remote.storage.url" { example: "s3://events/production" }
+    "Whether the brokers only read the object store. Such a cluster restores and serves the topics of another one, which keeps running."
+    remote_storage_read_only: bool = "remote.storage.read.only" { default: Some("false"), example: "true" }
     "Time after which the records of a tiered topic are uploaded although they do not fill an object. A topic's `segment.ms` applies if it is shorter."
     remote_storage_upload_interval_ms: i64 = "remote.storage.upload.interval.ms" { unit: Milliseconds, default: Some("60000"), valid: Between(100, 86_400_000), example: "10000" }
     "Pause between two searches for objects that are no longer needed. It is longer by 20 ms for each object in the store."

@@ -16,6 +16,7 @@ use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{audit_topic, membership, registry_topic};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::metadata::change::{Change, StoreOwner};
+use crate::metadata::deleted::DeletedTopicChange;
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::resource_configs::{NamedConfig, NamedKind};
 use crate::metadata::state::{ClusterState, FACTOR_SETTING, Topic};
@@ -71,6 +72,11 @@ pub enum Command {
     Restore(RestoreOrder),
     /// Change mirrors. Each order succeeds or fails on its own.
     Mirror(Vec<MirrorOrder>),
+    /// Replace this name of the cluster as the owner of the store by a new one, which the store
+    /// does not know. Only a restore makes the cluster the owner again.
+    RenounceStore(u128),
+    /// Let deleted topics expire, or forget them. Changes nothing below format level 3.
+    DeletedTopics(Vec<DeletedTopicChange>),
 }
 
 impl Command {
@@ -95,6 +101,7 @@ impl Command {
             | Command::ClaimStore { .. }
             | Command::Restore(_)
             | Command::Mirror(_) => FormatLevel::SECOND,
+            Command::RenounceStore(_) | Command::DeletedTopics(_) => FormatLevel::THIRD,
         }
     }
 
@@ -291,6 +298,11 @@ impl Decision<'_> {
             }
             Command::CatchUp => Reply::Done,
             Command::ClaimStore { is_confirmed } => self.take(|head, _| claim_store(head, is_confirmed, new_id().0)),
+            Command::RenounceStore(id) => self.take(|head, _| renounce_store(head, id, new_id().0)),
+            Command::DeletedTopics(changes) => self.take(|head, _| {
+                let is_stored = head.format_level() >= FormatLevel::THIRD;
+                changes.into_iter().filter(|_| is_stored).map(Change::DeletedTopic).collect()
+            }),
             Command::Restore(order) => each_topic(vec![order], |order| {
                 self.attempt(|head, ids| restore::decide(head, &order, ids, defaults)).map(|()| TopicId::NONE)
             }),
@@ -354,7 +366,7 @@ impl Decision<'_> {
     }
 }
 
-/// Returns the change of the cluster's claim to its object store. A claim is never withdrawn.
+/// Returns the change of the cluster's claim to its object store.
 fn claim_store(state: &ClusterState, is_confirmed: bool, new_id: u128) -> Vec<Change> {
     let owner = match state.store_owner() {
         None if state.format_level() >= FormatLevel::SECOND => StoreOwner { id: new_id, is_confirmed: false },
@@ -362,6 +374,12 @@ fn claim_store(state: &ClusterState, is_confirmed: bool, new_id: u128) -> Vec<Ch
         None | Some(_) => return Vec::new(),
     };
     vec![Change::StoreOwnerSet(owner)]
+}
+
+/// Returns the change that withdraws the confirmed claim under the name `id`.
+fn renounce_store(state: &ClusterState, id: u128, new_id: u128) -> Vec<Change> {
+    let is_current = state.store_owner() == Some(StoreOwner { id, is_confirmed: true });
+    is_current.then_some(Change::StoreOwnerSet(StoreOwner { id: new_id, is_confirmed: false })).into_iter().collect()
 }
 
 fn each_topic<T>(items: Vec<T>, decide: impl FnMut(T) -> Result<TopicId, TopicRefusal>) -> Reply {

@@ -160,6 +160,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::Plan(_)
             | Change::Security(_)
             | Change::StoreOwnerSet(_)
+            | Change::DeletedTopic(_)
             | Change::Restore(RestoreChange::Partition(..))
             | Change::BrokerRemoved(_)
             | Change::Snapshot(_) => {}

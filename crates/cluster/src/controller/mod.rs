@@ -115,6 +115,8 @@ pub struct Controller {
     /// The part of the log that every shard has applied.
     applied: RefCell<LogPrefix>,
     head: RefCell<Option<UncommittedState>>,
+    /// The latest term in which this replica has led, with the revision to which earlier terms led.
+    term_start: Cell<Option<(Term, Revision)>>,
     /// Notified when `applied` has grown or can no longer grow.
     progress: Notify,
     publisher: Cell<Option<rt::Task<()>>>,
@@ -185,8 +187,8 @@ impl Controller {
     /// Creates the controller. It has applied nothing before [`Controller::start`]. It writes no
     /// snapshot before the deltas since the last one have `delta_bytes_min` bytes.
     pub fn new(log: Rc<Partition>, delta_bytes_min: u64) -> Rc<Controller> {
-        let (applied, head, progress, publisher) = Default::default();
-        Rc::new(Controller { log, applied, head, progress, publisher, delta_bytes_min })
+        let (applied, head, term_start, progress, publisher) = Default::default();
+        Rc::new(Controller { log, applied, head, term_start, progress, publisher, delta_bytes_min })
     }
 
     /// Returns this broker's replica of the log.
@@ -203,6 +205,12 @@ impl Controller {
     /// Returns whether this broker decides commands now.
     pub(crate) fn accepts(&self) -> bool {
         self.replica().accepts()
+    }
+
+    /// Returns the revision to which the terms before `term` have led, if this broker has decided
+    /// commands in `term`.
+    pub(crate) fn revision_before(&self, term: Term) -> Option<Revision> {
+        self.term_start.get().filter(|(led, _)| *led == term).map(|(_, revision)| revision)
     }
 
     /// Returns whether this broker's replica of the log has failed or was closed.
@@ -324,6 +332,9 @@ impl Controller {
             }
             let (history, end) = (self.applied.borrow().clone(), replica.next_offset());
             if history.end >= end {
+                if self.revision_before(valid_in.0).is_none() {
+                    self.term_start.set(Some((valid_in.0, history.state.revision())));
+                }
                 *self.head.borrow_mut() = Some(UncommittedState { valid_in, history, last: None });
                 return Ok(());
             }
@@ -391,7 +402,7 @@ impl Controller {
         if history.delta_bytes < self.delta_bytes_min.max(SNAPSHOT_FACTOR * history.snapshot_bytes) {
             return;
         }
-        let snapshot = encode(&history.state.as_delta(), &history.state);
+        let snapshot = encode(&history.state.as_stored_delta(), &history.state);
         if append(&self.log, &snapshot).is_some() {
             history.count(snapshot.len() as u64, true);
         }

@@ -25,6 +25,7 @@ use crate::metadata::brokers::{BrokerRegistration, KnownBroker};
 use crate::metadata::change::{
     Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoreOwner, StoredReplica, TopicSnapshot,
 };
+use crate::metadata::deleted::{DeletedTopic, may_have_objects};
 use crate::metadata::features::FeatureLevels;
 use crate::metadata::mirrors::{MirrorChange, MirrorId, MirrorLink, MirrorState};
 use crate::metadata::moves::Plan;
@@ -126,6 +127,7 @@ pub struct ClusterState {
     store_owner: Option<StoreOwner>,
     restore: Option<Restore>,
     mirrors: MirrorState,
+    deleted_topics: BTreeMap<TopicId, DeletedTopic>,
     /// The highest replica id that was ever given.
     last_replica: ReplicaId,
     next_producer_id: i64,
@@ -312,6 +314,13 @@ impl ClusterState {
         Delta { changes: vec![Change::Snapshot(Box::new(self.snapshot()))] }
     }
 
+    /// Like [`ClusterState::as_delta`], with only what the cluster's format level can store.
+    pub(crate) fn as_stored_delta(&self) -> Delta {
+        let mut snapshot = self.snapshot();
+        snapshot.deleted_topics.retain(|_, _| self.format_level() >= FormatLevel::THIRD);
+        Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
+    }
+
     /// Returns whether nothing but registrations of brokers and levels of features has ever led to
     /// this state.
     pub fn is_unused(&self) -> bool {
@@ -402,6 +411,11 @@ impl ClusterState {
         self.restore()?.origins.get(&partition).copied()
     }
 
+    /// Returns the deleted topics whose objects may still be in the store.
+    pub fn deleted_topics(&self) -> &BTreeMap<TopicId, DeletedTopic> {
+        &self.deleted_topics
+    }
+
     /// Returns the mirrors.
     pub fn mirrors(&self) -> &MirrorState {
         &self.mirrors
@@ -468,6 +482,7 @@ impl ClusterState {
             store_owner: self.store_owner,
             restore: self.restore.clone(),
             mirrors: self.mirrors.snapshot().into_iter().chain(links).collect(),
+            deleted_topics: self.deleted_topics.clone(),
         }
     }
 
@@ -484,6 +499,7 @@ impl ClusterState {
             plan: snapshot.plan.clone(),
             store_owner: snapshot.store_owner,
             restore: snapshot.restore.clone(),
+            deleted_topics: snapshot.deleted_topics.clone(),
             ..ClusterState::default()
         };
         snapshot.named_configs.iter().for_each(|named| state.named_configs[named.kind as usize].set(named));
@@ -530,6 +546,7 @@ impl ClusterState {
             features: self.features.clone(),
             restore: None,
             mirrors: MirrorState::default(),
+            deleted_topics: BTreeMap::new(),
             ..*self
         }
     }
@@ -584,6 +601,7 @@ impl ClusterState {
             Change::StoreOwnerSet(owner) => self.store_owner = Some(*owner),
             Change::Restore(change) => self.apply_restore(*change),
             Change::Mirror(change) => self.apply_mirror(change),
+            Change::DeletedTopic(change) => change.apply(&mut self.deleted_topics),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
             Change::Plan(change) => self.plan.apply(change),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),
@@ -602,6 +620,17 @@ impl ClusterState {
         }
         if let Some(folded) = folded(&name) {
             self.folded.remove(&folded);
+        }
+        if self.store_owner.is_some() && may_have_objects(&topic.configs) {
+            let deleted = DeletedTopic {
+                name: name.to_string(),
+                partitions: topic.partitions.len() as u32,
+                factor: topic.factor(),
+                refoundings: topic.partitions.iter().map(|placed| placed.refoundings).max().unwrap_or(0),
+                configs: topic.configs,
+                is_expired: false,
+            };
+            self.deleted_topics.insert(id, deleted);
         }
     }
 
@@ -656,6 +685,7 @@ impl ClusterState {
 
     fn create_topic(&mut self, id: TopicId, name: &str, replication_factor: Option<u16>, configs: &[(String, String)]) {
         let name: Rc<str> = name.into();
+        self.deleted_topics.remove(&id);
         if let Some(folded) = folded(&name) {
             self.folded.insert(folded, name.clone());
         }

@@ -55,6 +55,8 @@ impl CommandItems {
             | Command::RenewReplicas(_)
             | Command::KeepOnly(_)
             | Command::ClaimStore { .. }
+            | Command::RenounceStore(_)
+            | Command::DeletedTopics(_)
             | Command::CatchUp => 0,
         }
     }

@@ -69,6 +69,8 @@ fn version_needed(change: &Change) -> u8 {
         broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
     };
     match change {
+        Change::DeletedTopic(_) => 10,
+        Change::Snapshot(snapshot) if !snapshot.deleted_topics.is_empty() => 10,
         Change::Mirror(_) => 9,
         Change::Snapshot(snapshot) if !snapshot.mirrors.is_empty() => 9,
         Change::Restore(_) => 8,
@@ -99,9 +101,9 @@ fn version_needed(change: &Change) -> u8 {
 }
 
 /// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
-/// 4, 5, 6 and 9 have each added one list, and versions 7 and 8 an option.
+/// 4, 5, 6, 9 and 10 have each added one list, and versions 7 and 8 an option.
 fn lists_lacking(version: u8) -> &'static [u8] {
-    &[0; 6][..usize::from(FORMAT_VERSION - version)]
+    &[0; 7][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -180,6 +182,7 @@ mod tests {
             store_owner: None,
             restore: None,
             mirrors: Vec::new(),
+            deleted_topics: Default::default(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -330,6 +333,25 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_deleted_topic_needs_version_10() {
+        use crate::metadata::deleted::{DeletedTopic, DeletedTopicChange};
+        let (id, configs) = (TopicId(9), [("a".into(), "b".into())].into());
+        let topic =
+            DeletedTopic { name: "t".into(), partitions: 2, factor: 3, configs, refoundings: 4, is_expired: true };
+        let snapshot = Snapshot { deleted_topics: [(id, topic)].into(), ..Snapshot::default() };
+        let entry = [1, 9, 1, b't', 2, 3, 1, 1, b'a', 1, b'b', 4, 1];
+        for (change, bytes) in [
+            (Change::DeletedTopic(DeletedTopicChange::Expired(id, 4)), vec![10, 1, 18, 0, 9, 4]),
+            (Change::DeletedTopic(DeletedTopicChange::Forgotten(id)), vec![10, 1, 18, 1, 9]),
+            (Change::Snapshot(Box::new(snapshot)), [&[10, 1, 7][..], &[0; 19], &entry].concat()),
+        ] {
+            let delta = Delta { changes: vec![change] };
+            assert_eq!(delta.encode(), bytes);
+            assert_eq!(Delta::decode(&bytes), Ok(delta));
+        }
+    }
+
     /// Version 1 stored these bytes.
     #[test]
     fn a_snapshot_of_version_1_is_converted() {
@@ -348,7 +370,7 @@ mod tests {
 
     #[test]
     fn the_error_names_an_unknown_version() {
-        assert_eq!(Delta::decode(&[10, 0]), Err(DecodeError::Version(10)));
+        assert_eq!(Delta::decode(&[11, 0]), Err(DecodeError::Version(11)));
         assert_eq!(Delta::decode(&[]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[1, 77]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[2, 77]), Err(DecodeError::Malformed));

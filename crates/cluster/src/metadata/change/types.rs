@@ -1,10 +1,13 @@
 //! The content of the controller's log, as it is stored.
 
-use ailurus_model::{DirectoryId, NodeId, ReplicaId};
+use std::collections::BTreeMap;
+
+use ailurus_model::{DirectoryId, NodeId, ReplicaId, TopicId};
 use ailurus_security as security;
 use serde::{Deserialize, Serialize};
 
 use crate::metadata::brokers::{Address, BrokerRegistration, KnownBroker, RegisteredEndpoint};
+use crate::metadata::deleted::{DeletedTopic, DeletedTopicChange};
 use crate::metadata::mirrors::MirrorChange;
 use crate::metadata::moves::{Plan, PlanChange};
 use crate::metadata::resource_configs::NamedConfig;
@@ -116,6 +119,8 @@ pub enum Change {
     Restore(RestoreChange),
     /// A mirror, or the link of a topic with one, has changed.
     Mirror(MirrorChange),
+    /// A deleted topic has expired, or has left the store.
+    DeletedTopic(DeletedTopicChange),
 }
 
 /// The name under which a cluster owns its place in an object store.
@@ -205,6 +210,8 @@ pub struct Snapshot {
     pub restore: Option<Restore>,
     /// The changes that create all mirrors, and the links of topics.
     pub mirrors: Vec<MirrorChange>,
+    /// The deleted topics whose objects may still be in the store.
+    pub deleted_topics: BTreeMap<TopicId, DeletedTopic>,
 }
 
 /// A topic in a [`Snapshot`].

@@ -103,6 +103,7 @@ impl From<SnapshotV1> for Snapshot {
             store_owner: None,
             restore: None,
             mirrors: Vec::new(),
+            deleted_topics: Default::default(),
         }
     }
 }

@@ -128,7 +128,7 @@ def fixed_features(it: Transcript) -> None:
         it.update(1, update)
     for update in [(METADATA, 24, SAFE_DOWNGRADE), (METADATA, 26, UPGRADE), (SHARE, 2, UPGRADE), *((name, 1, UPGRADE) for name in ABSENT)]:
         it.update(2, update, validate_only=True)
-    for update in [(OWN_FEATURE, 2, UPGRADE), (OWN_FEATURE, 3, UPGRADE), (OWN_FEATURE, 1, UNSAFE_DOWNGRADE), (OWN_FEATURE, 0, SAFE_DOWNGRADE)]:
+    for update in [(OWN_FEATURE, 3, UPGRADE), (OWN_FEATURE, 4, UPGRADE), (OWN_FEATURE, 1, UNSAFE_DOWNGRADE), (OWN_FEATURE, 0, SAFE_DOWNGRADE)]:
         it.update(2, update)
 
 

@@ -47,8 +47,8 @@ ALL = [
     # The format level of the cluster.
     Difference(
         f"`{OWN_FEATURE}`",
-        _supported(OWN_FEATURE, (1, 2))
-        | {f"ApiVersions v{version} has finalized {OWN_FEATURE}": (2, 2) for version in (3, 4, 5)}
-        | {f"UpdateFeatures v2 [{OWN_FEATURE}=2/{UPGRADE}]": {"error": 0, "about": None, "results": [], "changed": {}}},
+        _supported(OWN_FEATURE, (1, 3))
+        | {f"ApiVersions v{version} has finalized {OWN_FEATURE}": (3, 3) for version in (3, 4, 5)}
+        | {f"UpdateFeatures v2 [{OWN_FEATURE}=3/{UPGRADE}]": {"error": 0, "about": None, "results": [], "changed": {}}},
     ),
 ]

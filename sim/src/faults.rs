@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use ailurus_model::FormatLevel;
-
 use crate::draw::Draw;
 use crate::scenario::FaultPlan;
 
@@ -60,7 +58,7 @@ pub(crate) enum Fault {
     Clock { shift_ms: i64 },
     Skew { ppm: i32 },
     Space { free_bytes: Option<u64> },
-    Release { level_max: FormatLevel, is_killed: bool, pause: Duration },
+    Release { is_previous: bool, is_killed: bool, pause: Duration },
     Finalize { power_fails_after: Option<Duration>, pause: Duration },
 }
 
@@ -106,8 +104,7 @@ impl Fault {
             Kind::Blackout => Fault::Blackout,
             Kind::DiskLoss => Fault::DiskLoss { pause },
             Kind::Release => {
-                let level_max = if draw.chance(5) { FormatLevel::FIRST } else { FormatLevel::NEWEST };
-                Fault::Release { level_max, is_killed: draw.chance(3), pause: pause / 4 }
+                Fault::Release { is_previous: draw.chance(5), is_killed: draw.chance(3), pause: pause / 4 }
             }
             Kind::Finalize => {
                 let power_fails_after = draw.chance(2).then(|| Duration::from_micros(draw.below(FINALIZING_MICROS)));

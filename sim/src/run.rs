@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ailurus_client::ClientError;
+use ailurus_model::FormatLevel;
 use ailurus_rt::sim::{DiskFaults, MachineId, NetworkFaults, Outcome, ProcessHandle, StoreFaults, World, WorldConfig};
 
 use crate::actor::{auditor, registrar};
@@ -371,8 +372,9 @@ impl Stage {
             Fault::Space { free_bytes } => broker.limit_space(world, free_bytes),
             // The plan decides the releases with which the cluster is founded.
             Fault::Release { .. } | Fault::Finalize { .. } if actor.is_none() => {}
-            Fault::Release { level_max, is_killed, pause } => {
-                broker.installation.installed = level_max;
+            Fault::Release { is_previous, is_killed, pause } => {
+                broker.installation.installed =
+                    if is_previous { cluster.plan.previous_level() } else { FormatLevel::NEWEST };
                 if is_killed { broker.kill(world, pause) } else { broker.restart(pause, world.now()) }
             }
             Fault::Finalize { power_fails_after, pause } => {

@@ -144,6 +144,11 @@ impl ClusterPlan {
     pub fn kinds(&self) -> BTreeMap<String, TopicKind> {
         self.topics.iter().map(|topic| (topic.name.clone(), topic.kind)).collect()
     }
+
+    /// Returns the highest format level of the release from which the cluster is upgraded.
+    pub fn previous_level(&self) -> FormatLevel {
+        self.brokers.iter().map(|broker| broker.level_max).fold(FormatLevel::NEWEST, Ord::min)
+    }
 }
 
 /// The mean time between two faults of each kind. `None` means that this kind does not occur.
@@ -211,7 +216,7 @@ impl Scenario {
             (false, true) => scenario.with_tiering(),
             (false, false) => scenario,
         };
-        // The registry needs the newest format level.
+        // The registry needs the second format level.
         let has_registry = !scenario.clusters[0].is_upgraded && Draw::new(seed, "registry").chance(3);
         let scenario = if has_registry { scenario.with_registry() } else { scenario };
         if Draw::new(seed, "transactions").chance(2) { scenario.with_transactions() } else { scenario }
@@ -230,15 +235,16 @@ impl Scenario {
         self
     }
 
-    /// Keeps only the first cluster, and lets it begin with the previous release. In a quarter of
+    /// Keeps only the first cluster, and lets it begin with an earlier release. In a quarter of
     /// the cases, some of its founders have the new one.
     pub fn with_upgrade(mut self) -> Scenario {
         self.clusters.truncate(1);
         let (draw, cluster) = (Draw::new(self.seed, "releases"), &mut self.clusters[0]);
         let previous = if draw.chance(4) { 1 } else { cluster.founders };
+        let earlier_levels = u64::from(FormatLevel::NEWEST.0 - 1);
+        let level = FormatLevel(1 + Draw::new(self.seed, "previous level").below(earlier_levels) as u16);
         for (number, broker) in cluster.brokers.iter_mut().enumerate() {
-            broker.level_max =
-                if number < previous || draw.chance(2) { FormatLevel::FIRST } else { FormatLevel::NEWEST };
+            broker.level_max = if number < previous || draw.chance(2) { level } else { FormatLevel::NEWEST };
         }
         cluster.is_upgraded = true;
         self.faults.release = Some(Duration::from_millis(1000 + draw.below(3000)));

@@ -1,6 +1,6 @@
 //! Upgrades of a cluster: brokers change between the previous release and the new one, and an
-//! operator finalizes. The previous release is this code with the first format level as its
-//! highest.
+//! operator finalizes. The previous release is this code with a lower format level as its
+//! highest, which the seed chooses.
 //!
 //! The properties:
 //!
@@ -24,7 +24,7 @@ use crate::actor::Context;
 pub struct Finalizing {
     /// Set by the run: the actor is to finalize. The actor clears it when it has an answer.
     pub is_wanted: Cell<bool>,
-    /// Whether the cluster may have left the first level.
+    /// Whether the cluster may have left the level of the previous release.
     pub may_have_begun: Cell<bool>,
     /// Whether a broker has confirmed the new level.
     pub is_confirmed: Cell<bool>,

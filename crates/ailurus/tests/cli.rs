@@ -657,7 +657,7 @@ fn a_damaged_file_of_the_data_directory_is_reported_with_advice() {
         ("ailurus.version", "", 68, "echo 5 >"),
         ("ailurus.version", "\0\0", 68, "echo 5 >"),
         ("ailurus.version", "one\n", 68, "echo 5 >"),
-        ("ailurus.version", "7\n", 66, "that wrote it"),
+        ("ailurus.version", "8\n", 66, "that wrote it"),
         ("node.properties", "", 68, "node.id = ..."),
         ("node.properties", "\0\0\0", 68, "node.id = ..."),
         ("node.properties", &identity[..identity.len() / 2], 68, "node.id = ..."),

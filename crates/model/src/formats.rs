@@ -171,6 +171,30 @@ mod tests {
         }
     }
 
+    /// Release `03f02289` reads these versions. A row never changes.
+    #[test]
+    fn the_second_level_has_the_versions_of_its_release() {
+        for (format, version) in [
+            (Format::DataDirectory, 6),
+            (Format::Identity, 2),
+            (Format::Journal, 4),
+            (Format::CheckpointFile, 4),
+            (Format::Segment, 1),
+            (Format::SegmentCheckpoint, 1),
+            (Format::IndexFile, 1),
+            (Format::ProducerState, 4),
+            (Format::ControllerLog, 9),
+            (Format::GroupRecord, 4),
+            (Format::ShareGroupRecord, 0),
+            (Format::TransactionRecord, 1),
+            (Format::Connection, 2),
+            (Format::Tier, 1),
+            (Format::Manifest, 1),
+        ] {
+            assert_eq!(format.version_at(FormatLevel::SECOND), version, "{format:?}");
+        }
+    }
+
     #[test]
     fn a_version_holds_until_the_next_row() {
         assert_eq!([1, 2, 3, 4].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 9, 10, 10]);

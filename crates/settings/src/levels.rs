@@ -72,6 +72,12 @@ mod tests {
         assert!(STORED.iter().all(|(name, _)| registry::broker(name).or(registry::topic(name)).is_some()));
     }
 
+    /// Release `03f02289` knows this many further names.
+    #[test]
+    fn no_setting_is_added_to_the_second_level() {
+        assert_eq!(STORED.iter().filter(|(_, level)| *level == FormatLevel::SECOND).count(), 9);
+    }
+
     #[test]
     fn only_a_raised_limit_needs_the_level() {
         for (name, value, starts) in

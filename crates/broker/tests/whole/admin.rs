@@ -257,10 +257,10 @@ async fn features(broker: Broker, version: i16) -> (Vec<(String, i16, i16)>, Vec
 fn features_are_listed_with_their_levels() {
     on_shards(1, |broker| async move {
         let metadata = ("metadata.version".to_string(), 25, 25);
-        let format = ("ailurus.version".to_string(), 1, 2);
+        let format = ("ailurus.version".to_string(), 1, 3);
         let finalized = [
             ("metadata.version", 25),
-            ("ailurus.version", 2),
+            ("ailurus.version", 3),
             ("group.version", 1),
             ("share.version", 1),
             ("transaction.version", 2),

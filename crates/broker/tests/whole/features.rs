@@ -47,7 +47,8 @@ fn an_invalid_update_refuses_the_whole_request() {
             ("streams.version", 1, UPGRADE, "only level 0"),
             ("metadata.version", 24, 3, "only level 25"),
             ("ailurus.version", 1, 3, "never lowered"),
-            ("ailurus.version", 3, UPGRADE, "the levels 1 to 2"),
+            ("ailurus.version", 2, 3, "never lowered"),
+            ("ailurus.version", 4, UPGRADE, "the levels 1 to 3"),
         ] {
             let answer = broker.call(1, &update(&[("group.version", 0, DOWNGRADE), (name, new, upgrade_type)])).await;
             let message = answer.error_message.unwrap();

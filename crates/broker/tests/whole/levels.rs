@@ -1,5 +1,5 @@
-//! The format level: what it prevents, and how it is raised. The previous release is this code with
-//! the first level as its highest.
+//! The format level: what it prevents, and how it is raised. An earlier release is this code with
+//! a lower level as its highest.
 
 use std::cell::RefCell;
 
@@ -14,7 +14,10 @@ use super::compression::send_all;
 use super::features::{DOWNGRADE, UPGRADE, level, update};
 use super::*;
 
-const OLD: FormatLevel = FormatLevel::FIRST;
+const FIRST: FormatLevel = FormatLevel::FIRST;
+const SECOND: FormatLevel = FormatLevel::SECOND;
+/// The highest level of each earlier release, with the version of its data directory.
+const EARLIER: [(FormatLevel, u8); 2] = [(FIRST, 5), (SECOND, 6)];
 const NEW: FormatLevel = FormatLevel::NEWEST;
 const COMMAND: &str = "`ailurus cluster upgrade finalize`";
 
@@ -66,7 +69,7 @@ async fn try_second_level(broker: Broker) -> Vec<Option<String>> {
 fn the_second_level_is_refused_with_the_command_until_it_is_finalized() {
     let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
     let start = async |settings: &[(&str, &str)], level| Broker::try_start("localhost", settings, None, level).await;
-    sim.run(async move || start(&[], OLD).await.unwrap().create("t", 1, &[]).await).finished();
+    sim.run(async move || start(&[], FIRST).await.unwrap().create("t", 1, &[]).await).finished();
     sim.crash();
     let refusal = sim.run(async move || start(&[("max.name.bytes", "256")], NEW).await.err()).finished().unwrap();
     assert!(refusal.message().contains(COMMAND), "{refusal:?}");
@@ -92,6 +95,33 @@ fn the_second_level_is_refused_with_the_command_until_it_is_finalized() {
                     (!is_finalized).then_some(true),
                     "{refusal:?}"
                 );
+            }
+        }
+    })
+    .finished();
+}
+
+#[test]
+fn the_third_level_is_refused_with_the_command_until_it_is_finalized() {
+    let mut sim = Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() });
+    let start = async |level| Broker::try_start("localhost", &[], None, level).await.unwrap();
+    sim.run(async move || start(SECOND).await.create("t", 1, &[]).await).finished();
+    sim.crash();
+    sim.run(async move || {
+        let (broker, client) = (start(NEW).await, client("localhost"));
+        assert_eq!(try_second_level(broker).await.into_iter().flatten().next(), None);
+        for is_finalized in [false, true] {
+            if is_finalized {
+                client.finalize_upgrade(3, false).await.unwrap();
+            }
+            for (resource, name) in [
+                (Resource::Topic("t".into()), "remote.delete.delay.ms"),
+                (Resource::Brokers, "log.remote.delete.delay.ms"),
+            ] {
+                let altered =
+                    client.alter_configs(&resource, &[ConfigUpdate::Set(name.into(), "5".into())], false).await;
+                let names_command = altered.err().map(|error| error.to_string().contains(COMMAND));
+                assert_eq!(names_command, (!is_finalized).then_some(true), "{name}");
             }
         }
     })
@@ -165,7 +195,7 @@ impl Fleet {
     }
 
     fn finalize(&mut self) -> Result<(), String> {
-        self.ask(async |client| client.finalize_upgrade(2, false).await.map_err(|error| error.to_string()))
+        self.ask(async |client| client.finalize_upgrade(3, false).await.map_err(|error| error.to_string()))
     }
 
     /// Returns the level, and the highest level of each broker.
@@ -188,66 +218,85 @@ impl Fleet {
 
 #[test]
 fn a_new_cluster_begins_at_the_highest_level_of_all_founders() {
-    for (levels, level, version) in [([NEW; 3], 2, 6), ([NEW, NEW, OLD], 1, 5), ([NEW, OLD, NEW], 1, 5)] {
+    for (levels, level, version) in [
+        ([NEW; 3], 3, 7),
+        ([NEW, NEW, FIRST], 1, 5),
+        ([NEW, FIRST, NEW], 1, 5),
+        ([NEW, SECOND, NEW], 2, 6),
+        ([NEW, SECOND, FIRST], 1, 5),
+    ] {
         let mut fleet = Fleet::found(levels);
         assert_eq!((fleet.levels().0, fleet.versions()), (level, [version; 3]), "{levels:?}");
     }
 }
 
+/// Returns a cluster at the level `old`, whose brokers all run the new release.
+fn upgraded_from(old: FormatLevel) -> Fleet {
+    let mut fleet = Fleet::found([old; 3]);
+    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
+    fleet
+}
+
 #[test]
 fn a_broker_that_has_gone_back_prevents_finalizing_although_it_is_stopped() {
-    let mut fleet = Fleet::found([OLD; 3]);
-    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
-    assert_eq!((fleet.levels(), fleet.versions()), ((1, vec![2, 2, 2]), [5; 3]));
-    fleet.restart(3, OLD).unwrap();
-    fleet.kill(3);
-    assert!(fleet.finalize().unwrap_err().contains("broker 3 last started with release 0e9bfa30"));
-    assert_eq!((fleet.levels(), fleet.versions()), ((1, vec![2, 2, 1]), [5; 3]));
+    for ((old, version), supported) in EARLIER.into_iter().zip(["only level 1", "the levels 1 to 2"]) {
+        let (mut fleet, level) = (upgraded_from(old), old.0 as i16);
+        assert_eq!((fleet.levels(), fleet.versions()), ((level, vec![3, 3, 3]), [version; 3]));
+        fleet.restart(3, old).unwrap();
+        fleet.kill(3);
+        let refusal = fleet.finalize().unwrap_err();
+        assert!(refusal.contains("broker 3 last started with release") && refusal.contains(supported), "{refusal}");
+        assert_eq!((fleet.levels(), fleet.versions()), ((level, vec![3, 3, level]), [version; 3]));
+    }
 }
 
 #[test]
 fn the_previous_release_is_refused_after_finalizing() {
-    let mut fleet = Fleet::found([OLD; 3]);
-    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
-    fleet.kill(3);
-    fleet.finalize().unwrap();
-    assert_eq!(fleet.versions(), [6, 6, 5]);
-    assert!(fleet.restart(3, OLD).unwrap_err().message().contains("the cluster is at format level 2"));
-    fleet.restart(3, NEW).unwrap();
-    assert_eq!((fleet.versions(), fleet.restart(3, OLD).unwrap_err().reason()), ([6; 3], rt::Fatal::DataDirVersion));
-    fleet.world.crash(fleet.machine(3));
-    fleet.world.replace_disk(fleet.machine(3));
-    assert!(fleet.restart(3, OLD).unwrap_err().message().contains("the cluster is at format level 2"));
-    assert_eq!(fleet.levels(), (2, vec![2, 2, 2]), "the empty directory was not admitted");
+    for (old, version) in EARLIER {
+        let mut fleet = upgraded_from(old);
+        fleet.kill(3);
+        fleet.finalize().unwrap();
+        assert_eq!(fleet.versions(), [7, 7, version]);
+        assert!(fleet.restart(3, old).unwrap_err().message().contains("the cluster is at format level 3"));
+        fleet.restart(3, NEW).unwrap();
+        assert_eq!(fleet.versions(), [7; 3]);
+        assert_eq!(fleet.restart(3, old).unwrap_err().reason(), rt::Fatal::DataDirVersion);
+        fleet.world.crash(fleet.machine(3));
+        fleet.world.replace_disk(fleet.machine(3));
+        assert!(fleet.restart(3, old).unwrap_err().message().contains("the cluster is at format level 3"));
+        assert_eq!(fleet.levels(), (3, vec![3, 3, 3]), "the empty directory was not admitted");
+    }
 }
 
 #[test]
 fn the_previous_release_does_not_help_a_starting_broker_to_a_majority() {
-    let mut fleet = Fleet::found([OLD; 3]);
-    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
-    fleet.kill(3);
-    fleet.finalize().unwrap();
-    (1..=2).for_each(|id| fleet.kill(id));
-    let starts = [fleet.begin(3, OLD), fleet.begin(1, NEW)];
-    fleet.world.run_for(Duration::from_secs(20));
-    assert!(starts.iter().all(|start| start.borrow().is_none()), "both wait for a controller");
-    fleet.restart(2, NEW).unwrap();
-    assert_eq!(starts.map(|start| fleet.until_started(&start).is_ok()), [false, true]);
+    for (old, _) in EARLIER {
+        let mut fleet = upgraded_from(old);
+        fleet.kill(3);
+        fleet.finalize().unwrap();
+        (1..=2).for_each(|id| fleet.kill(id));
+        let starts = [fleet.begin(3, old), fleet.begin(1, NEW)];
+        fleet.world.run_for(Duration::from_secs(20));
+        assert!(starts.iter().all(|start| start.borrow().is_none()), "both wait for a controller");
+        fleet.restart(2, NEW).unwrap();
+        assert_eq!(starts.map(|start| fleet.until_started(&start).is_ok()), [false, true]);
+    }
 }
 
 #[test]
 fn the_way_back_opens_again_after_finalizing_has_failed() {
-    let mut fleet = Fleet::found([OLD; 3]);
-    (1..=3).for_each(|id| fleet.restart(id, NEW).unwrap());
-    let controller = fleet.ask(async |client| client.describe_health(None).await.unwrap().unwrap().controller_id);
-    // The controller prepares its own directory last.
-    let machine = fleet.machine(controller);
-    fleet.world.disk(machine).set_faults(DiskFaults { space: Some(0), ..DiskFaults::default() });
-    assert!(fleet.finalize().unwrap_err().contains("has not prepared its data directory"));
-    assert_eq!(fleet.versions(), [1, 2, 3].map(|id| if id == controller { 5 } else { 6 }));
-    fleet.world.disk(machine).set_faults(DiskFaults::default());
-    fleet.restart(controller % 3 + 1, NEW).unwrap();
-    assert_eq!(fleet.versions().iter().filter(|version| **version == 6).count(), 1, "a start undoes it");
-    fleet.world.run_for(Duration::from_secs(21));
-    assert_eq!((fleet.levels().0, fleet.versions()), (1, [5; 3]));
+    for (old, version) in EARLIER {
+        let mut fleet = upgraded_from(old);
+        let controller = fleet.ask(async |client| client.describe_health(None).await.unwrap().unwrap().controller_id);
+        // The controller prepares its own directory last.
+        let machine = fleet.machine(controller);
+        fleet.world.disk(machine).set_faults(DiskFaults { space: Some(0), ..DiskFaults::default() });
+        assert!(fleet.finalize().unwrap_err().contains("has not prepared its data directory"));
+        assert_eq!(fleet.versions(), [1, 2, 3].map(|id| if id == controller { version } else { 7 }));
+        fleet.world.disk(machine).set_faults(DiskFaults::default());
+        fleet.restart(controller % 3 + 1, NEW).unwrap();
+        assert_eq!(fleet.versions().iter().filter(|version| **version == 7).count(), 1, "a start undoes it");
+        fleet.world.run_for(Duration::from_secs(21));
+        assert_eq!((fleet.levels().0, fleet.versions()), (old.0 as i16, [version; 3]));
+    }
 }

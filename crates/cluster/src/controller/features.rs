@@ -157,13 +157,14 @@ pub(crate) fn check_settings(level: FormatLevel, change: &Change) -> Result<(), 
         Change::TopicConfigSet { name, value: Some(_), .. } | Change::BrokerConfigSet { name, value: Some(_), .. } => {
             check(name)
         }
-        Change::NamedConfigSet(named) if level < FormatLevel::NEWEST => {
+        Change::NamedConfigSet(named) => {
             named.configs.keys().try_for_each(check)?;
             match named.kind {
-                NamedKind::Group => Ok(()),
-                NamedKind::Subscription => {
+                // From the second level on, every expression can be stored, so none is compiled.
+                NamedKind::Subscription if level < FormatLevel::SECOND => {
                     level.allows(TelemetrySubscription::level_to_store(&named.configs), "an expression in match")
                 }
+                NamedKind::Subscription | NamedKind::Group => Ok(()),
             }
         }
         _ => Ok(()),

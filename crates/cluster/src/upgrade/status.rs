@@ -17,6 +17,7 @@ const GAINS: &[(FormatLevel, &str)] = &[
     (FormatLevel::SECOND, "max.name.bytes and max.listener.configs can exceed their defaults"),
     (FormatLevel::SECOND, "the patterns of groups and telemetry can be larger, and use all syntax of RE2/J"),
     (FormatLevel::SECOND, "topics can keep their records in an object store"),
+    (FormatLevel::THIRD, "remote.delete.delay.ms can be set while brokers run"),
 ];
 
 /// The state of an upgrade.

@@ -229,7 +229,7 @@ fn an_upgrade(compared: &Compared) {
     let printed = Command::new(BINARY).arg("--version").output().unwrap().stdout;
     assert_eq!(String::from_utf8(printed).unwrap(), format!("ailurus {}\n", release.as_str().unwrap()));
     scene.compare(&["0 cluster upgrade finalize", "0 cluster upgrade finalize"]);
-    assert_eq!(status(), json!([2, false, "6\n", false]));
+    assert_eq!(status(), json!([3, false, "7\n", false]));
 }
 
 fn topics(compared: &Compared) {

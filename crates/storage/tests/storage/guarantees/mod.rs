@@ -684,10 +684,10 @@ fn a_directory_of_another_version_is_refused() {
     let mut sim = sim(11, DiskFaults::default());
     some_commits(&mut sim, true);
     let refused = sim.run(|| async {
-        rt::fs::write_durably("/data/ailurus.version".as_ref(), b"7\n").await.expect("it is written");
+        rt::fs::write_durably("/data/ailurus.version".as_ref(), b"8\n").await.expect("it is written");
         DataDir::open(&tiny(), 1).await.map(|_| ())
     });
-    assert!(matches!(refused.finished(), Err(StorageError::Version { found, expected: 6, .. }) if found == "7"));
+    assert!(matches!(refused.finished(), Err(StorageError::Version { found, expected: 7, .. }) if found == "8"));
 }
 
 #[test]

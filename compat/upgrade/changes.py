@@ -13,7 +13,7 @@ RECORDS, LOG_START = 10, 4
 
 @dataclasses.dataclass(frozen=True)
 class Round:
-    """A topic, a user, an ACL and a quota, which all have the same name."""
+    """A tiered topic, a user, an ACL and a quota, which all have the same name."""
 
     number: int
     replicas: list[int]
@@ -24,7 +24,7 @@ class Round:
 
     @property
     def settings(self) -> dict[str, str]:
-        return {"retention.ms": str(86_400_000 + self.number), "max.message.bytes": str(100_000 + self.number)}
+        return {"retention.ms": str(86_400_000 + self.number), "max.message.bytes": str(100_000 + self.number), "remote.storage.enable": "true"}
 
     @property
     def byte_rate(self) -> int:
@@ -59,10 +59,10 @@ class Changes:
             self._fleet.until_equal(f"the changes on broker {id}", functools.partial(self._describe, id), expected)
 
     def _create(self, new: Round) -> None:
-        ask, (first, second) = self._fleet.ask, map("=".join, new.settings.items())
+        ask, (first, second, tiered) = self._fleet.ask, map("=".join, new.settings.items())
         # Another broker may not know the topic yet, so one broker gets all commands about it.
         change = functools.partial(ask, through=random.choice(self._fleet.running))
-        change("topic", "create", new.name, "--partitions", 1, "--replicas", 2, "--config", first)
+        change("topic", "create", new.name, "--partitions", 1, "--replicas", 2, "--config", first, "--config", tiered)
         change("produce", new.name, stdin="record\n" * RECORDS)
         change("topic", "alter", new.name, "--set", second)
         change("topic", "add-partitions", new.name, "--add", 1)

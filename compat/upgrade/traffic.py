@@ -12,7 +12,7 @@ from collections.abc import Iterator
 
 import confluent_kafka as kafka  # type: ignore[import-not-found]
 import outcome
-from driver import observe, tools
+from driver import observe, tiering, tools
 from fleet import Fleet
 from history import Outcome, violations
 from torn import Rounds
@@ -152,7 +152,7 @@ class Traffic:
         """Creates the topics and starts the clients, which end with `clients`."""
         self._fleet, cluster = fleet, fleet.cluster
         for topic in (*outcome.TOPICS, PROBE_TOPIC):
-            observe.create(cluster, topic, PARTITIONS)
+            observe.create(cluster, topic, PARTITIONS, tiering.TOPIC_SETTINGS)
         fleet.ask("config", "alter", "group", SHARE_GROUP, "--set", "share.auto.offset.reset=earliest")
         routes = {member.address: member.address for member in cluster.members.values()}
         self._workers = clients.enter_context(contextlib.closing(Workers(fleet.name, routes, has_proxy=False)))
@@ -175,6 +175,17 @@ class Traffic:
         """Waits until each producer has committed, and the consumers have caught up."""
         self._rounds.until_progress()
         self._until_shared()
+
+    def check_store(self) -> None:
+        """Waits until the probe's records so far are only in the store, and verifies the store."""
+        tiering.until_only_remote(self._fleet.cluster, PROBE_TOPIC, PARTITIONS)
+
+        def problems() -> object:
+            # The manifests have a new topic only after a while.
+            ended = self._fleet.attempt("storage", "verify")
+            return str(ended) if ended.code != 0 else []
+
+        self._fleet.until_equal("the problems of the store", problems, [])
 
     def errors(self) -> list[str]:
         """Returns the errors that clients have reported to their applications."""

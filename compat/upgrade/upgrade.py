@@ -18,7 +18,7 @@ sys.path[1:1] = [str(COMPAT / "torn"), str(COMPAT)]
 import levels
 import torn
 from changes import Changes
-from driver import brokers, releases, secure, tools
+from driver import brokers, releases, secure, stores, tiering, tools
 from driver import cluster as clusters
 from fleet import Fleet, Kill, Program, say
 from traffic import PROBE_TOPIC, SESSION_MS, Traffic
@@ -140,6 +140,7 @@ class Pass:
         levels.check_status(self._fleet, current)
         self._changes.check(self._fleet.running)
         self._traffic.until_progress()
+        self._traffic.check_store()
         self._fleet.check_logs()
         if not self._has_kills and (errors := self._traffic.errors()):
             print(*errors[:30], sep="\n")
@@ -167,9 +168,10 @@ class Pass:
 
 def run_pass(name: str, old: Program, new: Program, shards: int, seed: int) -> str:
     """Runs a pass with a new cluster, and returns its summary."""
-    wish = clusters.Wish(f"upgrade.{name}", SETTINGS)
+    store = stores.Folder()
+    wish = clusters.Wish(f"upgrade.{name}", SETTINGS | tiering.broker_settings(store))
     cluster = clusters.of_ailurus(old.path, wish, ["127.0.0.1"] * 3, shards, sys.stdout)
-    with clusters.started(cluster), contextlib.ExitStack() as clients:
+    with stores.started(store), clusters.started(cluster), contextlib.ExitStack() as clients:
         fleet = Fleet(wish.name, cluster, old, new)
         traffic = Traffic(fleet, clients)
         steps = Pass(fleet, traffic, seed, has_kills=name == "kills")

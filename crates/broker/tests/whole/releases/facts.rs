@@ -39,6 +39,8 @@ const GROUP: i8 = 32;
 const EARLIEST: i64 = -2;
 const READ_UNCOMMITTED: i8 = 0;
 const READ_COMMITTED: i8 = 1;
+/// The time for which a fetch waits for a block of the object store.
+const READ_WAIT_MS: i32 = 10_000;
 /// Longer keys and values are represented by their length and checksum.
 const SHOWN_BYTES_MAX: usize = 200;
 
@@ -54,13 +56,27 @@ pub(super) async fn compare(broker: usize, expected: &Subjects, moment: &str) {
         };
         survey.note(format!("login {}", words.join(" ")), json!({ "topics": topics }));
     }
-    let subjects: BTreeSet<_> = expected.keys().chain(survey.found.keys()).collect();
-    let differences: Vec<_> = (subjects.into_iter().map(|it| (it, expected.get(it), survey.found.get(it))))
+    assert_equal(expected, &survey.found, moment);
+    check_searches(&survey.client, expected).await;
+}
+
+/// Checks that a cluster has exactly those of the `expected` facts whose subjects are `wanted`.
+pub(super) async fn compare_some(broker: usize, expected: &Subjects, wanted: impl Fn(&str) -> bool, moment: &str) {
+    let Survey { client, mut found } = Survey::of_cluster(client_of(broker)).await;
+    let mut expected = expected.clone();
+    expected.retain(|subject, _| wanted(subject));
+    found.retain(|subject, _| wanted(subject));
+    assert_equal(&expected, &found, moment);
+    check_searches(&client, &expected).await;
+}
+
+fn assert_equal(expected: &Subjects, found: &Subjects, moment: &str) {
+    let subjects: BTreeSet<_> = expected.keys().chain(found.keys()).collect();
+    let differences: Vec<_> = (subjects.into_iter().map(|it| (it, expected.get(it), found.get(it))))
         .filter(|(_, expected, found)| expected != found)
         .map(|(subject, expected, found)| format!("{subject}: expected {}, found {}", json!(expected), json!(found)))
         .collect();
     assert!(differences.is_empty(), "{moment}, the content differs:\n  {}", differences.join("\n  "));
-    check_searches(&survey.client, expected).await;
 }
 
 /// Checks that each partition finds a record by the time of its middle record.
@@ -157,7 +173,7 @@ impl Survey {
     async fn partition(&mut self, topic: &str, index: i32) {
         let start = offset_at(&self.client, topic, index, EARLIEST).await;
         let PartitionData { high_watermark: end, last_stable_offset: stable, .. } =
-            fetch(&self.client, topic, index, start, READ_UNCOMMITTED).await;
+            fetch(&self.client, topic, index, start, READ_UNCOMMITTED, 0).await;
         for response in read(&self.client, topic, index, start..end, READ_UNCOMMITTED).await {
             let bytes = response.records.unwrap().to_bytes();
             for (header, batch) in Batches::new(&bytes).map(Result::unwrap) {
@@ -403,7 +419,7 @@ async fn offset_at(client: &Client, topic: &str, index: i32, timestamp: i64) -> 
 async fn read(client: &Client, topic: &str, index: i32, offsets: Range<i64>, isolation: i8) -> Vec<PartitionData> {
     let (mut next, mut responses) = (offsets.start, Vec::new());
     while next < offsets.end {
-        let response = fetch(client, topic, index, next, isolation).await;
+        let response = fetch(client, topic, index, next, isolation, READ_WAIT_MS).await;
         let bytes = response.records.as_ref().unwrap().to_bytes();
         let (last, _) = Batches::new(&bytes).last().expect("there is a batch").unwrap();
         next = last.next_offset().0;
@@ -413,11 +429,18 @@ async fn read(client: &Client, topic: &str, index: i32, offsets: Range<i64>, iso
     responses
 }
 
-async fn fetch(client: &Client, topic: &str, index: i32, fetch_offset: i64, isolation_level: i8) -> PartitionData {
+async fn fetch(
+    client: &Client,
+    topic: &str,
+    index: i32,
+    fetch_offset: i64,
+    isolation_level: i8,
+    max_wait_ms: i32,
+) -> PartitionData {
     let partition =
         FetchPartition { partition: index, fetch_offset, partition_max_bytes: 1 << 20, ..Default::default() };
     let topics = vec![FetchTopic { topic: topic.into(), partitions: vec![partition], ..Default::default() }];
-    let request = FetchRequest { isolation_level, topics, ..Default::default() };
+    let request = FetchRequest { isolation_level, max_wait_ms, min_bytes: 1, topics, ..Default::default() };
     let response =
         ask(client, Target::Leader(topic, index), 12, &request, |it| it.responses[0].partitions[0].error_code);
     response.await.responses.remove(0).partitions.remove(0)

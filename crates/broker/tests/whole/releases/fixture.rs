@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use ailurus_record::{Codec, Limits};
 use ailurus_rt as rt;
+use bytes::Bytes;
 use serde_json::Value;
 
 /// Fields by subject, such as `record events 0 17`. The first word of a subject is its kind.
@@ -15,10 +16,10 @@ pub(super) type Subjects = BTreeMap<String, Value>;
 /// The size of a header in a tar archive. The content of each file is padded to a multiple of it.
 const BLOCK_BYTES: usize = 512;
 
-/// The data directory of a release, and what this release served from it.
+/// The data directories of a release, and what this release served from them.
 #[derive(Clone)]
 pub(super) struct Fixture {
-    archive: PathBuf,
+    folder: PathBuf,
     /// The time at which the broker ended, in milliseconds since 1970.
     pub(super) ended_ms: i64,
     /// What the broker served.
@@ -50,39 +51,55 @@ pub(super) fn of_kind<'a>(subjects: &'a Subjects, kind: &str) -> Vec<(Vec<&'a st
 }
 
 impl Fixture {
-    /// Reads the fixture of a release. `end` is `stopped` or `killed`.
+    /// Reads the fixture of a release. `end` is `stopped`, `killed` or `cluster`.
     pub(super) fn read(release: &str, end: &str) -> Fixture {
         let folder = folder().join(release).join(end);
         let text = std::fs::read(folder.join("content.json"));
         let text = text.unwrap_or_else(|error| panic!("release {release} lacks the fixture `{end}`: {error}"));
         let mut content: Value = serde_json::from_slice(&text).unwrap();
         Fixture {
-            archive: folder.join("data.tar.gz"),
+            folder,
             ended_ms: content["ended_ms"].as_i64().unwrap(),
             facts: serde_json::from_value(content["facts"].take()).unwrap(),
             clients: serde_json::from_value(content["clients"].take()).unwrap(),
         }
     }
 
-    /// Creates the data directory as `dir` on the simulated disk.
-    pub(super) async fn unpack(&self, dir: &Path) {
-        let archive = Codec::Gzip.decompress(&std::fs::read(&self.archive).unwrap(), &Limits::STORED).unwrap();
-        let mut rest = &archive[..];
+    /// Creates the directory `dir` on the simulated disk, with the content of the archive `name`.
+    pub(super) async fn unpack(&self, name: &str, dir: &Path) {
         rt::fs::create_dir_all(dir).await.unwrap();
+        for (path, content) in self.entries(name) {
+            match content {
+                Some(content) => rt::fs::write(&dir.join(path), &content).await.unwrap(),
+                None => rt::fs::create_dir_all(&dir.join(path)).await.unwrap(),
+            }
+        }
+        rt::fs::sync_fs(dir).await.unwrap();
+    }
+
+    /// Returns the objects of a cluster's store by their names.
+    pub(super) fn objects(&self) -> BTreeMap<String, Bytes> {
+        let objects = self.entries("store").into_iter();
+        objects.filter_map(|(path, content)| Some((path.to_str().unwrap().to_owned(), content?))).collect()
+    }
+
+    /// Returns the paths in the archive `name`, and the content of those that are files.
+    fn entries(&self, name: &str) -> Vec<(PathBuf, Option<Bytes>)> {
+        let packed = std::fs::read(self.folder.join(format!("{name}.tar.gz"))).unwrap();
+        let archive = Codec::Gzip.decompress(&packed, &Limits::STORED).unwrap();
+        let (mut rest, mut entries) = (&archive[..], Vec::new());
         // A block of zeros ends the archive.
         while rest[0] != 0 {
             let (header, content) = rest.split_at(BLOCK_BYTES);
             let field =
                 |at: usize, bytes: usize| str::from_utf8(&header[at..][..bytes]).unwrap().trim_end_matches('\0');
             let (prefix, name, kind) = (field(345, 155), field(0, 100), field(156, 1));
-            let (path, size) = (dir.join(prefix).join(name), usize::from_str_radix(field(124, 12), 8).unwrap());
-            match kind {
-                "0" => rt::fs::write(&path, &content[..size]).await.unwrap(),
-                "5" => rt::fs::create_dir_all(&path).await.unwrap(),
-                _ => panic!("{name} is neither a file nor a directory"),
-            }
+            let size = usize::from_str_radix(field(124, 12), 8).unwrap();
+            assert!(["0", "5"].contains(&kind), "{name} is neither a file nor a directory");
+            entries
+                .push((Path::new(prefix).join(name), (kind == "0").then(|| Bytes::copy_from_slice(&content[..size]))));
             rest = &content[size.next_multiple_of(BLOCK_BYTES)..];
         }
-        rt::fs::sync_fs(dir).await.unwrap();
+        entries
     }
 }

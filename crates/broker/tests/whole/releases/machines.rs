@@ -1,13 +1,16 @@
-//! Simulated machines for up to three brokers and their clients. Broker N is on the machine `bN`.
+//! Simulated machines for up to four brokers and their clients. Broker N is on the machine `bN`.
 
+use std::cell::RefMut;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ailurus_base::sync::oneshot;
 use ailurus_broker::{Broker, BrokerOptions};
+use ailurus_cluster::tiering::TieringOptions;
+use ailurus_model::FormatLevel;
 use ailurus_rt as rt;
 use ailurus_rt::sim::disk::OpenMode;
-use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, ProcessHandle, SimDisk, World, WorldConfig};
+use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, ProcessHandle, SimDisk, SimStore, World, WorldConfig};
 use ailurus_settings::{BrokerSettings, Layer};
 
 use super::requests::SASL_PORT;
@@ -28,16 +31,29 @@ const SETTINGS: &[(&str, &str)] = &[
     ("super.users", "User:ANONYMOUS"),
 ];
 
+/// Further settings of a cluster with an object store. Sweeps are frequent and delete at once, so
+/// that a wrong deletion shows.
+const STORE_SETTINGS: &[(&str, &str)] = &[
+    ("remote.storage.url", "file:///simulated"),
+    ("remote.storage.upload.interval.ms", "1000"),
+    ("remote.storage.sweep.interval.ms", "500"),
+    ("log.remote.delete.delay.ms", "0"),
+    ("offsets.topic.num.partitions", "1"),
+];
+const STORE_MEMORY_BYTES: u64 = 16 << 20;
+
 /// Whether a broker has settings for a cluster.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Company {
     Alone,
     Cluster,
+    /// One of three founders with an object store, whose program has this highest level.
+    Tiered(FormatLevel),
 }
 
 pub(super) struct Machines {
     world: World,
-    brokers: [MachineId; 3],
+    brokers: [MachineId; 4],
     client: MachineId,
     /// The running brokers, each with the sender that stops it.
     running: BTreeMap<usize, (oneshot::Sender<()>, ProcessHandle<()>)>,
@@ -47,9 +63,9 @@ impl Machines {
     /// Creates machines whose clocks show `unix_ms`.
     pub(super) fn at(unix_ms: i64) -> Machines {
         let mut world = World::new(1, WorldConfig::default());
-        let [one, two, three, client] = ["b1", "b2", "b3", "client"]
+        let [one, two, three, four, client] = ["b1", "b2", "b3", "b4", "client"]
             .map(|name| world.add_machine(MachineConfig { name: name.into(), ..MachineConfig::default() }));
-        let mut machines = Machines { world, brokers: [one, two, three], client, running: BTreeMap::new() };
+        let mut machines = Machines { world, brokers: [one, two, three, four], client, running: BTreeMap::new() };
         let now_ms = machines.as_client(async { rt::unix_ms() });
         machines.shift_clocks(unix_ms - now_ms);
         machines
@@ -59,6 +75,14 @@ impl Machines {
         for machine in self.brokers.into_iter().chain([self.client]) {
             self.world.shift_clock(machine, ms);
         }
+    }
+
+    pub(super) fn store(&mut self) -> RefMut<'_, SimStore> {
+        self.world.store()
+    }
+
+    pub(super) fn run_for(&mut self, time: Duration) {
+        self.world.run_for(time);
     }
 
     /// Runs `task` on the machine of the clients.
@@ -97,7 +121,7 @@ impl Machines {
         for &id in brokers {
             let ((started, has_started), (stop, must_stop)) = (oneshot::channel(), oneshot::channel());
             let process = self.world.start(self.brokers[id - 1], move || async move {
-                let broker = Broker::start(BrokerOptions::simulated(settings(id, company), |_| ())).await.unwrap();
+                let broker = Broker::start(options(id, company)).await.unwrap();
                 _ = started.send(());
                 _ = must_stop.await;
                 broker.stop().await;
@@ -127,13 +151,27 @@ impl Machines {
     }
 }
 
+fn options(id: usize, company: Company) -> BrokerOptions {
+    BrokerOptions::simulated(settings(id, company), move |options| {
+        if let Company::Tiered(level_max) = company {
+            options.tiering = Some(TieringOptions::new(rt::ObjectStore::simulated(), STORE_MEMORY_BYTES));
+            options.release.levels = FormatLevel::FIRST..=level_max;
+        }
+    })
+}
+
 fn settings(id: usize, company: Company) -> BrokerSettings {
     let listeners = |host: &str| format!("PLAINTEXT://{host}:{PORT},SASL_PLAINTEXT://{host}:{SASL_PORT}");
     let mut own = vec![("listeners", listeners("")), ("advertised.listeners", listeners(&format!("b{id}")))];
-    if company == Company::Cluster {
+    if company != Company::Alone {
+        let founders = if company == Company::Cluster { 1 } else { 3 };
+        let seeds: Vec<_> = (1..=founders).map(|id| format!("b{id}:{CLUSTER_PORT}")).collect();
         own.push(("node.id", id.to_string()));
         own.push(("cluster.listener", format!("b{id}:{CLUSTER_PORT}")));
-        own.push(("cluster.seeds", format!("b1:{CLUSTER_PORT}")));
+        own.push(("cluster.seeds", seeds.join(",")));
+    }
+    if let Company::Tiered(_) = company {
+        own.extend(STORE_SETTINGS.iter().map(|(name, value)| (*name, (*value).to_owned())));
     }
     let mut settings = BrokerSettings::default();
     for (name, value) in SETTINGS.iter().copied().chain(own.iter().map(|(name, value)| (*name, &value[..]))) {

@@ -1,10 +1,12 @@
 //! Tests that a broker continues with the data directory of each release, after a stop and after a
 //! kill. The real programs of the releases wrote the directories in `testdata/releases`.
+//! `clusters` has the tests for their clusters, object stores and mirrors.
 //!
 //! The simulated clocks begin shortly after the old broker's end. No retention, expiration or
 //! timeout can therefore depend on the day of the test, and open transactions are seen open.
 
 mod clients;
+mod clusters;
 mod facts;
 mod fixture;
 mod machines;
@@ -75,7 +77,7 @@ impl Upgrade {
         let fixture = Fixture::read(release, end);
         let mut machines = Machines::at(fixture.ended_ms + DOWNTIME_MS);
         let packed = fixture.clone();
-        machines.on_disk_of(1, async move { packed.unpack(Path::new(DATA_DIR)).await });
+        machines.on_disk_of(1, async move { packed.unpack("data", Path::new(DATA_DIR)).await });
         Upgrade { name: format!("{release} ({end})"), machines, fixture }
     }
 

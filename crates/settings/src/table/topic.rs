@@ -137,7 +137,7 @@ settings! {
     remote_log_delete_on_disable: bool = "remote.log.delete.on.disable" { default: Some("false"), example: "true" }
     "Time for which the objects of a tiered topic stay in the store after their records or the topic were deleted. A deleted topic can be restored during this time."
     remote_delete_delay_ms: i64 = "remote.delete.delay.ms" {
-        unit: Milliseconds, default: Some("86400000"), valid: AtLeast(0), broker: &[("log.remote.delete.delay.ms", 1)], example: "3600000",
+        unit: Milliseconds, default: Some("86400000"), valid: AtLeast(0), unlisted: true, broker: &[("log.remote.delete.delay.ms", 1)], example: "3600000",
     }
     "Time for which uploaded records of a tiered topic also stay on the disk. -2 stands for `retention.ms`. They leave sooner if the disk is nearly full, or after about a thousand further uploads."
     local_retention_ms: i64 = "local.retention.ms" {

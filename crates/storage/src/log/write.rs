@@ -231,11 +231,9 @@ impl<'a> LogWriter<'a> {
             }
             state.move_start(start);
         }
-        if self.log.retention().has_uploaded() {
-            // The records remain readable, so a repeated batch must be recognized. After a restart,
-            // storage may drop these batches before the producer state is rebuilt.
-            self.log.checkpointer().save_state_before(start.index);
-        }
+        // A producer may repeat a batch that was deleted meanwhile. After a restart, storage may
+        // drop such batches before the producer state is rebuilt from them.
+        self.log.checkpointer().save_state_before(start.index);
         let offset = start.offset.0.to_le_bytes();
         let ticket = self.log.journal().add(EntryKind::TruncatePrefix, start.term, start.index, &[&offset]);
         self.log.state_mut().on_start_journaled(ticket.0);

@@ -46,6 +46,8 @@ pub(crate) struct Setup {
     pub(crate) log: LogConfig,
     pub(crate) storage: StorageConfig,
     pub(crate) replica: ReplicationConfig,
+    /// The time for which the storage of a starting broker runs before its replicas are opened.
+    pub(crate) opening_delay: Option<Duration>,
 }
 
 impl Setup {
@@ -54,7 +56,16 @@ impl Setup {
         let storage =
             StorageConfig { housekeeping_interval: 500 * MS, clean_interval: 200 * MS, ..StorageConfig::tiny("/data") };
         let log = LogConfig { segment_bytes: 4 << 10, shares_start: true, ..LogConfig::keeping() };
-        Setup { net, nodes: 3, founders: 3, logs: 1, log, storage, replica: ReplicationConfig::tiny() }
+        Setup {
+            net,
+            nodes: 3,
+            founders: 3,
+            logs: 1,
+            log,
+            storage,
+            replica: ReplicationConfig::tiny(),
+            opening_delay: None,
+        }
     }
 
     /// Lets the logs be compacted as often as possible.
@@ -129,6 +140,9 @@ impl Cluster {
                 Shard::start(setup.storage, hosts.map_or_else(own, |hosts| hosts.local()), by_hand).await
             })?;
             self.nodes[node].shards.push(started);
+        }
+        if let Some(delay) = self.setup.opening_delay {
+            self.run_on(node, ShardId(0), async move { rt::sleep(delay).await });
         }
         self.nodes[node].placed.clone().into_keys().for_each(|log| self.open(node, log));
         Ok(())

@@ -78,6 +78,23 @@ fn a_start_knows_the_producers_of_batches_that_were_deleted_since_the_checkpoint
     assert_eq!(sequences(&cluster, 0), [(1, 1), (2, 1)]);
 }
 
+/// The crash comes before, during and after the removal of the deleted batches. After the start,
+/// storage removes them before the producers are rebuilt.
+#[test]
+fn a_deleted_batch_is_not_stored_again_after_a_crash() {
+    for delay_ms in (0..300).step_by(20) {
+        let mut setup = Setup { nodes: 1, founders: 1, opening_delay: Some(SECOND), ..Setup::new(Net::ByHand) };
+        setup.storage.drain_idle = 60 * SECOND;
+        let mut cluster = Cluster::new(1, setup);
+        cluster.produce(0, [Batch::of(1, 0), Batch::of(1, 1)]);
+        cluster.delete_records(0, 2);
+        cluster.run_for(delay_ms * MS);
+        cluster.restart(0);
+        let outcome = cluster.try_append(0, 0, &Batch::of(1, 1));
+        assert!(matches!(outcome, AppendOutcome::Duplicate(_)), "after {delay_ms} ms: {outcome:?}");
+    }
+}
+
 #[test]
 fn entries_can_be_truncated_after_a_start_with_other_shards() {
     for shards in [1, 3] {

@@ -81,7 +81,7 @@ impl LogRetention<'_> {
     }
 
     /// Returns whether an object store has records of the log.
-    pub(in crate::log) fn has_uploaded(self) -> bool {
+    fn has_uploaded(self) -> bool {
         let (start, end) = self.log.maintenance().uploaded.get();
         start < end
     }

@@ -426,7 +426,7 @@ fn a_truncation_leaves_the_state_of_the_committed_entries() {
 }
 
 #[test]
-fn uploaded_batches_leave_the_disk_only_with_the_state_of_their_producers() {
+fn batches_leave_the_disk_only_with_the_state_of_their_producers() {
     let config = || StorageConfig { drain_idle: Duration::MAX, clean_interval: Duration::from_secs(3600), ..tiny() };
     let mut sim = sim(8, DiskFaults::default());
     sim.run(move || async move {
@@ -435,7 +435,6 @@ fn uploaded_batches_leave_the_disk_only_with_the_state_of_their_producers() {
         log.hooks().set_state_source(Rc::new(|committed| Bytes::from(committed.to_string())));
         append(&log, 10);
         commit(&log, append(&log, 10)).await;
-        log.retention().set_uploaded(Offset(0)..Offset(2));
         log.writer().set_log_start(log.start_at(Offset(2))).await.expect("it is open");
     })
     .finished();

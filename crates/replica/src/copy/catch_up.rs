@@ -87,9 +87,9 @@ impl CatchUp<'_> {
     /// Returns a piece as a message of the leader, unless it was compacted. A follower that lacks
     /// few entries then needs no file and no flush of its own.
     fn as_message(&self, from: LogPosition, piece: &SegmentPiece) -> Option<AppendEntries> {
-        // `compacted_below` is a lower bound, so a batch after it may be compacted too.
-        let is_whole = piece.compacted_below <= from.offset
-            && piece.frames.last()?.header().end() == piece.end
+        // Only the entries show whether compaction has changed them; `compacted_below` does not.
+        // `describe` refuses gaps before and between them.
+        let is_whole = piece.frames.last()?.header().end() == piece.end
             && piece.frames.iter().filter_map(|frame| frame.header().batch).all(|batch| is_as_appended(&batch));
         let append = describe(entry_before(from), &piece.frames, entry_before(piece.end).index).ok()?;
         (is_whole && self.replica.log().has_space_for_replicated()).then_some(append)

@@ -3,9 +3,10 @@
 use ailurus_partition::AppendOutcome;
 use ailurus_rt as rt;
 use ailurus_rt::sim::seeds;
+use ailurus_storage::LogConfig;
 
 use super::cluster::{Cluster, MS, Net, SECOND, Setup};
-use super::records::{Batch, table};
+use super::records::{Batch, Record, table};
 
 /// Returns a cluster in which broker 2 is down. It has the keys 0 to 19, and has missed `batches`.
 fn missing(seed: u64, setup: Setup, batches: impl IntoIterator<Item = Batch>) -> Cluster {
@@ -50,6 +51,29 @@ fn a_few_drained_entries_need_no_file() {
     assert_eq!(cluster.agreed(0).records.len(), 21);
     assert!(cluster.has_reached("the last piece of a catch-up goes through the journal"));
     assert!(!cluster.has_reached("a follower installs a copied segment"));
+}
+
+/// The leader has copied the batch after its compaction, and has not compacted its own log since.
+#[test]
+fn a_compacted_batch_that_the_leader_has_copied_does_not_go_through_the_journal() {
+    let mut setup = Setup { nodes: 5, founders: 5, ..Setup::new(Net::ByHand) };
+    setup.storage.drain_idle = 60 * SECOND;
+    let mut cluster = Cluster::new(1, setup);
+    cluster.produce(0, [Batch::plain(0)]);
+    cluster.run_for(3 * SECOND);
+    [3, 4].into_iter().for_each(|node| cluster.crash(node));
+    let records = [1, 2].map(|value| Record { key: 1, value: Some(value) }).into();
+    cluster.produce(0, [Batch { records, ..Batch::plain(1) }]);
+    let config = LogConfig { compact: true, max_compaction_lag_ms: 100, ..cluster.setup.log.clone() };
+    cluster.on(0, 0, |partition| partition.replica().log().set_config(config)).unwrap();
+    cluster.until(|cluster| cluster.content(0, 0).records.len() == 2);
+    cluster.start(3);
+    cluster.until(|cluster| cluster.content(3, 0).end == 3);
+    cluster.transfer(0, 3);
+    cluster.start(4);
+    cluster.until(|cluster| cluster.content(4, 0).end == 3);
+    assert!(cluster.content(4, 0).records.into_keys().eq([0, 2]));
+    assert_eq!(cluster.replica(4, 0).log().drained().offset.0, 3, "the batch is in a segment, not in the tail");
 }
 
 #[test]

@@ -26,6 +26,9 @@ pub struct SegmentPiece {
     pub tombstones_removed_below: Offset,
     /// When the read began, the log had no value that a tombstone before this offset deletes,
     /// unless a later record of the key has superseded both.
+    ///
+    /// Entries after this offset may have been compacted too. The offset does not pass a segment
+    /// that is damaged, or that was copied from another replica and not compacted here since.
     pub compacted_below: Offset,
 }
 

@@ -98,6 +98,28 @@ fn a_follower_copies_a_compacted_log() {
     });
 }
 
+/// The source may have kept values that this log has deleted, or the reverse. So a copy counts as
+/// dirty, and `compacted_below` must not be taken for the end of the compacted entries.
+#[test]
+fn a_copy_has_compacted_entries_after_compacted_below() {
+    with_log(4, true, async |storage, source, history| {
+        source.set_config(LogConfig { delete_retention_ms: 1 << 40, ..config(true) });
+        history.commit(&storage, &source, 0..120).await;
+        rest().await;
+        let first = async |log: &Log| {
+            log.copy_source().read_piece(LogPosition::START, None, usize::MAX >> 1).await.expect("it reads")
+        };
+        let (log, piece) = (log_of(&storage, 2, config(false)).await, first(&source).await);
+        let mut copy = log.copy_receiver().begin_extension().await.expect("it begins");
+        copy.append(&piece).await.expect("it fits");
+        assert!(log.copy_receiver().extend(copy, source.copy_source().state_at(piece.end)).await.expect("it is added"));
+        let copied = first(&log).await;
+        assert_eq!(copied.frames, piece.frames);
+        assert_ne!(copied.frames, history.frames[..history.place(copied.end)]);
+        assert_eq!((piece.compacted_below >= piece.end.offset, copied.compacted_below), (true, Offset(0)));
+    });
+}
+
 /// The old log has one committed control entry, which the copy must take over, and a long tail.
 #[test]
 fn a_crash_at_every_step_leaves_one_whole_log() {

@@ -61,8 +61,8 @@ pub use header::{BatchHeader, HEADER_LEN};
 pub use marker::{MarkerRecord, TransactionOutcome};
 pub use recompress::recompress;
 pub use record::{
-    Record, RecordHeaders, RecordIter, RecordTime, RecordView, WholeRecords, find_by_time, find_max_timestamp,
-    read_records, records,
+    OversizedRecord, Record, RecordHeaders, RecordIter, RecordTime, RecordView, WholeRecords, find_by_time,
+    find_max_timestamp, read_fitting_records, read_records, records,
 };
 pub use retain::{Judge, Retained, retain};
 pub use stamp::{BatchTime, stamp};

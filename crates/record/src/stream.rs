@@ -179,6 +179,14 @@ impl<'a, W: Workspace> RecordStream<'a, W> {
         Ok(Some(record))
     }
 
+    /// Passes over the next record if it is larger than `bytes_max`, and then returns its offset.
+    pub(crate) async fn skip_if_larger(&mut self, bytes_max: usize) -> Result<Option<Offset>, RecordError> {
+        if self.index >= self.header.records_count || self.bytes.next_len().await?.is_none_or(|len| len <= bytes_max) {
+            return Ok(None);
+        }
+        Ok(Box::pin(self.next(&mut |_| ())).await?.map(|record| record.offset))
+    }
+
     /// Returns the header of the batch.
     pub fn header(&self) -> &BatchHeader {
         &self.header
@@ -420,6 +428,14 @@ impl<'a, W: Workspace> RecordBytes<'a, W> {
         })
         .await?;
         Ok(true)
+    }
+
+    /// Returns the length of the next record without reading it; `None` if it is not valid.
+    async fn next_len(&mut self) -> Result<Option<usize>, RecordError> {
+        if self.here().len() < NUMBER_BYTES_MAX {
+            self.fill(NUMBER_BYTES_MAX).await?;
+        }
+        Ok(SliceSource::new(self.here(), 0).varint().ok().and_then(|length| usize::try_from(length).ok()))
     }
 
     async fn whole(&mut self, bytes_max: usize) -> Result<Bytes, StreamError> {

@@ -169,20 +169,63 @@ pub async fn read_records(
     workspace: &impl Workspace,
     mut visit: impl FnMut(Record),
 ) -> Result<(), RecordError> {
+    let visit = |record: Result<Record, OversizedRecord>| record.into_iter().for_each(&mut visit);
+    each_record(batch, limits, record_bytes_max, workspace, WhenOversized::Fail, visit).await
+}
+
+/// A record of a compressed batch that is larger than its reader allows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct OversizedRecord {
+    /// The offset of the record.
+    pub offset: Offset,
+}
+
+/// Like [`read_records`], but continues after a compressed record that is larger than
+/// `record_bytes_max`. Such a record takes no memory, and `visit` gets only its offset.
+pub async fn read_fitting_records(
+    batch: &Bytes,
+    limits: &Limits,
+    record_bytes_max: usize,
+    workspace: &impl Workspace,
+    visit: impl FnMut(Result<Record, OversizedRecord>),
+) -> Result<(), RecordError> {
+    each_record(batch, limits, record_bytes_max, workspace, WhenOversized::Continue, visit).await
+}
+
+/// What a reader does at an [`OversizedRecord`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WhenOversized {
+    Fail,
+    Continue,
+}
+
+async fn each_record(
+    batch: &Bytes,
+    limits: &Limits,
+    record_bytes_max: usize,
+    workspace: &impl Workspace,
+    when_oversized: WhenOversized,
+    mut visit: impl FnMut(Result<Record, OversizedRecord>),
+) -> Result<(), RecordError> {
     let header = BatchHeader::parse(batch)?;
     if header.codec()? == Codec::None {
         for record in records(batch, limits)? {
-            visit(record?);
+            visit(Ok(record?));
         }
         workspace.pause().await;
         return Ok(());
     }
     let mut stream = RecordStream::open_with(header, batch, limits, workspace, record_bytes_max as u64).await?;
-    let mut index = 0;
-    while let Some(bytes) = stream.next_whole(record_bytes_max).await? {
-        let layout = walk(&mut SliceSource::new(&bytes, 0)).map_err(|fault| RecordError::Record { index, fault })?;
-        visit(record(&header, &bytes, &layout));
-        index += 1;
+    for index in 0..header.records_count {
+        if when_oversized == WhenOversized::Continue
+            && let Some(offset) = stream.skip_if_larger(record_bytes_max).await?
+        {
+            visit(Err(OversizedRecord { offset }));
+        } else if let Some(bytes) = stream.next_whole(record_bytes_max).await? {
+            let layout =
+                walk(&mut SliceSource::new(&bytes, 0)).map_err(|fault| RecordError::Record { index, fault })?;
+            visit(Ok(record(&header, &bytes, &layout)));
+        }
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use ailurus_model::Offset;
 use ailurus_record::error::RecordFault;
 use ailurus_record::{
     BatchBuilder, BatchHeader, Batches, Codec, ErrorKind, HEADER_LEN, Limits, RecordError, Unlimited, at_once, crc_ok,
-    find_by_time, find_max_timestamp, read_records, records, retain, verify, verify_in,
+    find_by_time, find_max_timestamp, read_fitting_records, read_records, records, retain, verify, verify_in,
 };
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -68,6 +68,7 @@ fn read_every_way(bytes: &Bytes) {
         assert_eq!(verified, verify(bytes.clone(), &TINY).ok(), "with a window of {window_bytes} bytes");
         let _ = at_once(retain(bytes, &limits, &Unlimited, 5, u32::MAX, &mut Alternate::default()));
         let _ = at_once(read_records(bytes, &limits, 100, &Unlimited, drop));
+        let _ = at_once(read_fitting_records(bytes, &limits, 10, &Unlimited, drop));
         let _ = at_once(find_by_time(bytes, 11, Offset(0), &limits, &Unlimited));
         let _ = at_once(find_max_timestamp(bytes, &limits, &Unlimited));
     }

@@ -1,9 +1,13 @@
 //! Reads by offset, and server-sent events.
 
+use ailurus_record::{BatchBuilder, Codec};
+use ailurus_wire::ErrorCode;
 use serde_json::{Value, json};
 
 use super::http::HttpClient;
 use super::{column, start, words, write};
+use crate::support::client::Client;
+use crate::support::until;
 
 #[test]
 fn a_partition_is_read_page_by_page() {
@@ -76,4 +80,44 @@ fn a_response_that_is_far_larger_than_its_batch_holds_its_memory() {
     assert_eq!(unread.head().status, 200);
     let mut registry = HttpClient::new(&broker.banner["registry"]);
     assert_eq!((proxy.get(path).error(), registry.get("/subjects").status), ((503, 50003), 200));
+}
+
+#[test]
+fn a_record_that_is_too_large_leaves_the_rest_of_its_batch_readable() {
+    let (broker, mut proxy) = start("oversized", "");
+    broker.out(&words("topic create t"));
+    let take = |proxy: &mut HttpClient, wait: u32| {
+        proxy.post(&format!("/share-groups/q/members/a/take?topic=t&format=string&timeout={wait}"), &Value::Null)
+    };
+    assert_eq!(take(&mut proxy, 0).ok()["records"], json!([]));
+    let (mut batch, large) = (BatchBuilder::new().codec(Codec::Lz4), vec![b'x'; (4 << 20) + 1]);
+    for value in [&large[..], b"one", &large, b"three", b"four"] {
+        batch.push(1, None, Some(value), &[]);
+    }
+    assert_eq!(Client::connect(broker.address()).produce("t", batch.build()), ErrorCode::None);
+
+    let path = |offset: i64| format!("/topics/t/partitions/0/records?format=string&offset={offset}");
+    for (offset, values, next) in [(1, json!(["one"]), 2), (3, json!(["three", "four"]), 5)] {
+        assert_eq!(proxy.get(&path(offset - 1)).error(), (500, 50002));
+        let page = proxy.get(&path(offset)).ok();
+        assert_eq!(
+            (column(page["records"].as_array().unwrap(), "value"), &page["next_offset"]),
+            (values, &json!(next))
+        );
+    }
+
+    let page = take(&mut proxy, 30_000).ok();
+    let records = page["records"].as_array().unwrap();
+    assert_eq!((column(records, "offset"), column(records, "delivery_count")), (json!([1, 3, 4]), json!([1, 1, 1])));
+    // The large records are reported, and are delivered again instead of being taken for gaps.
+    for _ in 0..2 {
+        assert_eq!(take(&mut proxy, 30_000).error(), (500, 50002));
+    }
+    write(&mut proxy, "t", 0, &[json!(5)]);
+    until("a later record is taken", || {
+        let answer = take(&mut proxy, 200);
+        answer.status == 200 && answer.ok()["records"][0]["offset"] == 5
+    });
+    let accepted = [1, 3, 4, 5].map(|offset| json!({ "topic": "t", "partition": 0, "offset": offset }));
+    proxy.post("/share-groups/q/members/a/acknowledge", &json!({ "records": accepted })).ok();
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_model::Acks;
-use ailurus_record::BatchBuilder;
+use ailurus_record::{BatchBuilder, Codec};
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Dice, World, seeds};
 use ailurus_wire::ErrorCode;
@@ -252,4 +252,20 @@ fn refusals_come_before_the_change_and_in_plain_words() {
         let (status, refusal) = machines.visit(1, async move |api| api.send(None, path, &body).await);
         assert!(status == expected && refusal["error"]["message"].as_str().unwrap().starts_with(start), "{refusal}");
     }
+}
+
+#[test]
+fn a_search_continues_after_a_record_that_decompresses_too_far() {
+    let mut machines = three_with_topics(1);
+    machines.with_client(async |client| {
+        let mut batch = BatchBuilder::new().codec(Codec::Lz4);
+        for value in [&b"before"[..], &vec![0; (8 << 20) + 1], b"after"] {
+            batch.push(rt::unix_ms(), None, Some(value), &[]);
+        }
+        client.produce("t", 0, batch.build(), Acks::All).await.unwrap();
+    });
+    let request = json!({ "start": "oldest", "partitions": [0] });
+    let (_, page) = machines.visit(1, async move |api| api.send(None, "/topics/t/records/search", &request).await);
+    assert_eq!(numbers(&page["records"], "offset"), [0, 2]);
+    assert!(page["notes"].to_string().contains("Offsets 1 to 1 of partition 0 were skipped"), "{page}");
 }

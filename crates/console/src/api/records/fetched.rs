@@ -9,13 +9,17 @@ use std::ops::{ControlFlow, Range};
 use std::task::Poll;
 
 use ailurus_base::sync::race;
-use ailurus_record::{BatchHeader, Batches, Codec, Limits, Record, RecordError, read_records, records};
+use ailurus_record::{
+    BatchHeader, Batches, Codec, Limits, OversizedRecord, Record, RecordError, read_fitting_records, records,
+};
 use ailurus_rt as rt;
 use ailurus_storage::Background;
 use bytes::Bytes;
 
 /// Size of one record of a compressed batch. Such a record is held in memory as a whole.
 pub(super) const RECORD_BYTES_MAX: usize = 8 << 20;
+/// The reason why a larger record is passed over.
+const OVERSIZED: RecordError = RecordError::TooLarge { limit: RECORD_BYTES_MAX as u64 };
 /// A batch is always read from its beginning, so that it must decompress well within one request.
 const BATCH_LIMITS: Limits = Limits { bytes_max: 256 << 20, ..Limits::STORED };
 /// Records that are visited between two looks at the time slice, unless they are large.
@@ -68,10 +72,13 @@ impl FetchedBatches {
             let end = header.next_offset().0.clamp(reading.next, offsets.end);
             if is_visible(&header, &mut self.aborted) {
                 let mut is_stopped = false;
-                let within = |record: &Record| {
-                    let offset = record.offset.0;
+                let within = |record: Result<&Record, &OversizedRecord>| {
+                    let offset = record.map_or_else(|oversized| oversized.offset, |record| record.offset).0;
                     if offset >= reading.next && offset < end {
-                        is_stopped = visit(record).is_break();
+                        match record {
+                            Ok(record) => is_stopped = visit(record).is_break(),
+                            Err(_) => reading.skipped.push((offset..offset + 1, OVERSIZED)),
+                        }
                         reading.next = if is_stopped { offset } else { offset + 1 };
                     }
                     is_stopped || reading.next == end
@@ -106,12 +113,12 @@ fn is_visible(header: &BatchHeader, aborted: &mut Vec<(i64, i64)>) -> bool {
 async fn read_batch(
     header: &BatchHeader,
     batch: &Bytes,
-    mut is_last: impl FnMut(&Record) -> bool,
+    mut is_last: impl FnMut(Result<&Record, &OversizedRecord>) -> bool,
 ) -> Result<(), RecordError> {
     if header.codec()? == Codec::None {
         for (index, record) in records(batch, &BATCH_LIMITS)?.enumerate() {
             let record = record?;
-            if is_last(&record) {
+            if is_last(Ok(&record)) {
                 break;
             }
             let is_large = record.value.is_some_and(|value| value.len() >= LARGE_VALUE_BYTES);
@@ -122,10 +129,10 @@ async fn read_batch(
         return Ok(());
     }
     let is_done = Cell::new(false);
-    let visit = |record: Record| is_done.set(is_done.get() || is_last(&record));
+    let visit = |record: Result<Record, _>| is_done.set(is_done.get() || is_last(record.as_ref()));
     // The stream has no way to stop, so it is dropped at its next pause.
     let done = poll_fn(|_| if is_done.get() { Poll::Ready(()) } else { Poll::Pending });
-    match race(read_records(batch, &BATCH_LIMITS, RECORD_BYTES_MAX, &Background, visit), done).await {
+    match race(read_fitting_records(batch, &BATCH_LIMITS, RECORD_BYTES_MAX, &Background, visit), done).await {
         Some(Err(error)) if !is_done.get() => Err(error),
         _ => Ok(()),
     }

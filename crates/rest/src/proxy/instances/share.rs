@@ -1,7 +1,10 @@
 //! The routes of a member of a share group: it takes records, and acknowledges them.
 //!
-//! Invariant: an acquired offset that does not fit the response stays locked for the next take.
-//! Giving it back would count as a failed delivery.
+//! Invariants:
+//! - An acquired offset that does not fit the response stays locked for the next take. Giving it
+//!   back would count as a failed delivery.
+//! - A record that cannot be read stays locked until a take has no other record. That take fails,
+//!   and releases only this record.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -18,7 +21,7 @@ use crate::proxy::input::{BoundedList, LooseNumber, UrlQuery, parse_body};
 use crate::proxy::read::decode::PartitionBatches;
 use crate::proxy::read::fetch::fetch;
 use crate::proxy::read::page::{PageOptions, page};
-use crate::proxy::read::render::PageStyle;
+use crate::proxy::read::render::{PageStyle, RecordPage};
 use crate::proxy::request::ProxyReply;
 use crate::proxy::route::InstanceAction;
 
@@ -126,21 +129,36 @@ impl ShareWorker {
                 return Err(error);
             }
         };
-        let mut gaps = all_as(&self.held, GAP);
-        gaps.retain(|partition, offsets| {
-            let Some((written, next)) = page.progress.get(partition) else { return false };
-            offsets.retain(|offset, _| offset < next && written.binary_search(offset).is_err());
-            !offsets.is_empty()
-        });
-        self.held.retain(|partition, ranges| {
-            let next = page.progress.get(partition).map_or(0, |(_, next)| *next);
-            ranges.iter_mut().for_each(|(range, _)| *range = next.max(*range.start())..=*range.end());
-            ranges.retain(|(range, _)| !range.is_empty());
-            !ranges.is_empty()
-        });
-        let _their_locks_expire = self.member.acknowledge(context, &gaps).await;
+        let done = self.end_holding(&page);
+        let _their_locks_expire = self.member.acknowledge(context, &done).await;
+        if let Some(first) = page.unreadable.first().filter(|_| page.is_empty()) {
+            return Err(first.error.clone());
+        }
         page.text.push(b'}');
         Ok(ProxyReply { wait: page.is_empty().then_some(wait), ..ProxyReply::new(200, grant.cover(page.text)) })
+    }
+
+    /// Stops holding the offsets that `page` has dealt with. Returns the acknowledgements for those
+    /// that the client does not get: gaps, and unreadable records if the page has no others.
+    fn end_holding(&mut self, page: &RecordPage) -> OffsetAcknowledgements {
+        let mut done = OffsetAcknowledgements::new();
+        for (partition, ranges) in &mut self.held {
+            let Some((written, next)) = page.progress.get(partition) else { continue };
+            for (range, count) in std::mem::take(ranges) {
+                for offset in range.filter(|offset| written.binary_search(offset).is_err()) {
+                    let is_unreadable =
+                        page.unreadable.iter().any(|it| it.offsets.contains(&offset) && it.partition == *partition);
+                    if offset >= *next || (is_unreadable && !page.is_empty()) {
+                        ranges.push((offset..=offset, count));
+                    } else {
+                        let kind = if is_unreadable { PostedAcknowledgeType::Release as i8 } else { GAP };
+                        done.entry(partition.clone()).or_default().insert(offset, kind);
+                    }
+                }
+            }
+        }
+        self.held.retain(|_, ranges| !ranges.is_empty());
+        done
     }
 
     /// Renews the locks of the held offsets, and reads their batches again. Returns none if the

@@ -1,9 +1,12 @@
 //! Finds the records in fetched batches, up to a limit and without I/O.
 
-use std::ops::RangeInclusive;
+use std::fmt::Display;
+use std::ops::{Range, RangeInclusive};
 
 use ailurus_client::TopicPartition;
-use ailurus_record::{BatchHeader, Batches, Codec, Limits, Record, Unlimited, at_once, read_records};
+use ailurus_record::{
+    BatchHeader, Batches, Codec, Limits, OversizedRecord, Record, Unlimited, at_once, read_fitting_records,
+};
 use bytes::Bytes;
 
 use crate::error::RestError;
@@ -35,8 +38,17 @@ pub(super) struct PartitionRecords {
     pub(super) records: Vec<Record>,
     /// The first offset that was neither decoded nor passed over.
     pub(super) next: i64,
-    /// The reason why the batch at `next` cannot be read.
+    /// The reason why the record at `next` cannot be read.
     pub(super) failure: Option<RestError>,
+    /// For a share group: the offsets before `next` that cannot be read.
+    pub(super) unreadable: Vec<UnreadableRecords>,
+}
+
+/// Offsets that cannot be read, of which a share group has acquired at least one.
+pub(in crate::proxy) struct UnreadableRecords {
+    pub(in crate::proxy) partition: TopicPartition,
+    pub(in crate::proxy) offsets: Range<i64>,
+    pub(in crate::proxy) error: RestError,
 }
 
 /// The room that is left in a response.
@@ -80,43 +92,28 @@ impl PartitionBatches {
     }
 
     /// Decodes records while there is room, without markers and aborted transactions.
-    pub(super) fn decode(mut self, room: &mut PageRoom) -> PartitionRecords {
-        let (bytes, mut records, mut next, mut failure) = (self.bytes.clone(), Vec::new(), self.from, None);
+    pub(super) fn decode(self, room: &mut PageRoom) -> PartitionRecords {
+        let (bytes, next) = (self.bytes.clone(), self.from);
+        let mut found =
+            PartitionRecords { source: self, records: Vec::new(), next, failure: None, unreadable: Vec::new() };
         for batch in Batches::new(&bytes) {
-            if room.is_full() {
+            if room.is_full() || found.failure.is_some() {
                 break;
             }
-            let (mut is_cut, after) = (false, batch.as_ref().ok().map(|(header, _)| header.next_offset().0));
-            let read = batch.and_then(|(header, batch)| {
-                if self.is_visible(&header) {
-                    let visit = |record: Record| {
-                        let offset = record.offset.0;
-                        let is_wanted =
-                            offset >= next && (self.acquired.is_none() || self.delivery_count(offset).is_some());
-                        is_cut |= is_wanted && room.is_full();
-                        if is_wanted && !is_cut {
-                            room.take(&record);
-                            next = offset + 1;
-                            records.push(record);
-                        }
-                    };
-                    at_once(read_records(&bytes.slice_ref(batch), &BATCH_LIMITS, RECORD_BYTES_MAX, &Unlimited, visit))?;
-                }
-                Ok(header.next_offset().0)
-            });
-            match read {
-                _ if is_cut => break,
-                Ok(end) => next = next.max(end),
-                Err(error) => {
-                    let (topic, number) = &self.partition;
-                    let after = after.map(|offset| format!("; the next batch begins at {offset}")).unwrap_or_default();
-                    let message = format!("offset {next} of {topic} partition {number} cannot be read: {error}{after}");
-                    failure = Some(RestError::new(50002, message));
-                    break;
-                }
+            match batch {
+                Ok((header, batch)) => found.add_batch(&header, &bytes.slice_ref(batch), room),
+                Err(error) => found.failure = Some(found.cannot_read(found.next, &error)),
             }
         }
-        PartitionRecords { source: self, records, next, failure }
+        found
+    }
+
+    /// Returns whether a share group has acquired one of `offsets`; true for other readers.
+    fn wants_any(&self, offsets: &Range<i64>) -> bool {
+        self.acquired.as_ref().is_none_or(|acquired| {
+            let first = acquired.get(acquired.partition_point(|(range, _)| *range.end() < offsets.start));
+            first.is_some_and(|(range, _)| *range.start() < offsets.end)
+        })
     }
 
     /// Returns whether a batch has records to show. A marker ends its producer's aborted
@@ -128,6 +125,63 @@ impl PartitionBatches {
             return false;
         }
         !(header.is_transactional() && self.aborted.iter().any(covers))
+    }
+}
+
+impl PartitionRecords {
+    /// Adds the wanted records of a batch, until the room is used or the reading fails.
+    fn add_batch(&mut self, header: &BatchHeader, batch: &Bytes, room: &mut PageRoom) {
+        let (mut is_cut, end) = (false, header.next_offset().0);
+        if self.source.is_visible(header) {
+            let visit = |record: Result<Record, OversizedRecord>| {
+                let offset = record.as_ref().map_or_else(|oversized| oversized.offset, |record| record.offset).0;
+                if is_cut || offset < self.next || !self.source.wants_any(&(offset..offset + 1)) {
+                    return;
+                }
+                match record {
+                    _ if room.is_full() => is_cut = true,
+                    Ok(record) => {
+                        room.take(&record);
+                        self.next = offset + 1;
+                        self.records.push(record);
+                    }
+                    Err(_) => {
+                        let why = format_args!("it has more than {} MiB", RECORD_BYTES_MAX >> 20);
+                        self.fail(offset..offset + 1, &format_args!("{why}; the next record begins at {}", offset + 1));
+                        is_cut = self.failure.is_some();
+                    }
+                }
+            };
+            let read = at_once(read_fitting_records(batch, &BATCH_LIMITS, RECORD_BYTES_MAX, &Unlimited, visit));
+            let rest = self.next.max(header.base_offset)..end;
+            if let Err(error) = read
+                && !is_cut
+                && !rest.is_empty()
+                && self.source.wants_any(&rest)
+            {
+                self.fail(rest, &format_args!("{error}; the next batch begins at {end}"));
+            }
+        }
+        if !is_cut && self.failure.is_none() {
+            self.next = self.next.max(end);
+        }
+    }
+
+    /// Records that `offsets` cannot be read. A share group continues after them, because it
+    /// acknowledges each record by itself. Other readers stop before them.
+    fn fail(&mut self, offsets: Range<i64>, why: &dyn Display) {
+        let error = self.cannot_read(offsets.start, why);
+        if self.source.acquired.is_some() {
+            self.next = offsets.end;
+            self.unreadable.push(UnreadableRecords { partition: self.source.partition.clone(), offsets, error });
+        } else {
+            (self.next, self.failure) = (offsets.start, Some(error));
+        }
+    }
+
+    fn cannot_read(&self, offset: i64, why: &dyn Display) -> RestError {
+        let (topic, number) = &self.source.partition;
+        RestError::new(50002, format_args!("offset {offset} of {topic} partition {number} cannot be read: {why}"))
     }
 }
 

@@ -11,7 +11,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::value::RawValue;
 
-use super::decode::{PartitionBatches, PartitionRecords};
+use super::decode::{PartitionBatches, PartitionRecords, UnreadableRecords};
 use crate::error::RestError;
 use crate::proxy::format::EmbeddedFormat;
 
@@ -37,6 +37,8 @@ pub(in crate::proxy) struct RecordPage {
     pub(in crate::proxy) text: Vec<u8>,
     /// For each partition that had batches: the written offsets, and the one at which to continue.
     pub(in crate::proxy) progress: BTreeMap<TopicPartition, (Vec<i64>, i64)>,
+    /// For a share group: the offsets that were passed over although they may have records.
+    pub(in crate::proxy) unreadable: Vec<UnreadableRecords>,
 }
 
 impl RecordPage {
@@ -81,8 +83,9 @@ impl PageWriter {
     /// # Errors
     /// There is no record before one that cannot be written.
     pub(super) fn write(mut self, partitions: Vec<PartitionRecords>) -> Result<RecordPage, RestError> {
-        let (mut progress, mut first_failure) = (BTreeMap::new(), None);
-        for PartitionRecords { source, records, mut next, mut failure } in partitions {
+        let (mut progress, mut first_failure, mut unreadable) = (BTreeMap::new(), None, Vec::new());
+        for PartitionRecords { source, records, mut next, mut failure, unreadable: passed } in partitions {
+            unreadable.extend(passed);
             let mut offsets = Vec::new();
             for record in &records {
                 if let Err(refusal) = self.add(&source, record) {
@@ -98,7 +101,7 @@ impl PageWriter {
         if !matches!(self.style, PageStyle::Events(_)) {
             self.text.push(b']');
         }
-        first_failure.filter(|_| self.count == 0).map_or(Ok(RecordPage { text: self.text, progress }), Err)
+        first_failure.filter(|_| self.count == 0).map_or(Ok(RecordPage { text: self.text, progress, unreadable }), Err)
     }
 
     /// Adds a record, or leaves the text as it is.
@@ -255,8 +258,13 @@ mod tests {
         let partition = ("t".to_owned(), 1);
         let source =
             PartitionBatches { partition, from: 0, end: 9, bytes: Bytes::new(), aborted: vec![], acquired: None };
-        let records =
-            PartitionRecords { source, records: (0..).zip(values).map(record).collect(), next: 9, failure: None };
+        let records = PartitionRecords {
+            source,
+            records: (0..).zip(values).map(record).collect(),
+            next: 9,
+            failure: None,
+            unreadable: vec![],
+        };
         let page = PageWriter::new([EmbeddedFormat::Json; 2], style, Vec::new(), 1000).write(vec![records]);
         let page = page.map_err(|error| error.code)?;
         Ok((String::from_utf8(page.text).unwrap(), page.progress.values().next().unwrap().1))

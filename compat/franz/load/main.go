@@ -37,6 +37,10 @@ func main() {
 		kgo.ConsumeTopics(os.Args[2]),
 		kgo.ConsumerGroup("franz-go"),
 		kgo.SessionTimeout(10*time.Second),
+		// Heartbeats and joins are otherwise repeated only for the session timeout. A slow restart of
+		// the coordinator uses that up, and the next NOT_COORDINATOR then reaches the application,
+		// possibly during a later step of the test. This is the limit for all other requests.
+		kgo.RetryTimeout(30*time.Second),
 		// The default of five seconds would only make the rounds longer.
 		kgo.MetadataMinAge(500*time.Millisecond),
 		kgo.MetadataMaxAge(time.Duration(argument(4))*time.Millisecond),

@@ -267,3 +267,23 @@ fn subjects_have_acls_and_a_registry_at_a_url_has_its_own_credentials() {
     says(&broker, "acl remove --allow User:ann --yes", "", 0, "2 removed");
     home.says(&format!("schema show open {ann}"), 1, "lacks the right Read");
 }
+
+#[test]
+fn the_context_of_a_topic_applies_to_users_who_may_not_read_its_settings() {
+    let home = Home::new("schemas-context");
+    let (broker, secured) = home.start_broker(&[WITH_REGISTRY]);
+    // The id 1 is a schema in both contexts, and the bytes of each one are valid for the other.
+    register(&broker, "t-value - --type avro", &order(&[ID]));
+    register(&broker, ":.c:t-value - --type avro", &order(&[&ID.replace("id", "count")]));
+    broker.out(&words("topic create t --config confluent.schema.validation.context.name=c"));
+    broker.feed(&words("user create ann --password-stdin"), "XYZZY-ann");
+    std::fs::write(home.dir.join("password"), "XYZZY-ann").unwrap();
+    let ann = format!("-b {secured} --sasl-user ann --sasl-password-file password");
+    broker.out(&words("acl add --allow User:ann --consumer --topic other --subject t-value --subject :.c:t-value"));
+    home.says(&format!("produce t --encode {ann}"), 1, "the default context is assumed");
+
+    broker.out(&words("acl add --allow User:ann --consumer --producer --topic t"));
+    broker.feed(&words("produce t --encode"), "{\"count\":7}\n");
+    home.says(&format!("consume t -e --decode {ann}"), 0, "{\"count\":7}");
+    home.says(&format!("config get topic t {ann}"), 1, "DescribeConfigs");
+}

@@ -1,7 +1,11 @@
 //! The arguments that name subjects, versions and the sides of records that have a schema.
 
-use ailurus_client::schemas::{SchemaSide, context_prefix};
+use ailurus_client::schemas::{SchemaSide, context_of_topic, context_prefix};
+use ailurus_client::{Client, ClientError};
+use ailurus_wire::ErrorCode;
 use clap::ValueEnum;
+
+use crate::output::report::tell;
 
 /// The parts of records that `--encode` or `--decode` concerns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -32,6 +36,22 @@ pub(crate) fn parse_number(text: &str) -> Result<i32, String> {
         Ok(number @ 1..) => Ok(number),
         _ if text == "latest" => Err("write a number; `ailurus schema versions` shows them".to_owned()),
         _ => Err("versions and ids are numbers from 1 on".to_owned()),
+    }
+}
+
+/// Returns the context of a topic's schemas. If the brokers do not tell it to this user, warns and
+/// returns the default context.
+pub(crate) async fn context_or_default(client: &Client, topic: &str) -> Result<String, ClientError> {
+    match context_of_topic(client, topic).await {
+        Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+            tell(&format!(
+                "warning: you may not read the schema context of topic {topic}, so the default context is assumed; \
+                 if the topic has another one, ids mean the wrong schemas. The right DescribeConfigs on the topic \
+                 removes this doubt"
+            ));
+            Ok(String::new())
+        }
+        other => other,
     }
 }
 

@@ -307,15 +307,21 @@ impl Client {
         of: &Resource,
         documentation: bool,
     ) -> Result<Vec<DescribedConfig>, ClientError> {
+        self.ask_for_configs(of, DescribeConfigsRequest { include_documentation: documentation, ..Default::default() })
+            .await
+    }
+
+    /// Sends `options` as a request for the configurations of one resource.
+    pub(crate) async fn ask_for_configs(
+        &self,
+        of: &Resource,
+        options: DescribeConfigsRequest,
+    ) -> Result<Vec<DescribedConfig>, ClientError> {
         let (resource_type, name) = of.wire();
         let resource = DescribeConfigsResource { resource_type, resource_name: name.into(), configuration_keys: None };
-        let request = DescribeConfigsRequest {
-            resources: vec![resource],
-            include_synonyms: false,
-            include_documentation: documentation,
-        };
+        let request = DescribeConfigsRequest { resources: vec![resource], ..options };
         // The documentation field exists from version 3 on and must not be set in older versions.
-        let versions = if documentation { 3..=4 } else { 1..=4 };
+        let versions = if request.include_documentation { 3..=4 } else { 1..=4 };
         let what = format!("the configuration of {of}");
         self.retry_if(&what, may_pass, async || {
             let mut response = self.call_in(of.target(), versions.clone(), &request).await?;

@@ -1,6 +1,7 @@
 //! The context of the registry to which the ids in a topic's records belong.
 
 use ailurus_wire::ErrorCode;
+use ailurus_wire::describe_configs::DescribeConfigsRequest;
 
 use super::documents::context_prefix;
 use crate::admin::Resource;
@@ -10,14 +11,15 @@ use crate::error::ClientError;
 const SETTING: &str = "confluent.schema.validation.context.name";
 
 /// Returns the context that a topic's settings name, as the beginning of its subjects. It is the
-/// default one if the topic does not exist, or if the user may not read its settings.
+/// default one if the topic does not exist.
 ///
 /// # Errors
-/// The brokers do not answer.
+/// The brokers do not answer, or the user lacks the right Describe on the topic. Kafka, and releases
+/// up to `03f02289`, demand DescribeConfigs instead.
 pub async fn context_of_topic(client: &Client, topic: &str) -> Result<String, ClientError> {
-    use ErrorCode::{TopicAuthorizationFailed, UnknownTopicOrPartition};
-    let settings = match Box::pin(client.describe_configs(&Resource::Topic(topic.to_owned()), false)).await {
-        Err(error) if matches!(error.code(), Some(TopicAuthorizationFailed | UnknownTopicOrPartition)) => Vec::new(),
+    let options = DescribeConfigsRequest { schema_context_only: true, ..Default::default() };
+    let settings = match Box::pin(client.ask_for_configs(&Resource::Topic(topic.to_owned()), options)).await {
+        Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Vec::new(),
         settings => settings?,
     };
     let name = settings.into_iter().find(|setting| setting.name == SETTING).and_then(|setting| setting.value);

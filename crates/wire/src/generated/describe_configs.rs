@@ -29,6 +29,9 @@ pub struct DescribeConfigsRequest {
     pub include_synonyms: bool,
     /// Whether to return the documentation. (Only from version 3 on.)
     pub include_documentation: bool,
+    /// Only in Ailurus: of a topic, return only the context of its schemas, for which the right
+    /// Describe is enough. (Only from version 4 on; ignored in others.)
+    pub schema_context_only: bool,
 }
 
 impl DescribeConfigsRequest {
@@ -39,7 +42,13 @@ impl DescribeConfigsRequest {
         if version >= 3 {
             m.include_documentation = r.bool()?;
         }
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                10000 => m.schema_context_only = r.bool()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -51,7 +60,13 @@ impl DescribeConfigsRequest {
         } else if self.include_documentation {
             w.not_in_version("DescribeConfigsRequest.include_documentation", version);
         }
-        w.tags(0);
+        let tag10000 = version >= 4 && self.schema_context_only;
+        w.tags(u32::from(tag10000));
+        if tag10000 {
+            w.tag(10000, |w| {
+                w.bool(self.schema_context_only);
+            });
+        }
     }
 }
 

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ailurus_client::TopicPartition;
-use ailurus_client::schemas::{DecodedRecord, Registry, SchemaSide, context_of_topic};
+use ailurus_client::schemas::{DecodedRecord, Registry, SchemaSide};
 use ailurus_record::Record;
 use ailurus_rt as rt;
 use clap::Args;
 
 use crate::args::registry::RegistryFlags;
-use crate::args::subjects::{SidesArg, parse_context};
+use crate::args::subjects::{SidesArg, context_or_default, parse_context};
 use crate::args::units::counted;
 use crate::output::error::CommandError;
 use crate::output::report::tell;
@@ -70,7 +70,7 @@ impl RecordDecoding {
         first: usize,
     ) -> Result<Vec<DecodedRecord>, CommandError> {
         if self.given.is_none() && !self.contexts.contains_key(topic) {
-            self.contexts.insert(topic.to_owned(), context_of_topic(&session.client, topic).await?);
+            self.contexts.insert(topic.to_owned(), context_or_default(&session.client, topic).await?);
         }
         let context = self.given.as_ref().unwrap_or_else(|| &self.contexts[topic]);
         let decoder = self.registry.decoder(context, self.sides, &records[first..]).await?;

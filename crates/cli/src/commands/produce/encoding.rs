@@ -1,12 +1,12 @@
 //! Encodes keys and values that the input has as JSON with schemas of a registry.
 
 use ailurus_client::ProducerRecord;
-use ailurus_client::schemas::{FieldEncoder, Registry, SchemaChoice, SchemaSide, context_of_topic, qualified};
+use ailurus_client::schemas::{FieldEncoder, Registry, SchemaChoice, SchemaSide, qualified};
 use ailurus_rt as rt;
 use clap::Args;
 
 use crate::args::registry::RegistryFlags;
-use crate::args::subjects::{SidesArg, parse_number, parse_subject};
+use crate::args::subjects::{SidesArg, context_or_default, parse_number, parse_subject};
 use crate::output::error::CommandError;
 use crate::session::Session;
 
@@ -55,9 +55,10 @@ pub(super) struct RecordEncoding(Vec<(SchemaSide, FieldEncoder)>);
 impl EncodingFlags {
     /// Loads the schemas that the flags choose for the records of `topic`.
     pub(super) async fn load(&self, session: &Session, topic: Option<&str>) -> Result<RecordEncoding, CommandError> {
-        let (registry, mut encoders) = (self.registry.open(session)?, Vec::new());
+        let (registry, mut encoders, mut context) = (self.registry.open(session)?, Vec::new(), None);
         for side in SchemaSide::BOTH.iter().copied() {
-            encoders.extend(self.encoder(session, &registry, side, topic).await?.map(|encoder| (side, encoder)));
+            let encoder = self.encoder(session, &registry, side, topic, &mut context).await?;
+            encoders.extend(encoder.map(|encoder| (side, encoder)));
         }
         if encoders.is_empty() && self.registry.is_given() {
             return Err(CommandError::usage("--registry has no effect without a schema").hint("add --encode"));
@@ -65,12 +66,14 @@ impl EncodingFlags {
         Ok(RecordEncoding(encoders))
     }
 
+    /// Loads the schema of one side. `known_context` keeps the topic's context for the other side.
     async fn encoder(
         &self,
         session: &Session,
         registry: &Registry,
         side: SchemaSide,
         topic: Option<&str>,
+        known_context: &mut Option<String>,
     ) -> Result<Option<FieldEncoder>, CommandError> {
         let (subject, version, id, message) = match side {
             SchemaSide::Key => (&self.key_subject, self.key_version, self.key_schema_id, &self.key_message),
@@ -78,15 +81,17 @@ impl EncodingFlags {
         };
         let is_wanted =
             version.is_some() || message.is_some() || self.encode.is_some_and(|it| it.sides().contains(&side));
-        let context = async || match topic {
-            Some(topic) => context_of_topic(&session.client, topic).await,
-            None => Ok(String::new()),
-        };
+        if let Some(topic) =
+            topic.filter(|_| known_context.is_none() && (is_wanted || id.is_some() || subject.is_some()))
+        {
+            *known_context = Some(context_or_default(&session.client, topic).await?);
+        }
+        let context = known_context.clone().unwrap_or_default();
         let choice = match (id, subject, topic) {
-            (Some(id), _, _) => SchemaChoice::Id(context().await?, id),
-            (None, Some(subject), _) => SchemaChoice::Version(qualified(&context().await?, subject), version),
+            (Some(id), _, _) => SchemaChoice::Id(context, id),
+            (None, Some(subject), _) => SchemaChoice::Version(qualified(&context, subject), version),
             (None, None, _) if !is_wanted => return Ok(None),
-            (None, None, Some(topic)) => SchemaChoice::Version(context().await? + &side.subject_of(topic), version),
+            (None, None, Some(topic)) => SchemaChoice::Version(context + &side.subject_of(topic), version),
             (None, None, None) => {
                 let flag = format!("--{}-subject", side.name());
                 return Err(CommandError::usage(format!("without a topic on the command line, add {flag}")));

@@ -63,6 +63,9 @@ impl NamedCount {
 /// The broker setting that switches the enforcement of ACLs on and off.
 const AUTHORIZER_MODE: &str = "authorizer.mode";
 
+/// The topic setting without which producers and consumers would misread the ids of schemas.
+const SCHEMA_CONTEXT: &str = "confluent.schema.validation.context.name";
+
 /// Checks the right to describe or alter the settings of a resource. An unknown type needs none,
 /// because it is refused anyway.
 fn check(request: &RequestContext, operation: acl::Operation, kind: i8, name: &str) -> Result<(), Explained> {
@@ -158,8 +161,15 @@ pub(crate) async fn describe_configs(
 ) -> DescribeConfigsResponse {
     let (shard, mut named) = (request.shard().clone(), NamedCount::default());
     let shown = |entry| shown(entry, body.include_synonyms, body.include_documentation);
-    let mut describe = |wanted: DescribeConfigsResource| {
-        let right = check(request, acl::Operation::DescribeConfigs, wanted.resource_type, &wanted.resource_name);
+    let mut describe = |mut wanted: DescribeConfigsResource| {
+        let mut operation = acl::Operation::DescribeConfigs;
+        if body.schema_context_only && wanted.resource_type == TOPIC {
+            wanted.configuration_keys = Some(vec![SCHEMA_CONTEXT.into()]);
+            if !request.is_granted(operation, acl::ResourceType::Topic, &wanted.resource_name) {
+                operation = acl::Operation::Describe;
+            }
+        }
+        let right = check(request, operation, wanted.resource_type, &wanted.resource_name);
         let described = right.and_then(|()| match wanted.resource_type {
             BROKER_LOGGER => check_own_loggers(&shard, &wanted.resource_name)
                 .and_then(|()| log_levels::describe(wanted.configuration_keys.as_deref().unwrap_or_default())),

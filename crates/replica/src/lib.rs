@@ -63,7 +63,7 @@ pub use host::{NoCopiesGuard, ReplicaHost};
 pub use inspection::Inspection;
 pub use membership::ReplicaSet;
 pub use observer::ReplicaObserver;
-pub use refound::{REFOUNDINGS_MAX, begin_after_tier, refound, refoundings, refoundings_before};
+pub use refound::{REFOUNDINGS_MAX, adopt_tier, begin_after_tier, last_tier, refound, refoundings, refoundings_before};
 pub use replica::{
     AckOutcome, LeadError, ProposeError, ProposedBatch, Receipt, Replica, ReplicaRole, StatusChanges, Waiter,
     WaiterRegistration,

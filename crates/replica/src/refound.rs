@@ -41,6 +41,36 @@ pub async fn begin_after_tier(log: &Rc<Log>, tier: TierEntry, term: Term) -> Res
     log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
 }
 
+/// Returns the latest tier in `log`, whether it is committed or not.
+pub fn last_tier(log: &Log) -> Option<TierEntry> {
+    stored::controls(log).into_iter().rev().find_map(|(_, control)| match control {
+        ControlEntry::Tier(tier) => Some(tier),
+        _ => None,
+    })?
+}
+
+/// Gives `log` a `tier` that lost replicas have listed, and whose last record has the epoch `term`.
+/// The log keeps its records if it has that one. Otherwise it begins again at the end of the tier.
+/// [`refound`] must follow.
+///
+/// # Errors
+/// The log is offline.
+pub async fn adopt_tier(log: &Rc<Log>, tier: TierEntry, term: Term) -> Result<(), StorageError> {
+    let (offset, payload) = (tier.end, ControlEntry::Tier(Some(tier)).encode());
+    // Only committed records are uploaded, so only uncommitted ones can differ from them.
+    let is_committed = offset <= log.offset_after(log.last_committed());
+    if is_committed || (offset <= log.end_offset() && log.term_of(offset.plus(-1)) == term) {
+        return log.writer().append(log.last_term(), LogEntry::Control { payload }).map(drop);
+    }
+    let entry = log.frontiers().appended.next();
+    let mut controls: Vec<_> =
+        stored::controls(log).iter().map(|(index, control)| (*index, control.encode())).collect();
+    controls.push((entry, payload));
+    let index = entry.next().plus(offset.since(log.end_offset()).max(0));
+    let start = LogPosition { index, offset, term: term.max(log.last_term()) };
+    log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
+}
+
 /// Makes the replica of `log` on the broker `node` the only member, as refounding number `count`.
 /// Does nothing if this was done before. The replica must not be open.
 ///
@@ -69,12 +99,8 @@ pub fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> ailurus_rt::Borrowing
 /// Lets the log begin again at the end of its tier, if that is after its own end. A replica that
 /// copies its leader has the leader's latest tier, and new records must not get those offsets.
 async fn continue_after_tier(log: &Rc<Log>) -> Result<(), StorageError> {
+    let Some(offset) = last_tier(log).map(|tier| tier.end).filter(|end| *end > log.end_offset()) else { return Ok(()) };
     let controls = stored::controls(log);
-    let tier = controls.iter().rev().find_map(|(_, control)| match control {
-        ControlEntry::Tier(tier) => Some(tier.as_ref()),
-        _ => None,
-    });
-    let Some(offset) = tier.flatten().map(|tier| tier.end).filter(|end| *end > log.end_offset()) else { return Ok(()) };
     let index = log.frontiers().appended.next().plus(offset.since(log.end_offset()));
     let controls = controls.iter().map(|(index, control)| (*index, control.encode())).collect();
     let start = LogPosition { index, offset, term: log.last_term() };

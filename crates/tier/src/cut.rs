@@ -17,8 +17,10 @@ use crate::tree::TierTree;
 pub struct TierCut {
     /// The offset at which the shortened list ends.
     pub end: Offset,
-    /// The size of the batches that it loses.
+    /// The size of the records that it loses.
     pub dropped_bytes: u64,
+    /// The number of records that it loses before `end`, in its last batch.
+    pub dropped_records: u32,
     /// The batch at the cut, without its records after the time. It keeps its range of offsets.
     last: Option<RemoteBatch>,
 }
@@ -38,7 +40,10 @@ impl TierCut {
                     let last = earlier_part(&batch, time_ms, space).await;
                     let last = last.map_err(|_| TierError::damaged(&row, "has an unreadable batch"))?;
                     let end = if last.is_some() { header.next_offset() } else { Offset(header.base_offset).max(from) };
-                    return Ok(Some(TierCut { end, dropped_bytes, last }));
+                    let kept = last.as_ref();
+                    let dropped_bytes = dropped_bytes.saturating_sub(kept.map_or(0, |it| it.bytes.len() as u64));
+                    let dropped_records = kept.map_or(0, |it| header.records_count.abs_diff(it.header.records_count));
+                    return Ok(Some(TierCut { end, dropped_bytes, dropped_records, last }));
                 }
                 dropped_bytes -= bytes.len() as u64;
             }

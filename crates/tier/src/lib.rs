@@ -23,16 +23,18 @@
 //!
 //! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
 //! them; `plan` decides about uploads, and `compaction` about passes; `cut` ends a list at a time;
-//! `verify` checks it.
+//! `verify` checks it; `directory` and `rebuild` make it from the objects.
 
 mod block;
 mod cache;
 mod compaction;
 mod cut;
+mod directory;
 mod error;
 mod names;
 mod object;
 mod plan;
+mod rebuild;
 mod root;
 mod row;
 #[cfg(test)]
@@ -44,10 +46,12 @@ pub use block::{RemoteBatch, RemoteBlock};
 pub use cache::SectionCache;
 pub use compaction::CompactionRules;
 pub use cut::TierCut;
+pub use directory::{ObjectDirectory, read_directory};
 pub use error::TierError;
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
 pub use plan::{SHARED_TIME_MAX_MS, UploadFacts, UploadKind, UploadRules};
+pub use rebuild::{ListBuilder, ListDraft};
 pub use root::{TierCompaction, TierRoot};
 pub use row::TierRow;
 pub use tree::TierTree;

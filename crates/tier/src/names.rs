@@ -59,6 +59,11 @@ impl ObjectName {
         u128::from(refoundings) << RANDOM_BITS | random >> (128 - RANDOM_BITS)
     }
 
+    /// Returns the number from [`ObjectName::own_id`], or 0 for a shared object.
+    pub fn refoundings(self) -> u16 {
+        if let ObjectName::Own { id, .. } = self { (id >> RANDOM_BITS) as u16 } else { 0 }
+    }
+
     /// Returns whether the object begins at or after `start`, and was written before the latest of
     /// `refoundings`. It may then be the last copy of records that a lost replica had listed.
     pub fn may_have_lost_records(self, refoundings: u16, start: Offset) -> bool {

@@ -153,6 +153,11 @@ impl RemoteSegmentBuilder {
         self.is_caught_up = true;
     }
 
+    /// Returns the segment without its leader epochs, for a caller that adds them to the root.
+    pub(crate) fn without_epochs(self) -> RemoteSegmentBuilder {
+        RemoteSegmentBuilder { epochs: Vec::new(), ..self }
+    }
+
     /// Returns the root that follows `root` once this segment has led to `rows`.
     fn continued(&self, root: &TierRoot, rows: Vec<TierRow>) -> TierRoot {
         let mut next = root.with_rows(rows, &self.epochs);

@@ -141,6 +141,12 @@ impl TierRoot {
         root
     }
 
+    /// Returns the root without its shared rows. It keeps their epochs.
+    pub(crate) fn with_own_rows_only(mut self) -> TierRoot {
+        self.rows.retain(|row| !row.object().is_shared());
+        self
+    }
+
     /// Returns the root without the records before `start`. The start never falls.
     #[must_use]
     pub fn trimmed(mut self, start: Offset) -> TierRoot {

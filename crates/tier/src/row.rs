@@ -67,6 +67,12 @@ impl TierRow {
         self.bytes_before + self.bytes
     }
 
+    /// Returns whether retention keeps a part of the row, if it may delete the first `excess_bytes`
+    /// of the list and everything before `oldest_ms`.
+    pub fn is_retained(&self, excess_bytes: u64, oldest_ms: i64) -> bool {
+        self.bytes_through() > excess_bytes && self.youngest_ms >= oldest_ms
+    }
+
     /// Returns the object that has the row's section.
     pub fn object(&self) -> ObjectName {
         self.section.object

@@ -76,6 +76,26 @@ impl<'a> TierTree<'a> {
         Ok(found)
     }
 
+    /// Like [`TierRow::bytes_before`], for the batches that end before `offset`. The result is too
+    /// low if the object at that offset is damaged.
+    pub async fn bytes_before(self, offset: Offset) -> Result<u64, TierError> {
+        let rows = self.root.rows();
+        let Some(top) = rows.iter().find(|row| row.end > offset) else {
+            return Ok(rows.last().map_or(0, TierRow::bytes_through));
+        };
+        if top.base >= offset {
+            return Ok(top.bytes_before);
+        }
+        match self.next_block(offset, offset).await {
+            Ok((row, block)) => {
+                let earlier = block.batches().take_while(|batch| batch.header.next_offset() <= offset);
+                Ok(row.bytes_before + earlier.map(|batch| batch.bytes.len() as u64).sum::<u64>())
+            }
+            Err(TierError::Damaged { .. }) => Ok(top.bytes_before),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Returns the largest timestamp of the blocks that begin in `offsets`, or -1.
     pub async fn max_timestamp(self, offsets: Range<Offset>) -> Result<i64, TierError> {
         let (mut largest, mut rows) = (-1, self.root.rows().to_vec());

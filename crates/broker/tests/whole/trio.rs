@@ -133,6 +133,14 @@ impl Trio {
         found.await.unwrap()
     }
 
+    /// Lets `broker` send a command to the controller, without waiting for the reply.
+    pub(super) fn submit(&self, broker: i32, command: ailurus_cluster::controller::command::Command) {
+        let (machine, broker) = self.brokers.borrow()[&broker];
+        let send = async move { drop(broker.cluster.local().submit(command).await) };
+        let begin = move || rt::spawn(rt::TaskClass::Cluster, send).detach();
+        self.change(move |world| world.enter(machine, ShardId(0), begin).unwrap());
+    }
+
     /// Lets `broker` begin to hand all its leaderships over, as before a stop.
     pub(super) fn hand_over(&self, broker: i32) {
         let (machine, broker) = self.brokers.borrow()[&broker];

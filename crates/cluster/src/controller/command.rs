@@ -96,11 +96,10 @@ impl Command {
             | Command::KeepOnly(_)
             | Command::CatchUp
             | Command::Security(_) => FormatLevel::FIRST,
-            Command::Found(..)
-            | Command::UpdateFeatures(_)
-            | Command::ClaimStore { .. }
-            | Command::Restore(_)
-            | Command::Mirror(_) => FormatLevel::SECOND,
+            Command::Found(..) | Command::UpdateFeatures(_) | Command::ClaimStore { .. } | Command::Mirror(_) => {
+                FormatLevel::SECOND
+            }
+            Command::Restore(order) => order.level().0,
             Command::RenounceStore(_) | Command::DeletedTopics(_) => FormatLevel::THIRD,
         }
     }

@@ -63,7 +63,7 @@ pub(crate) fn names(state: &ClusterState, partitions: impl Iterator<Item = Topic
 /// Logs the names of emptied partitions.
 pub(crate) fn log(names: &[String]) {
     for part in names.chunks(NAMES_PER_LINE) {
-        tracing::error!(partitions = %part.join(","), "partitions have lost all their replicas and have begun empty");
+        tracing::error!(partitions = %part.join(","), "partitions have lost all their replicas and have begun empty, or with their uploaded records");
     }
 }
 

@@ -14,6 +14,11 @@ use crate::metadata::state::ClusterState;
 pub(crate) const OWNS_STORE: &str =
     "the cluster has no open restore, and cannot begin one, because it already owns the object store";
 
+/// The level from which deleted topics can be brought back.
+pub(crate) const UNDELETE_LEVEL: (FormatLevel, &str) = (FormatLevel::THIRD, "the restore of a deleted topic");
+/// The level from which a read-only cluster can restore topics.
+pub(crate) const VIEW_LEVEL: (FormatLevel, &str) = (FormatLevel::THIRD, "a restore with remote.storage.read.only");
+
 /// A step of a restore.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum RestoreOrder {
@@ -29,6 +34,23 @@ pub enum RestoreOrder {
     Topic(NewTopic, TopicId, Vec<PartitionOrigin>, Option<i64>),
     /// Finish the restore.
     End,
+    /// Like [`RestoreOrder::Topic`], for a topic that this cluster has deleted.
+    Undelete(NewTopic, TopicId, Vec<PartitionOrigin>, Option<i64>),
+    /// Like [`RestoreOrder::Topic`], in a cluster that only reads the store of another one.
+    View(NewTopic, TopicId, Vec<PartitionOrigin>),
+}
+
+impl RestoreOrder {
+    /// Returns the format level that the order needs, and the name of its feature.
+    pub(crate) fn level(&self) -> (FormatLevel, &'static str) {
+        match self {
+            RestoreOrder::Begin { .. } | RestoreOrder::Topic(..) | RestoreOrder::End => {
+                (FormatLevel::SECOND, "a restore")
+            }
+            RestoreOrder::Undelete(..) => UNDELETE_LEVEL,
+            RestoreOrder::View(..) => VIEW_LEVEL,
+        }
+    }
 }
 
 /// Returns the changes that carry out `order`.
@@ -40,33 +62,52 @@ pub(super) fn decide(
 ) -> Result<Vec<Change>, TopicRefusal> {
     let is_owner = state.store_owner().is_some_and(|owner| owner.is_confirmed);
     let refuse = |why: &str| Err(TopicRefusal::InvalidRequest(why.to_owned()));
-    state.format_level().allows(FormatLevel::SECOND, "a restore").map_err(TopicRefusal::InvalidRequest)?;
+    let (level, feature) = order.level();
+    state.format_level().allows(level, feature).map_err(TopicRefusal::InvalidRequest)?;
     match order {
         RestoreOrder::Begin { .. } if is_owner => refuse(OWNS_STORE),
         RestoreOrder::Begin { generation, next_producer_id } => Ok(vec![
             Change::Restore(RestoreChange::Begun(state.restore().map_or(0, |it| it.generation).max(*generation))),
             Change::ProducerIdsReserved { upto: state.next_producer_id().max(*next_producer_id) },
         ]),
+        RestoreOrder::Undelete(topic, id, origins, _) => match state.deleted_topics().get(id) {
+            // A sweep deletes the objects only after the entry has expired in this log.
+            Some(deleted) if is_owner && !deleted.is_expired => restored(state, topic, *id, origins, ids, defaults),
+            _ if state.topic_by_id(*id).is_some() => Err(TopicRefusal::Exists),
+            _ => refuse("its remote.delete.delay.ms has passed"),
+        },
+        RestoreOrder::View(..) if is_owner || state.is_restoring() => refuse("the cluster owns the object store"),
+        RestoreOrder::View(topic, id, origins) => restored(state, topic, *id, origins, ids, defaults),
         _ if !is_owner || !state.is_restoring() => refuse("the cluster has no open restore"),
         RestoreOrder::End => Ok(vec![Change::Restore(RestoreChange::Ended)]),
-        RestoreOrder::Topic(_, id, ..) if state.topic_by_id(*id).is_some() => Err(TopicRefusal::Exists),
-        RestoreOrder::Topic(topic, id, origins, _) => {
-            let mut changes = create(state, topic, *id, origins.len(), ids, defaults)?;
-            for (number, origin) in origins.iter().enumerate() {
-                let partition = TopicIdPartition { topic: *id, partition: PartitionId(number as i32) };
-                let earlier = state.origin(partition).map_or(0, |earlier| earlier.refoundings);
-                let refoundings = origin.refoundings.max(earlier + 1);
-                if refoundings > REFOUNDINGS_MAX {
-                    return refuse("the topic was restored or recovered too often");
-                }
-                changes.push(Change::Restore(RestoreChange::Partition(
-                    partition,
-                    PartitionOrigin { refoundings, ..*origin },
-                )));
-            }
-            Ok(changes)
-        }
+        RestoreOrder::Topic(topic, id, origins, _) => restored(state, topic, *id, origins, ids, defaults),
     }
+}
+
+/// Creates a topic whose partitions begin at `origins`, in terms above all that they have had here.
+fn restored(
+    state: &ClusterState,
+    topic: &NewTopic,
+    id: TopicId,
+    origins: &[PartitionOrigin],
+    ids: &mut ReplicaIds,
+    defaults: &Defaults<'_>,
+) -> Result<Vec<Change>, TopicRefusal> {
+    if state.topic_by_id(id).is_some() {
+        return Err(TopicRefusal::Exists);
+    }
+    let mut changes = create(state, topic, id, origins.len(), ids, defaults)?;
+    let deleted = state.deleted_topics().get(&id).map_or(0, |deleted| deleted.refoundings);
+    for (number, origin) in origins.iter().enumerate() {
+        let partition = TopicIdPartition { topic: id, partition: PartitionId(number as i32) };
+        let earlier = state.origin(partition).map_or(0, |earlier| earlier.refoundings).max(deleted);
+        let refoundings = origin.refoundings.max(earlier + 1);
+        if refoundings > REFOUNDINGS_MAX {
+            return Err(TopicRefusal::InvalidRequest("the topic was restored or recovered too often".to_owned()));
+        }
+        changes.push(Change::Restore(RestoreChange::Partition(partition, PartitionOrigin { refoundings, ..*origin })));
+    }
+    Ok(changes)
 }
 
 /// Creates a topic with `count` partitions, which may be more than one request of a client creates.

@@ -53,6 +53,8 @@ pub struct PartitionHealth {
     pub replicas: Vec<(NodeId, Condition)>,
     /// The topic's `min.insync.replicas`.
     pub in_sync_min: usize,
+    /// Whether the partition continues from the object store if it loses all replicas.
+    pub is_resumed: bool,
     /// The time since the number of in-sync replicas last changed, if any replica was reported.
     pub age: Option<Duration>,
 }
@@ -197,15 +199,21 @@ impl Health {
         self.upgrade.is_open().then(|| Diagnosis::risk(&what, &why, next))
     }
 
-    fn losses(&self) -> Option<Finding> {
+    fn losses(&self) -> Vec<Finding> {
+        let resumed = Diagnosis::risk(
+            "a lost disk has left only the uploaded records",
+            "no replica was left, so the log continues after its records in the object store, and later ones are lost",
+            "check the offsets of consumers with `ailurus group describe`; this note ends after seven days",
+        );
         let diagnosis = Diagnosis::risk(
             "a lost disk has emptied the log",
             "no replica was left, so the earlier records are lost and the offsets have begun at 0 again",
             "check the offsets of consumers with `ailurus group describe`; this note ends after seven days",
         );
         let age = |partition: &PartitionHealth| self.emptied.get(&partition.id).copied();
-        let finding = self.group(|partition| age(partition).map(|_| diagnosis.clone())).pop()?;
-        Some(Finding { age: self.partitions.iter().filter_map(age).max(), ..finding })
+        let findings = self.group(|it| age(it).map(|_| if it.is_resumed { &resumed } else { &diagnosis }.clone()));
+        let age = self.partitions.iter().filter_map(age).max();
+        findings.into_iter().map(|finding| Finding { age, ..finding }).collect()
     }
 
     fn diagnose_single(&self, partition: &PartitionHealth) -> Option<Diagnosis> {
@@ -431,7 +439,8 @@ mod tests {
     fn health(conditions: &[Condition], in_sync_min: usize) -> Health {
         let voters: Vec<NodeId> = (1..=3).map(NodeId).collect();
         let replicas = voters.iter().copied().zip(conditions.iter().copied()).collect();
-        let partitions = vec![PartitionHealth { id: AT, topic: "t".into(), replicas, in_sync_min, age: None }];
+        let partitions =
+            vec![PartitionHealth { id: AT, topic: "t".into(), replicas, in_sync_min, is_resumed: false, age: None }];
         let brokers = voters.iter().map(|broker| (*broker, (Presence::Serving, Duration::ZERO))).collect();
         let (modes, relays, emptied) = Default::default();
         let (own, controller, level) = (NodeId(1), Some(NodeId(2)), FormatLevel::NEWEST);

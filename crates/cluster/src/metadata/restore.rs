@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use ailurus_model::TopicIdPartition;
 use serde::{Deserialize, Serialize};
 
-/// The restore of a cluster.
+/// The restore of a cluster. The first owner of a store has one with generation 0 once it has
+/// brought a deleted topic back, and so has a read-only cluster.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Restore {
     /// The number of owners that the store has had before this cluster.
@@ -34,6 +35,19 @@ pub struct PartitionOrigin {
     /// The refounding with which the partition begins. It is higher than that of any restored
     /// record.
     pub refoundings: u16,
+}
+
+impl PartitionOrigin {
+    /// Returns the origin of a partition in a read-only cluster, which cannot write its root to an
+    /// object. Its founder reads the manifests instead.
+    pub fn view(end: i64, refoundings: u16) -> PartitionOrigin {
+        PartitionOrigin { end, refoundings, ..PartitionOrigin::default() }
+    }
+
+    /// Returns whether the origin comes from [`PartitionOrigin::view`].
+    pub fn is_view(&self) -> bool {
+        self.length == 0
+    }
 }
 
 /// One step of a restore, as the controller's log stores it.

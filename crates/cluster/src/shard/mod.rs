@@ -115,10 +115,10 @@ impl ClusterShard {
         let found = storage.logs().into_iter().filter(|log| log.id().replica != identity.controller_replica).collect();
         let settings = views.local().settings();
         let authorizer = || Authorizer::new(&settings.super_users, settings.allow_everyone_if_no_acl_found);
-        let tiering = options.tiering.as_ref().map(Tiering::new);
-        let sections = tiering.as_ref().map(|tiering| tiering.cache.clone());
+        let tiering =
+            options.tiering.clone().map(|it| Tiering::new(&it.with_access(settings.remote_storage_read_only)));
         ClusterShard {
-            tiering,
+            tiering: tiering.clone(),
             authorizer: (!settings.authorizer_class_name.is_empty()).then(authorizer),
             reconciler: Reconciler::new(
                 views,
@@ -126,7 +126,7 @@ impl ClusterShard {
                 storage.clone(),
                 found,
                 options.limits.producer_bytes,
-                sections,
+                tiering,
             ),
             identity,
             options,

@@ -13,14 +13,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_base::sync::Semaphore;
+use ailurus_base::sync::{Semaphore, race};
 use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::{MirrorRole, Partition, PartitionInTransit, ProducerBudget};
 use ailurus_replica::{ReplicaHost, ReplicaRole, StatusChanges};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
-use ailurus_tier::SectionCache;
+use ailurus_tier::{SectionCache, TierRoot};
 
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::mirrors::MirrorChange;
@@ -29,6 +29,8 @@ use crate::shard::log_config::log_config;
 use crate::shard::status::{Leadership, OwnerReport};
 use crate::shard::view::View;
 use crate::tiering::origin;
+use crate::tiering::resumption::{self, ListRequest, Resumption};
+use crate::tiering::shard::Tiering;
 
 /// Delay before the first retry after a partition could not be opened. Doubles with each retry.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
@@ -90,6 +92,8 @@ pub(crate) struct Reconciler {
     producer_budget: Rc<ProducerBudget>,
     /// The shard's access to the object store, if the broker has one.
     sections: Option<Rc<SectionCache>>,
+    /// Finds the uploaded records of refounded partitions, if the broker has a store.
+    resumption: Option<Resumption>,
     /// Whether it was logged that a tiered topic lacks the store.
     has_missed_store: Cell<bool>,
     /// The settings for cleaning that the storage has: the interval, and the size of the key map.
@@ -108,7 +112,7 @@ impl Reconciler {
         storage: Rc<Storage>,
         found: Vec<Rc<Log>>,
         producer_bytes: u64,
-        sections: Option<Rc<SectionCache>>,
+        tiering: Option<Rc<Tiering>>,
     ) -> Rc<Self> {
         let view = views.local();
         let cleaning = Cell::new(cleaning(&view.settings()));
@@ -125,7 +129,8 @@ impl Reconciler {
             incomplete: RefCell::default(),
             opening: Semaphore::new(OPENING_MAX),
             producer_budget: ProducerBudget::new(producer_bytes),
-            sections,
+            sections: tiering.as_ref().map(|tiering| tiering.cache.clone()),
+            resumption: tiering.map(Resumption::new),
             has_missed_store: Cell::new(false),
             cleaning,
             gate: rt::Gate::new(),
@@ -311,10 +316,19 @@ impl Reconciler {
     async fn open(self: Rc<Self>, partition: TopicIdPartition, replica: ReplicaId) {
         let (mut retry_after, mut failed) = (RETRY_AFTER, false);
         while let Some(desired) = self.desired_replica(partition, replica) {
-            let turn = self.opening.acquire(1).await;
-            // On the heap, so that partitions that wait for their turn take little memory.
-            let opened = Box::pin(self.try_open(partition, &desired)).await;
-            drop(turn);
+            // The wait for the store takes no turn, so it delays no other partition.
+            let stored = match self.list_request(partition, &desired) {
+                Some(request) => Box::pin(self.stored_root(request, replica)).await,
+                None => Ok(None),
+            };
+            let opened = match stored {
+                Ok(stored) => {
+                    let _turn = self.opening.acquire(1).await;
+                    // On the heap, so that partitions that wait for their turn take little memory.
+                    Box::pin(self.try_open(partition, &desired, stored)).await
+                }
+                Err(error) => Err(error),
+            };
             match opened {
                 Ok(open) => {
                     if failed {
@@ -361,13 +375,48 @@ impl Reconciler {
         let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
         let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
         let refoundings = placed.refoundings;
-        let origin = state.origin(partition).filter(|origin| origin.refoundings == refoundings || state.is_restoring());
-        Some(DesiredReplica { replica, topic, founders, refoundings, origin, config, log_config })
+        // A mirror refounds a partition to empty it, and copies lost records again.
+        let is_mirrored = state.topic_by_id(partition.topic)?.is_mirrored();
+        let is_resumed = config.remote_storage_enable && !is_mirrored;
+        let origin = state.origin(partition).filter(|origin| origin.refoundings == refoundings || is_resumed);
+        Some(DesiredReplica { replica, topic, founders, refoundings, origin, is_resumed, config, log_config })
     }
 
-    async fn try_open(&self, partition: TopicIdPartition, desired: &DesiredReplica) -> Result<Rc<Partition>, String> {
+    /// Returns the request for the partition's list in the store, if this replica is about to
+    /// refound a log that may lack uploaded records.
+    fn list_request(&self, partition: TopicIdPartition, desired: &DesiredReplica) -> Option<ListRequest> {
+        let &DesiredReplica { replica, refoundings, origin, .. } = desired;
+        let performed = self.storage.log(replica).map_or(0, |log| ailurus_replica::refoundings(&log));
+        let owner = self.view.state().store_owner().filter(|owner| owner.is_confirmed).map(|owner| owner.id);
+        let has_objects = match origin {
+            Some(origin) if origin.is_view() => true,
+            Some(origin) if origin.refoundings == refoundings => false,
+            Some(_) | None => owner.is_some(),
+        };
+        let is_due = desired.is_resumed && performed < refoundings && self.is_founder(desired);
+        (is_due && has_objects).then_some(ListRequest { partition, refoundings, origin, owner })
+    }
+
+    async fn stored_root(&self, request: ListRequest, replica: ReplicaId) -> Result<Option<Box<TierRoot>>, String> {
+        let waits = |why: &dyn std::fmt::Display| format!("it waits for its records in the object store: {why}");
+        let resumption = self.resumption.as_ref().ok_or_else(|| waits(&"remote.storage.url is not set"))?;
+        let undesired = || (!self.is_desired(request.partition, replica)).then_some(());
+        let found = race(resumption.find_root(request), self.view.changed().until(undesired)).await;
+        Ok(found.ok_or("the replica is no longer wanted")?.map_err(|error| waits(&error))?.map(Box::new))
+    }
+
+    fn is_founder(&self, desired: &DesiredReplica) -> bool {
+        desired.founders == [Voter { node: self.node, replica: desired.replica }]
+    }
+
+    async fn try_open(
+        &self,
+        partition: TopicIdPartition,
+        desired: &DesiredReplica,
+        stored: Option<Box<TierRoot>>,
+    ) -> Result<Rc<Partition>, String> {
         let log = self.take_log(partition, desired).await?;
-        let opened = self.open_replica(&log, desired).await.map_err(|error| error.to_string());
+        let opened = self.open_replica(&log, desired, stored).await.map_err(|error| error.to_string());
         if opened.is_err() {
             self.found.borrow_mut().insert(desired.replica, log);
         }
@@ -378,9 +427,12 @@ impl Reconciler {
         &self,
         log: &Rc<Log>,
         desired: &DesiredReplica,
+        stored: Option<Box<TierRoot>>,
     ) -> Result<Rc<Partition>, Box<dyn std::error::Error>> {
-        if desired.founders == [Voter { node: self.node, replica: desired.replica }] {
-            if let Some(origin) = desired.origin {
+        if self.is_founder(desired) && ailurus_replica::refoundings(log) < desired.refoundings {
+            if let Some(root) = stored {
+                resumption::adopt(log, *root).await?;
+            } else if let Some(origin) = desired.origin {
                 origin::begin_log(log, origin, self.sections.as_deref().map(SectionCache::store)).await?;
             }
             ailurus_replica::refound(log, self.node, desired.refoundings).await?;
@@ -544,9 +596,10 @@ struct DesiredReplica {
     topic: Rc<str>,
     founders: Vec<Voter>,
     refoundings: u16,
-    /// Set if the latest refounding is a restore, or if the partition was restored and the restore
-    /// is still open.
+    /// Set if the partition was restored, unless it was emptied on purpose since.
     origin: Option<PartitionOrigin>,
+    /// Whether a refounded log continues from the object store.
+    is_resumed: bool,
     config: Rc<TopicConfig>,
     log_config: LogConfig,
 }

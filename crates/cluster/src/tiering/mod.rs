@@ -8,13 +8,16 @@
 //! `rules` checks and translates the settings of topics. `shard` is one shard's state. `upkeep`,
 //! `uploads`, `retention` and `compaction` run on each shard, and `sweep` on the controller.
 //! [`manifests`] keeps the cluster's state in the store, from which [`restore`] and `origin` bring
-//! it back. [`status`] and [`verify`] answer operators.
+//! it back. `lists` completes the saved lists from the objects, also for the `resumption` of
+//! refounded partitions. [`status`] and [`verify`] answer operators.
 
 mod claim;
 mod compaction;
+mod lists;
 pub mod manifests;
 pub(crate) mod origin;
 pub mod restore;
+pub(crate) mod resumption;
 mod retention;
 pub(crate) mod rules;
 pub(crate) mod shard;
@@ -36,6 +39,13 @@ pub use shard::{TieringOptions, TieringStats};
 /// Starts the tasks of this shard, if the broker has a store.
 pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
     let Some(tiering) = cluster.tiering() else { return Vec::new() };
+    if tiering.store().is_read_only() {
+        // These two change only the lists in this cluster's logs.
+        return vec![
+            rt::spawn(rt::TaskClass::Compaction, upkeep::run(cluster.clone())),
+            rt::spawn(rt::TaskClass::Compaction, retention::run(cluster.clone())),
+        ];
+    }
     let mut tasks = vec![
         rt::spawn(rt::TaskClass::Compaction, upkeep::run(cluster.clone())),
         rt::spawn(rt::TaskClass::Compaction, uploads::run(cluster.clone(), tiering.clone())),

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::crc::crc32c;
-use ailurus_model::Term;
+use ailurus_model::{Term, TopicId};
 use ailurus_replica::TierEntry;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_storage::{Log, StorageError};
@@ -37,6 +37,17 @@ pub(super) fn name_of(object: u128) -> String {
     format!("{ORIGINS_FOLDER}/{object:032x}")
 }
 
+/// Returns an id for an object with the roots of `topic`.
+pub(super) fn new_id(topic: TopicId) -> u128 {
+    topic.0 >> 64 << 64 | rt::random_u128() >> 64
+}
+
+/// Returns whether an object may have been written for `topic`. It must stay while that topic can
+/// be restored, because the command that names the object follows its write.
+pub(super) fn may_belong_to(object: u128, topic: TopicId) -> bool {
+    object >> 64 == topic.0 >> 64
+}
+
 /// Returns the id of the object with exactly this name.
 pub(super) fn id_of(name: &str) -> Option<u128> {
     u128::from_str_radix(name.rsplit('/').next()?, 16).ok().filter(|id| name_of(*id) == name)
@@ -61,7 +72,7 @@ pub(crate) async fn begin_log(
     origin: PartitionOrigin,
     store: Option<&ObjectStore>,
 ) -> Result<(), OriginError> {
-    if log.end_offset().0 >= origin.end {
+    if log.end_offset().0 >= origin.end || origin.is_view() {
         return Ok(());
     }
     let (name, position) = (name_of(origin.object), u64::from(origin.position));

@@ -39,6 +39,11 @@ impl TieringOptions {
         let sizes = ObjectSizes::within((memory_bytes / 2 / UPLOADS_MAX) as usize);
         TieringOptions { store, sizes, cache_bytes: memory_bytes / 2 }
     }
+
+    /// Returns the options with a store that sends no write and no deletion, if it `is_read_only`.
+    pub(crate) fn with_access(self, is_read_only: bool) -> TieringOptions {
+        TieringOptions { store: if is_read_only { self.store.read_only() } else { self.store }, ..self }
+    }
 }
 
 /// The counters of a shard since its start.

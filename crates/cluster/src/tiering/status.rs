@@ -66,8 +66,12 @@ pub fn of_cluster(cluster: &ClusterShard) -> rt::BorrowingFuture<'_, ClusterTier
 async fn ask_all(cluster: &ClusterShard) -> ClusterTiers {
     let (mut by_leader, mut tiers) = (BTreeMap::<NodeId, Vec<_>>::new(), ClusterTiers::default());
     for topic in cluster.state().topics().filter(|topic| cluster.topic_config(topic).remote_storage_enable) {
-        for (id, (leader, _)) in topic.iter().filter_map(|(id, _)| Some((id, cluster.leader(id)?))) {
-            by_leader.entry(leader).or_default().push(id);
+        for (id, placed) in topic.iter() {
+            // The founder of a partition without a leader may be waiting for the store.
+            let founder = placed.founders().first().filter(|_| placed.refoundings > 0).map(|founder| founder.broker);
+            if let Some(broker) = cluster.leader(id).map(|(leader, _)| leader).or(founder) {
+                by_leader.entry(broker).or_default().push(id);
+            }
         }
     }
     for (leader, partitions) in by_leader {
@@ -115,6 +119,10 @@ pub fn of_partition(cluster: &ClusterShard, partition: &Partition) -> Option<Tie
         let lag_ms = rules::upload_rules(&config, tiering.sizes).lag_ms;
         age.saturating_sub(usual) > Duration::from_millis(lag_ms.unsigned_abs())
     });
+    // A cluster that only reads the store of another one is not expected to upload.
+    let is_view = cluster.tiering().is_some_and(|tiering| tiering.store().is_read_only())
+        && cluster.state().store_owner().is_none_or(|owner| !owner.is_confirmed);
+    let is_late = is_late && !is_view;
     Some(TierStatus {
         leader: cluster.node(),
         local_start,

@@ -18,6 +18,7 @@ const GAINS: &[(FormatLevel, &str)] = &[
     (FormatLevel::SECOND, "the patterns of groups and telemetry can be larger, and use all syntax of RE2/J"),
     (FormatLevel::SECOND, "topics can keep their records in an object store"),
     (FormatLevel::THIRD, "remote.delete.delay.ms can be set while brokers run"),
+    (FormatLevel::THIRD, "`ailurus storage restore` can bring deleted topics back, and works on a read-only store"),
 ];
 
 /// The state of an upgrade.

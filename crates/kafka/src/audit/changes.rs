@@ -75,7 +75,10 @@ impl CommandItems {
             Command::UpdateFeatures(all) => {
                 change("UpdateFeature", "Feature", &all[place].name, json!({ "level": all[place].level }))
             }
-            Command::Restore(RestoreOrder::Topic(topic, _, _, until_ms)) => {
+            Command::Restore(RestoreOrder::View(topic, ..)) => AuditedChange { operation: "Restore", ..created(topic) },
+            Command::Restore(
+                RestoreOrder::Topic(topic, _, _, until_ms) | RestoreOrder::Undelete(topic, _, _, until_ms),
+            ) => {
                 let mut restored = AuditedChange { operation: "Restore", ..created(topic) };
                 restored.details["until_ms"] = json!(until_ms);
                 restored

@@ -37,7 +37,10 @@ impl StoreReply {
 
 /// A handle to an object store, which all shards may use.
 #[derive(Clone)]
-pub struct ObjectStore(StoreKind);
+pub struct ObjectStore {
+    kind: StoreKind,
+    is_read_only: bool,
+}
 
 #[derive(Clone)]
 enum StoreKind {
@@ -49,13 +52,24 @@ enum StoreKind {
 impl ObjectStore {
     /// Returns a handle to a real store.
     pub fn new(backend: Arc<dyn StoreBackend>) -> ObjectStore {
-        ObjectStore(StoreKind::Real(backend))
+        ObjectStore { kind: StoreKind::Real(backend), is_read_only: false }
     }
 
     /// Returns a handle to the store of the simulated world in which it is used.
     #[cfg(feature = "sim")]
     pub fn simulated() -> ObjectStore {
-        ObjectStore(StoreKind::Simulated)
+        ObjectStore { kind: StoreKind::Simulated, is_read_only: false }
+    }
+
+    /// Returns a handle that refuses writes and deletions without sending them.
+    #[must_use]
+    pub fn read_only(self) -> ObjectStore {
+        ObjectStore { is_read_only: true, ..self }
+    }
+
+    /// Returns whether the handle comes from [`ObjectStore::read_only`].
+    pub fn is_read_only(&self) -> bool {
+        self.is_read_only
     }
 
     /// Writes an object.
@@ -130,7 +144,12 @@ impl ObjectStore {
     }
 
     async fn call(&self, request: StoreRequest) -> Result<StoreResponse, ObjectStoreError> {
-        match &self.0 {
+        let is_read =
+            matches!(request, StoreRequest::Get { .. } | StoreRequest::Size { .. } | StoreRequest::List { .. });
+        if self.is_read_only && !is_read {
+            return Err(ObjectStoreError::Denied("the broker has remote.storage.read.only=true".to_owned()));
+        }
+        match &self.kind {
             StoreKind::Real(backend) => {
                 let (sender, receiver) = oneshot::channel();
                 backend.start(request, StoreReply(sender));

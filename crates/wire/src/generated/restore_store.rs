@@ -32,11 +32,25 @@ pub struct RestoreStoreRequest {
     pub until_ms: i64,
     /// Whether the store is taken over although its owner seems to run.
     pub is_forced: bool,
+    /// Settings as `NAME=VALUE`, which the tiered topics get instead of their saved ones.
+    pub configs: Vec<Str>,
+    /// The name that the only topic gets instead of its former one.
+    pub new_name: Option<Str>,
+    /// Whether records are left out that a cluster has appended during an unfinished restore.
+    pub discards_unfinished: bool,
 }
 
 impl Default for RestoreStoreRequest {
     fn default() -> Self {
-        Self { step: Str::new(), topics: None, until_ms: -1, is_forced: false }
+        Self {
+            step: Str::new(),
+            topics: None,
+            until_ms: -1,
+            is_forced: false,
+            configs: Vec::new(),
+            new_name: None,
+            discards_unfinished: false,
+        }
     }
 }
 
@@ -47,7 +61,15 @@ impl RestoreStoreRequest {
         m.topics = r.opt_array(1, |r| r.str())?;
         m.until_ms = r.i64()?;
         m.is_forced = r.bool()?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.configs = r.array(1, |r| r.str())?,
+                1 => m.new_name = r.opt_str()?,
+                2 => m.discards_unfinished = r.bool()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -56,7 +78,25 @@ impl RestoreStoreRequest {
         w.opt_array(&self.topics, |w, x| w.str(x));
         w.i64(self.until_ms);
         w.bool(self.is_forced);
-        w.tags(0);
+        let tag0 = !self.configs.is_empty();
+        let tag1 = self.new_name.is_some();
+        let tag2 = self.discards_unfinished;
+        w.tags(u32::from(tag0) + u32::from(tag1) + u32::from(tag2));
+        if tag0 {
+            w.tag(0, |w| {
+                w.array(&self.configs, |w, x| w.str(x));
+            });
+        }
+        if tag1 {
+            w.tag(1, |w| {
+                w.opt_str(&self.new_name);
+            });
+        }
+        if tag2 {
+            w.tag(2, |w| {
+                w.bool(self.discards_unfinished);
+            });
+        }
     }
 }
 
@@ -113,8 +153,17 @@ pub struct RestoreStoreResponse {
     pub topics: Vec<TopicOutcome>,
     /// The offsets that the client should commit after the step `topics`, ordered by group.
     pub offsets: Vec<GroupOffset>,
-    /// One sentence for each setting, rule or list of objects that is not restored.
+    /// One sentence for each setting or rule that is not restored.
     pub problems: Vec<Str>,
+    /// `takeover`, `undelete` or `read-only`. It is empty if the broker ignores the tagged fields
+    /// of the request.
+    pub kind: Str,
+    /// Sentences about the store that the operator should read.
+    pub warnings: Vec<Str>,
+    /// Whether only the operator may finish the restore, because that may delete wanted records.
+    pub stays_open: bool,
+    /// Up to 1000 objects that may have records which no restored list has.
+    pub unlisted_objects: Vec<Str>,
 }
 
 impl Default for RestoreStoreResponse {
@@ -135,6 +184,10 @@ impl Default for RestoreStoreResponse {
             topics: Vec::new(),
             offsets: Vec::new(),
             problems: Vec::new(),
+            kind: Str::new(),
+            warnings: Vec::new(),
+            stays_open: false,
+            unlisted_objects: Vec::new(),
         }
     }
 }
@@ -157,7 +210,16 @@ impl RestoreStoreResponse {
         m.topics = r.array(25, |r| TopicOutcome::read_fields(r, version))?;
         m.offsets = r.array(15, |r| GroupOffset::read_fields(r, version))?;
         m.problems = r.array(1, |r| r.str())?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.kind = r.str()?,
+                1 => m.warnings = r.array(1, |r| r.str())?,
+                2 => m.stays_open = r.bool()?,
+                3 => m.unlisted_objects = r.array(1, |r| r.str())?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -177,7 +239,31 @@ impl RestoreStoreResponse {
         w.array(&self.topics, |w, x| x.write_fields(w, version));
         w.array(&self.offsets, |w, x| x.write_fields(w, version));
         w.array(&self.problems, |w, x| w.str(x));
-        w.tags(0);
+        let tag0 = !self.kind.is_empty();
+        let tag1 = !self.warnings.is_empty();
+        let tag2 = self.stays_open;
+        let tag3 = !self.unlisted_objects.is_empty();
+        w.tags(u32::from(tag0) + u32::from(tag1) + u32::from(tag2) + u32::from(tag3));
+        if tag0 {
+            w.tag(0, |w| {
+                w.str(&self.kind);
+            });
+        }
+        if tag1 {
+            w.tag(1, |w| {
+                w.array(&self.warnings, |w, x| w.str(x));
+            });
+        }
+        if tag2 {
+            w.tag(2, |w| {
+                w.bool(self.stays_open);
+            });
+        }
+        if tag3 {
+            w.tag(3, |w| {
+                w.array(&self.unlisted_objects, |w, x| w.str(x));
+            });
+        }
     }
 }
 
@@ -200,6 +286,10 @@ pub struct TopicOutcome {
     pub size_bytes: i64,
     /// Sentences about differences from the former topic.
     pub notes: Vec<Str>,
+    /// The part of the records that retention deletes right after the restore.
+    pub expired_records: i64,
+    /// The number of partitions whose lists are made from their objects alone.
+    pub rebuilt_partitions: i32,
 }
 
 impl TopicOutcome {
@@ -213,7 +303,14 @@ impl TopicOutcome {
         m.records = r.i64()?;
         m.size_bytes = r.i64()?;
         m.notes = r.array(1, |r| r.str())?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.expired_records = r.i64()?,
+                1 => m.rebuilt_partitions = r.i32()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -226,7 +323,19 @@ impl TopicOutcome {
         w.i64(self.records);
         w.i64(self.size_bytes);
         w.array(&self.notes, |w, x| w.str(x));
-        w.tags(0);
+        let tag0 = self.expired_records != 0;
+        let tag1 = self.rebuilt_partitions != 0;
+        w.tags(u32::from(tag0) + u32::from(tag1));
+        if tag0 {
+            w.tag(0, |w| {
+                w.i64(self.expired_records);
+            });
+        }
+        if tag1 {
+            w.tag(1, |w| {
+                w.i32(self.rebuilt_partitions);
+            });
+        }
     }
 }
 

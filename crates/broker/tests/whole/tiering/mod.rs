@@ -3,7 +3,9 @@
 
 mod compaction;
 mod inspection;
+mod rebuild;
 mod restore;
+mod resumption;
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use ailurus_client::ClientError;
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::tiering::manifests::format::{Manifest, ManifestName, SavedContent};
+use ailurus_cluster::metadata::deleted::DeletedTopicChange;
+use ailurus_cluster::tiering::manifests::format::ManifestName;
 use ailurus_security::acl::{Acl, AclAlteration, Operation, ResourceType};
 use ailurus_security::{SecurityCommand, users};
 use ailurus_wire::restore_store::{RestoreStoreRequest, RestoreStoreResponse};
@@ -14,11 +15,15 @@ use super::inspection::verify_all;
 use super::*;
 use crate::trio::on_three;
 
-type Bucket = BTreeMap<String, Bytes>;
+pub(super) type Bucket = BTreeMap<String, Bytes>;
+
+/// Settings with which the store keeps all objects with records.
+pub(super) const NO_SWEEPS: Settings = &[("remote.storage.sweep.interval.ms", "3600000")];
+const READ_ONLY: Settings = &[("remote.storage.read.only", "true")];
 
 /// Runs `life` on a broker whose store begins with `bucket`. Returns its result, and the objects at
 /// that moment.
-fn live<T: 'static>(
+pub(super) fn live<T: 'static>(
     seed: u64,
     settings: Settings,
     bucket: &Bucket,
@@ -34,20 +39,24 @@ fn live<T: 'static>(
     Sim::new(seed, SimConfig { shards: 1 + seed as u16 % 2, ..SimConfig::default() }).run(main).finished()
 }
 
-fn all() -> RestoreStoreRequest {
+pub(super) fn all() -> RestoreStoreRequest {
     RestoreStoreRequest { is_forced: true, ..Default::default() }
 }
 
-fn only(topic: &str, until_ms: i64) -> RestoreStoreRequest {
+pub(super) fn only(topic: &str, until_ms: i64) -> RestoreStoreRequest {
     RestoreStoreRequest { topics: Some(vec![topic.into()]), until_ms, ..all() }
 }
 
-async fn step(client: &Client, request: RestoreStoreRequest, step: &str) -> Result<RestoreStoreResponse, ClientError> {
+pub(super) async fn step(
+    client: &Client,
+    request: RestoreStoreRequest,
+    step: &str,
+) -> Result<RestoreStoreResponse, ClientError> {
     client.restore_store(&RestoreStoreRequest { step: step.into(), ..request }).await
 }
 
 /// Restores topics with their offsets, as the command does.
-async fn restore(client: &Client, request: RestoreStoreRequest) -> RestoreStoreResponse {
+pub(super) async fn restore(client: &Client, request: RestoreStoreRequest) -> RestoreStoreResponse {
     let done = step(client, request, "topics").await.unwrap();
     assert!(done.problems.is_empty() && done.topics.iter().all(|topic| topic.failure.is_none()), "{done:?}");
     for offsets in done.offsets.chunk_by(|one, next| one.group_id == next.group_id) {
@@ -75,7 +84,7 @@ fn acl() -> Acl {
 
 /// Returns the bucket of a cluster whose topic `t` has the offsets 30 to 399 in its first
 /// partition. Record N has the timestamp 1000 + N, and group `g` has committed offset 300.
-fn lost_cluster() -> Bucket {
+pub(super) fn lost_cluster() -> Bucket {
     let life = async |broker: Broker| {
         let tiered = [("remote.storage.enable", "true"), ("local.retention.bytes", "0"), ("max.message.bytes", "5000")];
         let configs = tiered.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
@@ -184,7 +193,10 @@ fn one_topic_is_restored_to_any_time_until_the_restore_is_finished() {
             [(0, 30, -1), (1100, 102, 1100), (1395, 396, 1395), (9999, 400, 1399), (1201, 202, 1201)]
         {
             client.delete_topics(&["t".into()]).await.unwrap();
-            assert_eq!(step(&client, only("t", until_ms), "plan").await.unwrap().topics[0].records, end - 30);
+            let planned = step(&client, only("t", until_ms), "plan").await.unwrap().topics.remove(0);
+            let (records, batch_bytes) = ((last_ms - 1029).max(0), batch(&[0, 1]).build().len() as i64);
+            let bytes = records / 2 * batch_bytes + records % 2 * batch(&[0]).build().len() as i64;
+            assert_eq!((planned.records, planned.size_bytes), (records, bytes));
             restore(&client, only("t", until_ms)).await;
             assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
             assert_eq!(
@@ -212,7 +224,9 @@ fn one_topic_is_restored_to_any_time_until_the_restore_is_finished() {
             [0, 232, 1],
             "both former clusters count"
         );
-        assert!(plan.was_restoring);
+        assert!(plan.was_restoring && plan.warnings[0].contains("--discard-unfinished"), "{plan:?}");
+        let former = step(&client, RestoreStoreRequest { discards_unfinished: true, ..all() }, "plan").await.unwrap();
+        assert_eq!(former.topics[1].records, 370);
         restore(&client, only("t", -1)).await;
         step(&client, all(), "finish").await.unwrap();
         let own = format!("topics/{:032x}/", broker.target("t", 0).topic.0);
@@ -277,19 +291,90 @@ fn a_restore_backs_off_while_the_store_throttles() {
 }
 
 #[test]
-fn a_partition_without_a_manifest_is_a_problem() {
-    let mut bucket = lost_cluster();
-    let has_root = |manifest: Manifest| manifest.0.iter().any(|entry| matches!(entry.content, SavedContent::Root(_)));
-    bucket.retain(|text, bytes| {
-        ManifestName::parse(text).is_none_or(|name| !has_root(Manifest::decode(name, bytes).unwrap()))
+fn an_abandoned_restore_binds_no_later_one() {
+    let ((), abandoned) = live(2, &[], &lost_cluster(), async |_| {
+        restore(&client(), only("t", 1100)).await;
+        rt::sleep(Duration::from_secs(10)).await;
     });
-    live(2, &[], &bucket, async |_| {
-        let problems = step(&client(), only("t", -1), "plan").await.unwrap().problems;
-        assert!(problems.len() == 1 && problems[0].contains("2 of the partitions of t"), "{problems:?}");
-        for _ in 0..2 {
-            assert_eq!(step(&client(), only("t", -1), "topics").await.unwrap().problems, problems);
+    live(3, &[], &abandoned, async |broker| {
+        let client = client();
+        assert_eq!(restore(&client, only("t", -1)).await.topics[0].records, 370);
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+        check_readable(broker, 30..400).await;
+        assert_eq!(committed(&client).await, [300]);
+    });
+}
+
+#[test]
+fn a_plan_says_what_retention_deletes_right_after_the_restore() {
+    let bucket = lost_cluster();
+    for setting in ["retention.ms=-1", "retention.ms=1000", "retention.bytes=20000"] {
+        live(2, &[], &bucket, async move |broker| {
+            let done = restore(&client(), RestoreStoreRequest { configs: vec![setting.into()], ..only("t", -1) }).await;
+            assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+            rt::sleep(Duration::from_secs(3)).await;
+            let expired = offsets(broker).await[0] - 30;
+            assert_eq!((done.topics[0].expired_records, done.stays_open), (expired, expired > 0));
+            assert_eq!(expired > 0, setting != "retention.ms=-1");
+        });
+    }
+}
+
+#[test]
+fn a_deleted_topic_comes_back_into_its_cluster_until_it_expires() {
+    live(1, NO_SWEEPS, &Bucket::new(), async |broker| {
+        let (client, cluster) = (client(), broker.cluster.local());
+        broker.create("t", 2, TIERED).await;
+        let id = broker.target("t", 0).topic;
+        for end in [100, 200] {
+            fill(50).await;
+            until_only_remote(broker, end).await;
+            let epoch = find(broker, "t", EARLIEST_LOCAL).await.2;
+            client.delete_topics(&["t".into()]).await.unwrap();
+            let listed = step(&client, all(), "plan").await.unwrap().topics;
+            assert_eq!(listed.iter().map(|it| (&*it.name, it.records)).collect::<Vec<_>>(), [("t", end)]);
+            assert!(step(&client, all(), "topics").await.is_err(), "only named topics come back");
+            broker.create("t", 1, &[]).await;
+            assert!(step(&client, only("t", -1), "topics").await.unwrap().topics[0].failure.is_some());
+            client.delete_topics(&["t".into()]).await.unwrap();
+            restore(&client, only("t", -1)).await;
+            assert!(restore(&client, only("t", -1)).await.topics[0].is_present && !cluster.state().is_restoring());
+            assert!(cluster.until_led("t", Duration::from_secs(9)).await && broker.target("t", 1).topic == id);
+            assert!(broker.at_owner("t", 0, |it| it.leader_epoch()).await.0 > epoch);
+            check_readable(broker, 0..end).await;
         }
+        let refoundings = cluster.state().origin(broker.target("t", 0)).unwrap().refoundings;
+        client.delete_topics(&["t".into()]).await.unwrap();
+        cluster.submit(Command::DeletedTopics(vec![DeletedTopicChange::Expired(id, refoundings)])).await.unwrap();
+        let refusal = step(&client, only("t", -1), "topics").await.unwrap_err().to_string();
+        assert!(refusal.contains("remote.delete.delay.ms"), "{refusal}");
     });
+}
+
+#[test]
+fn a_read_only_cluster_serves_the_topics_and_sends_no_write() {
+    let bucket = lost_cluster();
+    let ((), after) = live(2, READ_ONLY, &bucket, async |broker| {
+        let client = client();
+        assert!(step(&client, only("t", 1100), "topics").await.unwrap_err().to_string().contains("--dry-run"));
+        for _ in 0..2 {
+            let done = restore(&client, RestoreStoreRequest::default()).await;
+            assert_eq!((&*done.kind, done.silent_in_ms), ("read-only", 0));
+            step(&client, all(), "rules").await.unwrap();
+            assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+            check_readable(broker, 30..400).await;
+            assert_eq!(committed(&client).await, [300]);
+            fill(20).await;
+            rt::sleep(Duration::from_secs(30)).await;
+            let findings = client.describe_health(None).await.unwrap().unwrap().findings;
+            assert!(findings.iter().all(|it| !it.is_problem && !it.what.contains("store")), "{findings:?}");
+            client.delete_topics(&["t".into()]).await.unwrap();
+        }
+        assert!(step(&client, all(), "finish").await.is_err());
+        assert!(broker.cluster.local().state().store_owner().is_none());
+        assert_eq!(with_store(|store| store.counts().puts), 0);
+    });
+    assert!(after == bucket);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! A finding has a name, a verdict and a sentence. The test file in the data directory is removed
 //! afterwards. The directory is removed too if the doctor created it and it is still empty.
 
+mod read_only;
 mod store;
 
 use std::net::SocketAddr;
@@ -148,7 +149,11 @@ impl Doctor {
             Err(error) => return Some(finding("settings", Verdict::Bad, error.to_string())),
         };
         let url = settings.config().remote_storage_url.filter(|url| !url.is_empty())?;
-        Some(match store::test(&url, timeout).await {
+        let tested = match settings.config().remote_storage_read_only {
+            true => read_only::test(&url, timeout).await,
+            false => store::test(&url, timeout).await,
+        };
+        Some(match tested {
             Ok(seen) => finding("object store", Verdict::Good, seen),
             Err(seen) => finding("object store", Verdict::Bad, seen),
         })

@@ -15,7 +15,7 @@ use crate::metadata::resource_configs::NamedConfig;
 /// The folder of the manifests.
 pub const MANIFESTS_FOLDER: &str = "manifests";
 
-const FORMAT_VERSION: u8 = Format::Manifest.only_version() as u8;
+pub(super) const FORMAT_VERSION: u8 = Format::Manifest.only_version() as u8;
 /// The last bytes of every manifest.
 const MAGIC: &[u8; 7] = b"AILSAVE";
 /// A larger object is not read, because no broker has written it.
@@ -23,7 +23,7 @@ const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 /// No cluster reaches this offset or producer id. Sums of lower ones cannot overflow.
 pub(super) const NUMBER_MAX: i64 = 1 << 61;
 /// No topic has more partitions.
-const PARTITIONS_MAX: u32 = 1 << 18;
+pub(in crate::tiering) const PARTITIONS_MAX: u32 = 1 << 18;
 /// Reads of a manifest with a wrong checksum, after which it counts as damaged.
 const ATTEMPTS_MAX: u32 = 3;
 

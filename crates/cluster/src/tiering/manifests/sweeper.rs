@@ -79,12 +79,20 @@ impl ManifestSweeper {
     }
 }
 
-/// Returns the origins that no partition has, once the restore is finished.
+/// Returns the origins that no partition has or may get, once the restore is finished.
 async fn unneeded_origins(cluster: &ClusterShard, tiering: &Tiering) -> Result<Vec<String>, ObjectStoreError> {
-    let needed: BTreeSet<u128> = match cluster.state().restore() {
-        Some(restore) if !restore.is_open => restore.origins.values().map(|origin| origin.object).collect(),
-        _ => return Ok(Vec::new()),
-    };
-    let is_unneeded = |name: &String| origin::id_of(name).is_some_and(|id| !needed.contains(&id));
-    Ok(tiering.store().list_all(ORIGINS_FOLDER).await?.into_iter().filter(is_unneeded).collect())
+    let names = tiering.store().list_all(ORIGINS_FOLDER).await?;
+    // After this, the state has each deleted topic for which one of these objects was written.
+    if names.is_empty() || !cluster.catch_up().await || cluster.state().is_restoring() {
+        return Ok(Vec::new());
+    }
+    let state = cluster.state();
+    let needed: BTreeSet<u128> =
+        state.restore().iter().flat_map(|it| it.origins.values()).map(|it| it.object).collect();
+    let restorable = || state.deleted_topics().iter().filter(|(_, topic)| !topic.is_expired);
+    let is_unneeded = |id| !needed.contains(&id) && !restorable().any(|(topic, _)| origin::may_belong_to(id, *topic));
+    Ok(names
+        .into_iter()
+        .filter(|name| state.restore().is_some() && origin::id_of(name).is_some_and(is_unneeded))
+        .collect())
 }

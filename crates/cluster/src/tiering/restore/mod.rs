@@ -7,32 +7,38 @@
 //! Invariant: until the restore is finished, no object of the former owner is deleted. So a topic
 //! can be deleted, and restored to another time.
 //!
-//! `report` has the request and its results, and `topics` restores one topic. This file has the
-//! steps.
+//! The owner of a store restores the topics that it has deleted in the same way, and a read-only
+//! cluster those of the owner. Neither takes anything over.
+//!
+//! `report` has the request and its results. `sources` and `deleted` choose the topics, `forecast`
+//! measures them, and `topics` restores one. This file has the steps.
 
+mod deleted;
+mod forecast;
 mod report;
+mod sources;
 mod topics;
 
 use ailurus_base::HashMap;
-use ailurus_model::{FormatLevel, TopicId};
+use ailurus_model::{FormatLevel, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_security::{SecurityChange, SecurityCommand, acl, users};
 use ailurus_settings::{AlterOperation, Alteration, Texts};
 use ailurus_tier::OWNER_FOLDER;
 
 pub use report::{
-    CommandSender, RestoreError, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic,
-    RestoredTopicStatus,
+    CommandSender, RestoreError, RestoreKind, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset,
+    RestoredTopic, RestoredTopicStatus,
 };
 
+use self::sources::RestoreSources;
 use self::topics::TopicRestorer;
 use super::claim;
 use super::manifests::catalog::ManifestCatalog;
-use super::manifests::format::SavedTopic;
 use super::shard::Tiering;
 use crate::controller::Unavailable;
 use crate::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply};
-use crate::controller::restore::{OWNS_STORE, RestoreOrder};
+use crate::controller::restore::{OWNS_STORE, RestoreOrder, UNDELETE_LEVEL, VIEW_LEVEL};
 use crate::shard::ClusterShard;
 
 /// Producer ids that are skipped, because the former cluster may have given them out after it last
@@ -42,6 +48,10 @@ const PRODUCER_IDS_SKIPPED: i64 = 1 << 32;
 const SILENT_PERIODS: u64 = 3;
 /// Rules of security in one command.
 const RULES_MAX: usize = 1000;
+
+/// The reason why a former read-only cluster does not take the store over.
+const HAS_VIEWS: &str =
+    "the cluster has topics from a read-only restore, which lack the later records; delete them first";
 
 /// Performs one step of a restore.
 ///
@@ -57,47 +67,18 @@ pub async fn run<'a>(
         return Err(Unavailable.into());
     }
     cluster.state().format_level().allows(FormatLevel::SECOND, "a restore").map_err(RestoreError::Refused)?;
+    if request.new_name.is_some() && request.topics.as_ref().is_none_or(|names| names.len() != 1) {
+        return Err(RestoreError::refused("a new name needs exactly one topic"));
+    }
     let is_owner = cluster.state().store_owner().is_some_and(|owner| owner.is_confirmed);
-    if is_owner && !cluster.state().is_restoring() {
-        // A client that has not got the answer repeats the last step.
-        let is_repeated = request.step == RestoreStep::Finish && cluster.state().restore().is_some();
-        return if is_repeated { Ok(RestoreReport::default()) } else { Err(RestoreError::refused(OWNS_STORE)) };
-    }
     let restorer = ClusterRestorer { cluster, tiering, submit };
-    let owners = tiering.store().list_all(OWNER_FOLDER).await?;
-    let mut catalog = restorer.catalog(is_owner).await?;
-    let mut report = restorer.describe(&catalog, is_owner)?;
-    chosen(&catalog, request)?;
-    match request.step {
-        RestoreStep::Plan => {}
-        _ if is_owner => claim::check(cluster, tiering).await.map_err(|error| RestoreError::refused(&error))?,
-        RestoreStep::Topics if report.silent_in_ms > 0 && !request.is_forced => return Err(RestoreError::OwnerRuns),
-        RestoreStep::Topics => {
-            restorer.take_over(&catalog, owners).await?;
-            catalog = restorer.catalog(true).await?;
-        }
-        RestoreStep::Rules | RestoreStep::Finish => {
-            return Err(RestoreError::refused("the cluster has no open restore"));
-        }
+    if tiering.store().is_read_only() {
+        restorer.view(request, is_owner).await
+    } else if is_owner && !cluster.state().is_restoring() {
+        restorer.undelete(request).await
+    } else {
+        restorer.replace_owner(request, is_owner).await
     }
-    match request.step {
-        RestoreStep::Plan | RestoreStep::Topics => restorer.restore_topics(&catalog, request, &mut report).await?,
-        RestoreStep::Rules => report.problems = restorer.restore_rules(&catalog).await?,
-        RestoreStep::Finish => restorer.order(RestoreOrder::End).await?,
-    }
-    Ok(report)
-}
-
-/// Returns the topics that `request` asks for.
-fn chosen<'c>(catalog: &'c ManifestCatalog, request: &RestoreRequest) -> Result<Vec<&'c SavedTopic>, RestoreError> {
-    let mut topics = catalog.topics();
-    if let Some(names) = &request.topics {
-        if let Some(unknown) = names.iter().find(|name| !topics.contains_key(name.as_str())) {
-            return Err(RestoreError::refused(format_args!("the store has no topic `{}`", rt::log_excerpt(unknown))));
-        }
-        topics.retain(|name, _| names.iter().any(|wanted| wanted == name));
-    }
-    Ok(topics.into_values().collect())
 }
 
 /// The parts that all steps need.
@@ -108,36 +89,124 @@ struct ClusterRestorer<'a> {
 }
 
 impl ClusterRestorer<'_> {
-    /// Reads the manifests of the former owners.
-    async fn catalog(&self, is_owner: bool) -> Result<ManifestCatalog, RestoreError> {
-        let own = self.cluster.state().restore().filter(|_| is_owner).map(|restore| restore.generation);
-        Ok(ManifestCatalog::read(self.tiering.store(), own).await?)
+    /// Performs a step of a restore that takes the store over.
+    async fn replace_owner(&self, request: &RestoreRequest, is_owner: bool) -> Result<RestoreReport, RestoreError> {
+        let (cluster, tiering) = (self.cluster, self.tiering);
+        if cluster.state().restore().is_some_and(|restore| restore.origins.values().any(|origin| origin.is_view())) {
+            return Err(RestoreError::refused(HAS_VIEWS));
+        }
+        let owners = tiering.store().list_all(OWNER_FOLDER).await?;
+        let mut catalog = self.catalog(is_owner).await?;
+        let mut report = ClusterRestorer::describe(&catalog, is_owner);
+        match request.step {
+            RestoreStep::Plan => {}
+            _ if is_owner => claim::check(cluster, tiering).await.map_err(|error| RestoreError::refused(&error))?,
+            RestoreStep::Topics => {
+                // Nothing is taken over for a request that is refused.
+                let named = catalog.topics();
+                if named.is_empty() || request.topics.iter().flatten().any(|name| !named.contains_key(name.as_str())) {
+                    RestoreSources::of_cluster(cluster, tiering, &catalog, request).await?;
+                }
+                if report.silent_in_ms > 0 && !request.is_forced {
+                    return Err(RestoreError::OwnerRuns);
+                }
+                self.take_over(&catalog, owners).await?;
+                catalog = self.catalog(true).await?;
+            }
+            RestoreStep::Rules | RestoreStep::Finish => {
+                return Err(RestoreError::refused("the cluster has no open restore"));
+            }
+        }
+        match request.step {
+            RestoreStep::Plan | RestoreStep::Topics => self.restore_cluster(&catalog, request, &mut report).await?,
+            RestoreStep::Rules => report.problems = self.restore_rules(&catalog).await?,
+            RestoreStep::Finish => self.order(RestoreOrder::End).await?,
+        }
+        Ok(report)
+    }
+
+    /// Performs a step in a cluster that only reads the store.
+    async fn view(&self, request: &RestoreRequest, is_owner: bool) -> Result<RestoreReport, RestoreError> {
+        self.cluster.state().format_level().allows(VIEW_LEVEL.0, VIEW_LEVEL.1).map_err(RestoreError::Refused)?;
+        let refused = |what| Err(RestoreError::refused(format_args!("with remote.storage.read.only=true, {what}")));
+        match request.step {
+            _ if is_owner => return refused("the owner of the store restores nothing"),
+            RestoreStep::Finish => return refused("a restore is never open"),
+            RestoreStep::Topics if request.until_ms.is_some() || request.discards_unfinished => {
+                return refused("--to and --discard-unfinished work only with --dry-run, because they write objects");
+            }
+            RestoreStep::Plan | RestoreStep::Topics | RestoreStep::Rules => {}
+        }
+        let catalog = self.catalog(false).await?;
+        let mut report = ClusterRestorer::describe(&catalog, false);
+        (report.kind, report.silent_in_ms) = (RestoreKind::ReadOnly, 0);
+        match request.step {
+            RestoreStep::Rules => report.problems = self.restore_rules(&catalog).await?,
+            _ => self.restore_cluster(&catalog, request, &mut report).await?,
+        }
+        Ok(report)
+    }
+
+    /// Performs a step in the owner of the store, which has no open restore.
+    async fn undelete(&self, request: &RestoreRequest) -> Result<RestoreReport, RestoreError> {
+        let (cluster, tiering) = (self.cluster, self.tiering);
+        match request.step {
+            // A client that has not got the answer repeats the last step.
+            RestoreStep::Finish if cluster.state().restore().is_some() => return Ok(RestoreReport::default()),
+            RestoreStep::Rules | RestoreStep::Finish => return Err(RestoreError::refused(OWNS_STORE)),
+            RestoreStep::Plan | RestoreStep::Topics => {}
+        }
+        let topics = deleted::chosen(&cluster.state(), request)?;
+        cluster.state().format_level().allows(UNDELETE_LEVEL.0, UNDELETE_LEVEL.1).map_err(RestoreError::Refused)?;
+        claim::check(cluster, tiering).await.map_err(|error| RestoreError::refused(&error))?;
+        let catalog = self.catalog(false).await?;
+        let mut sources = RestoreSources::find(cluster, tiering, &catalog, topics, &|_| false, request).await?;
+        sources.found.others.clear();
+        let mut report = RestoreReport { kind: RestoreKind::Undelete, ..RestoreReport::default() };
+        self.restore_topics(&catalog, &sources, request, &mut report).await?;
+        Ok(report)
+    }
+
+    /// Reads the manifests, without this cluster's own ones if it has taken the store over.
+    async fn catalog(&self, has_taken_over: bool) -> Result<ManifestCatalog, RestoreError> {
+        let own = self.cluster.state().restore().filter(|_| has_taken_over).map(|restore| restore.generation);
+        Ok(ManifestCatalog::read_intact(self.tiering.store(), own).await?)
     }
 
     /// Returns a report of everything but topics and offsets.
-    fn describe(&self, catalog: &ManifestCatalog, is_owner: bool) -> Result<RestoreReport, RestoreError> {
-        let clusters = catalog.clusters();
-        let nothing = "the store has no saved cluster: remote.storage.url must be that of the lost cluster";
-        let latest = clusters.first().ok_or_else(|| RestoreError::refused(nothing))?;
+    fn describe(catalog: &ManifestCatalog, is_owner: bool) -> RestoreReport {
+        let (clusters, mut report) = (catalog.clusters(), RestoreReport { is_open: is_owner, ..Default::default() });
+        for error in catalog.unreadable() {
+            report.caution(format!(
+                "{error}; committed offsets and recent settings that only this manifest has are lost"
+            ));
+        }
+        let Some(latest) = clusters.first() else {
+            report.caution(
+                "no manifest has the state of the cluster, so names, settings, users and ACLs are lost, and deleted \
+                 topics may return; make sure that the former cluster does not run"
+                    .to_owned(),
+            );
+            return report;
+        };
         let silent_ms = latest.saved_ms.saturating_add_unsigned(latest.period_ms.saturating_mul(SILENT_PERIODS));
         let rules = || clusters.iter().flat_map(|saving| &saving.cluster.security);
         let count = |is_counted: fn(&SecurityChange) -> bool| rules().filter(|rule| is_counted(rule)).count();
-        Ok(RestoreReport {
+        RestoreReport {
             cluster_id: latest.cluster.cluster_id.clone(),
             saved_ms: latest.saved_ms,
             silent_in_ms: if is_owner { 0 } else { silent_ms.saturating_sub(rt::unix_ms()).max(0) },
-            is_open: is_owner,
             was_restoring: latest.cluster.is_restoring,
             users: count(|rule| matches!(rule, SecurityChange::User(users::UserChange::Credentials(..)))),
             acls: count(|rule| matches!(rule, SecurityChange::Acl(acl::AclChange::Added(_)))),
             quotas: count(|rule| matches!(rule, SecurityChange::Quota(_))),
-            ..RestoreReport::default()
-        })
+            ..report
+        }
     }
 
     async fn take_over(&self, catalog: &ManifestCatalog, owners: Vec<String>) -> Result<(), RestoreError> {
         let used = catalog.clusters().iter().map(|saving| saving.cluster.next_producer_id).max().unwrap_or(0);
-        let generation = catalog.generation().map_or(0, |latest| latest.saturating_add(1));
+        let generation = catalog.generation().unwrap_or(0).saturating_add(1);
         self.order(RestoreOrder::Begin { generation, next_producer_id: used + PRODUCER_IDS_SKIPPED }).await?;
         claim::take_over(self.cluster, self.tiering, owners).await.map_err(|error| RestoreError::refused(&error))
     }
@@ -146,34 +215,45 @@ impl ClusterRestorer<'_> {
         topics::outcome((self.submit)(Command::Restore(order)).await)
     }
 
-    /// Plans or restores the topics, and adds them to `report` with their committed offsets.
-    async fn restore_topics(
+    /// Plans or restores the topics of a former cluster, with the defaults that they inherit.
+    async fn restore_cluster(
         &self,
         catalog: &ManifestCatalog,
         request: &RestoreRequest,
         report: &mut RestoreReport,
     ) -> Result<(), RestoreError> {
-        let is_plan = request.step == RestoreStep::Plan;
-        if !is_plan && request.topics.is_none() {
-            // Topics inherit these settings.
+        let sources = RestoreSources::of_cluster(self.cluster, self.tiering, catalog, request).await?;
+        if request.step != RestoreStep::Plan && request.topics.is_none() {
             for saving in catalog.clusters() {
                 let (saved, present) = (&saving.cluster.broker_configs, self.cluster.state().broker_configs(None));
                 report.problems.extend(self.add_settings(ConfigResource::Broker(None), saved, &present).await?);
             }
         }
-        let restorer =
-            TopicRestorer { cluster: self.cluster, tiering: self.tiering, catalog, until_ms: request.until_ms };
-        for saved in chosen(catalog, request)? {
-            report.topics.push(restorer.restore(saved, Some(self.submit).filter(|_| !is_plan)).await?);
+        self.restore_topics(catalog, &sources, request, report).await
+    }
+
+    /// Plans or restores the topics, and adds them to `report` with their committed offsets.
+    async fn restore_topics(
+        &self,
+        catalog: &ManifestCatalog,
+        sources: &RestoreSources,
+        request: &RestoreRequest,
+        report: &mut RestoreReport,
+    ) -> Result<(), RestoreError> {
+        let (cluster, tiering, kind) = (self.cluster, self.tiering, report.kind);
+        let restorer = TopicRestorer { cluster, tiering, catalog, sources, request, kind };
+        for saved in &sources.topics {
+            restorer.restore(saved, Some(self.submit).filter(|_| request.step != RestoreStep::Plan), report).await?;
         }
-        for topic in report.topics.iter().filter(|topic| topic.unsaved_partitions > 0) {
-            let (count, name) = (topic.unsaved_partitions, &topic.name);
-            report.problems.push(format!(
-                "no manifest lists the objects of {count} of the partitions of {name}, so their records are not restored"
-            ));
-        }
+        sources.report_unlisted(report);
+        // The offsets of an abandoned restore end where it has cut the records.
+        let latest = |id| Some((id, catalog.restorable_root(id, request.discards_unfinished)?.generation));
+        let generations: HashMap<TopicIdPartition, u32> = catalog.partitions().filter_map(latest).collect();
         let by_id: HashMap<TopicId, &RestoredTopic> = report.topics.iter().map(|it| (it.id, it)).collect();
-        for ((group, partition), (offset, metadata)) in catalog.offsets(|id| by_id.contains_key(&id)) {
+        let is_wanted = |id: TopicIdPartition, generation| {
+            by_id.contains_key(&id.topic) && generations.get(&id).is_none_or(|latest| generation <= *latest)
+        };
+        for ((group, partition), (offset, metadata)) in catalog.offsets(is_wanted) {
             let (topic, partition) = (by_id[&partition.topic], partition.partition.0);
             if let Some(end) = usize::try_from(partition).ok().and_then(|number| topic.ends.get(number)) {
                 let (group, topic, metadata) = (group.to_owned(), topic.name.clone(), metadata.to_owned());

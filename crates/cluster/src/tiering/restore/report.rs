@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use ailurus_model::TopicId;
 use ailurus_rt::{self as rt, ObjectStoreError};
+use ailurus_settings::Texts;
 
 use crate::controller::Unavailable;
 use crate::controller::command::{Command, Reply};
@@ -25,6 +26,18 @@ pub enum RestoreStep {
     Finish,
 }
 
+/// The cluster's relation to the store, which decides what a restore does.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub enum RestoreKind {
+    /// The cluster takes the store over, or has done so and has not finished the restore.
+    #[default]
+    Takeover,
+    /// The cluster owns the store, and brings back topics that it has deleted.
+    Undelete,
+    /// The cluster serves the topics of another one, and leaves the store alone.
+    ReadOnly,
+}
+
 /// A request for one step.
 #[derive(Clone, Debug)]
 pub struct RestoreRequest {
@@ -36,11 +49,19 @@ pub struct RestoreRequest {
     pub until_ms: Option<i64>,
     /// Whether the store is taken over although its owner seems to run.
     pub is_forced: bool,
+    /// Settings that the tiered topics get instead of their saved ones.
+    pub configs: Texts,
+    /// The name that the only topic gets instead of its former one.
+    pub new_name: Option<String>,
+    /// Whether records are left out that a cluster has appended during an unfinished restore.
+    pub discards_unfinished: bool,
 }
 
 /// The result of a step.
 #[derive(Default, Debug)]
 pub struct RestoreReport {
+    /// What the restore does.
+    pub kind: RestoreKind,
     /// The id of the cluster that has saved the latest state.
     pub cluster_id: String,
     /// When it has done so, in milliseconds since 1970.
@@ -61,8 +82,22 @@ pub struct RestoreReport {
     pub topics: Vec<RestoredTopic>,
     /// Their committed offsets, ordered by group. None is after the restored records.
     pub offsets: Vec<RestoredOffset>,
-    /// One sentence for each setting, rule or list of objects that is not restored.
+    /// One sentence for each setting or rule that is not restored.
     pub problems: Vec<String>,
+    /// Sentences about the store that the operator should read.
+    pub warnings: Vec<String>,
+    /// Whether only the operator may finish the restore, because that may delete wanted records.
+    pub stays_open: bool,
+    /// The first objects that may have records which no restored list has.
+    pub unlisted_objects: Vec<String>,
+}
+
+impl RestoreReport {
+    /// Adds a warning that keeps the restore open.
+    pub(super) fn caution(&mut self, warning: String) {
+        self.warnings.push(warning);
+        self.stays_open = true;
+    }
 }
 
 /// One topic of a restore.
@@ -82,10 +117,12 @@ pub struct RestoredTopic {
     pub ends: Vec<i64>,
     /// The number of offsets that the step restores.
     pub records: i64,
-    /// Their size. It may be too high if records were deleted.
+    /// Their size.
     pub bytes: u64,
-    /// The number of partitions that no manifest describes.
-    pub unsaved_partitions: u32,
+    /// The part of `records` that retention deletes right after the restore.
+    pub expired_records: i64,
+    /// The number of partitions whose lists are made from their objects alone.
+    pub rebuilt_partitions: u32,
     /// Sentences about differences from the former topic.
     pub notes: Vec<String>,
 }
@@ -149,10 +186,7 @@ impl From<ManifestError> for RestoreError {
     fn from(error: ManifestError) -> Self {
         match error {
             ManifestError::Store(error) => RestoreError::Store(error),
-            ManifestError::Damaged(_) => RestoreError::refused(format_args!(
-                "{error}; put it back, or delete it to restore without the partitions that it describes"
-            )),
-            ManifestError::Version(..) => RestoreError::refused(error),
+            ManifestError::Damaged(_) | ManifestError::Version(..) => RestoreError::refused(error),
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use ailurus_cluster::controller::command::Command;
 use ailurus_cluster::tiering::restore::{
-    self, RestoreError, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic, RestoredTopicStatus,
+    self, RestoreError, RestoreKind, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic,
+    RestoredTopicStatus,
 };
 use ailurus_cluster::tiering::verify::{self, VerifyError};
 use ailurus_model::Offset;
@@ -78,7 +79,7 @@ pub(crate) async fn restore_store(request: &mut RequestContext, body: RestoreSto
 }
 
 fn parse(
-    RestoreStoreRequest { step, topics, until_ms, is_forced }: RestoreStoreRequest,
+    RestoreStoreRequest { step, topics, until_ms, is_forced, configs, new_name, discards_unfinished }: RestoreStoreRequest,
 ) -> Result<RestoreRequest, RestoreError> {
     let step = match &*step {
         "plan" => RestoreStep::Plan,
@@ -88,7 +89,11 @@ fn parse(
         _ => return Err(RestoreError::Refused("the step must be plan, topics, rules or finish".to_owned())),
     };
     let topics = topics.map(|names| names.iter().map(ToString::to_string).collect());
-    Ok(RestoreRequest { step, topics, until_ms: (until_ms >= 0).then_some(until_ms), is_forced })
+    let setting = |text: &Str| text.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let configs = configs.iter().map(setting).collect::<Option<_>>();
+    let configs = configs.ok_or_else(|| RestoreError::Refused("a setting must have the form NAME=VALUE".to_owned()))?;
+    let (until_ms, new_name) = ((until_ms >= 0).then_some(until_ms), new_name.map(|name| name.to_string()));
+    Ok(RestoreRequest { step, topics, until_ms, is_forced, configs, new_name, discards_unfinished })
 }
 
 fn answer(report: RestoreReport, step: RestoreStep) -> RestoreStoreResponse {
@@ -99,7 +104,16 @@ fn answer(report: RestoreReport, step: RestoreStep) -> RestoreStoreResponse {
         offset,
         metadata: metadata.into(),
     };
+    let kind = match report.kind {
+        RestoreKind::Takeover => "takeover",
+        RestoreKind::Undelete => "undelete",
+        RestoreKind::ReadOnly => "read-only",
+    };
     RestoreStoreResponse {
+        kind: kind.into(),
+        warnings: texts(report.warnings),
+        stays_open: report.stays_open,
+        unlisted_objects: texts(report.unlisted_objects),
         source_cluster_id: report.cluster_id.into(),
         saved_ms: report.saved_ms,
         silent_in_ms: report.silent_in_ms,
@@ -126,6 +140,8 @@ fn outcome(topic: RestoredTopic) -> TopicOutcome {
         records: topic.records,
         size_bytes: topic.bytes as i64,
         notes: texts(topic.notes),
+        expired_records: topic.expired_records,
+        rebuilt_partitions: topic.rebuilt_partitions as i32,
     }
 }
 

@@ -1,0 +1,187 @@
+//! Lets a tiered partition that is refounded continue from the store, at its offsets.
+//!
+//! The founder asks for the partition's list before it refounds the log. It waits for the store,
+//! because it would otherwise give out offsets that uploaded records have. All partitions of a
+//! shard that ask at about the same time share one search.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_base::sync::Semaphore;
+use ailurus_model::{Term, TopicIdPartition};
+use ailurus_replica::TierEntry;
+use ailurus_rt::{self as rt, ObjectStoreError};
+use ailurus_storage::{Log, StorageError};
+use ailurus_tier::{OWNER_FOLDER, TierCompaction, TierError, TierRoot};
+
+use super::lists::{FoundList, ListSearch};
+use super::manifests::catalog::ManifestCatalog;
+use super::manifests::format::ManifestError;
+use super::shard::Tiering;
+use crate::metadata::restore::PartitionOrigin;
+
+/// Time for which a search waits for further partitions. One change may refound thousands.
+const GATHER_TIME: Duration = Duration::from_millis(100);
+
+/// A founder's request for the list of its partition.
+#[derive(Clone, Copy)]
+pub(crate) struct ListRequest {
+    pub(crate) partition: TopicIdPartition,
+    /// The refounding that the founder is about to perform.
+    pub(crate) refoundings: u16,
+    /// Set if the partition was restored.
+    pub(crate) origin: Option<PartitionOrigin>,
+    /// The id under which this cluster owns the store. A read-only cluster has none.
+    pub(crate) owner: Option<u128>,
+}
+
+/// The reason why a founder must wait.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum ResumptionError {
+    #[error(transparent)]
+    Tier(#[from] TierError),
+    #[error("{0}")]
+    Manifests(String),
+    #[error("remote.storage.url does not name a store that this cluster owns")]
+    NotOwned,
+    #[error("the owner of the store has refounded it since; delete the topic, and restore it again")]
+    Outdated,
+}
+
+/// The outcome of a search for one partition.
+type ListAnswer = Result<Option<FoundList>, ResumptionError>;
+
+/// The identity of a request, and its answer once a search has found it.
+type PendingAnswer = (Rc<()>, Option<ListAnswer>);
+
+/// The searches of one shard.
+pub(crate) struct Resumption {
+    tiering: Rc<Tiering>,
+    /// Held during a search.
+    turn: Rc<Semaphore>,
+    waiting: RefCell<BTreeMap<TopicIdPartition, PendingAnswer>>,
+}
+
+/// Withdraws a request when it is dropped.
+struct WaitingFounder<'a>(&'a Resumption, TopicIdPartition);
+
+impl Drop for WaitingFounder<'_> {
+    fn drop(&mut self) {
+        self.0.waiting.borrow_mut().remove(&self.1);
+    }
+}
+
+impl From<ObjectStoreError> for ResumptionError {
+    fn from(error: ObjectStoreError) -> Self {
+        ResumptionError::Tier(error.into())
+    }
+}
+
+impl From<ManifestError> for ResumptionError {
+    fn from(error: ManifestError) -> Self {
+        ResumptionError::Manifests(error.to_string())
+    }
+}
+
+impl Resumption {
+    pub(crate) fn new(tiering: Rc<Tiering>) -> Resumption {
+        Resumption { tiering, turn: Semaphore::new(1), waiting: RefCell::default() }
+    }
+
+    /// Returns the root that the store has for a partition, if the founder may continue it. Health
+    /// shows a failure.
+    pub(crate) async fn find_root(&self, request: ListRequest) -> Result<Option<TierRoot>, ResumptionError> {
+        let activity = "the search for uploaded records, which partitions await after the loss of replicas,";
+        self.root(request).await.inspect_err(|error| self.tiering.note_failure(activity, error))
+    }
+
+    async fn root(&self, request: ListRequest) -> Result<Option<TierRoot>, ResumptionError> {
+        let Some(list) = self.list(request).await? else { return Ok(None) };
+        // The list of a former owner may have records that the restore has left out.
+        let restored_as = request.origin.filter(|origin| !origin.is_view()).map_or(0, |origin| origin.refoundings);
+        if list.refoundings >= request.refoundings && request.owner.is_none() {
+            return Err(ResumptionError::Outdated);
+        }
+        if !(restored_as..request.refoundings).contains(&list.refoundings) {
+            return Ok(None);
+        }
+        let _turn = match list.draft.needs_objects() {
+            true => Some(self.tiering.upload_turns.acquire(1).await),
+            false => None,
+        };
+        Ok(Some(list.draft.write(&self.tiering.cache, self.tiering.sizes, request.refoundings).await?))
+    }
+
+    /// Returns the list from a search that has begun after this call.
+    async fn list(&self, request: ListRequest) -> ListAnswer {
+        self.waiting.borrow_mut().insert(request.partition, (Rc::default(), None));
+        let _waiting = WaitingFounder(self, request.partition);
+        let answer = || self.waiting.borrow_mut().get_mut(&request.partition).and_then(|(_, answer)| answer.clone());
+        let _turn = self.turn.acquire(1).await;
+        if let Some(answer) = answer() {
+            return answer;
+        }
+        rt::sleep(GATHER_TIME).await;
+        let asking: BTreeMap<_, _> =
+            self.waiting.borrow().iter().map(|(id, (token, _))| (*id, token.clone())).collect();
+        let mut found = self.search(asking.keys().copied().collect(), request.owner).await;
+        for (id, (token, answer)) in self.waiting.borrow_mut().iter_mut() {
+            if asking.get(id).is_some_and(|asked| Rc::ptr_eq(asked, token)) {
+                *answer = Some(found.as_mut().map(|lists| lists.remove(id)).map_err(|error| error.clone()));
+            }
+        }
+        answer().expect("the search has included this partition")
+    }
+
+    async fn search(
+        &self,
+        partitions: BTreeSet<TopicIdPartition>,
+        owner: Option<u128>,
+    ) -> Result<BTreeMap<TopicIdPartition, FoundList>, ResumptionError> {
+        let store = self.tiering.store();
+        // Any other place would seem to have no records.
+        let may_use = match owner {
+            Some(owner) => store.list_all(OWNER_FOLDER).await?.contains(&format!("{OWNER_FOLDER}/{owner:032x}")),
+            None => store.is_read_only(),
+        };
+        if !may_use {
+            return Err(ResumptionError::NotOwned);
+        }
+        let catalog = ManifestCatalog::read_intact(store, None).await?;
+        let saved = |id: &TopicIdPartition| match owner {
+            Some(_) => catalog.saved_roots(*id).next(),
+            None => catalog.restorable_root(*id, false),
+        };
+        let search = ListSearch {
+            topics: Some(partitions.iter().map(|id| id.topic).collect()),
+            roots: partitions.iter().filter_map(|id| Some((*id, saved(id)?))).collect(),
+            follows_refoundings: owner.is_some(),
+            is_wanted: &|id| partitions.contains(&id),
+        };
+        Ok(search.run(&self.tiering.cache).await?.lists)
+    }
+}
+
+/// Gives `log` the `stored` root, unless its own list is at least as far. The log must be refounded
+/// afterwards.
+pub(crate) async fn adopt(log: &Rc<Log>, mut stored: TierRoot) -> Result<(), StorageError> {
+    let progress = |root: &TierRoot| (root.end(), root.compaction().steps, root.own_end(), root.start());
+    let own = ailurus_replica::last_tier(log).and_then(|tier| TierRoot::decode(log.id().topic, &tier.list));
+    let is_ahead = own.as_ref().map_or(stored.end().0 > 0, |own| progress(&stored) > progress(own));
+    // No replica has deleted a record for a tentative list, and only one may continue it.
+    if !is_ahead || (stored.is_tentative() && log.end_offset() >= stored.end()) {
+        return Ok(());
+    }
+    if stored.is_tentative() {
+        stored = stored.with_compaction(TierCompaction::default());
+    }
+    if let Some(own) = own {
+        stored = stored.trimmed(own.start());
+    }
+    rt::rare!("tiering: a refounded partition continues from the store");
+    let (start, end, term) = (stored.start(), stored.end(), stored.term_of(stored.end()).unwrap_or(Term(0)));
+    tracing::warn!(partition = %log.id().topic, %start, %end, "a partition continues with its records in the object store");
+    ailurus_replica::adopt_tier(log, TierEntry { start, end, list: stored.encode() }, term).await
+}

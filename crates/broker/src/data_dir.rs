@@ -44,6 +44,12 @@ pub(crate) async fn check(config: &BrokerConfig) -> Result<(), StartError> {
     Ok(())
 }
 
+/// Returns whether a broker has run in the data directory.
+pub(crate) async fn is_used(config: &BrokerConfig) -> Result<bool, StartError> {
+    let dir = only_dir(config)?;
+    rt::fs::exists(&dir.join("node.properties")).await.map_err(|error| cannot_use(dir, &error))
+}
+
 fn only_dir(config: &BrokerConfig) -> Result<&Path, StartError> {
     match &config.log_dirs[..] {
         [dir] => Ok(Path::new(dir)),

@@ -86,8 +86,8 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
 }
 
 /// Makes the checks of [`prepare`] that open no port and change no file. Names are not resolved.
-/// Returns the warning that a start would give about the port for other brokers.
-pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<Option<String>, StartError>> {
+/// Returns the warnings that a start would give about the port for other brokers and the store.
+pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<Vec<String>, StartError>> {
     Box::pin(async move {
         let BrokerOptions { config, settings, memory, .. } = options;
         let (shards, certificates) = (memory.shards() as u16, Certificates::default());
@@ -100,10 +100,9 @@ pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<Option<S
             AdminServer::check(addr, settings, &certificates).await?;
         }
         RestListeners::check(options, &certificates).await?;
-        let warning = peering::check(config, &certificates).await?;
-        store::check(config)?;
+        let warnings = [peering::check(config, &certificates).await?, store::check(config).await?];
         data_dir::check(config).await?;
-        Ok(warning)
+        Ok(warnings.into_iter().flatten().collect())
     })
 }
 

@@ -56,7 +56,8 @@ impl FailureSummary {
 pub(crate) fn of_request(error: &object_store::Error, names_object: bool) -> ObjectStoreError {
     use object_store::Error::{NotFound, PermissionDenied, Unauthenticated};
     let summary = FailureSummary::of(error);
-    let is_missing = matches!(error, NotFound { .. }) || summary.status == Some(404);
+    let is_missing =
+        matches!(error, NotFound { .. }) || summary.status == Some(404) || summary.has_code(&["NoSuchKey"]);
     let is_denied = matches!(error, PermissionDenied { .. } | Unauthenticated { .. })
         || matches!(summary.status, Some(401 | 403))
         || summary.has_code(&DENIED_CODES);
@@ -73,6 +74,26 @@ pub(crate) fn of_request(error: &object_store::Error, names_object: bool) -> Obj
     }
 }
 
+/// Returns whether a request has failed without a response of the store.
+pub(crate) fn is_unanswered(error: &object_store::Error) -> bool {
+    matches!(FailureSummary::of(error), FailureSummary { status: None, code: None, .. })
+}
+
+/// Returns the library's error for a failure outside the library.
+pub(crate) fn other(cause: impl Into<Box<dyn Error + Send + Sync>>) -> object_store::Error {
+    object_store::Error::Generic { store: "ailurus", source: cause.into() }
+}
+
+/// Returns the library's error for a response that reports a failure.
+pub(crate) fn refusal(status: hyper::StatusCode, body: &str) -> object_store::Error {
+    other(format!("status code: {}: {body}", status.as_u16()))
+}
+
+/// Describes a failure in a few words.
+pub(crate) fn text_of(error: &object_store::Error) -> String {
+    FailureSummary::of(error).text
+}
+
 /// Classifies the failure to obtain credentials.
 pub(crate) fn of_credentials(error: &object_store::Error) -> ObjectStoreError {
     let FailureSummary { status, text, .. } = FailureSummary::of(error);
@@ -80,11 +101,6 @@ pub(crate) fn of_credentials(error: &object_store::Error) -> ObjectStoreError {
         Some(429 | 500..) => ObjectStoreError::Unavailable(format!("the service for credentials answers {text}")),
         _ => ObjectStoreError::Denied(format!("no credentials were found: {text}")),
     }
-}
-
-/// Describes why the library has refused its configuration.
-pub(crate) fn of_configuration(error: &object_store::Error) -> String {
-    format!("the store's options or credentials are not usable: {}", FailureSummary::of(error).text)
 }
 
 /// Finds the status of a response, or of one part of the response to a bulk deletion.

@@ -7,7 +7,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "runs on the store's threads, not on a shard")]
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, Write};
@@ -57,9 +57,7 @@ impl FolderStore {
                 self.path(&name).and_then(fs::metadata).map(|metadata| StoreResponse::Size(metadata.len()))
             }
             StoreRequest::List { folder, page } => self.list(&folder, page).map(StoreResponse::Listing),
-            StoreRequest::Delete { names } => {
-                names.iter().try_for_each(|name| self.delete(name)).map(|()| StoreResponse::Done)
-            }
+            StoreRequest::Delete { names } => self.delete_all(&names).map(|()| StoreResponse::Done),
         };
         served.map_err(|error| {
             let text = |why: &dyn std::fmt::Display| format!("{}: {why}", self.root.display());
@@ -122,14 +120,27 @@ impl FolderStore {
         Ok(bytes.into())
     }
 
-    fn delete(&self, name: &str) -> io::Result<()> {
+    /// Tries each name, and returns the first failure. A crash brings no deleted object back.
+    fn delete_all(&self, names: &[String]) -> io::Result<()> {
+        let (mut changed, mut result) = (BTreeSet::new(), Ok(()));
+        for name in names {
+            result = result.and(self.delete(name).map(|directory| _ = changed.insert(directory)));
+        }
+        for directory in &changed {
+            // A later deletion may have removed this directory, and has then changed an outer one.
+            result = result.and(unless(&[ErrorKind::NotFound], flush_directory(directory)).map(drop));
+        }
+        result
+    }
+
+    /// Removes a file and its empty directories. Returns the innermost directory that remains.
+    fn delete(&self, name: &str) -> io::Result<PathBuf> {
         let path = self.path(name)?;
         if unless(&[ErrorKind::NotFound], fs::remove_file(&path))?.is_none() {
             fs::metadata(&self.root)?;
         }
-        // This ends at the first directory that is not empty.
-        _ = self.directories_of(&path).try_for_each(fs::remove_dir);
-        Ok(())
+        let remaining = self.directories_of(&path).find(|directory| fs::remove_dir(directory).is_err());
+        Ok(remaining.unwrap_or(&self.root).to_owned())
     }
 
     /// Lists in the order of the names. A token is a random number and the last name of its page.

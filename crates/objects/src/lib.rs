@@ -4,7 +4,8 @@
 //! thread of their own, so no shard waits for a signature, a connection or a disk.
 //!
 //! Invariants:
-//! - Every request is answered within 60 s.
+//! - A request to a bucket fails when it makes no progress, and never because it is slow.
+//! - A deletion succeeds only if the store has confirmed the absence of each object.
 //! - No error contains a credential or a signature.
 //! - A listing leaves out objects whose names the broker cannot have written.
 //!
@@ -13,17 +14,29 @@
 //! | module | concern |
 //! |---|---|
 //! | `location` | the URL of a store |
-//! | `worker` | the thread, and the time limit |
+//! | `ignored` | the options that have no effect beside the others |
+//! | `worker` | the thread |
+//! | `link` | the number of uploads at a time, and their time limits |
 //! | `cloud` | requests to the three providers, through the crate `object_store` |
-//! | `connector` | the HTTP client of that crate |
+//! | `client` | the configuration of that crate |
+//! | `credentials` | credentials whose refresh has failed |
+//! | `deletion` | deletions in a bucket, and their confirmation |
+//! | `copies` | versions and soft deletion, which keep deleted objects |
+//! | `http` | the HTTP client |
 //! | `failure` | short errors without secrets |
 //! | `folder` | a store in the file system |
 //! | `names` | the names that a listing returns |
 
+mod client;
 mod cloud;
-mod connector;
+mod copies;
+mod credentials;
+mod deletion;
 mod failure;
 mod folder;
+mod http;
+mod ignored;
+mod link;
 mod location;
 mod names;
 #[cfg(test)]
@@ -36,19 +49,29 @@ use std::time::Duration;
 use ailurus_rt::ObjectStore;
 
 use crate::cloud::CloudStore;
+pub use crate::copies::KeptCopies;
 use crate::folder::FolderStore;
+use crate::link::StoreLink;
 use crate::location::StoreLocation;
 use crate::worker::{StoreTarget, StoreWorker};
 
-/// Time limit for a request with all its retries. An object of 100 MiB needs 1.7 MiB/s.
-const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
+/// Time for which a request may make no progress. `link` extends it on a slow link.
+const SILENCE_MAX: Duration = Duration::from_secs(15);
 
-/// Checks the URL of a store, without I/O.
+/// Checks the URL of a store, without I/O. Returns a sentence if an option of the URL or of the
+/// environment has no effect.
 ///
 /// # Errors
 /// The URL is invalid. The message does not quote the URL, which may contain a secret.
-pub fn check_url(url: &str) -> Result<(), String> {
-    StoreLocation::parse(url).map(drop)
+pub fn check_url(url: &str) -> Result<Option<String>, String> {
+    check_with(url, &variables())
+}
+
+fn check_with(url: &str, variables: &[(String, String)]) -> Result<Option<String>, String> {
+    Ok(match StoreLocation::parse(url)? {
+        StoreLocation::Folder(_) => None,
+        StoreLocation::Bucket(bucket) => ignored::find(&bucket, variables),
+    })
 }
 
 /// Starts the client of the store at `url`, with the credentials of the environment. It does not
@@ -58,16 +81,45 @@ pub fn check_url(url: &str) -> Result<(), String> {
 /// # Errors
 /// The URL or the credentials are malformed, or the folder or the thread cannot be created.
 pub fn open(url: &str) -> Result<ObjectStore, String> {
-    let variables =
-        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    open_with(url, variables.collect(), REQUEST_TIME_MAX)
+    StoreInspector::open(url).map(|inspector| inspector.store())
 }
 
-fn open_with(url: &str, variables: Vec<(String, String)>, time_max: Duration) -> Result<ObjectStore, String> {
-    let target = match StoreLocation::parse(url)? {
-        StoreLocation::Folder(root) => StoreTarget::Folder(Arc::new(FolderStore::open(root)?)),
-        StoreLocation::Bucket(bucket) => StoreTarget::Cloud(CloudStore::open(bucket, variables)?),
-    };
-    let worker = StoreWorker::start(target, time_max).map_err(|error| format!("cannot start a thread: {error}"))?;
-    Ok(ObjectStore::new(Arc::new(worker)))
+/// The client of a store, which can also tell what happens to deleted objects.
+pub struct StoreInspector(Arc<StoreWorker>);
+
+impl StoreInspector {
+    /// Like [`open`].
+    ///
+    /// # Errors
+    /// As [`open`].
+    pub fn open(url: &str) -> Result<StoreInspector, String> {
+        StoreInspector::open_with(url, &variables(), SILENCE_MAX)
+    }
+
+    fn open_with(url: &str, variables: &[(String, String)], silence_max: Duration) -> Result<StoreInspector, String> {
+        let link = Arc::new(StoreLink::new(silence_max));
+        let target = match StoreLocation::parse(url)? {
+            StoreLocation::Folder(root) => StoreTarget::Folder(Arc::new(FolderStore::open(root)?)),
+            StoreLocation::Bucket(bucket) => {
+                StoreTarget::Cloud(Box::new(CloudStore::open(bucket, variables, link.clone())?))
+            }
+        };
+        let worker = StoreWorker::start(target, link).map_err(|error| format!("cannot start a thread: {error}"))?;
+        Ok(StoreInspector(Arc::new(worker)))
+    }
+
+    /// Returns the store.
+    pub fn store(&self) -> ObjectStore {
+        ObjectStore::new(self.0.clone())
+    }
+
+    /// Returns what the store has kept of the object `name`, which was written and deleted through
+    /// [`StoreInspector::store`].
+    pub async fn kept_copies(&self, name: String) -> KeptCopies {
+        self.0.kept_copies(name).await
+    }
+}
+
+fn variables() -> Vec<(String, String)> {
+    std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())).collect()
 }

@@ -1,6 +1,7 @@
 //! The URL of a store. Errors repeat no part of it, because any part may be a misplaced secret.
 
 use std::path::PathBuf;
+use std::str::FromStr;
 
 use url::Url;
 
@@ -20,6 +21,30 @@ pub(crate) struct BucketLocation {
     pub(crate) prefix: String,
     /// The options of the URL, with the names that the library uses.
     pub(crate) options: Vec<(String, String)>,
+}
+
+impl BucketLocation {
+    /// Returns the options from `variables`, and then those of the URL, which take precedence. An
+    /// empty variable counts as unset, because templates for containers produce those.
+    pub(crate) fn options_with(&self, variables: &[(String, String)]) -> Vec<(String, String)> {
+        let is_own = |name: &str| match self.provider {
+            CloudProvider::S3 => name.starts_with("AWS_"),
+            CloudProvider::Google => name.starts_with("GOOGLE_"),
+            CloudProvider::Azure => name.starts_with("AZURE_") || name == "IDENTITY_ENDPOINT",
+        };
+        let own = variables.iter().filter(|(name, value)| is_own(name) && !value.is_empty());
+        own.map(|(name, value)| (name.to_ascii_lowercase(), value.clone())).chain(self.options.clone()).collect()
+    }
+}
+
+/// Returns the value in effect of the library's option `key`, which may have several names.
+pub(crate) fn value_of<'a, K: FromStr + PartialEq>(options: &'a [(String, String)], key: &K) -> Option<&'a str> {
+    options.iter().rfind(|(name, _)| name.parse::<K>().is_ok_and(|it| it == *key)).map(|(_, value)| value.as_str())
+}
+
+/// Returns whether the library takes the value of an option for true.
+pub(crate) fn is_true(value: Option<&str>) -> bool {
+    value.is_some_and(|value| ["1", "true", "on", "yes", "y"].contains(&value.to_ascii_lowercase().as_str()))
 }
 
 /// The protocol of a bucket.
@@ -75,6 +100,8 @@ impl CloudProvider {
                 ("account_name", Identifier),
                 ("client_id", Identifier),
                 ("tenant_id", Identifier),
+                // Azure's bulk deletion needs a further right, and is never used.
+                ("disable_bulk_delete", OneOf(&["true"])),
             ],
         }
     }

@@ -10,7 +10,7 @@ use ailurus_rt::ObjectStore;
 use ailurus_rt::ObjectStoreError::{Denied, NotFound, Unavailable};
 
 use super::run;
-use crate::{REQUEST_TIME_MAX, open_with};
+use crate::{SILENCE_MAX, StoreInspector};
 
 /// The text that stands for a secret, in credentials and in the server's messages.
 const SECRET: &str = "c2VjcmV0";
@@ -27,13 +27,13 @@ struct MockState {
 }
 
 /// A server that sends its responses in order, and then stays silent.
-struct MockServer {
+pub(super) struct MockServer {
     endpoint: String,
     state: Arc<Mutex<MockState>>,
 }
 
 impl MockServer {
-    fn start(responses: impl IntoIterator<Item = String>) -> MockServer {
+    pub(super) fn start(responses: impl IntoIterator<Item = String>) -> MockServer {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let endpoint = format!("http://{}", listener.local_addr().unwrap());
         let state =
@@ -49,20 +49,25 @@ impl MockServer {
         MockServer { endpoint, state }
     }
 
-    fn store(&self, scheme: &str) -> ObjectStore {
-        self.store_within(scheme, REQUEST_TIME_MAX)
+    pub(super) fn store(&self, scheme: &str) -> ObjectStore {
+        self.inspector(scheme, SILENCE_MAX).store()
     }
 
-    fn store_within(&self, scheme: &str, time_max: Duration) -> ObjectStore {
-        open_with(&format!("{scheme}://bucket/pre?endpoint={}", self.endpoint), credentials(), time_max).unwrap()
+    pub(super) fn inspector(&self, scheme: &str, silence_max: Duration) -> StoreInspector {
+        let url = format!("{scheme}://bucket/pre?endpoint={}", self.endpoint);
+        StoreInspector::open_with(&url, &credentials(), silence_max).unwrap()
     }
 
-    fn requests(&self) -> Vec<String> {
+    pub(super) fn requests(&self) -> Vec<String> {
         self.state.lock().unwrap().requests.clone()
     }
 }
 
-fn credentials() -> Vec<(String, String)> {
+fn open_with(url: &str, variables: &[(String, String)]) -> Result<ObjectStore, String> {
+    StoreInspector::open_with(url, variables, SILENCE_MAX).map(|inspector| inspector.store())
+}
+
+pub(super) fn credentials() -> Vec<(String, String)> {
     variables(&[
         ("AWS_ACCESS_KEY_ID", "dummy"),
         ("AWS_SECRET_ACCESS_KEY", SECRET),
@@ -72,7 +77,7 @@ fn credentials() -> Vec<(String, String)> {
     ])
 }
 
-fn variables(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
+pub(super) fn variables(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
     pairs.iter().map(|&(name, value)| (name.into(), value.into())).collect()
 }
 
@@ -93,12 +98,12 @@ fn converse(mut socket: &TcpStream, state: &Mutex<MockState>) -> Option<()> {
     }
 }
 
-fn response(status: u16, headers: &str, body: &str) -> String {
+pub(super) fn response(status: u16, headers: &str, body: &str) -> String {
     let fixed = "ETag: \"1\"\r\nLast-Modified: Mon, 01 Jan 2024 00:00:00 GMT";
     format!("HTTP/1.1 {status} X\r\n{fixed}\r\n{headers}Content-Length: {}\r\n\r\n{body}", body.len())
 }
 
-fn refusal(status: u16, code: &str) -> String {
+pub(super) fn refusal(status: u16, code: &str) -> String {
     response(status, "", &format!("<Error>\n<Code>{code}</Code><Message>{SECRET}</Message></Error>"))
 }
 
@@ -177,8 +182,9 @@ fn a_size_is_asked_for_without_the_content() {
 #[test]
 fn a_silent_server_causes_a_timeout() {
     run(async || {
-        let store = MockServer::start([]).store_within("s3", Duration::from_millis(50));
-        assert_eq!(store.get("a".into(), 0..8).await, Err(Unavailable("no answer within 0 s".into())));
+        let store = MockServer::start([]).inspector("s3", Duration::from_millis(50)).store();
+        let result = store.get("a".into(), 0..8).await;
+        assert!(matches!(&result, Err(Unavailable(text)) if text.contains("no answer within")), "{result:?}");
     });
 }
 
@@ -206,20 +212,6 @@ fn listings_continue_after_odd_names() {
 }
 
 #[test]
-fn deletions_are_sent_in_bulk_and_fail_with_any_object() {
-    run(async || {
-        let result = |body: &str| response(200, "", &format!("<DeleteResult>{body}</DeleteResult>"));
-        let deleted = result("<Deleted><Key>pre/0</Key></Deleted>");
-        let denied = result("<Error><Key>pre/0</Key><Code>AccessDenied</Code><Message>No</Message></Error>");
-        let server = MockServer::start([deleted.clone(), deleted, denied]);
-        let store = server.store("s3");
-        store.delete((0..1001).map(|n| n.to_string()).collect()).await.unwrap();
-        assert_eq!(server.requests().len(), 2);
-        assert_eq!(store.delete(vec!["0".into()]).await, Err(Denied("AccessDenied".into())));
-    });
-}
-
-#[test]
 fn refused_credentials_are_denied() {
     run(async || {
         let server = MockServer::start([response(400, "", &format!(r#"{{"error":"invalid_client","a":"{SECRET}"}}"#))]);
@@ -230,7 +222,7 @@ fn refused_credentials_are_denied() {
             ("AZURE_CLIENT_SECRET", SECRET),
             ("AZURE_AUTHORITY_HOST", &server.endpoint),
         ]);
-        let store = open_with(&format!("az://bucket?endpoint={}", server.endpoint), environment, REQUEST_TIME_MAX);
+        let store = open_with(&format!("az://bucket?endpoint={}", server.endpoint), &environment);
         let expected = Denied("no credentials were found: 400 Bad Request (invalid_client)".into());
         assert_eq!(store.unwrap().get("a".into(), 0..8).await, Err(expected));
     });
@@ -242,7 +234,7 @@ fn an_endpoint_from_the_environment_needs_permission_for_plain_http() {
         let server = MockServer::start([part("12345678")]);
         for (allows, is_read) in [("", false), ("true", true)] {
             let more = variables(&[("AWS_ENDPOINT_URL", &server.endpoint), ("AWS_ALLOW_HTTP", allows)]);
-            let store = open_with("s3://bucket", [credentials(), more].concat(), REQUEST_TIME_MAX).unwrap();
+            let store = open_with("s3://bucket", &[credentials(), more].concat()).unwrap();
             assert_eq!(store.get("a".into(), 0..8).await.is_ok(), is_read);
         }
         assert_eq!(server.requests(), ["GET /bucket/a HTTP/1.1 "]);
@@ -252,6 +244,41 @@ fn an_endpoint_from_the_environment_needs_permission_for_plain_http() {
 #[test]
 fn malformed_credentials_are_not_repeated() {
     let environment = variables(&[("GOOGLE_SERVICE_ACCOUNT_KEY", &format!("\"{SECRET}\""))]);
-    let error = open_with("gs://bucket?endpoint=http://127.0.0.1:1", environment, REQUEST_TIME_MAX).err().unwrap();
+    let error = open_with("gs://bucket?endpoint=http://127.0.0.1:1", &environment).err().unwrap();
     assert!(error.contains("not usable") && !error.contains(SECRET), "{error}");
+}
+
+#[test]
+fn the_supported_types_of_google_credentials_are_named() {
+    let file = std::env::temp_dir().join(format!("ailurus-objects-google-{}", std::process::id()));
+    std::fs::write(&file, r#"{"type":"external_account"}"#).unwrap();
+    let environment = variables(&[("GOOGLE_APPLICATION_CREDENTIALS", file.to_str().unwrap())]);
+    let error = open_with("gs://bucket?endpoint=http://127.0.0.1:1", &environment).err().unwrap();
+    std::fs::remove_file(file).unwrap();
+    assert!(error.contains("service_account") && error.contains("external_account"), "{error}");
+}
+
+#[test]
+fn credentials_stay_in_use_while_their_refresh_fails() {
+    run(async || {
+        // The library refreshes a token that expires within five minutes.
+        let token = response(200, "", r#"{"access_token":"a","expires_in":200}"#);
+        let service = MockServer::start([vec![token], vec![refusal(400, "Gone"); 100]].concat());
+        let server = MockServer::start([vec![part("12345678"); 2], vec![refusal(403, "Expired")]].concat());
+        let environment = variables(&[
+            ("AZURE_STORAGE_ACCOUNT_NAME", "dummy"),
+            ("AZURE_CLIENT_ID", "dummy"),
+            ("AZURE_TENANT_ID", "dummy"),
+            ("AZURE_CLIENT_SECRET", SECRET),
+            ("AZURE_AUTHORITY_HOST", &service.endpoint),
+        ]);
+        let store = open_with(&format!("az://bucket?endpoint={}", server.endpoint), &environment).unwrap();
+        for _ in 0..2 {
+            assert_eq!(store.get("a".into(), 0..8).await.unwrap(), "12345678");
+            // It keeps a new token for 100 ms.
+            ailurus_rt::sleep(Duration::from_millis(150)).await;
+        }
+        let why = "403 Forbidden (Expired); the credentials could not be renewed: 400 Bad Request (Gone)";
+        assert_eq!(store.get("a".into(), 0..8).await, Err(Denied(why.into())));
+    });
 }

@@ -84,3 +84,16 @@ fn writes_succeed_while_deletions_remove_their_directory() {
         fs::remove_dir_all(root).unwrap();
     });
 }
+
+#[test]
+fn a_refused_deletion_blocks_no_other() {
+    run(async || {
+        let (root, store) = fresh("refused");
+        for name in ["a/held/1", "a/2"] {
+            store.put(name.into(), Vec::new()).await.unwrap();
+        }
+        assert!(store.delete(vec!["a/held".into(), "a/2".into()]).await.is_err());
+        assert_eq!(store.list_all("a").await.unwrap(), ["a/held/1"]);
+        fs::remove_dir_all(root).unwrap();
+    });
+}

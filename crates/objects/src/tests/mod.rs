@@ -4,7 +4,9 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "tests use real files, sockets and threads")]
 
 mod buckets;
+mod deletions;
 mod folders;
+mod links;
 mod urls;
 
 use ailurus_rt as rt;

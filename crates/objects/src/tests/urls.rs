@@ -1,6 +1,7 @@
 //! Tests of the URLs of stores.
 
-use crate::check_url;
+use super::buckets::variables;
+use crate::check_with;
 
 #[test]
 fn usual_urls_are_accepted() {
@@ -14,7 +15,7 @@ fn usual_urls_are_accepted() {
         "az://events/a?account_name=b",
         "file:///var/lib/a%20b/",
     ] {
-        assert_eq!(check_url(url), Ok(()), "{url}");
+        assert_eq!(check_with(url, &[]), Ok(None), "{url}");
     }
 }
 
@@ -41,7 +42,35 @@ fn refusals_give_the_reason_and_repeat_nothing() {
         ("file:///", "absolute path"),
         ("file:///a?HIDDEN", "no options"),
     ] {
-        let error = check_url(url).unwrap_err();
+        let error = check_with(url, &[]).unwrap_err();
         assert!(error.contains(reason) && !error.contains("HIDDEN"), "{url}: {error}");
+    }
+}
+
+#[test]
+fn options_without_effect_are_named() {
+    let (key, secret) = (("AZURE_STORAGE_ACCOUNT_KEY", "a"), ("AZURE_CLIENT_SECRET", "a"));
+    for (url, environment, ignored) in [
+        ("s3://b?sse_kms_key_id=HIDDEN", &[][..], Some("sse_kms_key_id")),
+        ("s3://b?sse_kms_key_id=HIDDEN&server_side_encryption=AES256", &[], Some("sse_kms_key_id")),
+        ("s3://b?sse_kms_key_id=HIDDEN", &[("AWS_SERVER_SIDE_ENCRYPTION", "aws:kms")], None),
+        ("s3://b", &[("AWS_SSE_KMS_KEY_ID", "HIDDEN")], Some("sse_kms_key_id")),
+        ("s3://b?sse_bucket_key_enabled=false", &[], Some("sse_bucket_key_enabled")),
+        ("s3://b?sse_bucket_key_enabled=true&server_side_encryption=AES256", &[], Some("sse_bucket_key_enabled")),
+        ("s3://b?sse_bucket_key_enabled=true&server_side_encryption=aws:kms", &[], None),
+        ("s3://b?use_dualstack_endpoint=true", &[], None),
+        ("s3://b?use_dualstack_endpoint=true&endpoint=https://HIDDEN", &[], Some("use_dualstack_endpoint")),
+        ("s3://b?use_dualstack_endpoint=true", &[("AWS_ENDPOINT_URL", "https://a")], Some("use_dualstack_endpoint")),
+        ("s3://b?s3_express=true&virtual_hosted_style_request=false", &[], Some("virtual_hosted_style_request")),
+        ("s3://b?request_payer=true", &[("AWS_SKIP_SIGNATURE", "true")], Some("request_payer")),
+        ("az://b?client_id=HIDDEN", &[], None),
+        ("az://b?client_id=HIDDEN", &[key], Some("client_id")),
+        ("az://b?client_id=a&tenant_id=HIDDEN", &[], Some("tenant_id")),
+        ("az://b?client_id=a&tenant_id=HIDDEN", &[secret], None),
+        ("az://b?endpoint=https://HIDDEN", &[("AZURE_STORAGE_USE_EMULATOR", "true")], Some("endpoint")),
+    ] {
+        let sentence = check_with(url, &variables(environment)).unwrap();
+        assert_eq!(sentence.as_ref().and_then(|it| it.split(' ').nth(1)), ignored, "{url}");
+        assert!(!sentence.is_some_and(|it| it.contains("HIDDEN")), "{url}");
     }
 }

@@ -150,11 +150,13 @@ impl Doctor {
         };
         let url = settings.config().remote_storage_url.filter(|url| !url.is_empty())?;
         let tested = match settings.config().remote_storage_read_only {
-            true => read_only::test(&url, timeout).await,
-            false => store::test(&url, timeout).await,
+            true => read_only::test(&url, timeout).await.map(|seen| (Verdict::Good, seen)),
+            false => store::test(&url, timeout)
+                .await
+                .map(|store| (if store.keeps_copies { Verdict::Warn } else { Verdict::Good }, store.seen)),
         };
         Some(match tested {
-            Ok(seen) => finding("object store", Verdict::Good, seen),
+            Ok((verdict, seen)) => finding("object store", verdict, seen),
             Err(seen) => finding("object store", Verdict::Bad, seen),
         })
     }

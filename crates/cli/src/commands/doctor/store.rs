@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ailurus_objects::{KeptCopies, StoreInspector};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
 /// The content of the test object.
@@ -37,7 +38,10 @@ impl StoreRight {
     async fn exercise(self, store: &ObjectStore, folder: &str, name: String) -> Result<(), ObjectStoreError> {
         let (is_correct, otherwise) = match self {
             StoreRight::Write => return store.put(name, vec![CONTENT.into()]).await,
-            StoreRight::Delete => return store.delete(vec![name]).await,
+            StoreRight::Delete => {
+                store.delete(vec![name.clone()]).await?;
+                (store.size(name).await.is_err(), "it still has the object afterwards")
+            }
             StoreRight::Read => (store.get(name, 2..9).await? == CONTENT[2..9], "it returns other bytes"),
             StoreRight::List => (is_listed(store, folder, &name).await?, "it does not list a new object"),
         };
@@ -53,11 +57,23 @@ async fn is_listed(store: &ObjectStore, folder: &str, name: &str) -> Result<bool
     Ok(listing.names == [name])
 }
 
+/// The result for a store that a broker can use.
+#[derive(Debug)]
+pub(super) struct UsableStore {
+    pub(super) seen: String,
+    /// Whether the store keeps the content of deleted objects.
+    pub(super) keeps_copies: bool,
+}
+
 /// Returns a sentence about the store at `url`, as an error if a broker cannot use the store.
 /// `timeout` applies to each request.
-pub(super) async fn test(url: &str, timeout: Duration) -> Result<String, String> {
-    let store = ailurus_objects::open(url).map_err(|why| format!("remote.storage.url: {why}"))?;
-    let place = url.split('?').next().unwrap_or(url);
+pub(super) async fn test(url: &str, timeout: Duration) -> Result<UsableStore, String> {
+    let refused = |why| format!("remote.storage.url: {why}");
+    if let Some(ignored) = ailurus_objects::check_url(url).map_err(refused)? {
+        return Err(refused(ignored));
+    }
+    let inspector = StoreInspector::open(url).map_err(refused)?;
+    let (store, place) = (inspector.store(), url.split('?').next().unwrap_or(url));
     let folder = format!("doctor/{:032x}", rt::random_u128());
     let name = format!("{folder}/test");
     let attempt = async |right: StoreRight| {
@@ -77,10 +93,23 @@ pub(super) async fn test(url: &str, timeout: Duration) -> Result<String, String>
         }
     }
     let milliseconds = (rt::now() - start).as_millis();
-    match problems.is_empty() {
-        true => Ok(format!("{place}: an object was written, read, listed and deleted in {milliseconds} ms")),
-        false => Err(format!("{place}: {}", problems.join("; "))),
+    if !problems.is_empty() {
+        return Err(format!("{place}: {}", problems.join("; ")));
     }
+    let late = |_| KeptCopies { unknown: Some(format!("no answer within {timeout:?}")), ..KeptCopies::default() };
+    let copies = rt::timeout(timeout, inspector.kept_copies(name)).await.unwrap_or_else(late);
+    let done = format!("{place}: an object was written, read, listed and deleted in {milliseconds} ms");
+    let seen = [vec![done], remarks(&copies)].concat().join("; ");
+    Ok(UsableStore { seen, keeps_copies: copies.has_versions || copies.has_soft_deletion })
+}
+
+fn remarks(copies: &KeptCopies) -> Vec<String> {
+    let versions = "the bucket keeps old versions, which have erased records: add a rule that expires them";
+    let soft = "the bucket has soft deletion, which keeps erased records until its period ends";
+    let known = [copies.has_versions.then_some(versions), copies.has_soft_deletion.then_some(soft)];
+    let unknown =
+        copies.unknown.as_ref().map(|why| format!("it does not tell whether it keeps deleted objects: {why}"));
+    known.into_iter().flatten().map(str::to_owned).chain(unknown).collect()
 }
 
 fn problem(url: &str, right: StoreRight, error: &ObjectStoreError) -> String {
@@ -101,7 +130,7 @@ mod tests {
         let dir = std::env::temp_dir().join(format!("ailurus-doctor-store-{}", std::process::id()));
         on_one_shard(async move || {
             let (url, timeout) = (format!("file://{}", dir.display()), Duration::from_secs(60));
-            assert!(test(&url, timeout).await.unwrap().contains("written, read, listed and deleted"));
+            assert!(test(&url, timeout).await.unwrap().seen.contains("written, read, listed and deleted"));
             rt::fs::write_durably(&dir.join("doctor"), b"a file in the way").await.unwrap();
             assert!(test(&url, timeout).await.unwrap_err().contains(": cannot write: "));
             rt::fs::remove_file(&dir.join("doctor")).await.unwrap();
@@ -109,6 +138,23 @@ mod tests {
             Ok(())
         })
         .unwrap();
+    }
+
+    #[test]
+    fn an_option_without_effect_is_refused() {
+        on_one_shard(async || {
+            let url = "s3://a?endpoint=http://127.0.0.1:1&server_side_encryption=AES256&sse_kms_key_id=b";
+            assert!(test(url, Duration::ZERO).await.unwrap_err().contains("sse_kms_key_id has no effect"));
+            Ok(())
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn kept_copies_are_named() {
+        let copies = KeptCopies { has_versions: true, has_soft_deletion: true, unknown: None };
+        assert!(matches!(&remarks(&copies)[..], [a, b] if a.contains("versions") && b.contains("soft deletion")));
+        assert!(remarks(&KeptCopies::default()).is_empty());
     }
 
     #[test]

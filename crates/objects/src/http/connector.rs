@@ -15,7 +15,7 @@ use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{HOST, HeaderValue, USER_AGENT};
-use hyper::{Response, Uri};
+use hyper::{Method, Response, Uri};
 use hyper_util::rt::TokioIo;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse, HttpService,
@@ -25,21 +25,24 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+use tokio_rustls::rustls::ClientConfig;
 
-use crate::names::without_odd_objects;
+use super::progress::{AnyCause, Progress};
+use super::trust;
+use crate::copies::CopySigns;
+use crate::link::StoreLink;
+use crate::location::is_true;
+use crate::names::{with_each_key, without_odd_objects};
 
-/// Time limit for the name lookup, the connection and the TLS handshake together.
+/// Time limit for the name lookup and the connection together, and for each step of the handshake.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Time after which the next address of a server is tried, if there is one.
 const ADDRESS_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Time for which a server may be silent before or within its response.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
-
-/// The response may begin one second later for each such number of bytes in the request.
-const UPLOAD_BYTES_PER_SECOND_MIN: usize = 256 << 10;
+/// Bytes that a socket accepts before it has sent them. With the system's default of several MiB,
+/// the progress of a slow upload would not be visible.
+const UNSENT_BYTES_MAX: u32 = 64 << 10;
 
 /// Time for which an idle connection is used again. Servers close older ones.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
@@ -50,23 +53,31 @@ const IDLE_CONNECTIONS_MAX: usize = 32;
 /// Maximum size of a response. It is larger than any object of the broker.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-type AnyCause = Box<dyn Error + Send + Sync>;
-type RequestSender = SendRequest<HttpRequestBody>;
+/// A connection, with the number of bytes that have passed it.
+#[derive(Debug)]
+struct PooledConnection {
+    sender: SendRequest<HttpRequestBody>,
+    progress: Progress,
+}
 
 /// Marks a request whose response is a listing.
 #[derive(Clone)]
 pub(crate) struct ListingMark;
 
 /// The source of the HTTP clients of one store.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct StoreConnector {
     /// Set by the first connection with TLS.
-    pub(crate) tls: Arc<OnceLock<Arc<ClientConfig>>>,
+    tls: Arc<OnceLock<Arc<ClientConfig>>>,
+    link: Arc<StoreLink>,
+    /// What the responses have shown about deleted objects.
+    pub(crate) signs: Arc<CopySigns>,
 }
 
-/// Returns whether the library takes the value of an option for true.
-pub(crate) fn is_true(value: Option<String>) -> bool {
-    value.is_some_and(|value| ["1", "true", "on", "yes", "y"].contains(&value.to_ascii_lowercase().as_str()))
+impl StoreConnector {
+    pub(crate) fn new(link: Arc<StoreLink>) -> StoreConnector {
+        StoreConnector { tls: Arc::default(), link, signs: Arc::default() }
+    }
 }
 
 impl HttpConnector for StoreConnector {
@@ -74,9 +85,9 @@ impl HttpConnector for StoreConnector {
         // The library asks for one second if the server is a metadata service, which may not exist.
         let is_hurried = options.get_config_value(&ClientConfigKey::ConnectTimeout).as_deref() == Some("1s");
         Ok(HttpClient::new(PooledHttpClient {
-            allows_http: is_true(options.get_config_value(&ClientConfigKey::AllowHttp)),
+            allows_http: is_true(options.get_config_value(&ClientConfigKey::AllowHttp).as_deref()),
             connect_time_max: if is_hurried { Duration::from_secs(1) } else { CONNECT_TIME_MAX },
-            tls: self.tls.clone(),
+            shared: self.clone(),
             idle: Arc::default(),
             cleaner: Once::new(),
         }))
@@ -87,7 +98,7 @@ impl HttpConnector for StoreConnector {
 struct PooledHttpClient {
     allows_http: bool,
     connect_time_max: Duration,
-    tls: Arc<OnceLock<Arc<ClientConfig>>>,
+    shared: StoreConnector,
     idle: Arc<IdleHttpConnections>,
     cleaner: Once,
 }
@@ -102,7 +113,7 @@ struct HttpOrigin {
 
 /// The idle connections, each with the time of its last use. The latest is the last.
 #[derive(Debug, Default)]
-struct IdleHttpConnections(Mutex<Vec<(HttpOrigin, Instant, RequestSender)>>);
+struct IdleHttpConnections(Mutex<Vec<(HttpOrigin, Instant, PooledConnection)>>);
 
 impl HttpService for PooledHttpClient {
     fn call<'a: 'f, 'f>(
@@ -117,29 +128,52 @@ impl PooledHttpClient {
     async fn exchange(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let invalid = |cause: AnyCause| HttpError::new_boxed(HttpErrorKind::InvalidRequest, cause);
         let origin = self.origin(request.uri()).map_err(invalid)?;
+        let is_upload = request.method() == Method::PUT && request.body().content_length() > 0;
+        if let Some((scheme, server)) = request.uri().scheme().zip(request.uri().authority()).filter(|_| is_upload) {
+            self.shared.signs.server.get_or_init(|| format!("{scheme}://{server}"));
+        }
         address(&mut request).map_err(invalid)?;
         let is_listing = request.extensions().get::<ListingMark>().is_some();
-        let mut sender = match self.idle.take(&origin).await {
-            Some(sender) => sender,
-            None => within(self.connect_time_max, self.connect(&origin))
-                .await
-                .map_err(|cause| origin.error(HttpErrorKind::Connect, "cannot connect to", &*cause))?,
+        let bulk_deletion = request.body().as_bytes().filter(|_| request.uri().query() == Some("delete")).cloned();
+        let (link, sent_bytes) = (&self.shared.link, request.body().content_length());
+        let upload_silence = is_upload.then(|| link.upload_silence(sent_bytes));
+        let mut connection = self.connection_to(&origin).await?;
+        let PooledConnection { sender, progress } = &mut connection;
+        let exchanged = async {
+            let (head, body) = sender.send_request(request).await?.into_parts();
+            Ok((head, read_body(body).await?))
         };
-        // All requests of the broker may be repeated, which this kind tells the library.
-        let lost = |cause: AnyCause| origin.error(HttpErrorKind::Request, "no complete response from", &*cause);
-        let upload_time = Duration::from_secs((request.body().content_length() / UPLOAD_BYTES_PER_SECOND_MIN) as u64);
-        let sent = within(SILENCE_MAX + upload_time, async { Ok(sender.send_request(request).await?) });
-        let (head, body) = sent.await.map_err(lost)?.into_parts();
-        let mut body = read_body(body).await.map_err(lost)?;
+        let silence_max = || upload_silence.unwrap_or_else(|| link.stretched(link.silence_max()));
+        let (head, mut body) = progress.watch(exchanged, &silence_max).await.map_err(|cause| {
+            // All requests of the broker may be repeated, which the kind `Request` tells the
+            // library. An upload that has stalled must wait for a new turn on the link instead.
+            let has_stalled = is_upload && !cause.is::<hyper::Error>();
+            let kind = if has_stalled { HttpErrorKind::Unknown } else { HttpErrorKind::Request };
+            origin.error(kind, "no complete response from", &*cause)
+        })?;
         // After a refusal, the connection may still be busy with the body of the request.
-        if head.status.is_success() || upload_time.is_zero() {
+        if head.status.is_success() || sent_bytes <= UNSENT_BYTES_MAX as usize {
             self.cleaner.call_once(|| drop(tokio::spawn(close_expired(Arc::downgrade(&self.idle)))));
-            self.idle.put(origin, sender);
+            self.idle.put(origin, connection);
         }
-        if is_listing && head.status.is_success() {
-            body = without_odd_objects(&String::from_utf8_lossy(&body)).into();
+        if head.status.is_success() {
+            self.shared.signs.note(&head.headers);
+            if is_listing {
+                body = without_odd_objects(&String::from_utf8_lossy(&body)).into();
+            } else if let Some(keys) = bulk_deletion {
+                body = with_each_key(&String::from_utf8_lossy(&keys), &String::from_utf8_lossy(&body)).into();
+            }
         }
         Ok(Response::from_parts(head, body.into()))
+    }
+
+    async fn connection_to(&self, origin: &HttpOrigin) -> Result<PooledConnection, HttpError> {
+        if let Some(idle) = self.idle.take(origin).await {
+            return Ok(idle);
+        }
+        let (progress, silence_max) = (Progress::default(), || self.shared.link.stretched(self.connect_time_max));
+        let connected = progress.watch(self.connect(origin, &progress), &silence_max).await;
+        connected.map_err(|cause| origin.error(HttpErrorKind::Connect, "cannot connect to", &*cause))
     }
 
     fn origin(&self, uri: &Uri) -> Result<HttpOrigin, AnyCause> {
@@ -151,31 +185,27 @@ impl PooledHttpClient {
         Ok(HttpOrigin { has_tls, host, port: uri.port_u16().unwrap_or(if has_tls { 443 } else { 80 }) })
     }
 
-    async fn connect(&self, origin: &HttpOrigin) -> Result<RequestSender, AnyCause> {
+    async fn connect(&self, origin: &HttpOrigin, progress: &Progress) -> Result<PooledConnection, AnyCause> {
         let socket = dial(origin).await?;
         socket.set_nodelay(true)?;
+        // Some sandboxes lack the option. `link` then extends the time limits after a timeout.
+        _ = socket2::SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
+        let socket = progress.counting(socket);
         let stream: Box<dyn HttpStream> = match origin.has_tls {
             true => Box::new(self.tls()?.connect(origin.host.clone().try_into()?, socket).await?),
             false => Box::new(socket),
         };
         let (sender, connection) = handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection);
-        Ok(sender)
+        Ok(PooledConnection { sender, progress: progress.clone() })
     }
 
     fn tls(&self) -> Result<TlsConnector, AnyCause> {
-        if let Some(config) = self.tls.get() {
+        if let Some(config) = self.shared.tls.get() {
             return Ok(config.clone().into());
         }
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        if roots.is_empty() {
-            return Err("no certificate authority is trusted: install ca-certificates, or set SSL_CERT_FILE".into());
-        }
-        #[allow(deprecated, reason = "ring is the only library for cryptography in the program")]
-        let builder = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()));
-        let config = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth();
-        Ok(self.tls.get_or_init(|| Arc::new(config)).clone().into())
+        let config = trust::client_config(rustls_native_certs::load_native_certs().certs)?;
+        Ok(self.shared.tls.get_or_init(|| Arc::new(config)).clone().into())
     }
 }
 
@@ -195,29 +225,29 @@ impl HttpOrigin {
 
 impl IdleHttpConnections {
     /// Returns the connections after closing those that have expired.
-    fn current(&self) -> MutexGuard<'_, Vec<(HttpOrigin, Instant, RequestSender)>> {
+    fn current(&self) -> MutexGuard<'_, Vec<(HttpOrigin, Instant, PooledConnection)>> {
         let mut idle = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        idle.retain(|(_, since, sender)| since.elapsed() < IDLE_TIME_MAX && !sender.is_closed());
+        idle.retain(|(_, since, it)| since.elapsed() < IDLE_TIME_MAX && !it.sender.is_closed());
         idle
     }
 
-    async fn take(&self, origin: &HttpOrigin) -> Option<RequestSender> {
+    async fn take(&self, origin: &HttpOrigin) -> Option<PooledConnection> {
         loop {
-            let mut sender = {
+            let mut connection = {
                 let mut idle = self.current();
                 let latest = idle.iter().rposition(|(other, ..)| other == origin)?;
                 idle.remove(latest).2
             };
-            if let Ok(Ok(())) = timeout(ADDRESS_TIME_MAX, sender.ready()).await {
-                return Some(sender);
+            if let Ok(Ok(())) = timeout(ADDRESS_TIME_MAX, connection.sender.ready()).await {
+                return Some(connection);
             }
         }
     }
 
-    fn put(&self, origin: HttpOrigin, sender: RequestSender) {
+    fn put(&self, origin: HttpOrigin, connection: PooledConnection) {
         let mut idle = self.current();
         if idle.len() < IDLE_CONNECTIONS_MAX {
-            idle.push((origin, Instant::now(), sender));
+            idle.push((origin, Instant::now(), connection));
         }
     }
 }
@@ -256,7 +286,7 @@ async fn dial(origin: &HttpOrigin) -> Result<TcpStream, AnyCause> {
 async fn read_body(mut body: Incoming) -> Result<Bytes, AnyCause> {
     let announced = usize::try_from(body.size_hint().lower())?;
     let mut bytes = Vec::with_capacity(announced.min(RESPONSE_BYTES_MAX));
-    while let Some(frame) = within(SILENCE_MAX, async { Ok(body.frame().await.transpose()?) }).await? {
+    while let Some(frame) = body.frame().await.transpose()? {
         let data = frame.into_data().unwrap_or_default();
         if announced.max(bytes.len() + data.len()) > RESPONSE_BYTES_MAX {
             return Err("the response is too large".into());
@@ -264,8 +294,4 @@ async fn read_body(mut body: Incoming) -> Result<Bytes, AnyCause> {
         bytes.extend_from_slice(&data);
     }
     Ok(bytes.into())
-}
-
-async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, AnyCause>>) -> Result<T, AnyCause> {
-    timeout(limit, work).await.map_err(|_| format!("no answer within {} s", limit.as_secs()))?
 }

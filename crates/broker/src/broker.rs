@@ -146,6 +146,12 @@ impl Broker {
             companion.cancel().await;
         }
         self.services.groups.stop().await;
+        if let Some(lacking) = ailurus_cluster::tiering::pending::left_behind(&self.cluster.local()).await {
+            tracing::warn!(
+                "the broker stops before the object store has everything: {lacking}; they stay on the disk, and \
+                 running brokers upload their replicas; run `ailurus storage upload` before you give up a cluster"
+            );
+        }
         node::stop(self.cluster).await;
     }
 

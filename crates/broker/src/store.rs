@@ -13,7 +13,12 @@ use crate::error::StartError;
 /// has no effect, if the broker has data already. It may have run with that option for long, and
 /// must start again.
 pub(crate) async fn check(config: &BrokerConfig) -> Result<Option<String>, StartError> {
-    let Some(url) = &config.remote_storage_url else { return Ok(None) };
+    let Some(url) = &config.remote_storage_url else {
+        return match config.remote_storage_new_topics_enable {
+            true => Err(StartError::settings("remote.storage.new.topics.enable needs remote.storage.url")),
+            false => Ok(None),
+        };
+    };
     match check_url(url).map_err(refused)? {
         Some(ignored) if !data_dir::is_used(config).await? => {
             Err(refused(ignored).hint("remove the option, or add what it needs"))

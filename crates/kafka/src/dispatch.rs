@@ -7,7 +7,7 @@ use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
 use crate::api::cluster::{balance, configs, features, health, metadata, mirrors, quorum, reassignments, topics};
 use crate::api::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
-use crate::api::logs::{damage, delete_records, list_offsets, log_dirs, store};
+use crate::api::logs::{damage, delete_records, list_offsets, log_dirs, store, upload};
 use crate::api::security::{acls, quotas, sasl, users};
 use crate::api::{api_versions, fetch, produce, share, telemetry};
 use crate::request::{Answer, RequestContext};
@@ -174,6 +174,7 @@ async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, Wir
         ApiKey::UpdateFeatures => handle!(features::update_features),
         ApiKey::DescribeUpgrade => handle!(features::describe_upgrade),
         ApiKey::SkipDamage => handle!(damage::skip_damage),
+        ApiKey::UploadStore => handle!(upload::upload_store),
         ApiKey::VerifyStore => handle!(store::verify_store),
         ApiKey::RestoreStore => handle!(store::restore_store),
         ApiKey::AlterMirror => handle!(mirrors::alter_mirror),

@@ -31,32 +31,39 @@ pub(crate) struct RegistryTerm {
     was_mirror: bool,
 }
 
-/// Starts the registry on a partition that this shard has begun to lead.
+/// Creates the registry for a partition that this shard has begun to lead.
 pub(crate) fn begin(partition: Rc<Partition>, attention: Rc<Notify>) -> Rc<RegistryRuntime> {
     let end = Cell::new(partition.replica().next_offset());
     let was_mirror = partition.is_read_only();
     let term = RegistryTerm { turn: Semaphore::new(1), fingerprints: RefCell::default(), end, was_mirror };
-    let runtime = Runtime::new(partition, term, attention);
-    runtime.spawn(rt::TaskClass::Cluster, load(runtime.clone()));
-    runtime
+    Runtime::new(partition, term, attention)
 }
 
-async fn load(runtime: Rc<RegistryRuntime>) {
-    let began = rt::now();
-    let Some(mut state) = runtime.read_log(RegistryState::default).await else { return };
+/// Loads the state and begins to serve it. Returns the offset from which the disk has the whole
+/// state, or `None` if the object store was needed or the term has ended.
+pub(crate) async fn load(runtime: &Rc<RegistryRuntime>) -> Option<Offset> {
+    let (began, partition) = (rt::now(), runtime.log().partition());
+    let (from, is_whole_log) = (partition.local_start(), partition.local_start() <= partition.log_start());
+    let mut state = runtime.read_log_from(from, RegistryState::default).await?;
+    let is_on_disk = is_whole_log || state.history.has_whole_copy;
+    if !is_on_disk {
+        drop(state);
+        state = runtime.read_log(RegistryState::default).await?;
+    }
     state.end_load();
     tracing::info!(versions = state.counts().versions, took = ?began.elapsed(), "the schema registry is loaded");
     runtime.serve(state);
     if runtime.sink.was_mirror {
-        return;
+        return is_on_disk.then_some(from);
     }
-    let kept = decide(&runtime, |state, records| {
+    let kept = decide(runtime, |state, records| {
         state.keep_deleted_ids(records);
         Ok::<(), StmError>(())
     });
     if let Err(error) = kept {
         tracing::warn!(%error, "the highest ids of deleted schemas could not be stored");
     }
+    is_on_disk.then_some(from)
 }
 
 /// Reads the state.
@@ -100,6 +107,7 @@ impl Stm for RegistryState {
     type Error = StmError;
 
     fn load(&mut self, _: Now, loaded: Loaded<RegistryRecord>) {
+        self.history.note_loaded(&loaded);
         self.load_entry(loaded);
     }
 
@@ -108,7 +116,10 @@ impl Stm for RegistryState {
     }
 
     fn appended(&mut self, _: Now, records: &[RegistryRecord], _: &mut Vec<RegistryRecord>) {
-        records.iter().for_each(|record| self.replay(record.clone()));
+        for record in records {
+            self.history.note(record);
+            self.replay(record.clone());
+        }
     }
 
     /// A decision changes nothing by itself, so there is nothing to undo.

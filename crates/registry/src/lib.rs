@@ -26,6 +26,7 @@
 //! - `service`: the part on each shard; `handle`: the interface for the Kafka API.
 
 mod api;
+mod copying;
 mod driver;
 mod error;
 mod handle;

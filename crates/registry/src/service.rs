@@ -6,12 +6,14 @@ use std::rc::Rc;
 
 use ailurus_cluster::{ClusterShard, SCHEMAS_TOPIC};
 use ailurus_model::{PartitionId, TopicIdPartition};
+use ailurus_partition::Partition;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_stm::routing::{self, LeaderService};
 use ailurus_stm::{Runtimes, StmError};
 
-use crate::driver;
+use crate::copying;
+use crate::driver::{self, RegistryRuntime};
 use crate::session::{RegistrySession, RegistryUser};
 use crate::state::{RegistryCounts, RegistryState};
 use crate::validation::accepted::AcceptedSchemas;
@@ -61,11 +63,22 @@ impl RegistryService {
         loop {
             let changed = self.runtimes.changed();
             match self.partition() {
-                Some(_) => self.runtimes.reconcile(|partition| driver::begin(partition, self.runtimes.attention())),
+                Some(_) => self.runtimes.reconcile(|partition| self.begin(partition)),
                 None => self.runtimes.close(),
             }
             changed.await;
         }
+    }
+
+    /// Starts the registry on a partition that this shard has begun to lead.
+    fn begin(&self, partition: Rc<Partition>) -> Rc<RegistryRuntime> {
+        let runtime = driver::begin(partition, self.runtimes.attention());
+        let (cluster, loading) = (self.cluster.clone(), runtime.clone());
+        runtime.spawn(rt::TaskClass::Cluster, async move {
+            let whole_from = driver::load(&loading).await;
+            copying::keep_on_disk(&cluster, &loading, whole_from).await;
+        });
+        runtime
     }
 
     /// Returns the partition of the registry, unless the topic is missing or that of another one.

@@ -20,6 +20,9 @@ const STORED: &[(&str, FormatLevel)] = &[
     ("confluent.schema.validation.context.name", FormatLevel::SECOND),
     ("schema.validation.decode", FormatLevel::SECOND),
     ("registry.managed", FormatLevel::SECOND),
+    ("remote.storage.new.topics.enable", FormatLevel::THIRD),
+    ("remote.log.manager.copy.max.bytes.per.second", FormatLevel::THIRD),
+    ("remote.log.manager.fetch.max.bytes.per.second", FormatLevel::THIRD),
     ("remote.delete.delay.ms", FormatLevel::THIRD),
     ("log.remote.delete.delay.ms", FormatLevel::THIRD),
 ];

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::fmt;
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_model::{Acks, Offset, Term};
 use ailurus_partition::append::AppendOrigin;
@@ -23,6 +24,9 @@ const BATCH_BYTES: usize = 256 << 10;
 
 /// Bytes that one read requests while the state loads.
 const LOAD_BYTES: usize = 1 << 20;
+
+/// The interval at which a load checks whether a block has arrived from the object store.
+const STORE_POLL: Duration = Duration::from_millis(10);
 
 /// Maximum size of a record in a compressed batch, in bytes. The broker does not compress these
 /// records, but other tools may.
@@ -193,18 +197,26 @@ impl StmLog {
         }
     }
 
-    /// Reads the whole log in order and returns its size in bytes. Records of other kinds are
+    /// Reads the log from `from` on and returns its size in bytes. Records of other kinds are
     /// skipped. Damaged records are skipped as well, because they must not make the whole state
     /// unavailable. A key whose last record is damaged has an older value, or none.
-    pub(crate) async fn load<R: LogRecord>(&self, mut take: impl FnMut(Loaded<R>)) -> Result<u64, LoadError> {
+    pub(crate) async fn load<R: LogRecord>(
+        &self,
+        from: Offset,
+        mut take: impl FnMut(Loaded<R>),
+    ) -> Result<u64, LoadError> {
         let mut bytes = 0;
         let end = self.partition.replica().next_offset();
-        let mut next = self.partition.log_start();
+        let mut next = self.partition.log_start().max(from);
         while next < end {
             let seen = self.partition.replica().moved().notified();
             let read = self.partition.read(next, LOAD_BYTES, true).await;
             let read = match read {
                 _ if !self.leads() => return Err(LoadError::Read(next, PartitionReadError::NotLeader)),
+                Err(PartitionReadError::Pending) => {
+                    ailurus_rt::sleep(STORE_POLL).await;
+                    continue;
+                }
                 Err(PartitionReadError::Damaged { from, to }) => {
                     let partition = self.partition.id();
                     tracing::error!(%partition, %from, %to, "coordinator state is damaged: the changes stored there are lost");

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::Notify;
 use ailurus_cluster::ClusterShard;
+use ailurus_model::Offset;
 use ailurus_partition::Partition;
 use ailurus_replica::Receipt;
 use ailurus_rt as rt;
@@ -120,10 +121,15 @@ impl<S: Stm> Runtime<S> {
     /// Replays the whole log into the state machine that `empty` returns. Tries again after errors.
     /// Returns `None` if the term ends first.
     pub async fn read_log(&self, empty: impl Fn() -> S) -> Option<S> {
+        self.read_log_from(Offset::ZERO, empty).await
+    }
+
+    /// Like [`Runtime::read_log`], without the records before `from`.
+    pub async fn read_log_from(&self, from: Offset, empty: impl Fn() -> S) -> Option<S> {
         let (partition, began) = (self.log.partition().id(), rt::now());
         loop {
             let mut stm = empty();
-            match self.log.load(|loaded| stm.load(now(), loaded)).await {
+            match self.log.load(from, |loaded| stm.load(now(), loaded)).await {
                 Ok(bytes) => {
                     tracing::debug!(%partition, bytes, took = ?began.elapsed(), "coordinator state is loaded");
                     self.loaded_bytes.set(bytes);

@@ -238,6 +238,12 @@ impl Default for WriteCaching {
 }
 
 impl LogConfig {
+    /// Returns the latest timestamp that retention believes. For a later one the time of the append
+    /// counts, so that it cannot keep records on the disk that an object store has.
+    pub(crate) fn trusted_until(&self, now_ms: i64) -> i64 {
+        if self.is_uploaded { now_ms } else { i64::MAX }
+    }
+
     /// Returns a configuration that never removes records, for a log whose settings are not known
     /// yet.
     pub fn keeping() -> Self {

@@ -19,6 +19,7 @@ use bytes::Bytes;
 
 use crate::error::TierError;
 use crate::names::OWNER_FOLDER;
+use crate::quota::ByteQuota;
 use crate::row::{BLOCK_HEIGHT, ObjectSection, TierRow};
 
 /// Time for which a section that nobody has read is not evicted.
@@ -69,6 +70,7 @@ pub struct SectionCache {
     /// Notified when a request has ended or a section may be evicted.
     changed: Notify,
     read_bytes: Cell<u64>,
+    quota: ByteQuota,
 }
 
 /// The claim to read a section. If it is dropped before the section is ready, the section is
@@ -93,14 +95,19 @@ impl Drop for SectionClaim<'_> {
 impl SectionCache {
     /// Creates a cache of `capacity` bytes.
     pub fn new(store: ObjectStore, capacity: u64) -> Rc<SectionCache> {
-        let (charged, sections, order, uses, changed, read_bytes) = Default::default();
+        let (charged, sections, order, uses, changed, read_bytes, quota) = Default::default();
         let admission = Semaphore::new(1);
-        Rc::new(SectionCache { store, capacity, charged, sections, order, uses, admission, changed, read_bytes })
+        Rc::new(SectionCache { store, capacity, charged, sections, order, uses, admission, changed, read_bytes, quota })
     }
 
     /// Returns the store.
     pub fn store(&self) -> &ObjectStore {
         &self.store
+    }
+
+    /// Returns the quota for blocks. Lists of rows are small, and retention must not wait for them.
+    pub fn quota(&self) -> &ByteQuota {
+        &self.quota
     }
 
     /// Returns the number of bytes that were read from the store.
@@ -145,7 +152,7 @@ impl SectionCache {
 
     /// Begins to load the section of `row`, unless that would delay another reader.
     pub(crate) fn read_ahead(self: &Rc<Self>, row: TierRow) {
-        if self.sections.borrow().contains_key(&row.section) {
+        if self.sections.borrow().contains_key(&row.section) || self.quota.is_exhausted() {
             return;
         }
         // A list of rows is small, and would hold a reader of large blocks up.
@@ -202,6 +209,9 @@ impl SectionCache {
     async fn request(&self, row: &TierRow, claim: SectionClaim<'_>, keep_time: Duration) -> Result<(), TierError> {
         let ObjectSection { object, position, length, crc } = row.section;
         let range = u64::from(position)..u64::from(position) + u64::from(length);
+        if row.height == BLOCK_HEIGHT {
+            self.quota.take(length.into()).await;
+        }
         for _ in 0..ATTEMPTS_MAX {
             let bytes = match self.store.get(object.to_string(), range.clone()).await {
                 Err(ObjectStoreError::NotFound) => return Err(self.explain_absence(row).await),

@@ -23,7 +23,7 @@
 //!
 //! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
 //! them; `plan` decides about uploads, and `compaction` about passes; `cut` ends a list at a time;
-//! `verify` checks it; `directory` and `rebuild` make it from the objects.
+//! `verify` checks it; `directory` and `rebuild` make it from the objects; `quota` limits reads.
 
 mod block;
 mod cache;
@@ -34,6 +34,7 @@ mod error;
 mod names;
 mod object;
 mod plan;
+mod quota;
 mod rebuild;
 mod root;
 mod row;
@@ -51,6 +52,7 @@ pub use error::TierError;
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
 pub use plan::{SHARED_TIME_MAX_MS, UploadFacts, UploadKind, UploadRules};
+pub use quota::ByteQuota;
 pub use rebuild::{ListBuilder, ListDraft};
 pub use root::{TierCompaction, TierRoot};
 pub use row::TierRow;

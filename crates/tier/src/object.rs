@@ -43,6 +43,11 @@ impl ObjectSizes {
         }
     }
 
+    /// Returns these sizes with objects and blocks of at most `bytes`.
+    pub fn at_most(self, bytes: usize) -> ObjectSizes {
+        ObjectSizes { object_bytes: self.object_bytes.min(bytes), block_bytes: self.block_bytes.min(bytes), ..self }
+    }
+
     /// Returns sizes that are so small that tests reach them all the time.
     pub fn tiny() -> ObjectSizes {
         ObjectSizes { object_bytes: 4 << 10, block_bytes: 1 << 10, page_rows: 3, shared_rows_max: 4 }

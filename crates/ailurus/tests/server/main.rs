@@ -13,5 +13,6 @@ mod memory;
 mod mirrors;
 mod positions;
 mod rest;
+mod store;
 #[path = "../support/mod.rs"]
 mod support;

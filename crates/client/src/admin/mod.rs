@@ -19,6 +19,7 @@ mod store;
 mod totals;
 pub mod transactions;
 mod upgrade;
+pub mod upload;
 pub mod users;
 
 use std::collections::BTreeMap;

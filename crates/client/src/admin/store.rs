@@ -69,7 +69,7 @@ impl Client {
     }
 
     /// Returns the time after which a refusal is no longer retried.
-    fn deadline(&self) -> ailurus_rt::Instant {
+    pub(super) fn deadline(&self) -> ailurus_rt::Instant {
         ailurus_rt::now() + self.config().timeout
     }
 }

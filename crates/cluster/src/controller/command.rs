@@ -267,7 +267,7 @@ impl Decision<'_> {
                 }
             }
             Command::CreateTopics(topics) => each_topic(topics, |topic| {
-                let (id, topic) = (new_id(), audit_topic::as_defined(topic, defaults.broker()));
+                let (id, topic) = (new_id(), super::tiered_default::as_defined(topic, defaults));
                 self.attempt(|head, ids| topics::create_topic(head, &topic, id, ids, defaults)).map(|()| id)
             }),
             Command::DeleteTopics(topics) => each_topic(topics, |topic| {

@@ -235,6 +235,7 @@ fn follow(
     let Some(topic) = state.topic(&wanted.name) else {
         // A later order adds the other partitions of a very large topic.
         let first = NewTopic { partitions: Some(count.min(PARTITIONS_PER_REQUEST_MAX) as i32), ..wanted.clone() };
+        let first = super::tiered_default::applied(first, defaults);
         let mut changes = topics::create_topic(state, &first, new_id, ids, defaults)?;
         changes.push(Change::Mirror(MirrorChange::Linked(new_id, link)));
         return Ok(changes);

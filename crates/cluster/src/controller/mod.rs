@@ -39,6 +39,7 @@ pub mod mirrors;
 pub mod orders;
 mod registry_topic;
 pub mod restore;
+pub mod tiered_default;
 pub mod topics;
 pub(crate) mod voters;
 

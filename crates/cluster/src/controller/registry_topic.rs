@@ -63,6 +63,11 @@ pub(crate) fn settle(
     if has_store && !was_managed {
         TIERED.into_iter().for_each(|(setting, value)| _ = new.entry(setting.to_owned()).or_insert(value.to_owned()));
     }
+    for (setting, value) in &TIERED[1..] {
+        if was_managed && new.get(*setting).is_some_and(|wanted| wanted != value && old.get(*setting) != Some(wanted)) {
+            return Err(format!("{setting} of {name} must be {value}, because the registry loads from the disk"));
+        }
+    }
     if is_set(old, IS_TIERED) && !is_set(&new, IS_TIERED) {
         return Err(format!("{IS_TIERED} of {name} must stay true, because some schemas may be only in the store"));
     }

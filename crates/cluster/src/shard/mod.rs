@@ -45,7 +45,7 @@ use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
 use crate::controller::orders::Order;
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{Controller, QuorumView, Unavailable};
-use crate::controller::{audit_topic, mirrors};
+use crate::controller::{mirrors, tiered_default};
 use crate::metadata::change::{CONTROLLER, Delta};
 use crate::metadata::features::Feature;
 use crate::metadata::release::Release;
@@ -469,7 +469,7 @@ impl ClusterShard {
         let (mut staged, defaults) = (None, Defaults::new(&layers).avoiding(&unreachable));
         let mut ids = ReplicaIds::after(applied.last_replica());
         let check = |(place, topic): (usize, &NewTopic)| {
-            let topic = audit_topic::as_defined(topic.clone(), defaults.broker());
+            let topic = tiered_default::as_defined(topic.clone(), &defaults);
             let state = staged.as_ref().unwrap_or(&*applied);
             let changes = topics::create_topic(state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
             if place + 1 < topics.len() {

@@ -61,7 +61,7 @@ pub(super) async fn put(
 ) -> bool {
     while is_wanted() {
         if holds(cluster, tiering).await {
-            match tiering.store().put(name.to_owned(), parts.clone()).await {
+            match tiering.write(name, parts.clone()).await {
                 Ok(()) => {
                     tiering.note_write(parts.iter().map(|part| part.len() as u64).sum());
                     return true;

@@ -53,13 +53,14 @@ async fn compact(
     let mut pass = RemoteCompaction::begin(partition, rules, map_bytes).await?;
     while !pass.is_complete() {
         let since = rt::now();
-        while since.elapsed() < YIELD_TIME_MAX && uploads::is_waiting(tiering, partition) {
+        while since.elapsed() < YIELD_TIME_MAX && uploads::is_waiting(cluster, tiering, partition) {
             rt::sleep(YIELD_POLL).await;
         }
         // Local topics are not compacted meanwhile, so a pass does not wait for a failing store.
         let turn =
             rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await.map_err(|_| UploadError::Outdated)?;
         let CompactedSegment { upload, name, parts, root } = pass.step(tiering.sizes).await?;
+        tiering.upload_quota.take(parts.iter().map(|part| part.len() as u64).sum()).await;
         let attempts = Cell::new(0);
         let is_wanted = || partition.is_leader() && attempts.replace(attempts.get() + 1) < ATTEMPTS_MAX;
         if !claim::put(cluster, tiering, &name.to_string(), parts, &is_wanted).await {

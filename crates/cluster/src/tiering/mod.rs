@@ -9,13 +9,16 @@
 //! `uploads`, `retention` and `compaction` run on each shard, and `sweep` on the controller.
 //! [`manifests`] keeps the cluster's state in the store, from which [`restore`] and `origin` bring
 //! it back. `lists` completes the saved lists from the objects, also for the `resumption` of
-//! refounded partitions. [`status`] and [`verify`] answer operators.
+//! refounded partitions. `rates` limits uploads and reads. [`status`], [`pending`] and [`verify`]
+//! answer operators.
 
 mod claim;
 mod compaction;
 mod lists;
 pub mod manifests;
 pub(crate) mod origin;
+pub mod pending;
+mod rates;
 pub mod restore;
 pub(crate) mod resumption;
 mod retention;
@@ -54,6 +57,7 @@ pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
         rt::spawn(rt::TaskClass::Compaction, manifests::saving::save_roots(cluster.clone())),
     ];
     if cluster.gateway().is_some() {
+        tasks.push(rt::spawn(rt::TaskClass::Cluster, rates::run(cluster.clone())));
         tasks.push(rt::spawn(rt::TaskClass::Compaction, sweep::run(cluster.clone(), tiering.clone())));
         tasks.push(rt::spawn(
             rt::TaskClass::Compaction,

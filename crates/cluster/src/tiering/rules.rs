@@ -18,6 +18,10 @@ pub(crate) fn copies(config: &TopicConfig) -> bool {
 
 /// Returns the retention on the disk in milliseconds and in bytes. `None` means no limit.
 pub(crate) fn local_retention(config: &TopicConfig) -> (Option<i64>, Option<u64>) {
+    // The schema registry must load without the store.
+    if config.registry_managed {
+        return (None, None);
+    }
     let limit = |local: i64, whole: i64| {
         let whole = (whole >= 0 && config.cleanup_policy.delete).then_some(whole);
         // The defaults of brokers can change after a topic's settings were checked.

@@ -1,15 +1,16 @@
 //! One shard's part of tiered storage: the store, the memory for it, and its counters.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_base::sync::Semaphore;
-use ailurus_model::{Revision, TopicIdPartition};
-use ailurus_rt::{self as rt, ObjectStore};
-use ailurus_tier::{ObjectSizes, SectionCache};
+use ailurus_base::sync::{Notify, Semaphore};
+use ailurus_model::{Offset, Revision, TopicIdPartition};
+use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
+use ailurus_tier::{ByteQuota, ObjectSizes, SectionCache};
+use bytes::Bytes;
 
 /// Objects that a shard builds or writes at the same time. They share half of its memory.
 const UPLOADS_MAX: u64 = 2;
@@ -21,6 +22,15 @@ pub(super) const RETRY_MAX: Duration = Duration::from_secs(10);
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Time for which health shows a failure. A request that hangs fails again within this time.
 const FAILURE_TIME: Duration = Duration::from_secs(150);
+
+/// A write that fails after this time has met a slow link, and one that succeeds sooner has not.
+const QUICK_WRITE_TIME: Duration = Duration::from_secs(10);
+/// A write that succeeds after this time makes the next objects smaller.
+const SLOW_WRITE_TIME: Duration = Duration::from_secs(60);
+/// The size below which a slow link or a low rate does not shrink objects.
+const SLOW_OBJECT_BYTES_MIN: usize = 64 << 10;
+/// Under a byte rate, an object has at most the bytes of this many seconds.
+const RATE_SECONDS: u64 = 2;
 
 /// The object store of a broker, and each shard's limits for it.
 #[derive(Clone)]
@@ -67,6 +77,16 @@ pub(crate) struct Tiering {
     pub(super) sizes: ObjectSizes,
     /// One unit for each upload that may run.
     pub(super) upload_turns: Rc<Semaphore>,
+    pub(super) upload_quota: ByteQuota,
+    /// The size of the objects that the link has carried in time.
+    link_object_bytes: Cell<usize>,
+    /// The partitions that upload without waiting for more records, each until this time.
+    pub(super) urgent: RefCell<BTreeMap<TopicIdPartition, rt::Instant>>,
+    /// Notified when the offsets of groups must be saved before their interval has passed.
+    pub(super) groups_wanted: Notify,
+    /// The cluster's revision when the offsets of groups were last saved, and the end that each
+    /// partition of `__consumer_offsets` had then.
+    pub(super) saved_groups: RefCell<(Revision, BTreeMap<TopicIdPartition, Offset>)>,
     /// When the store last showed that it belongs to this cluster.
     pub(super) claimed_at: Cell<Option<rt::Instant>>,
     /// The compacted partitions that have missed a round of uploads, because they were writing.
@@ -92,6 +112,11 @@ impl Tiering {
             cache: SectionCache::new(options.store.clone(), options.cache_bytes),
             sizes: options.sizes,
             upload_turns: Semaphore::new(UPLOADS_MAX),
+            upload_quota: ByteQuota::default(),
+            link_object_bytes: Cell::new(options.sizes.object_bytes),
+            urgent: RefCell::default(),
+            groups_wanted: Notify::new(),
+            saved_groups: RefCell::default(),
             claimed_at: Cell::new(None),
             missed_round: RefCell::default(),
             manifest_turn: Semaphore::new(1),
@@ -116,6 +141,33 @@ impl Tiering {
         let mut stats = self.stats.get();
         change(&mut stats);
         self.stats.set(stats);
+    }
+
+    /// Returns the sizes for new objects, which are smaller on a slow link and under a low `rate`.
+    pub(super) fn upload_sizes(&self, rate: Option<u64>) -> ObjectSizes {
+        let of_rate = rate.map_or(usize::MAX, |rate| rate.saturating_mul(RATE_SECONDS) as usize);
+        self.sizes.at_most(self.link_object_bytes.get().min(of_rate).max(self.slow_object_bytes()))
+    }
+
+    fn slow_object_bytes(&self) -> usize {
+        SLOW_OBJECT_BYTES_MIN.min(self.sizes.object_bytes / 4)
+    }
+
+    /// Writes an object once, and adapts the size of the next ones to the time that it took.
+    pub(super) async fn write(&self, name: &str, parts: Vec<Bytes>) -> Result<(), ObjectStoreError> {
+        let (bytes, begun) = (parts.iter().map(Bytes::len).sum::<usize>(), rt::now());
+        let result = self.store().put(name.to_owned(), parts).await;
+        let (took, size) = (begun.elapsed(), self.link_object_bytes.get());
+        let size = match result {
+            // A much smaller object shows nothing about the right size.
+            _ if bytes < size / 16 => size,
+            Err(_) if took >= QUICK_WRITE_TIME => size.min(bytes / 4),
+            Ok(()) if took >= SLOW_WRITE_TIME => size.min(bytes / 2),
+            Ok(()) if took < QUICK_WRITE_TIME => size.max(2 * bytes),
+            _ => size,
+        };
+        self.link_object_bytes.set(size.clamp(self.slow_object_bytes(), self.sizes.object_bytes));
+        result
     }
 
     /// Counts an object of this size that the store has confirmed.

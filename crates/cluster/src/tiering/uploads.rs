@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use ailurus_partition::{Partition, PartitionUpload, UploadError};
 use ailurus_rt as rt;
-use ailurus_tier::{ObjectName, SharedObject, UploadFacts, UploadKind, own_object};
+use ailurus_tier::{ObjectName, ObjectSizes, SharedObject, TierRoot, UploadFacts, UploadKind, own_object};
 use bytes::Bytes;
 
 use super::shard::{RETRY_MAX, Tiering};
-use super::{claim, rules, status};
+use super::{claim, rates, rules, status};
 use crate::shard::ClusterShard;
 
 /// The longest time between two looks at the partitions.
@@ -30,6 +30,7 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
         let interval = rules::upload_interval(&cluster.settings());
         rt::sleep(TICK_MAX.min(interval / 2)).await;
         tasks.retain(|task| !task.is_finished());
+        uploader.tiering.urgent.borrow_mut().retain(|_, until| *until > rt::now());
         let mut partitions = cluster.partitions();
         partitions.retain(|partition| partition.is_leader() && partition.config().remote_storage_enable);
         if partitions.is_empty() {
@@ -57,27 +58,42 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
 }
 
 /// Returns whether an upload of `partition` is due.
-pub(super) fn is_waiting(tiering: &Tiering, partition: &Partition) -> bool {
-    let (pending_bytes, is_round) =
-        (partition.pending_upload_bytes(), tiering.missed_round.borrow().contains(&partition.id()));
-    let (rules, facts) = (
-        rules::upload_rules(&partition.config(), tiering.sizes),
-        UploadFacts { pending_bytes, is_round, now_ms: rt::unix_ms() },
-    );
-    partition.remote_root().is_some_and(|root| rules.decide(&root, facts).is_some())
+pub(super) fn is_waiting(cluster: &ClusterShard, tiering: &Tiering, partition: &Partition) -> bool {
+    let is_round = tiering.missed_round.borrow().contains(&partition.id());
+    partition.remote_root().is_some_and(|root| decide(cluster, tiering, partition, &root, is_round).is_some())
+}
+
+fn decide(
+    cluster: &ClusterShard,
+    tiering: &Tiering,
+    partition: &Partition,
+    root: &TierRoot,
+    is_round: bool,
+) -> Option<UploadKind> {
+    let mut rules = rules::upload_rules(&partition.config(), sizes(cluster, tiering));
+    let is_urgent = tiering.urgent.borrow().contains_key(&partition.id());
+    if is_urgent {
+        rules.lag_ms = 0;
+    }
+    let pending_bytes = partition.pending_upload_bytes();
+    rules.decide(root, UploadFacts { pending_bytes, is_round: is_round || is_urgent, now_ms: rt::unix_ms() })
+}
+
+fn sizes(cluster: &ClusterShard, tiering: &Tiering) -> ObjectSizes {
+    let [rate, _] = rates::limits(&cluster.settings());
+    tiering.upload_sizes(rate)
 }
 
 impl Uploader {
     /// Begins the upload that is due for `partition`, unless it has one.
     fn due(&self, partition: &Rc<Partition>, is_round: bool) -> Option<(PartitionUpload, UploadKind)> {
-        let facts = UploadFacts { pending_bytes: partition.pending_upload_bytes(), is_round, now_ms: rt::unix_ms() };
         // An idle partition looks at its list only once in a round.
-        let upload = (facts.pending_bytes > 0 || is_round).then(|| partition.begin_upload())?;
+        let upload = (partition.pending_upload_bytes() > 0 || is_round).then(|| partition.begin_upload())?;
         if upload.is_none() && is_round && partition.config().cleanup_policy.compact {
             self.tiering.missed_round.borrow_mut().insert(partition.id());
         }
         let upload = upload?;
-        let kind = rules::upload_rules(&partition.config(), self.tiering.sizes).decide(upload.root(), facts)?;
+        let kind = decide(&self.cluster, &self.tiering, partition, upload.root(), is_round)?;
         Some((upload, kind))
     }
 
@@ -103,13 +119,14 @@ impl Uploader {
 
     async fn write_own(&self, upload: &PartitionUpload, kind: UploadKind) -> Result<(), UploadError> {
         let turn = self.tiering.upload_turns.acquire(1).await;
-        let segment = upload.collect(kind, self.tiering.sizes).await?;
+        let sizes = sizes(&self.cluster, &self.tiering);
+        let segment = upload.collect(kind, sizes).await?;
         if segment.is_empty() {
             return Err(UploadError::Outdated);
         }
         let (name, parts, root) = own_object(upload.root(), segment, upload.new_object_id(), self.tiering.sizes);
         upload.announce(name);
-        self.put(name, parts, || upload.partition().is_leader()).await?;
+        self.put(name, parts, sizes, || upload.partition().is_leader()).await?;
         drop(turn);
         upload.until_listed(upload.list(root)?).await
     }
@@ -118,11 +135,12 @@ impl Uploader {
     async fn upload_shared(self: Rc<Self>, mut waiting: Vec<PartitionUpload>) {
         while !waiting.is_empty() {
             let turn = self.tiering.upload_turns.acquire(1).await;
+            let sizes = sizes(&self.cluster, &self.tiering);
             let (mut object, mut added) = (SharedObject::new(rt::random_u128()), Vec::new());
-            while object.bytes() < self.tiering.sizes.object_bytes
+            while object.bytes() < sizes.object_bytes
                 && let Some(upload) = waiting.pop()
             {
-                match upload.collect(UploadKind::Shared, self.tiering.sizes).await {
+                match upload.collect(UploadKind::Shared, sizes).await {
                     Ok(segment) if !segment.is_empty() => {
                         upload.announce(object.name());
                         added.push((object.add(upload.root(), segment), upload));
@@ -132,7 +150,7 @@ impl Uploader {
                 }
             }
             let is_wanted = || added.iter().any(|(_, upload)| upload.partition().is_leader());
-            if self.put(object.name(), object.finish(), is_wanted).await.is_err() {
+            if self.put(object.name(), object.finish(), sizes, is_wanted).await.is_err() {
                 continue;
             }
             drop(turn);
@@ -145,7 +163,19 @@ impl Uploader {
         }
     }
 
-    async fn put(&self, name: ObjectName, parts: Vec<Bytes>, is_wanted: impl Fn() -> bool) -> Result<(), UploadError> {
+    /// Writes an object that was built with these sizes. Gives it up once the link needs much
+    /// smaller ones, so that its records are collected again.
+    async fn put(
+        &self,
+        name: ObjectName,
+        parts: Vec<Bytes>,
+        built: ObjectSizes,
+        is_led: impl Fn() -> bool,
+    ) -> Result<(), UploadError> {
+        let bytes: usize = parts.iter().map(Bytes::len).sum();
+        self.tiering.upload_quota.take(bytes as u64).await;
+        let fits = || bytes.min(built.object_bytes) <= 2 * self.tiering.upload_sizes(None).object_bytes;
+        let is_wanted = || is_led() && fits();
         let is_written = claim::put(&self.cluster, &self.tiering, &name.to_string(), parts, &is_wanted).await;
         if is_written { Ok(()) } else { Err(UploadError::Outdated) }
     }

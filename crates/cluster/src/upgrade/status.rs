@@ -17,6 +17,10 @@ const GAINS: &[(FormatLevel, &str)] = &[
     (FormatLevel::SECOND, "max.name.bytes and max.listener.configs can exceed their defaults"),
     (FormatLevel::SECOND, "the patterns of groups and telemetry can be larger, and use all syntax of RE2/J"),
     (FormatLevel::SECOND, "topics can keep their records in an object store"),
+    (
+        FormatLevel::THIRD,
+        "the byte rates of the store, and remote.storage.new.topics.enable, can be set while brokers run",
+    ),
     (FormatLevel::THIRD, "remote.delete.delay.ms can be set while brokers run"),
     (FormatLevel::THIRD, "`ailurus storage restore` can bring deleted topics back, and works on a read-only store"),
 ];

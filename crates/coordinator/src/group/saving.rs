@@ -1,5 +1,6 @@
 //! Keeps the committed offsets in tiered topics in the object store, for a restore.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
@@ -17,7 +18,7 @@ use crate::group::stm::GroupStm;
 pub(crate) async fn run(cluster: Rc<ClusterShard>, runtimes: impl Fn() -> Vec<Rc<GroupRuntime>>) {
     let (mut writer, mut saved) = (ManifestWriter::default(), None);
     loop {
-        rt::sleep(ManifestWriter::interval(&cluster)).await;
+        ManifestWriter::until_groups_due(&cluster).await;
         let mut serving = runtimes();
         serving.retain(|runtime| runtime.check_serving().is_ok());
         let position =
@@ -27,11 +28,16 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>, runtimes: impl Fn() -> Vec<Rc
         if !ManifestWriter::is_needed(&cluster) || (current == saved && !writer.has_lost(&cluster).await) {
             continue;
         }
-        let mut entries = Vec::new();
+        let (revision, mut entries, mut ends) = (cluster.state().revision(), Vec::new(), BTreeMap::new());
         for runtime in &serving {
-            entries.extend(entry(&cluster, runtime).await);
+            let end = runtime.log().end();
+            if let Some(entry) = entry(&cluster, runtime).await {
+                ends.insert(entry.partition, end);
+                entries.push(entry);
+            }
         }
         writer.save(&cluster, &mut entries.into_iter()).await;
+        ManifestWriter::note_saved_groups(&cluster, revision, ends);
         saved = current;
     }
 }

@@ -28,6 +28,7 @@ fn served() -> Vec<ApiVersion> {
                 | ApiKey::AlterBalance
                 | ApiKey::DescribeThrottling
                 | ApiKey::DescribeUpgrade
+                | ApiKey::UploadStore
                 | ApiKey::VerifyStore
                 | ApiKey::RestoreStore
                 | ApiKey::SchemaRegistry

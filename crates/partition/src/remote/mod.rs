@@ -47,6 +47,11 @@ impl Partition {
         Some(self.log_start()..tier.end.max(self.log_start()))
     }
 
+    /// Returns the offset from which records await their upload.
+    pub fn uploaded_end(&self) -> Offset {
+        self.remote_offsets().map_or(Offset::ZERO, |offsets| offsets.end).max(self.local_start())
+    }
+
     /// Returns the committed list of objects, or `None` if the partition is not tiered.
     pub fn remote_root(&self) -> Option<TierRoot> {
         Some(self.decode_root(&self.replica().tier()?).trimmed(self.log_start()))

@@ -57,10 +57,30 @@ impl Partition {
         })
     }
 
+    /// Lets the records of the schema registry before `offset` leave the disk, because the
+    /// committed records from there on have its whole state.
+    pub fn release_registry_before(&self, offset: Offset) {
+        self.remote.get().into_iter().for_each(|remote| remote.copied_from.set(offset));
+    }
+
+    /// Deletes only the uploaded records that the schema registry has released, so that it loads
+    /// without the store.
+    fn evict_released(&self) {
+        let released = self.remote.get().map_or(Offset::ZERO, |remote| remote.copied_from.get());
+        let wanted = released.min(self.uploaded_end());
+        if wanted > self.replica().proposed_start() {
+            // The next leader copies the registry again if this one cannot propose the deletion.
+            let _ = self.replica().truncate_prefix(wanted);
+        }
+    }
+
     /// Deletes local records that are in the store: all of them if space `is_short`, and otherwise
     /// enough to leave at most `controls_max` control entries. Records that are compacted in the
     /// store, or that the replicas have compacted differently, are always deleted.
     pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
+        if self.config().registry_managed {
+            return self.evict_released();
+        }
         let (log, Some(remote)) = (self.replica().log(), self.remote_offsets()) else { return };
         let state = self.replica().tier().and_then(|tier| TierRoot::compaction_in(&tier.list));
         let compacted = state.map(|state| state.clean_below.max(state.diverse_below));

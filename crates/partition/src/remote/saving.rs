@@ -1,7 +1,7 @@
 //! The copies of a partition's list in the manifests of the store. A restore reads the latest copy,
 //! so its objects must stay although the partition has a newer list.
 
-use ailurus_model::Term;
+use ailurus_model::{Offset, Term};
 use bytes::Bytes;
 
 use ailurus_replica::TierEntry;
@@ -13,6 +13,14 @@ impl Partition {
     pub fn has_unsaved_tier(&self) -> bool {
         let saved = self.remote.get().map(|remote| remote.saved.borrow());
         saved.zip(self.led_tier()).is_some_and(|(saved, led)| saved.as_ref() != Some(&led))
+    }
+
+    /// Returns the offset up to which a restore has the partition. `None` unless this replica leads
+    /// and has saved a list in its term.
+    pub fn saved_end(&self) -> Option<Offset> {
+        let (led, saved) = (self.led_tier()?, self.remote.get()?.saved.borrow());
+        let saved = saved.as_ref().filter(|(term, _)| *term == led.0)?;
+        Some(if *saved == led { self.uploaded_end() } else { saved.1.end })
     }
 
     /// Returns the encoded root for a manifest, and protects its objects from now on. The caller

@@ -28,6 +28,8 @@ pub(crate) struct RemoteState {
     pub(super) damaged_since: Cell<Option<rt::Instant>>,
     /// An offset that the last pass of compaction could not read.
     pub(super) damaged_at: Cell<Option<Offset>>,
+    /// The offset from which the disk has a whole copy of the schema registry.
+    pub(super) copied_from: Cell<Offset>,
     pub(super) is_uploading: Cell<bool>,
     /// Whether compaction waits for the end of the upload. No further one begins meanwhile.
     pub(super) is_reserved: Cell<bool>,
@@ -51,6 +53,7 @@ impl RemoteState {
             pending_since: Cell::default(),
             damaged_since: Cell::default(),
             damaged_at: Cell::default(),
+            copied_from: Cell::new(Offset::ZERO),
             is_uploading: Cell::default(),
             is_reserved: Cell::default(),
             saved: RefCell::default(),

@@ -45,7 +45,7 @@ impl Partition {
     /// Returns the size of the stable records that are not uploaded. It may be too high, but is 0
     /// only if there are none.
     pub fn pending_upload_bytes(&self) -> u64 {
-        let from = self.remote_offsets().map_or(Offset::ZERO, |offsets| offsets.end).max(self.local_start());
+        let from = self.uploaded_end();
         match self.uploadable_end() {
             end if from < end => self.replica().log().reader().bytes_between(from, end).max(1),
             _ => 0,

@@ -4,6 +4,7 @@
 //! `references` follows the references between schemas, and `spellings` has the unusual keys of
 //! another registry.
 
+mod history;
 pub(crate) mod references;
 pub(crate) mod rules;
 mod spellings;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 use ailurus_partition::TransactionOutcome;
 use ailurus_stm::Loaded;
 
+use self::history::RegistryHistory;
 use self::spellings::KeySpellings;
 use crate::stored::record::{RegistryRecord, SubjectVersion};
 use crate::stored::schema::{SchemaGuid, StoredSchema};
@@ -88,6 +90,7 @@ pub(crate) struct RegistryState {
     configs: BTreeMap<String, SubjectConfig>,
     modes: BTreeMap<String, RegistryMode>,
     pub(crate) spellings: KeySpellings,
+    pub(crate) history: RegistryHistory,
     /// While the state loads, the records of open transactions by producer. No registry writes
     /// transactions, but a mirror does.
     pending: BTreeMap<i64, Vec<RegistryRecord>>,
@@ -117,6 +120,7 @@ impl RegistryState {
                 let ids = self.context_mut(&context);
                 (ids.highest, ids.highest_stored) = (ids.highest.max(id), id);
             }
+            RegistryRecord::Copy(_) => {}
             RegistryRecord::Spelled(spelling, record) => {
                 self.spellings.note(spelling, &record);
                 self.replay(*record);
@@ -144,6 +148,26 @@ impl RegistryState {
         let skipped = i32::try_from(std::mem::take(&mut self.unread) + pending as i64).unwrap_or(i32::MAX);
         self.context_mut("");
         self.contexts.values_mut().for_each(|ids| ids.highest = ids.highest.saturating_add(skipped));
+    }
+
+    /// Returns records from which an empty state becomes this one. None of them changes this state,
+    /// so a copy may end anywhere.
+    pub(crate) fn copy(&self) -> Vec<RegistryRecord> {
+        let versions = self.subjects.iter().flat_map(|(subject, versions)| {
+            versions
+                .iter(true)
+                .map(|(number, it)| RegistryRecord::Version(subject.to_string(), number, Some(it.clone())))
+        });
+        let configs =
+            self.configs.iter().map(|(subject, it)| RegistryRecord::Config(subject.clone(), Some(it.clone())));
+        let modes = self.modes.iter().map(|(subject, it)| RegistryRecord::Mode(subject.clone(), Some(*it)));
+        let used = self.contexts.iter().filter(|(_, ids)| ids.highest > 0);
+        let ids = used.map(|(context, ids)| RegistryRecord::HighestId(context.clone(), ids.highest));
+        let mut records = Vec::new();
+        for record in versions.chain(configs).chain(modes).chain(ids) {
+            self.spellings.push_with_others(record, &mut records);
+        }
+        records
     }
 
     fn insert_version(&mut self, subject: &str, number: i32, mut version: SubjectVersion) {

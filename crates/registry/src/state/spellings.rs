@@ -34,13 +34,21 @@ impl KeySpellings {
     /// Puts the copies of each tombstone before it.
     pub(crate) fn copy_tombstones(&self, records: &mut Vec<RegistryRecord>) {
         for record in std::mem::take(records) {
-            if record.is_tombstone() {
-                let key = record.key();
-                let others = self.pairs.range((key.clone(), Box::default())..).take_while(|(usual, _)| *usual == key);
-                records.extend(others.map(|(_, other)| RegistryRecord::Spelled(other.clone(), record.clone().into())));
+            match record.is_tombstone() {
+                true => self.push_with_others(record, records),
+                false => records.push(record),
             }
-            records.push(record);
         }
+    }
+
+    /// Adds `record` to `records`, after a copy for each other spelling of its key.
+    pub(super) fn push_with_others(&self, record: RegistryRecord, records: &mut Vec<RegistryRecord>) {
+        if !self.pairs.is_empty() {
+            let key = record.key();
+            let others = self.pairs.range((key.clone(), Box::default())..).take_while(|(usual, _)| *usual == key);
+            records.extend(others.map(|(_, other)| RegistryRecord::Spelled(other.clone(), record.clone().into())));
+        }
+        records.push(record);
     }
 
     /// Returns an estimate of the memory, in bytes.

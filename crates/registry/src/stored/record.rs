@@ -39,8 +39,17 @@ pub(crate) enum RegistryRecord {
     Mode(String, Option<RegistryMode>),
     /// The highest id that the context with this prefix has had. Other registries skip the record.
     HighestId(String, i32),
+    /// The beginning or the end of a copy of the whole state. Other registries skip the record.
+    Copy(CopyMark),
     /// A record whose key has these bytes, which are not the ones that this registry would write.
     Spelled(Box<[u8]>, Box<RegistryRecord>),
+}
+
+/// The two records around a copy of the whole state.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) enum CopyMark {
+    Begin,
+    End,
 }
 
 /// The fields are in the order in which other registries write them, so that compaction sees equal
@@ -133,6 +142,7 @@ impl RegistryRecord {
             // Other registries write the key without a subject.
             RegistryRecord::HighestId(context, _) if context.is_empty() => ("NOOP", DEFAULT_CONTEXT, None),
             RegistryRecord::HighestId(context, _) => ("NOOP", &**context, None),
+            RegistryRecord::Copy(_) => ("NOOP", "", None),
         };
         let subject = (!subject.is_empty() || version.is_some()).then(|| subject.to_owned());
         to_json(&RecordKey { keytype: keytype.into(), subject, version, magic: version.is_some().into() })
@@ -153,6 +163,8 @@ impl RegistryRecord {
             RegistryRecord::Config(subject, config) => with_subject(subject, json!(config.as_ref()?)),
             RegistryRecord::Mode(subject, mode) => with_subject(subject, json!({ "mode": (*mode)? })),
             RegistryRecord::HighestId(_, id) => to_json(&json!({ "highestId": id })),
+            RegistryRecord::Copy(CopyMark::Begin) => to_json(&json!({ "copy": "begin" })),
+            RegistryRecord::Copy(CopyMark::End) => to_json(&json!({ "copy": "end" })),
             RegistryRecord::Spelled(_, record) => record.value()?,
         })
     }
@@ -188,7 +200,14 @@ impl LogRecord for RegistryRecord {
                 Some(RegistryRecord::Config(subject, config))
             }
             ("MODE", _) => Some(RegistryRecord::Mode(subject, Option::deserialize(field("mode")?)?)),
-            ("NOOP", _) => Option::deserialize(field("highestId")?)?.map(|id| RegistryRecord::HighestId(subject, id)),
+            ("NOOP", _) => match Option::deserialize(field("highestId")?)? {
+                Some(id) => Some(RegistryRecord::HighestId(subject, id)),
+                None => match field("copy")?.as_str() {
+                    Some("begin") => Some(RegistryRecord::Copy(CopyMark::Begin)),
+                    Some("end") => Some(RegistryRecord::Copy(CopyMark::End)),
+                    _ => None,
+                },
+            },
             _ => None,
         };
         Ok(record.map(|it| if it.key() == spelling { it } else { RegistryRecord::Spelled(spelling.into(), it.into()) }))

@@ -251,6 +251,12 @@ settings! {
     remote_storage_upload_interval_ms: i64 = "remote.storage.upload.interval.ms" { unit: Milliseconds, default: Some("60000"), valid: Between(100, 86_400_000), example: "10000" }
     "Pause between two searches for objects that are no longer needed. It is longer by 20 ms for each object in the store."
     remote_storage_sweep_interval_ms: i64 = "remote.storage.sweep.interval.ms" { unit: Milliseconds, default: Some("60000"), valid: Between(100, 86_400_000), example: "600000" }
+    "Whether a new topic gets `remote.storage.enable=true` as its own setting, unless its creator chooses a value. Existing and internal topics do not change."
+    remote_storage_new_topics_enable: bool = "remote.storage.new.topics.enable" { scope: LIVE, default: Some("false"), example: "true" }
+    "Maximum bytes of records that the broker uploads per second, for all shards together. Manifests do not count."
+    remote_log_manager_copy_max_bytes_per_second: i64 = "remote.log.manager.copy.max.bytes.per.second" { unit: Bytes, scope: LIVE, default: Some("9223372036854775807"), valid: AtLeast(1), example: "52428800" }
+    "Maximum bytes of records that the broker reads from the object store per second, for all shards together. Records on the disk are not delayed."
+    remote_log_manager_fetch_max_bytes_per_second: i64 = "remote.log.manager.fetch.max.bytes.per.second" { unit: Bytes, scope: LIVE, default: Some("9223372036854775807"), valid: AtLeast(1), example: "104857600" }
     "Memory for uploads and for records that were read from the object store, per shard. An object has at most a quarter of this size. By default a part of `memory.bytes`, at most the value shown here."
     remote_storage_memory_bytes: i64 = "remote.storage.memory.bytes" { unit: Bytes, default: Some("67108864"), valid: AtLeast(4 << 20), example: "134217728" }
     "Maximum number of open segment files, per shard."

@@ -189,6 +189,9 @@ pub enum ApiKey {
     /// Only Ailurus has this request. The leader of a mirrored partition compares a part of it with
     /// the source.
     VerifyMirror = 30018,
+    /// Only Ailurus has this request. It makes the uploads and manifests of one broker urgent for a
+    /// few seconds, and returns their progress.
+    UploadStore = 30019,
 }
 
 impl ApiKey {
@@ -273,12 +276,13 @@ impl ApiKey {
         ApiKey::AlterMirror,
         ApiKey::DescribeMirrors,
         ApiKey::VerifyMirror,
+        ApiKey::UploadStore,
     ];
 }
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 79] = &[
+        pub(crate) const FACTS: &[Facts; 80] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9) },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 17), flexible: Some(12) },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6) },
@@ -358,4 +362,5 @@ Facts { name: "SchemaRegistry", versions: (0, 0), advertised: (0, 0), flexible: 
 Facts { name: "AlterMirror", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "DescribeMirrors", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 Facts { name: "VerifyMirror", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
+Facts { name: "UploadStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0) },
 ];

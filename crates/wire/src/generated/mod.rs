@@ -77,6 +77,7 @@ pub mod skip_damage;
 pub mod sync_group;
 pub mod txn_offset_commit;
 pub mod update_features;
+pub mod upload_store;
 pub mod verify_mirror;
 pub mod verify_store;
 pub mod write_txn_markers;
@@ -166,6 +167,7 @@ SchemaRegistry schema_registry SchemaRegistryRequest SchemaRegistryResponse,
 AlterMirror alter_mirror AlterMirrorRequest AlterMirrorResponse,
 DescribeMirrors describe_mirrors DescribeMirrorsRequest DescribeMirrorsResponse,
 VerifyMirror verify_mirror VerifyMirrorRequest VerifyMirrorResponse,
+UploadStore upload_store UploadStoreRequest UploadStoreResponse,
 
                 }
             };

@@ -174,6 +174,7 @@ fn a_restore(compared: &Compared) {
     alone("lost", &settings, compared, |lost| {
         lost.prepare("topic create t -c remote.storage.enable=true");
         lost.broker.feed(&words("produce t"), "a\n");
+        check_json("storage upload", &[&lost.broker.json(&words("storage upload"))]);
         alone("restored", &settings, compared, |scene| {
             let plan = || scene.broker.run(&words("storage restore --dry-run --force --format json"), "").stdout;
             until("the record is saved", || {

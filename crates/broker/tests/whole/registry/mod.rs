@@ -27,7 +27,7 @@ fn client_of(host: &str) -> Client {
 }
 
 /// Sends a request, given as its method and its target. Returns the status and the body.
-async fn call(client: &Client, request: &str, body: &Value) -> (u16, Value) {
+pub(super) async fn call(client: &Client, request: &str, body: &Value) -> (u16, Value) {
     let (method, target) = request.split_once(' ').unwrap();
     let response = client.call_registry(method, target, body.to_string().into()).await.unwrap();
     (response.status, serde_json::from_slice(&response.body).unwrap())

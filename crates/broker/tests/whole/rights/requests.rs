@@ -28,7 +28,7 @@ pub(super) fn error_with_rights(api: ApiKey, case: &str, version: i16) -> Option
         (ApiKey::ElectLeaders, ..) => Some(ErrorCode::ElectionNotNeeded),
         (ApiKey::RecoverPartition, ..) => Some(ErrorCode::InvalidRequest),
         // The broker has no object store.
-        (ApiKey::VerifyStore | ApiKey::RestoreStore, ..) => Some(ErrorCode::InvalidRequest),
+        (ApiKey::VerifyStore | ApiKey::RestoreStore | ApiKey::UploadStore, ..) => Some(ErrorCode::InvalidRequest),
         // The cluster has no mirror.
         (ApiKey::AlterMirror, ..) => Some(ErrorCode::ResourceNotFound),
         (ApiKey::VerifyMirror, ..) => Some(ErrorCode::InvalidRequest),
@@ -47,7 +47,7 @@ pub(super) fn has_effect(api: ApiKey, case: &str) -> bool {
         Fetch | ShareFetch | OffsetFetch | OffsetForLeaderEpoch | FindCoordinator | Heartbeat | ExplainAccess => false,
         // One healthy broker has nothing to move or to repair.
         ElectLeaders | AlterReplicaLogDirs | AlterPartitionReassignments | RecoverPartition | SkipDamage => false,
-        VerifyStore | RestoreStore | SchemaRegistry | AlterMirror | VerifyMirror => false,
+        UploadStore | VerifyStore | RestoreStore | SchemaRegistry | AlterMirror | VerifyMirror => false,
         _ => !api.name().contains("Describe") && !api.name().starts_with("List"),
     }
 }
@@ -479,6 +479,7 @@ impl Builder<'_> {
             }
             ApiKey::DescribeUpgrade => Box::new(describe_upgrade::DescribeUpgradeRequest {}),
             ApiKey::RecoverPartition => Box::new(recover_partition::RecoverPartitionRequest { topic, ..rest() }),
+            ApiKey::UploadStore => Box::new(upload_store::UploadStoreRequest::default()),
             ApiKey::VerifyStore => Box::new(verify_store::VerifyStoreRequest { topic: Some(topic), ..rest() }),
             ApiKey::RestoreStore => Box::new(restore_store::RestoreStoreRequest { step: "plan".into(), ..rest() }),
             ApiKey::AlterMirror => Box::new(alter_mirror::AlterMirrorRequest { action: "pause".into(), ..rest() }),

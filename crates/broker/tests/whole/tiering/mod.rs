@@ -6,6 +6,8 @@ mod inspection;
 mod rebuild;
 mod restore;
 mod resumption;
+mod schemas;
+mod uploads;
 
 use std::rc::Rc;
 use std::time::Duration;

@@ -1,7 +1,8 @@
-//! `ailurus storage`: shows and verifies the object store, and restores a cluster from it.
+//! `ailurus storage`: shows, fills and verifies the object store, and restores a cluster from it.
 
 mod restore;
 pub(crate) mod status;
+mod upload;
 mod verify;
 
 use clap::Subcommand;
@@ -14,6 +15,8 @@ use crate::session::Session;
 pub(crate) enum StorageCommand {
     /// Show the size of each tier, and the age of what is not uploaded.
     Status(status::StorageStatusArgs),
+    /// Upload all records and manifests now, and wait until the store has them.
+    Upload(upload::UploadArgs),
     /// Read all objects, and check that none is missing, damaged or foreign.
     Verify(verify::VerifyStorageArgs),
     /// Bring topics, offsets, users and ACLs of a lost cluster back from its object store.
@@ -24,6 +27,7 @@ impl StorageCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         match self {
             StorageCommand::Status(status) => status.run(session).await,
+            StorageCommand::Upload(upload) => upload.run(session).await,
             StorageCommand::Verify(verify) => verify.run(session).await,
             StorageCommand::Restore(restore) => restore.run(session).await,
         }

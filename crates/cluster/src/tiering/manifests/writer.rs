@@ -1,10 +1,10 @@
 //! Writes the manifests of one task, and deletes those that they replace.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::time::Duration;
 
-use ailurus_model::TopicIdPartition;
+use ailurus_model::{Offset, Revision, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStoreError};
 
 use super::format::{Manifest, ManifestEntry, ManifestName};
@@ -39,6 +39,24 @@ impl ManifestWriter {
     /// Returns the longest time for which a change stays unsaved while the store works.
     pub fn interval(cluster: &ClusterShard) -> Duration {
         rules::upload_interval(&cluster.settings())
+    }
+
+    /// Waits until the offsets of groups are saved again: for an interval, or until an operator
+    /// asks for them.
+    pub async fn until_groups_due(cluster: &ClusterShard) {
+        let interval = ManifestWriter::interval(cluster);
+        match cluster.tiering() {
+            Some(tiering) => _ = rt::timeout(interval, tiering.groups_wanted.notified()).await,
+            None => rt::sleep(interval).await,
+        }
+    }
+
+    /// Records that the store has the offsets of groups up to these `ends` of their partitions, for
+    /// the topics that were tiered at `revision`.
+    pub fn note_saved_groups(cluster: &ClusterShard, revision: Revision, ends: BTreeMap<TopicIdPartition, Offset>) {
+        if let Some(tiering) = cluster.tiering() {
+            tiering.saved_groups.replace((revision, ends));
+        }
     }
 
     /// Returns whether one of the last manifests has disappeared from the store, so that the task

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use ailurus_base::HashSet;
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::{Command, MorePartitions, Reply, TopicRef};
-use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal, bound_partitions, check_name, check_new_name};
+use ailurus_cluster::controller::tiered_default;
+use ailurus_cluster::controller::topics::{
+    Defaults, NewTopic, TopicRefusal, bound_partitions, check_name, check_new_name,
+};
 use ailurus_cluster::metadata::state::is_internal;
 use ailurus_rt as rt;
 use ailurus_security::acl::{Operation, ResourceType};
@@ -191,7 +194,8 @@ fn created_topic(request: &RequestContext, name: &Str, wanted: &NewTopic, id: To
         config_source: entry.source.code(),
         is_sensitive: entry.sensitive,
     };
-    let overrides = ailurus_settings::TopicOverrides::parse(&wanted.configs).unwrap_or_default();
+    let configs = tiered_default::applied(wanted.clone(), &Defaults::new(&cluster.layers())).configs;
+    let overrides = ailurus_settings::TopicOverrides::parse(&configs).unwrap_or_default();
     let described = ailurus_settings::describe_topic(&overrides, &cluster.layers(), None);
     let described = ailurus_settings::levels::offered(described, cluster.state().format_level());
     CreatableTopicResult {

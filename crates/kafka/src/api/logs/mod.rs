@@ -5,3 +5,4 @@ pub(crate) mod delete_records;
 pub(crate) mod list_offsets;
 pub(crate) mod log_dirs;
 pub(crate) mod store;
+pub(crate) mod upload;

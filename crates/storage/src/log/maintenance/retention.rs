@@ -109,7 +109,8 @@ impl LogRetention<'_> {
     /// it expire all together.
     fn expired_in_tail(self, now_ms: i64) -> Option<LogStart> {
         let (config, state) = (self.log.borrow_config(), self.log.state());
-        let spilled = state.spilled.max_timestamp();
+        let trusted = |ms: i64| if ms > config.trusted_until(now_ms) { state.tail_since_ms } else { ms };
+        let spilled = state.spilled.max_timestamp().map(trusted);
         if spilled.is_some_and(|youngest_ms| !is_expired(&config, youngest_ms, now_ms)) {
             return None;
         }
@@ -119,8 +120,9 @@ impl LogRetention<'_> {
         // Control entries hold no records. They are deleted together with the next batch.
         let batches = committed.filter(|entry| entry.batch().is_some());
         // For a batch without timestamps the time of the append counts.
-        let youngest_ms =
-            |entry: &TailEntry| if entry.max_timestamp >= 0 { entry.max_timestamp } else { state.tail_since_ms };
+        let youngest_ms = |entry: &TailEntry| {
+            if entry.max_timestamp >= 0 { trusted(entry.max_timestamp) } else { state.tail_since_ms }
+        };
         let last = batches.take_while(|entry| is_expired(&config, youngest_ms(entry), now_ms)).last();
         last.map(TailEntry::end).or(spilled.map(|_| state.drained()))
     }

@@ -95,7 +95,7 @@ impl<'a> SegmentRetention<'a> {
         high_watermark: Offset,
         tail_bytes: &dyn Fn() -> u64,
     ) -> Result<Option<LogPosition>, SegmentError> {
-        let (mut plan, closed) = {
+        let (mut plan, closed, trusted_ms) = {
             let tail_bytes = tail_bytes();
             let list = self.files.list();
             let config = list.config();
@@ -105,13 +105,21 @@ impl<'a> SegmentRetention<'a> {
             let limits = RetentionLimits { ms: config.retention_ms, bytes: config.retention_bytes };
             let growing = list.growing().filter(|growing| growing.has_records());
             let bytes = list.closed_bytes() + growing.map_or(0, |growing| growing.summary().bytes) + tail_bytes;
-            (RetentionPlan::new(limits, bytes, now_ms, high_watermark), list.closed().to_vec())
+            (
+                RetentionPlan::new(limits, bytes, now_ms, high_watermark),
+                list.closed().to_vec(),
+                config.trusted_until(now_ms),
+            )
         };
         // The first access to a summary reads from the disk. So a segment is only checked if all
         // earlier ones may be removed.
         for (place, segment) in closed.iter().enumerate() {
             self.files.check_online()?;
             let youngest_ms = match self.indexes.summary(segment).await {
+                Ok(summary) if summary.max_timestamp > trusted_ms => match self.made_behind(&closed[place..]).await {
+                    i64::MAX => summary.created_ms,
+                    next_ms => next_ms,
+                },
                 Ok(summary) => youngest_ms(&summary),
                 // A damaged segment must be deleted eventually, or the segments after it would stay
                 // forever.
@@ -135,7 +143,7 @@ impl<'a> SegmentRetention<'a> {
             growing.map(Growing::summary).map(|summary| RetentionFacts {
                 end: list.end().offset,
                 bytes: summary.bytes + tail_bytes,
-                youngest_ms: youngest_ms(summary),
+                youngest_ms: if summary.max_timestamp > trusted_ms { summary.created_ms } else { youngest_ms(summary) },
             })
         };
         let goes = growing.is_some_and(|growing| plan.next_goes(&growing));
@@ -143,7 +151,7 @@ impl<'a> SegmentRetention<'a> {
     }
 
     /// Returns the time at which the next readable segment after `closed[0]` was created. The
-    /// records of `closed[0]`, which is unreadable, were appended before.
+    /// records of `closed[0]` were appended before.
     async fn made_behind(&self, closed: &[Rc<Segment>]) -> i64 {
         for next in &closed[1..] {
             if let Ok(summary) = self.indexes.summary(next).await {

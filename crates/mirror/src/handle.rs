@@ -20,7 +20,7 @@ use ailurus_wire::verify_mirror::VerifyMirrorResponse;
 use crate::actions::{self, MirrorActionError, OrderSender};
 use crate::service::MirrorService;
 use crate::status::{self, TopicCopyMetrics};
-use crate::{follow, verify};
+use crate::{check, follow, verify};
 
 /// A handle to the mirrors of the whole broker. It can be copied freely and used on any shard.
 #[derive(Clone, Copy)]
@@ -34,7 +34,11 @@ impl Mirrors {
     pub fn start(cluster: Sharded<ClusterShard>, groups: Groups) -> LocalBoxFuture<Self> {
         Box::pin(async move {
             let parts = Sharded::start(move |_| MirrorService::new(cluster.local(), groups)).await;
-            parts.map(Lane::Cluster, move |part: &Rc<MirrorService>| part.start(parts)).await;
+            let start = move |part: &Rc<MirrorService>| {
+                part.start(parts);
+                part.spawn(check::run(part.clone()));
+            };
+            parts.map(Lane::Cluster, start).await;
             parts.local().spawn(follow::run(parts.local()));
             Mirrors { parts }
         })
@@ -96,10 +100,14 @@ impl Mirrors {
         partition: TopicIdPartition,
         from: Offset,
         wants_keys: bool,
+        starts_check: bool,
     ) -> LocalBoxFuture<Result<VerifyMirrorResponse, (ErrorCode, String)>> {
         let compare = async move |part: Rc<MirrorService>| {
             let _pass = part.gate().enter().map_err(|_| verify::not_leader())?;
-            rt::spawn(rt::TaskClass::Admin, async move { verify::part(&part, partition, from, wants_keys).await }).await
+            rt::spawn(rt::TaskClass::Admin, async move {
+                verify::answer(&part, partition, from, wants_keys, starts_check).await
+            })
+            .await
         };
         Box::pin(async move {
             let owner = self.parts.local().cluster.shard_of(partition).ok_or_else(verify::not_leader)?;

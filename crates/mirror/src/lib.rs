@@ -10,17 +10,22 @@
 //! - A batch is appended only after its checksum is verified, and only to a log whose last batch
 //!   the present leader of the source has confirmed.
 //! - The copy has no state beside its log, so a new leader continues at the end of the log.
+//! - No record after a gap is stored until the log records what the gap may have held.
 //! - A fault stops only its partitions, and the status names it.
 //!
 //! Reading order:
 //! - [`Mirrors`]: the entry for the Kafka API; `service`: the part on one shard; `messages`: the
 //!   calls between brokers.
 //! - `source`: the client of the other cluster, and its credentials.
-//! - `copy`: the records; `follow`: topics, settings, committed offsets and ACLs.
-//! - `status`: the lag and the faults; `verify`: the comparison of both sides.
+//! - `copy`: the records; `follow`: topics, settings, committed offsets and ACLs;
+//!   `copied_offsets`: which of these offsets may replace the commits of clients.
+//! - `status`: the lag and the faults; `verify`: the comparison of both sides; `check`: that of
+//!   a copy which may have missed a tombstone.
 //! - `actions`: the requests of operators.
 
 mod actions;
+mod check;
+mod copied_offsets;
 mod copy;
 mod follow;
 mod handle;

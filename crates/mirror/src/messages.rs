@@ -2,10 +2,14 @@
 
 use ailurus_cluster::metadata::mirrors::MirrorId;
 use ailurus_model::{Offset, Revision};
+use ailurus_partition::CopyExactness;
 use serde::{Deserialize, Serialize};
 
 /// Maximum length of the reason of a fault, in bytes.
 const REASON_BYTES_MAX: usize = 400;
+/// The end of the reason of a copy that is unchecked. [`CopyStatus`] cannot get a field for this at
+/// format level 2. A broker of release `03f02289` takes it for a fault, and refuses a promotion.
+const UNCHECKED: &str = "the copy may have missed a tombstone, and waits for a comparison with the source";
 /// Maximum size of an encoded [`MirrorAnswer`].
 pub(crate) const ANSWER_BYTES_MAX: u32 = REASON_BYTES_MAX as u32 + 160;
 
@@ -67,6 +71,7 @@ pub(crate) struct CopyStatus {
     pub(crate) is_sealed: bool,
     pub(crate) open_transactions: u32,
     pub(crate) producer_id_max: i64,
+    /// See [`CopyStatus::stopping_fault`] and [`CopyStatus::is_unchecked`].
     pub(crate) fault: Option<CopyFault>,
     /// The time for which the fault has lasted.
     pub(crate) stopped_ms: u64,
@@ -101,6 +106,36 @@ impl CopyStatus {
     pub(crate) fn lag(&self) -> i64 {
         self.source.map_or(0, |(start, end)| end.since(self.end.max(start)).max(0))
     }
+
+    /// Returns the fault that keeps the partition from being copied.
+    pub(crate) fn stopping_fault(&self) -> Option<&CopyFault> {
+        self.fault.as_ref().filter(|fault| fault.reason != UNCHECKED)
+    }
+
+    /// Returns whether a comparison must decide if the copy differs from its source.
+    pub(crate) fn is_unchecked(&self) -> bool {
+        self.fault.as_ref().is_some_and(|fault| fault.reason.ends_with(UNCHECKED))
+    }
+
+    /// Returns whether the copy is known to differ from its source.
+    pub(crate) fn has_diverged(&self) -> bool {
+        self.fault.as_ref().is_some_and(|fault| fault.kind == FaultKind::Diverged)
+    }
+
+    /// Adds what the log records about the exactness of the copy.
+    pub(crate) fn with_exactness(mut self, exactness: CopyExactness) -> CopyStatus {
+        match (difference(exactness), &mut self.fault) {
+            (Some(_), Some(CopyFault { kind: FaultKind::Deleted, .. })) => {}
+            (Some(fault), _) => (self.fault, self.is_confirmed) = (Some(fault), false),
+            (None, _) if exactness == CopyExactness::Exact => {}
+            (None, None) => self.fault = Some(FaultKind::Unreachable.because(UNCHECKED)),
+            (None, Some(CopyFault { reason, .. })) => {
+                reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX - UNCHECKED.len() - 2));
+                reason.extend(["; ", UNCHECKED]);
+            }
+        }
+        self
+    }
 }
 
 impl FaultKind {
@@ -132,6 +167,23 @@ impl FaultKind {
             FaultKind::Local => "the copy continues when the other problems of this cluster have ended",
         }
     }
+}
+
+/// Returns the fault of a copy that is known to differ from its source.
+pub(crate) fn difference(exactness: CopyExactness) -> Option<CopyFault> {
+    let why = match exactness {
+        CopyExactness::Exact | CopyExactness::Unchecked => return None,
+        CopyExactness::MissedMarker(offset) => {
+            format!(
+                "the copy has missed the marker of the transaction at offset {offset}, which the source has removed"
+            )
+        }
+        CopyExactness::OtherValue(offset) => format!(
+            "the key at offset {offset} has another latest value than on the source, as after a missed tombstone"
+        ),
+        CopyExactness::OtherRecords(offset) => format!("the source has other records than the copy at offset {offset}"),
+    };
+    Some(FaultKind::Diverged.because(why))
 }
 
 /// Returns the beginning of a text that may contain words of the source.

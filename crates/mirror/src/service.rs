@@ -6,16 +6,17 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_base::sync::Semaphore;
+use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::mirrors::{MirrorDefinition, MirrorId, SourceAccess};
-use ailurus_coordinator::{CommitPartition, CommitRequest, CoordinatorError, Groups};
-use ailurus_model::TopicIdPartition;
+use ailurus_coordinator::{CommitPartition, CommitRequest, CoordinatorError, Groups, MirroredCommit};
+use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_stm::routing::{self, LeaderService};
 
+use crate::copied_offsets::CopiedOffsets;
 use crate::copy::bandwidth::{self, BandwidthAccount, BandwidthGate};
 use crate::copy::{Copiers, LedPartition, SAMPLE_INTERVAL};
 use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall};
@@ -39,6 +40,9 @@ pub(crate) struct MirrorService {
     pub(crate) verify_turn: Rc<Semaphore>,
     /// Held while a large batch is received, stored or compared; see [`crate::copy::admission`].
     pub(crate) large_permit: Rc<Semaphore>,
+    /// Notified while a copy awaits its comparison with the source.
+    pub(crate) check_due: Notify,
+    copied_offsets: RefCell<CopiedOffsets>,
     all: OnceCell<Sharded<MirrorService>>,
     sources: RefCell<BTreeMap<MirrorId, (SourceAccess, SourceCluster)>>,
     accounts: RefCell<BTreeMap<MirrorId, BandwidthAccount>>,
@@ -48,10 +52,23 @@ pub(crate) struct MirrorService {
 
 impl MirrorService {
     pub(crate) fn new(cluster: Rc<ClusterShard>, groups: Groups) -> Self {
-        let (copiers, all, sources, accounts, tasks) = Default::default();
+        let (copiers, all, sources, accounts, tasks, copied_offsets) = Default::default();
         let (verify_turn, large_permit, gate) =
             (Semaphore::new(VERIFIED_PARTS_MAX), Semaphore::new(1), rt::Gate::new());
-        MirrorService { cluster, groups, copiers, verify_turn, large_permit, all, sources, accounts, tasks, gate }
+        MirrorService {
+            cluster,
+            groups,
+            copiers,
+            verify_turn,
+            large_permit,
+            check_due: Notify::new(),
+            copied_offsets,
+            all,
+            sources,
+            accounts,
+            tasks,
+            gate,
+        }
     }
 
     /// Begins to follow the cluster's state. `all` is the service on all shards.
@@ -130,7 +147,7 @@ impl MirrorService {
     pub(crate) fn status(&self, partition: &Partition) -> Option<CopyStatus> {
         let link = self.cluster.state().topic_by_id(partition.id().topic)?.mirror.filter(|_| partition.is_leader())?;
         let copy = self.copiers.borrow().get(link.mirror, partition.id());
-        Some(CopyStatus {
+        let status = CopyStatus {
             start: partition.log_start(),
             end: partition.replica().committed_end(),
             is_sealed: !partition.is_read_only(),
@@ -138,7 +155,8 @@ impl MirrorService {
             open_transactions: partition.open_transactions().0 as u32,
             producer_id_max: partition.producer_id_max().unwrap_or(-1),
             ..copy.map(|copy| copy.status()).unwrap_or_default()
-        })
+        };
+        Some(status.with_exactness(partition.copy_standing().exactness))
     }
 
     async fn reconcile(self: Rc<Self>) {
@@ -151,6 +169,9 @@ impl MirrorService {
             self.copiers
                 .borrow_mut()
                 .reconcile(&cluster, led, &self.large_permit, |mirror| self.bandwidth_gate(mirror));
+            if self.copiers.borrow().all().iter().any(|copy| copy.awaits_check()) {
+                self.check_due.notify_all();
+            }
             self.sources.borrow_mut().retain(|id, _| cluster.state().mirrors().get(*id).is_some());
             self.accounts.borrow_mut().retain(|id, _| cluster.state().mirrors().get(*id).is_some());
             rt::sleep(PAUSE_MIN + PAUSE_PER_PARTITION * compared).await;
@@ -170,7 +191,11 @@ impl MirrorService {
             compared += topic.partitions.len() as u32;
             for partition in topic.iter().filter_map(|(id, _)| self.cluster.partition(id)).filter(|it| it.is_leader()) {
                 match link.is_promoted {
-                    true => is_done &= partition.seal_copy().is_ok(),
+                    true => {
+                        let copy = self.copiers.borrow().get(link.mirror, partition.id());
+                        let copy = copy.filter(|copy| copy.link.epoch == link.epoch);
+                        is_done &= partition.seal_copy(copy.map_or(Offset::ZERO, |copy| copy.source_end())).is_ok();
+                    }
                     false => {
                         led.entry(link.mirror).or_insert_with(Vec::new).push((partition, topic.name.clone(), link))
                     }
@@ -215,37 +240,60 @@ impl MirrorService {
         Some(accounts.entry(mirror).or_insert_with(BandwidthAccount::new).charge(bytes, limit, rt::now()))
     }
 
-    /// Stores the offsets of a group whose coordinator is on this broker.
-    async fn commit(&self, GroupOffsets { mirror, group, offsets, promoted_at }: GroupOffsets) -> MirrorAnswer {
+    /// Stores the offsets of a group whose `coordinator` partition leads on this shard.
+    async fn commit(&self, coordinator: TopicIdPartition, copied: GroupOffsets) -> MirrorAnswer {
         // From here on, this shard refuses the older offsets of comparisons that are under way.
-        let cluster = &self.cluster;
+        let (cluster, mirror, promoted_at) = (&self.cluster, copied.mirror, copied.promoted_at);
         cluster.changed().until(|| (Some(cluster.state().revision()) >= promoted_at).then_some(())).await;
-        let Some(created_ms) = cluster.state().mirrors().get(mirror).map(|it| it.definition.created_ms) else {
+        let since_ms = cluster.state().mirrors().get(mirror).map(|it| it.definition.created_ms);
+        let Some((since_ms, term)) = since_ms.zip(cluster.partition(coordinator).map(|it| it.leader_epoch())) else {
             return MirrorAnswer::Unavailable;
         };
+        let rises = self.copied_offsets.borrow().rises(term, &copied);
+        let mut answer = MirrorAnswer::Committed;
+        for has_risen in [false, true] {
+            let offsets = copied.offsets.iter().zip(&rises).filter(|(_, rise)| **rise == has_risen).map(|(it, _)| it);
+            let Some(topics) = self.commit_topics(&copied, offsets) else { return MirrorAnswer::Unavailable };
+            if !topics.is_empty() && matches!(answer, MirrorAnswer::Committed) {
+                let (group_id, mirrored) = (copied.group.clone(), Some(MirroredCommit { since_ms, has_risen }));
+                let request = CommitRequest { group_id, generation: -1, topics, mirrored, ..Default::default() };
+                let results = self.groups.commit(request).await;
+                answer = commit_answer(results.into_iter().flat_map(|(_, all)| all).find_map(|it| it.1));
+            }
+        }
+        if matches!(answer, MirrorAnswer::Committed | MirrorAnswer::GroupIsActive) {
+            self.copied_offsets.borrow_mut().note(term, copied, rt::now());
+        }
+        answer
+    }
+
+    /// Returns some `offsets` of `copied` by topic, or `None` if this shard lacks a topic.
+    fn commit_topics<'a>(
+        &self,
+        copied: &GroupOffsets,
+        offsets: impl Iterator<Item = &'a (String, i32, i64, String)>,
+    ) -> Option<Vec<(String, Vec<CommitPartition>)>> {
         let mut topics = Vec::<(String, Vec<CommitPartition>)>::new();
-        for (name, partition, offset, metadata) in offsets {
-            let link = cluster.state().topic(&name).and_then(|topic| topic.mirror).filter(|it| it.mirror == mirror);
-            let copied = CommitPartition { partition, offset, leader_epoch: -1, metadata };
-            match (link, topics.last_mut().filter(|(last, _)| *last == name)) {
-                (None, _) => return MirrorAnswer::Unavailable,
-                (Some(link), _) if link.is_promoted && promoted_at.is_none() => {}
-                (_, Some((_, partitions))) => partitions.push(copied),
-                (_, None) => topics.push((name, vec![copied])),
+        for (name, partition, offset, metadata) in offsets.cloned() {
+            let link = self.cluster.state().topic(&name)?.mirror.filter(|link| link.mirror == copied.mirror)?;
+            let commit = CommitPartition { partition, offset, leader_epoch: -1, metadata };
+            match topics.last_mut().filter(|(last, _)| *last == name) {
+                _ if link.is_promoted && copied.promoted_at.is_none() => {}
+                Some((_, partitions)) => partitions.push(commit),
+                None => topics.push((name, vec![commit])),
             }
         }
-        let mirrored_since_ms = Some(created_ms);
-        let request =
-            CommitRequest { group_id: group, generation: -1, topics, mirrored_since_ms, ..Default::default() };
-        let mut errors = self.groups.commit(request).await.into_iter().flat_map(|(_, all)| all).filter_map(|it| it.1);
-        match errors.next() {
-            None => MirrorAnswer::Committed,
-            Some(CoordinatorError::UnknownMemberId | CoordinatorError::IllegalGeneration) => {
-                MirrorAnswer::GroupIsActive
-            }
-            Some(error) if ailurus_wire::ErrorCode::from(error).is_retriable() => MirrorAnswer::Unavailable,
-            Some(error) => MirrorAnswer::CommitRefused(messages::shortened(error.to_string())),
-        }
+        Some(topics)
+    }
+}
+
+/// Returns the answer for a commit with this first error.
+fn commit_answer(error: Option<CoordinatorError>) -> MirrorAnswer {
+    match error {
+        None => MirrorAnswer::Committed,
+        Some(CoordinatorError::UnknownMemberId | CoordinatorError::IllegalGeneration) => MirrorAnswer::GroupIsActive,
+        Some(error) if ailurus_wire::ErrorCode::from(error).is_retriable() => MirrorAnswer::Unavailable,
+        Some(error) => MirrorAnswer::CommitRefused(messages::shortened(error.to_string())),
     }
 }
 
@@ -272,7 +320,7 @@ impl LeaderService for MirrorService {
             MirrorCall::Charge(mirror, bytes) => {
                 self.charge(mirror, bytes).map(|wait| MirrorAnswer::Charged(wait.as_millis() as u64))
             }
-            MirrorCall::Commit(offsets) => return Box::pin(async move { self.commit(offsets).await }),
+            MirrorCall::Commit(offsets) => return Box::pin(async move { self.commit(partition, offsets).await }),
         };
         Box::pin(std::future::ready(answer.unwrap_or(MirrorAnswer::Unavailable)))
     }

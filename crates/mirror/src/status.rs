@@ -20,7 +20,7 @@ const NAMED_MAX: usize = 1000;
 /// Maximum number of findings about the partitions of one mirror that have their own reason.
 const REASONS_MAX: usize = 20;
 
-type CopyStatuses = BTreeMap<TopicIdPartition, CopyStatus>;
+pub(crate) type CopyStatuses = BTreeMap<TopicIdPartition, CopyStatus>;
 
 /// The sums for some partitions.
 #[derive(Clone, Default, Debug)]
@@ -34,7 +34,8 @@ impl TopicCopyMetrics {
     pub(crate) fn add(&mut self, status: Option<&CopyStatus>) {
         let mut figures = CopyFigures { partitions: 1, unknown_partitions: 1, ..CopyFigures::default() };
         if let Some(status) = status {
-            figures.stopped_partitions = status.fault.is_some().into();
+            figures.stopped_partitions = status.stopping_fault().is_some().into();
+            figures.unchecked_partitions = status.is_unchecked().into();
             figures.unknown_partitions = status.source.is_none().into();
             (figures.copied_offsets, figures.lag_offsets) = (status.end.since(status.start).max(0), status.lag());
             (figures.lag_ms, figures.skipped_offsets) = (status.lag_ms as i64, status.skipped as i64);
@@ -48,6 +49,7 @@ impl TopicCopyMetrics {
         let (sum, part) = (&mut self.figures, &other.figures);
         sum.partitions += part.partitions;
         sum.stopped_partitions += part.stopped_partitions;
+        sum.unchecked_partitions += part.unchecked_partitions;
         sum.unknown_partitions += part.unknown_partitions;
         sum.copied_offsets = sum.copied_offsets.saturating_add(part.copied_offsets);
         sum.lag_offsets = sum.lag_offsets.saturating_add(part.lag_offsets);
@@ -122,7 +124,7 @@ fn describe_partitions(topic: &Topic, statuses: &CopyStatuses, wants_all: bool) 
             end_offset: status.map_or(-1, |status| status.end.0),
             source_end_offset: status.and_then(|status| status.source).map_or(-1, |(_, end)| end.0),
             lag_ms: status.map_or(0, |status| status.lag_ms as i64),
-            fault: status.and_then(|status| status.fault.as_ref()).map(|fault| (&fault.reason).into()),
+            fault: status.and_then(CopyStatus::stopping_fault).map(|fault| (&fault.reason).into()),
         }
     });
     if wants_all { described.collect() } else { described.filter(|it| it.fault.is_some()).take(1).collect() }
@@ -144,7 +146,7 @@ pub(crate) async fn findings(service: &MirrorService, id: MirrorId) -> Vec<Findi
         }
         let found = findings.entry(diagnosis).or_insert_with_key(|diagnosis| finding(diagnosis.clone()));
         found.count += 1;
-        found.age = found.age.max(status.fault.as_ref().map(|_| Duration::from_millis(status.stopped_ms)));
+        found.age = found.age.max(status.stopping_fault().map(|_| Duration::from_millis(status.stopped_ms)));
         if found.count <= NAMED_MAX {
             found.partitions.push(format!("{}:{}", topic.name, partition.partition));
         }
@@ -172,12 +174,18 @@ fn diagnose(mirror: &str, status: &CopyStatus) -> Option<Diagnosis> {
         why: "the source has deleted them before they were copied".to_owned(),
         next: "the copy has continued at the start of the source; the broker's log has the offsets",
     };
-    match &status.fault {
+    match status.stopping_fault() {
         Some(fault) => Some(Diagnosis {
             is_problem: true,
             what: format!("mirror {mirror} is stopped"),
             why: fault.reason.clone(),
             next: fault.kind.remedy(),
+        }),
+        None if status.is_unchecked() => Some(Diagnosis {
+            is_problem: false,
+            what: format!("mirror {mirror} may have missed tombstones"),
+            why: "the source has compacted records before they were copied".to_owned(),
+            next: "the leaders compare both sides when the copy has caught up; a planned promotion waits for that",
         }),
         None => (status.skipped > 0).then(skipped),
     }

@@ -31,11 +31,13 @@ mod remote;
 pub mod transactions;
 
 pub use acks::{AckPolicy, NotEnoughReplicasAfterAppend};
+pub use ailurus_replica::{CopyExactness, CopyStanding};
 pub use ailurus_replica::{LeadError, ProposeError, Waiter, WaiterRegistration};
 pub use ailurus_storage::{Background, DamagedRange};
 pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};
 pub use backlog::BacklogSlot;
 pub use deletion::DeletionRefusal;
+pub use mirror::CopiedTransaction;
 pub use partition::{EpochMismatch, MirrorRole, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};

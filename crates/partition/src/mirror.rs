@@ -8,12 +8,13 @@
 //! - Between these two entries, the log gets only copied batches. It gets none after the seal.
 //! - The log has no gaps: fillers stand for the offsets that the source lacks. Readers do not get
 //!   them, unless nothing else could advance them.
+//! - Clients get no offset that the source is known to have used.
 //! - No transaction is open at the seal, and the producers before it are forgotten. Their ids are
 //!   those of another cluster, and may belong to other producers here.
 
 use ailurus_model::Offset;
 use ailurus_record::{BatchHeader, TransactionOutcome, filler};
-use ailurus_replica::{MirrorEntry, MirrorSeal};
+use ailurus_replica::{CopyExactness, CopyStanding, MirrorEntry, MirrorSeal};
 use ailurus_rt as rt;
 use ailurus_storage::LogEntry;
 use bytes::Bytes;
@@ -23,6 +24,17 @@ use crate::partition::{MirrorRole, Partition};
 use crate::read::PartitionReadError;
 use crate::transactions::{PartitionTransaction, TransactionMarker};
 
+/// A transaction that is open in a copy.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CopiedTransaction {
+    /// The producer's id.
+    pub producer_id: i64,
+    /// The offset of its first record.
+    pub first: Offset,
+    /// When this replica learned of it, in milliseconds since 1970.
+    pub since_ms: i64,
+}
+
 impl Partition {
     /// Records in the log that the copy has begun, unless it says so already. Must precede
     /// [`Partition::append_copy`] and [`Partition::skip_to`] in the same step.
@@ -30,12 +42,12 @@ impl Partition {
     /// # Errors
     /// The partition does not lead, or is no longer the copy of this `epoch`.
     pub fn begin_copy(&self, epoch: u64) -> Result<(), AppendRefusal> {
-        let begun = MirrorEntry { epoch, missed: 0, seal: None };
+        let begun = MirrorEntry { epoch, missed: 0, seal: None, standing: Some(self.copy_standing()) };
         if self.mirror_role() != Some(MirrorRole { epoch, is_promoted: false }) || !self.replica().accepts() {
             return Err(AppendRefusal::NotLeader);
         }
         match self.replica().mirror_entry() {
-            Some(logged) if logged.epoch == epoch && logged.seal.is_none() => Ok(()),
+            Some(logged) if logged.epoch == epoch && logged.seal.is_none() && !is_ending(&logged) => Ok(()),
             Some(logged) if logged.epoch >= epoch => Err(AppendRefusal::Promoting),
             _ => self.replica().propose_mirror(begun).map_err(refusal),
         }
@@ -80,27 +92,82 @@ impl Partition {
         skipped
     }
 
-    /// Ends the copy of a promoted partition, unless it has ended. Clients may write afterwards.
+    /// Continues the log at `end`, because compaction has removed the source's records before it.
+    ///
+    /// # Errors
+    /// The reason why the log takes no batch at present.
+    ///
+    /// # Panics
+    /// If `end` is before the end of the log.
+    pub fn fill_to(&self, end: Offset) -> Result<(), AppendRefusal> {
+        assert!(self.replica().next_offset() <= end, "a copy continues at {end}, before the end of its log");
+        while self.replica().next_offset() < end {
+            let bytes = filler(self.replica().next_offset(), end, self.leader_epoch());
+            self.propose_copy(BatchHeader::parse(&bytes).expect("the batch was just built"), bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Returns what the log records about the present copy. A compacted copy for which release
+    /// `03f02289` has written the latest entry is unchecked.
+    pub fn copy_standing(&self) -> CopyStanding {
+        let is_unchecked = self.is_copy_inherited() && self.config().cleanup_policy.compact;
+        let exactness = if is_unchecked { CopyExactness::Unchecked } else { CopyExactness::Exact };
+        let unrecorded = CopyStanding { exactness, source_end: Offset::ZERO, copied_end: None };
+        self.present_entry().and_then(|logged| logged.standing).unwrap_or(unrecorded)
+    }
+
+    /// Returns whether the log records the beginning of the present copy.
+    pub fn has_begun_copy(&self) -> bool {
+        self.present_entry().is_some()
+    }
+
+    /// Returns whether the present copy was made by a release that does not notice gaps.
+    pub fn is_copy_inherited(&self) -> bool {
+        self.present_entry().is_some_and(|logged| logged.standing.is_none())
+    }
+
+    /// Records `standing` in the log. Must follow [`Partition::begin_copy`] in the same step.
+    ///
+    /// # Errors
+    /// The reason why the log takes no entry at present.
+    pub fn set_copy_standing(&self, standing: CopyStanding) -> Result<(), AppendRefusal> {
+        let logged = self.replica().mirror_entry().expect("the log has begun a copy");
+        if logged.standing == Some(standing) {
+            return Ok(());
+        }
+        self.replica().propose_mirror(MirrorEntry { standing: Some(standing), ..logged }).map_err(refusal)
+    }
+
+    /// Ends the copy of a promoted partition, unless it has ended. Clients may write afterwards,
+    /// from `source_end` on, or from a later end of the source that the log records.
     ///
     /// # Errors
     /// The partition does not lead, or its log is offline.
-    pub fn seal_copy(&self) -> Result<(), AppendRefusal> {
+    pub fn seal_copy(&self, source_end: Offset) -> Result<(), AppendRefusal> {
         let Some(MirrorRole { epoch, is_promoted: true }) = self.mirror_role() else { return Ok(()) };
         if self.replica().mirror_entry().is_some_and(|it| it.epoch > epoch) || self.mirror_seal().is_some() {
             return Ok(());
         }
-        let copied_end = self.replica().next_offset();
+        let (known, end) = (self.copy_standing(), self.replica().next_offset());
+        let (copied_end, source_end) = (known.copied_end.unwrap_or(end), known.source_end.max(source_end));
+        let standing = Some(CopyStanding { source_end, copied_end: Some(copied_end), ..known });
+        let entry = MirrorEntry { epoch, missed: self.missed_offsets(), seal: None, standing };
+        if known.copied_end.is_none() && (source_end > end || self.open_transactions().0 > 0) {
+            // The next leader may find only some of the following entries.
+            self.replica().propose_mirror(entry).map_err(refusal)?;
+        }
         if !rt::planted!("leave transactions open at a promotion") {
             self.abort_open(usize::MAX)?;
         }
+        self.fill_to(source_end.max(self.replica().next_offset()))?;
         let seal = Some(MirrorSeal { copied_end, end: self.replica().next_offset() });
-        self.replica().propose_mirror(MirrorEntry { epoch, missed: self.missed_offsets(), seal }).map_err(refusal)
+        self.replica().propose_mirror(MirrorEntry { seal, ..entry }).map_err(refusal)
     }
 
     /// Returns the number of offsets that the source has deleted before they were copied.
     pub fn missed_offsets(&self) -> u64 {
-        let epoch = self.mirror_role().map(|role| role.epoch);
-        self.replica().mirror_entry().filter(|logged| Some(logged.epoch) == epoch).map_or(0, |logged| logged.missed)
+        self.present_entry().map_or(0, |logged| logged.missed)
     }
 
     /// Returns the batch with the last offset of the log, whether it is committed or not. There is
@@ -139,26 +206,46 @@ impl Partition {
         self.producers().id_max()
     }
 
-    /// Aborts up to `count_max` open transactions.
-    fn abort_open(&self, count_max: usize) -> Result<(), AppendRefusal> {
-        let open = |(id, open): (&i64, &PartitionTransaction)| TransactionMarker {
+    /// Returns the open transactions.
+    pub fn copied_transactions(&self) -> Vec<CopiedTransaction> {
+        let copied = |(id, open): (&i64, &PartitionTransaction)| CopiedTransaction {
             producer_id: *id,
+            first: open.first,
+            since_ms: open.since_ms,
+        };
+        self.producers().transactions().open().map(copied).collect()
+    }
+
+    /// Returns the offset at which the open transaction of a producer begins.
+    pub fn transaction_start(&self, producer_id: i64) -> Option<Offset> {
+        self.producers().transactions().of(producer_id).map(|open| open.first)
+    }
+
+    /// Aborts the open transaction of a producer, if there is one. The marker takes an offset.
+    ///
+    /// # Errors
+    /// The reason why the log takes no batch at present.
+    pub fn abort_copied(&self, producer_id: i64) -> Result<(), AppendRefusal> {
+        let Some(open) = self.producers().transactions().of(producer_id).copied() else { return Ok(()) };
+        let marker = TransactionMarker {
+            producer_id,
             producer_epoch: open.epoch,
             coordinator_epoch: -1,
             outcome: TransactionOutcome::Abort,
             decided_at: None,
         };
-        let markers: Vec<_> = self.producers().transactions().open().take(count_max).map(open).collect();
-        markers.iter().try_for_each(|marker| self.enqueue_marker(marker, rt::unix_ms()).map(drop))
+        self.enqueue_marker(&marker, rt::unix_ms()).map(drop)
     }
 
-    fn fill_to(&self, end: Offset) -> Result<(), AppendRefusal> {
-        assert!(self.replica().next_offset() <= end, "a copy continues at {end}, before the end of its log");
-        while self.replica().next_offset() < end {
-            let bytes = filler(self.replica().next_offset(), end, self.leader_epoch());
-            self.propose_copy(BatchHeader::parse(&bytes).expect("the batch was just built"), bytes)?;
-        }
-        Ok(())
+    /// Aborts up to `count_max` open transactions.
+    fn abort_open(&self, count_max: usize) -> Result<(), AppendRefusal> {
+        self.copied_transactions().iter().take(count_max).try_for_each(|open| self.abort_copied(open.producer_id))
+    }
+
+    /// Returns the latest entry about the copy that the controller's state names.
+    fn present_entry(&self) -> Option<MirrorEntry> {
+        let epoch = self.mirror_role()?.epoch;
+        self.replica().mirror_entry().filter(|logged| logged.epoch == epoch)
     }
 
     fn propose_copy(&self, header: BatchHeader, bytes: Bytes) -> Result<(), AppendRefusal> {
@@ -168,4 +255,9 @@ impl Partition {
         let entry = LogEntry::Batch { header, bytes };
         replica.propose(Offset(header.base_offset), header.last_offset(), entry).map(drop).map_err(refusal)
     }
+}
+
+/// Returns whether a leader has begun to seal the log.
+fn is_ending(logged: &MirrorEntry) -> bool {
+    logged.standing.is_some_and(|standing| standing.copied_end.is_some())
 }

@@ -58,7 +58,7 @@ mod transport;
 pub use config::ReplicationConfig;
 pub use consensus::ReplicaInTransit;
 pub use consensus::stored::last_seal;
-pub use format::control::{MirrorEntry, MirrorSeal, TierEntry};
+pub use format::control::{CopyExactness, CopyStanding, MirrorEntry, MirrorSeal, TierEntry};
 pub use host::{NoCopiesGuard, ReplicaHost};
 pub use inspection::Inspection;
 pub use membership::ReplicaSet;

@@ -18,6 +18,12 @@ pub const IN_SOURCE: u8 = 1;
 pub const IN_MIRROR: u8 = 2;
 /// The flag of a record without a value.
 pub const IS_TOMBSTONE: u8 = 4;
+/// In [`VerifyMirrorResponse::check_state`]: the leader has yet to compare the sides by itself.
+pub const CHECK_PENDING: i8 = 1;
+/// The leader knows of no difference.
+pub const CHECK_EQUAL: i8 = 2;
+/// The leader knows that the sides differ.
+pub const CHECK_DIFFERS: i8 = 3;
 
 /// Time limit of a request that waits for the source, which may be large, slow or limited.
 const SOURCE_TIME_MAX: Duration = Duration::from_secs(600);
@@ -25,6 +31,10 @@ const SOURCE_TIME_MAX: Duration = Duration::from_secs(600);
 const STANDSTILL_MAX: Duration = Duration::from_secs(15);
 /// The pause before a verification asks again whether the copy has advanced.
 const LAG_PAUSE: Duration = Duration::from_millis(100);
+/// The pause before a verification asks again for the outcome of the leader's comparison.
+const CHECK_PAUSE: Duration = Duration::from_millis(500);
+/// A verification waits for that outcome for this time, plus this multiple of its own duration.
+const CHECK_WAIT: (Duration, u32) = (Duration::from_secs(20), 10);
 /// Maximum number of differences that a verification describes for one partition.
 const DIFFERENCES_MAX: usize = 5;
 
@@ -54,18 +64,24 @@ impl UnsettledKeys {
     /// Takes the next part of [`VerifyMirrorResponse::keys`].
     fn add(&mut self, keys: &[u8]) {
         for [key @ .., flags] in keys.as_chunks::<9>().0 {
-            let (key, sides) = (u64::from_be_bytes(*key), flags & (IN_SOURCE | IN_MIRROR));
-            let before = self.0.remove(&key).unwrap_or(0);
-            let after = match (sides == IN_SOURCE | IN_MIRROR, flags & IS_TOMBSTONE != 0) {
-                (true, _) => 0,
-                // The other side may have removed the tombstone, but only with all older values.
-                (false, true) => before & !sides,
-                (false, false) => before | sides,
-            };
+            let key = u64::from_be_bytes(*key);
+            let after = unsettled_sides(self.0.remove(&key).unwrap_or(0), *flags);
             if after != 0 {
                 self.0.insert(key, after);
             }
         }
+    }
+}
+
+/// Returns the sides that have a value of a key which the other side lacks. They were `before`, and
+/// the next record of the key has these `flags`.
+pub fn unsettled_sides(before: u8, flags: u8) -> u8 {
+    let sides = flags & (IN_SOURCE | IN_MIRROR);
+    match (sides == IN_SOURCE | IN_MIRROR, flags & IS_TOMBSTONE != 0) {
+        (true, _) => 0,
+        // The other side may have removed the tombstone, but only with all older values.
+        (false, true) => before & !sides,
+        (false, false) => before | sides,
     }
 }
 
@@ -104,7 +120,7 @@ impl Client {
     pub async fn verify_mirror(&self, topic: &str, partition_index: i32) -> Result<PartitionComparison, ClientError> {
         let mut request = VerifyMirrorRequest { topic: topic.into(), partition_index, ..Default::default() };
         let (mut found, mut keys) = (PartitionComparison::default(), UnsettledKeys::default());
-        let (mut goal, mut extensions, mut advanced_at) = (None, 3, rt::now());
+        let (mut goal, mut extensions, mut advanced_at, began) = (None, 3, rt::now(), rt::now());
         loop {
             let part = self.verify_part(&request).await?;
             keys.add(&part.keys);
@@ -133,10 +149,26 @@ impl Client {
             }
             (request.from_offset, request.wants_keys) = (part.next_offset, !keys.0.is_empty());
         }
-        found
-            .differences
-            .extend((!keys.0.is_empty()).then(|| format!("keys with another latest value: {}", keys.0.len())));
+        (request.from_offset, request.wants_keys) = (i64::MAX, false);
+        if !keys.0.is_empty() && !self.leader_finds_equal(request, began.elapsed()).await? {
+            found.differences.push(format!("keys with another latest value: {}", keys.0.len()));
+        }
         Ok(found)
+    }
+
+    /// Lets the leader compare the partition by itself. It can tell a difference from a compaction
+    /// during the verification, and records it for `recopy`. `request` is for an empty part.
+    async fn leader_finds_equal(&self, mut request: VerifyMirrorRequest, taken: Duration) -> Result<bool, ClientError> {
+        let deadline = rt::now() + CHECK_WAIT.0 + CHECK_WAIT.1 * taken;
+        request.starts_check = true;
+        loop {
+            let state = self.verify_part(&request).await?.check_state;
+            if state != CHECK_PENDING || rt::now() >= deadline {
+                return Ok(state == CHECK_EQUAL);
+            }
+            request.starts_check = false;
+            rt::sleep(CHECK_PAUSE).await;
+        }
     }
 
     async fn verify_part(&self, request: &VerifyMirrorRequest) -> Result<VerifyMirrorResponse, ClientError> {

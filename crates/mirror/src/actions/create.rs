@@ -13,6 +13,7 @@ use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorResponse};
 
 use super::context::{Action, listed, patterns};
 use super::error::MirrorActionError;
+use super::fitness;
 use crate::follow::notes::MirrorNotes;
 use crate::follow::topics::TopicStanding;
 use crate::follow::{acls, groups, topics};
@@ -25,6 +26,7 @@ pub(super) async fn create(action: Action<'_>) -> Result<AlterMirrorResponse, Mi
     let mut definition = define(action)?;
     let (access, source) = action.contact(action.request.addresses.as_deref().unwrap_or_default()).await?;
     definition.source = access;
+    fitness::check_versions(&source, &mut notes).await?;
     let wanted = topics::read(cluster, &source, (None, &definition), &mut notes).await?;
     let given = &action.request.credentials;
     if (!given.secret.is_empty() || !given.private_key.is_empty()) && cluster.settings().mirror_secret_key.is_none() {
@@ -40,6 +42,7 @@ pub(super) async fn create(action: Action<'_>) -> Result<AlterMirrorResponse, Mi
     response.acls = acls.as_ref().map_or(0, |acls| acls.len() as i32);
     if action.request.validate_only {
         survey(&source, &definition, &mut response, &mut notes).await;
+        fitness::compare_rights(cluster, &source, &mut notes).await;
     } else if let Some(problem) = notes.first_problem(&|_| true) {
         return Err(MirrorActionError::Refused(problem));
     } else {

@@ -1,9 +1,11 @@
-//! Carries out the requests of operators. `create`, `promote` and `recopy` have modules of their
-//! own, and `context` has what all actions share.
+//! Carries out the requests of operators. `create` with `fitness`, `promote`, `recopy` and
+//! `leftovers` have modules of their own, and `context` has what all actions share.
 
 mod context;
 mod create;
 mod error;
+mod fitness;
+mod leftovers;
 mod promote;
 mod recopy;
 
@@ -32,9 +34,10 @@ pub(crate) async fn run<'a>(
         }
         "promote" => Box::pin(promote::promote(action, request.is_forced)).await,
         "recopy" => Box::pin(recopy::recopy(action)).await,
+        "leftovers" => Box::pin(leftovers::find(action)).await,
         "remove" => remove(action).await,
         _ => Err(MirrorActionError::refused(
-            "the action must be create, alter, pause, resume, promote, recopy or remove",
+            "the action must be create, alter, pause, resume, promote, recopy, remove or leftovers",
         )),
     }
 }

@@ -15,7 +15,7 @@ use ailurus_base::text::matches_pattern;
 use ailurus_client::{Isolation, TopicPartition, When};
 use ailurus_cluster::controller::mirrors::{MirrorOrder, Promotion};
 use ailurus_cluster::metadata::mirrors::MirrorId;
-use ailurus_model::TopicIdPartition;
+use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorResponse};
 
@@ -30,6 +30,8 @@ use crate::source::SourceCluster;
 const QUIET_MS_MAX: i32 = 60_000;
 /// Time for which a forced promotion tries to get the last offsets from the source.
 const LAST_CALL_TIME: Duration = Duration::from_secs(2);
+/// Time for which it then waits until the leaders know these offsets. They ask every few seconds.
+const LEARN_TIME: Duration = Duration::from_secs(4);
 /// Time for which the response waits for the leaders and the coordinators.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 /// The pause between two questions to them.
@@ -123,16 +125,14 @@ impl Attempt<'_> {
             source.metadata(Some(&[])).await?;
             self.read_groups(&source, false).await?;
             let ranges = source.ranges(&self.names()).await?;
-            self.read_statuses().await;
-            for (topic, id) in self.topics.iter().flat_map(|topic| topic.partitions().map(move |id| (topic, id))) {
-                let range = ranges.get(&(topic.name.clone(), id.partition.0)).copied();
-                self.statuses.entry(id).and_modify(|status| status.source = range);
-            }
-            Ok::<(), MirrorActionError>(())
+            Ok::<_, MirrorActionError>(ranges)
         };
         let outcome = rt::timeout(LAST_CALL_TIME, last_call).await;
+        if let Ok(Ok(ranges)) = &outcome {
+            self.take_last_ranges(ranges).await;
+        }
         self.notes.difference(match outcome {
-            Ok(Ok(())) => "the source still answers; records that it receives from now on are not copied",
+            Ok(Ok(_)) => "the source still answers; records that it receives from now on are not copied",
             _ => {
                 "the source has not answered: records and commits that it received after the last contact are \
                  missing, too, and a transaction may be complete in only some of its partitions"
@@ -145,6 +145,28 @@ impl Attempt<'_> {
         None
     }
 
+    /// Reads the statuses, with the `ranges` that the source has just named. Waits until the
+    /// leaders know these ends, because a seal leaves out the offsets that its leader knows of.
+    async fn take_last_ranges(&mut self, ranges: &BTreeMap<TopicPartition, (Offset, Offset)>) {
+        let ids = self.topics.iter().flat_map(ChosenTopic::partitions);
+        let ranges: Vec<_> = ids.zip(self.names()).map(|(id, name)| (id, ranges.get(&name).copied())).collect();
+        let began = rt::now();
+        loop {
+            self.read_statuses().await;
+            let is_uninformed = |(id, range): &(_, Option<(Offset, Offset)>)| {
+                let status = self.statuses.get(id).filter(|it| it.stopping_fault().is_none() || it.has_diverged());
+                status.is_some_and(|status| status.source.map(|it| it.1) < range.map(|it| it.1))
+            };
+            if self.action.request.validate_only || began.elapsed() >= LEARN_TIME || !ranges.iter().any(is_uninformed) {
+                break;
+            }
+            rt::sleep(4 * SETTLE_PAUSE).await;
+        }
+        for (id, range) in ranges {
+            self.statuses.entry(id).and_modify(|status| status.source = range);
+        }
+    }
+
     async fn read_statuses(&mut self) {
         self.statuses =
             self.action.service.statuses(self.topics.iter().flat_map(ChosenTopic::partitions).collect()).await;
@@ -154,7 +176,7 @@ impl Attempt<'_> {
     async fn check_faults(&mut self) -> Result<(), MirrorActionError> {
         self.read_statuses().await;
         for (topic, id) in self.topics.iter().flat_map(|topic| topic.partitions().map(move |id| (topic, id))) {
-            let Some(fault) = self.statuses.get(&id).and_then(|status| status.fault.as_ref()) else { continue };
+            let Some(fault) = self.statuses.get(&id).and_then(CopyStatus::stopping_fault) else { continue };
             let why = format!("{}:{} is stopped: {}", topic.name, id.partition, fault.reason);
             match fault.kind {
                 FaultKind::Local => {}
@@ -193,10 +215,13 @@ impl Attempt<'_> {
         if !now.iter().map(|it| (it.id, it.count)).eq(self.topics.iter().map(|it| (it.id, it.count))) {
             return Some("the source has new topics or partitions".to_owned());
         }
-        let is_ready = |id: &TopicIdPartition| self.statuses.get(id).is_some_and(|status| status.is_confirmed);
+        let is_ready =
+            |id: &TopicIdPartition| self.statuses.get(id).is_some_and(|it| it.is_confirmed && !it.is_unchecked());
         let unready = |topic: &ChosenTopic| Some((topic.name.clone(), topic.partitions().find(|id| !is_ready(id))?));
         let (topic, id) = self.topics.iter().find_map(unready)?;
-        Some(format!("{topic}:{} has not been compared with the source yet", id.partition))
+        let is_unchecked = self.statuses.get(&id).is_some_and(CopyStatus::is_unchecked);
+        let doubt = if is_unchecked { " may have missed a tombstone, and" } else { "" };
+        Some(format!("{topic}:{}{doubt} has not been compared with the source yet", id.partition))
     }
 
     fn names(&self) -> Vec<TopicPartition> {
@@ -274,7 +299,11 @@ impl Attempt<'_> {
         let open: u32 = statuses.iter().map(|status| status.open_transactions).sum();
         let lag_ms = statuses.iter().map(|status| status.lag_ms).max().unwrap_or(0);
         let missed: u64 = statuses.iter().map(|status| status.skipped).sum();
+        let unchecked = statuses.iter().filter(|status| status.is_unchecked()).count();
+        let diverged = statuses.iter().filter(|status| status.has_diverged()).count();
         let remarks = [
+            (diverged > 0).then(|| format!("partitions that differ from the source: {diverged}")),
+            (is_forced && unchecked > 0).then(|| format!("partitions that may have missed a tombstone: {unchecked}")),
             (is_forced && lag_ms > 0).then(|| format!("the last {:.1} s may be missing", lag_ms as f64 / 1000.0)),
             (is_forced && unknown > 0).then(|| format!("the lag of {unknown} partitions is unknown")),
             (is_forced && open > 0).then(|| format!("open transactions are aborted: {open}")),

@@ -1,26 +1,44 @@
 //! Lets the partitions that have diverged from their source begin again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ailurus_cluster::controller::mirrors::MirrorOrder;
 use ailurus_cluster::metadata::mirrors::MirrorId;
 use ailurus_model::{Offset, TopicIdPartition};
+use ailurus_rt as rt;
 use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorResponse};
 
 use super::context::{Action, ChosenTopic, listed};
 use super::error::MirrorActionError;
 use crate::follow::groups;
 use crate::follow::notes::MirrorNotes;
-use crate::messages::{CopyStatus, FaultKind};
+use crate::messages::{CopyFault, CopyStatus, FaultKind};
+use crate::status::CopyStatuses;
+
+/// Time for which a recopy waits for the comparisons of unchecked copies that have caught up.
+const CHECK_TIME: Duration = Duration::from_secs(10);
+/// The pause between two questions for their outcomes.
+const CHECK_PAUSE: Duration = Duration::from_millis(200);
 
 /// Empties the partitions that have diverged from their source.
 pub(super) async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {
     let (mirror, mut response, mut emptied) = (action.mirror()?, AlterMirrorResponse::default(), BTreeMap::new());
     let topics = action.chosen_topics(mirror)?;
-    let statuses = action.service.statuses(topics.iter().flat_map(ChosenTopic::partitions).collect()).await;
+    let (statuses, mut notes) = (checked_statuses(action, &topics).await, MirrorNotes::default());
+    let outside = outside_source(action, mirror, &topics, &statuses).await.unwrap_or_else(|fault| {
+        notes.difference(format_args!("the present offsets of the source are unknown: {}", fault.reason));
+        BTreeSet::new()
+    });
     for topic in topics {
-        let has_diverged =
-            |id: &_| statuses.get(id).and_then(|it| it.fault.as_ref()).is_some_and(|it| it.kind == FaultKind::Diverged);
+        for status in topic.partitions().filter_map(|id| statuses.get(&id)).filter(|it| !it.has_diverged()) {
+            if let Some(fault) = status.fault.as_ref().filter(|it| it.kind == FaultKind::Deleted) {
+                notes.about("topic", &topic.name, false, format_args!("{}; {}", fault.reason, fault.kind.remedy()));
+            } else if status.is_unchecked() {
+                notes.about("topic", &topic.name, false, "it has not been compared with the source yet");
+            }
+        }
+        let has_diverged = |id: &_| outside.contains(id) || statuses.get(id).is_some_and(CopyStatus::has_diverged);
         let diverged: Vec<_> = topic.partitions().filter(has_diverged).collect();
         if !diverged.is_empty() {
             let numbers: Vec<_> = diverged.iter().map(|id| id.partition.to_string()).collect();
@@ -35,9 +53,46 @@ pub(super) async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, Mi
         emptied.extend(diverged.into_iter().map(|id| (id, CopyStatus { end: Offset::ZERO, ..statuses[&id].clone() })));
     }
     if !emptied.is_empty() {
-        rewind_groups(action, mirror, &emptied, &mut response).await?;
+        rewind_groups(action, mirror, &emptied, &response, &mut notes).await?;
     }
+    response.notes = listed(notes);
     action.order(emptied.into_keys().map(|id| MirrorOrder::Recopy(mirror, id)).collect()).await.map(|()| response)
+}
+
+/// Returns the statuses of the partitions, after the comparisons that are about to end.
+async fn checked_statuses(action: Action<'_>, topics: &[ChosenTopic]) -> CopyStatuses {
+    let began = rt::now();
+    loop {
+        let statuses = action.service.statuses(topics.iter().flat_map(ChosenTopic::partitions).collect()).await;
+        let is_compared = |it: &CopyStatus| it.is_unchecked() && it.lag() == 0 && it.stopping_fault().is_none();
+        if began.elapsed() >= CHECK_TIME || !statuses.values().any(is_compared) {
+            return statuses;
+        }
+        rt::sleep(CHECK_PAUSE).await;
+    }
+}
+
+/// Returns the partitions that begin or end after their source. `verify` reports them, although
+/// they are not stopped: a paused copy fetches nothing, and a later start prevents no fetch.
+async fn outside_source(
+    action: Action<'_>,
+    mirror: MirrorId,
+    topics: &[ChosenTopic],
+    statuses: &CopyStatuses,
+) -> Result<BTreeSet<TopicIdPartition>, CopyFault> {
+    let named = topics.iter().flat_map(|topic| topic.partitions().map(|id| (id, (topic.name.clone(), id.partition.0))));
+    let running = named.filter(|(id, _)| statuses.get(id).is_some_and(|status| status.stopping_fault().is_none()));
+    let (ids, names): (Vec<_>, Vec<_>) = running.unzip();
+    if ids.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let ranges = action.service.source(mirror).await?.ranges(&names).await?;
+    let is_paused = action.service.definition(mirror).is_some_and(|mirror| mirror.is_paused);
+    let is_outside = |(id, name): &(TopicIdPartition, _)| {
+        let own = &statuses[id];
+        ranges.get(name).is_some_and(|(start, end)| own.start > *start || (is_paused && own.end > *end))
+    };
+    Ok(ids.into_iter().zip(names).filter(is_outside).map(|(id, _)| id).collect())
 }
 
 /// Sets the copied offsets in the `emptied` partitions to 0. If the source were lost during the new
@@ -45,20 +100,20 @@ pub(super) async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, Mi
 async fn rewind_groups(
     action: Action<'_>,
     mirror: MirrorId,
-    emptied: &BTreeMap<TopicIdPartition, CopyStatus>,
-    response: &mut AlterMirrorResponse,
+    emptied: &CopyStatuses,
+    response: &AlterMirrorResponse,
+    notes: &mut MirrorNotes,
 ) -> Result<(), MirrorActionError> {
-    let (service, mut notes) = (action.service, MirrorNotes::default());
+    let service = action.service;
     let source = service.source(mirror).await?;
     // The records here are kept if the source is unreachable.
     source.metadata(Some(&[])).await?;
     if !action.request.validate_only && service.definition(mirror).is_some_and(|it| it.copies_groups) {
         let is_emptied = |name: &str| response.topics.iter().any(|topic| &*topic.name == name);
-        let groups = groups::read(&source, &is_emptied, false, &mut notes).await?;
-        if !groups::apply(service, mirror, &groups, emptied, None, &mut notes).await {
+        let groups = groups::read(&source, &is_emptied, false, notes).await?;
+        if !groups::apply(service, mirror, &groups, emptied, None, notes).await {
             return Err(MirrorActionError::refused("a coordinator of groups is not available here; repeat the recopy"));
         }
     }
-    response.notes = listed(notes);
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use ailurus_model::Offset;
 use ailurus_record::header::MAGIC;
-use ailurus_record::{BatchHeader, HEADER_LEN, crc_ok};
+use ailurus_record::{BatchHeader, HEADER_LEN, MarkerRecord, TransactionOutcome, crc_ok, is_filler};
 use bytes::Bytes;
 
 use crate::messages::{CopyFault, FaultKind};
@@ -17,6 +17,23 @@ pub(crate) const OFFSET_MAX: Offset = Offset(1 << 50);
 pub(crate) struct SourceBatch {
     pub(crate) header: BatchHeader,
     pub(crate) bytes: Bytes,
+}
+
+impl SourceBatch {
+    /// Returns whether the source has removed whole batches between the offset `end` and this one.
+    pub(crate) fn follows_gap(&self, end: Offset) -> bool {
+        self.header.base_offset > end.0 || is_filler(&self.bytes)
+    }
+
+    /// Returns whether the source has removed records from the batch.
+    pub(crate) fn lacks_records(&self) -> bool {
+        i64::from(self.header.records_count) < self.header.offsets_count()
+    }
+
+    /// Returns whether the batch is a marker that aborts a transaction.
+    pub(crate) fn is_abort(&self) -> bool {
+        MarkerRecord::of(&self.bytes).is_some_and(|marker| marker.outcome == TransactionOutcome::Abort)
+    }
 }
 
 /// Returns the whole batches in `records`, which were fetched from the offset `from` of a log that

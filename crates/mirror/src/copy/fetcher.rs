@@ -12,10 +12,11 @@ use ailurus_wire::{ApiKey, ErrorCode, Str};
 
 use super::admission::ResponseAdmission;
 use super::partition::PartitionCopy;
+use super::reader::SourceReader;
 use super::session::{self, FetchSlot, SourceSession};
 use super::shared::ShardCopies;
 use crate::messages::{CopyFault, FaultKind};
-use crate::source::{self, SourceCluster};
+use crate::source::{self, FETCH_BY_NAME, SourceCluster};
 
 /// Time for which the source waits for records. New partitions join after it.
 const WAIT_MAX: Duration = Duration::from_millis(500);
@@ -27,8 +28,6 @@ const FAILURE_PAUSE: (Duration, Duration) = (Duration::from_millis(50), Duration
 const PROBE_WAIT: Duration = Duration::from_millis(100);
 /// The bytes of a response beside its records.
 const RESPONSE_OVERHEAD: usize = 4 << 20;
-/// The last version of Fetch that identifies topics by name.
-const NAMES_VERSION_MAX: i16 = 12;
 
 /// The fetcher for one broker of the source.
 pub(super) struct BrokerFetcher {
@@ -49,6 +48,8 @@ pub(super) struct BrokerFetcher {
     answered_at: Option<Instant>,
     /// Whether the size or a quota may have kept records out of the last response.
     was_limited: bool,
+    /// Whether a quota has left all partitions out of the last response (KIP-219).
+    was_throttled: bool,
     failures: u32,
     time_max: Duration,
     /// The size of the response that `time_max` was last doubled for, in bytes.
@@ -73,6 +74,7 @@ impl BrokerFetcher {
             session: SourceSession::default(),
             answered_at: None,
             was_limited: false,
+            was_throttled: false,
             failures: 0,
             time_max: FETCH_TIME.0,
             slow_bytes: 0,
@@ -119,10 +121,29 @@ impl BrokerFetcher {
                     response.responses.iter().flat_map(|it| &it.partitions).any(|it| it.error_code.is_error());
                 self.copies[place].on_probed(is_plain && !has_error && size_of_records(&response) == 0);
                 self.distribute(response).await;
+                let copy = &self.copies[place];
+                self.skip_compacted_end(copy).await.unwrap_or_else(|fault| copy.fail(fault));
+                self.admission.release();
             }
             Err(error) if error.is_oversized() => self.find_oversized().await,
             Err(error) => self.on_failure(source::fault_of(&error)).await,
         }
+    }
+
+    /// Lets a copy reach the end of its source if compaction has removed the last records there.
+    async fn skip_compacted_end(&self, copy: &PartitionCopy) -> Result<(), CopyFault> {
+        let leader = copy.leader.get().filter(|(node, _)| *node == self.node);
+        let Some((end, (_, epoch))) = copy.unreachable_end().zip(leader) else { return Ok(()) };
+        let traits = self.source.traits(&copy.topic).await?;
+        if traits.is_compacted && !traits.may_be_tiered && self.reader(copy, epoch).ends_in_gap(end).await? {
+            copy.skip_compacted_end(end);
+        }
+        Ok(())
+    }
+
+    fn reader<'a>(&'a self, copy: &'a PartitionCopy, leader_epoch: i32) -> SourceReader<'a> {
+        let gate = Some(&self.shared.gate).filter(|_| self.shared.bytes_per_second.get() > 0);
+        SourceReader { client: &self.client, gate, topic: &copy.topic, index: copy.index(), leader_epoch }
     }
 
     async fn fetch_alone(
@@ -173,7 +194,7 @@ impl BrokerFetcher {
             }
             let epoch = copy.leader.get().filter(|(node, _)| *node == self.node).map(|(_, epoch)| epoch);
             if let Some(at) = self.answered_at.filter(|_| slot.sent.is_some()) {
-                copy.on_heard(at);
+                if self.was_throttled { copy.on_throttled() } else { copy.on_heard(at) }
             }
             let offset = copy.fetch_offset(now).inspect_err(|pause| wait = wait.min(*pause)).ok();
             slot.wanted = offset.zip(epoch);
@@ -186,9 +207,10 @@ impl BrokerFetcher {
         let (max_wait_ms, max_bytes) = (wait.as_millis() as i32, self.shared.fetch_bytes());
         let request = FetchRequest { max_wait_ms, min_bytes: 1, max_bytes, ..request };
         let has_ids = self.slots.iter().all(|slot| slot.topic_id != TopicId::NONE);
-        let newest = if has_ids { *ApiKey::Fetch.advertised().end() } else { NAMES_VERSION_MAX };
+        let newest = if has_ids { *ApiKey::Fetch.advertised().end() } else { *FETCH_BY_NAME.end() };
         self.admission.expect(max_bytes as usize, self.slots.len());
-        let (after, call) = (self.time_max, self.client.call_in(Target::Any, 7..=newest, &request));
+        let (after, call) =
+            (self.time_max, self.client.call_in(Target::Any, *FETCH_BY_NAME.start()..=newest, &request));
         let Some(outcome) = self.admission.within(after, call).await else {
             (self.time_max, self.slow_bytes) = (FETCH_TIME.1.min(2 * after), self.admission.announced_bytes());
             self.admission.release();
@@ -221,6 +243,7 @@ impl BrokerFetcher {
         }
         self.session.on_response(response.session_id);
         self.answered_at = Some(rt::now());
+        self.was_throttled = response.throttle_time_ms > 0 && response.responses.is_empty();
         self.was_limited =
             response.throttle_time_ms > 0 || 2 * size_of_records(&response) > self.shared.fetch_bytes() as usize;
         self.distribute(response).await;
@@ -266,7 +289,8 @@ impl BrokerFetcher {
                 // leader.
                 _ if copy.leader.get() != Some((self.node, epoch)) => {}
                 ErrorCode::None => {
-                    self.shared.count(copy.on_answer(&self.shared.cluster, fetched, answer, is_unlimited).await)
+                    let sides = (&*self.shared.cluster, &self.reader(copy, epoch));
+                    self.shared.count(copy.on_answer(sides, fetched, answer, is_unlimited).await)
                 }
                 ErrorCode::OffsetOutOfRange => out_of_range.push((copy.clone(), fetched)),
                 code => {

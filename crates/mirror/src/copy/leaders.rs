@@ -11,7 +11,7 @@ use ailurus_rt::{self as rt, TaskClass};
 use ailurus_wire::ErrorCode;
 
 use super::fetcher::BrokerFetcher;
-use super::partition::PartitionCopy;
+use super::partition::{PartitionCopy, SILENCE};
 use super::shared::ShardCopies;
 use crate::messages::{CopyFault, FaultKind};
 use crate::source::{self, SourceCluster};
@@ -24,7 +24,7 @@ const INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// Copies the partitions until the future is dropped. With `is_paused`, only learns their lag.
 pub(super) async fn run(shared: Rc<ShardCopies>, access: SourceAccess, is_paused: bool) {
     let mut fetchers = BTreeMap::<i32, (BrokerMetadata, rt::Task<()>)>::new();
-    let (mut source, mut pause) = (None, INTERVAL_MIN);
+    let (mut source, mut pause, mut watch) = (None, INTERVAL_MIN, None);
     shared.all().iter().for_each(|copy| copy.set_leader(None));
     loop {
         shared.is_stale.set(false);
@@ -32,6 +32,7 @@ pub(super) async fn run(shared: Rc<ShardCopies>, access: SourceAccess, is_paused
         match locate(&shared, &access, &mut source, &copies).await {
             Ok((source, _)) if is_paused => observe(&source, &copies).await,
             Ok((source, metadata)) => {
+                watch.get_or_insert_with(|| rt::spawn(TaskClass::Admin, watch_unheard(shared.clone(), source.clone())));
                 let nodes: BTreeSet<i32> = copies.iter().filter_map(|copy| Some(copy.leader.get()?.0)).collect();
                 fetchers.retain(|node, (broker, _)| nodes.contains(node) && metadata.broker(*node) == Some(broker));
                 for broker in nodes.into_iter().filter_map(|node| metadata.broker(node)) {
@@ -112,6 +113,25 @@ async fn observe(source: &SourceCluster, copies: &[Rc<PartitionCopy>]) {
         match ranges.as_ref().map(|ranges| ranges.get(&name)) {
             Ok(range) => range.into_iter().for_each(|range| copy.on_observed(*range)),
             Err(fault) => copy.fail(fault.clone()),
+        }
+    }
+}
+
+/// Learns the ends of the partitions whose fetches wait for a quota of the source or for the limit
+/// of the mirror, or that are not fetched because they differ.
+async fn watch_unheard(shared: Rc<ShardCopies>, source: SourceCluster) {
+    loop {
+        rt::sleep(SILENCE).await;
+        let (mut copies, asked_at) = (shared.all(), rt::now());
+        copies.retain(|copy| copy.is_unheard());
+        let names: Vec<_> = copies.iter().map(|copy| (copy.topic.to_string(), copy.index())).collect();
+        if names.is_empty() {
+            continue;
+        }
+        // The fetchers report a source that does not answer, and the lag grows meanwhile.
+        let Ok(ranges) = source.ranges(&names).await else { continue };
+        for (copy, range) in copies.iter().zip(&names).filter_map(|(copy, name)| Some((copy, ranges.get(name)?))) {
+            copy.on_glimpsed(*range, asked_at);
         }
     }
 }

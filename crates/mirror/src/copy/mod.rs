@@ -2,15 +2,19 @@
 //!
 //! Reading order: this file; `shared`: the state of one mirror on the shard; `leaders`: the
 //! metadata of the source; `fetcher`, with `session`, `admission` and `bandwidth`: the requests to
-//! one of its brokers; `partition`, with `batches` and `progress`: the answers.
+//! one of its brokers; `partition`, with `batches` and `progress`: the answers; `gaps` and
+//! `markers`, with `reader`: what the source has removed before it was copied.
 
 pub(crate) mod admission;
 pub(crate) mod bandwidth;
 pub(crate) mod batches;
 mod fetcher;
+mod gaps;
 mod leaders;
+mod markers;
 mod partition;
 mod progress;
+mod reader;
 mod session;
 mod shared;
 
@@ -115,7 +119,7 @@ impl MirrorCopier {
             (id, known.unwrap_or_else(|| PartitionCopy::new(partition, (*topic).into(), link)))
         };
         let partitions: BTreeMap<_, _> = led.into_iter().map(copy).collect();
-        partitions.values().for_each(|copy| copy.on_tick());
+        partitions.values().for_each(|copy| copy.on_tick(&self.shared.cluster));
         let (has_new, has_lost) = (partitions.len() > kept, count > kept);
         self.shared.partitions.replace(partitions);
         if has_new || has_lost {

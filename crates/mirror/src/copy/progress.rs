@@ -20,6 +20,10 @@ pub(crate) struct CopyProgress {
     pub(crate) bytes: u64,
     /// The largest timestamp of the last copied batch; negative if unknown.
     pub(crate) last_timestamp: i64,
+    /// The highest end that the source has had.
+    pub(crate) highest_end: Offset,
+    /// When the source has last said where the partition ends.
+    pub(crate) heard_at: Instant,
     began_at: Instant,
     /// When the copy last had all records of the source.
     complete_at: Option<Instant>,
@@ -35,11 +39,18 @@ impl CopyProgress {
             source: None,
             bytes: 0,
             last_timestamp: -1,
+            highest_end: Offset::ZERO,
+            heard_at: now,
             began_at: now,
             complete_at: None,
             sample: None,
             rates: None,
         }
+    }
+
+    /// Takes the start and the high watermark of the source.
+    pub(crate) fn set_source(&mut self, range: (Offset, Offset)) {
+        (self.source, self.highest_end) = (Some(range), self.highest_end.max(range.1));
     }
 
     /// Returns whether the source is known to have records from `end` on.

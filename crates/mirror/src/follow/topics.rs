@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_base::text::matches_pattern;
 use ailurus_client::{Target, TopicMetadata};
 use ailurus_cluster::controller::mirrors::{FollowedTopic, MirrorOrder, followed_settings};
 use ailurus_cluster::controller::topics::NewTopic;
@@ -25,6 +26,16 @@ const DESCRIBED_MAX: usize = 200;
 const TOPIC_RESOURCE: i8 = 2;
 /// The beginnings of the names of the brokers' own topics that their metadata does not mark.
 const INTERNAL_NAMES: [&str; 4] = ["__cluster_metadata", "__redpanda.", "__remote_log_metadata", "_redpanda."];
+/// The beginnings of the names of topics that vendors keep for the operation of their clusters.
+/// Only a name or pattern with the same beginning selects them.
+const VENDOR_NAMES: [&str; 6] = [
+    "__amazon_msk_canary",
+    "_confluent-link-metadata",
+    "_confluent-metrics",
+    "_confluent-telemetry-metrics",
+    "_confluent-tier-state",
+    "_confluent_balancer_",
+];
 
 /// The relation of a topic of the source to this cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -75,12 +86,17 @@ pub(crate) async fn read(
     Ok(followed)
 }
 
-fn is_selected(definition: &MirrorDefinition, TopicMetadata { name, internal, .. }: &TopicMetadata) -> bool {
+/// Returns whether a mirror copies a topic of the source that it does not have yet.
+pub(crate) fn is_selected(definition: &MirrorDefinition, TopicMetadata { name, internal, .. }: &TopicMetadata) -> bool {
     if name == SCHEMAS_TOPIC {
         return definition.copies_schemas && !definition.selection.excludes(name);
     }
     let is_internal = *internal || state::is_internal(name) || INTERNAL_NAMES.iter().any(|it| name.starts_with(it));
-    !is_internal && definition.selection.selects(name)
+    let is_named = |start: &&str| {
+        definition.selection.included.iter().any(|it| it.starts_with(start) && matches_pattern(it, name))
+    };
+    let is_of_vendor = VENDOR_NAMES.iter().any(|start| name.starts_with(start) && !is_named(start));
+    !is_internal && !is_of_vendor && definition.selection.selects(name)
 }
 
 /// Returns the relation of the source's topic with this name and id to this cluster.

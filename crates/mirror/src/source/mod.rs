@@ -3,8 +3,10 @@
 pub(crate) mod credentials;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use ailurus_client::admin::Resource;
 use ailurus_client::{BrokerMetadata, Client, ClientConfig, ClientError, Isolation, Metadata, TopicPartition, When};
 use ailurus_cluster::metadata::mirrors::SourceAccess;
 use ailurus_model::Offset;
@@ -27,6 +29,20 @@ const BATCH_PART: u64 = 8;
 /// A batch may have a shard's part of `memory.bytes` divided by this number. The response and the
 /// copy in the log then use half of that part.
 const SHARD_BATCH_PART: u64 = 4;
+
+/// The versions of Fetch that have sessions, and identify topics by name.
+pub(crate) const FETCH_BY_NAME: RangeInclusive<i16> = 7..=12;
+/// The settings with which Kafka and Redpanda read records from an object store.
+const TIERING_SETTINGS: [&str; 2] = ["remote.storage.enable", "redpanda.remote.read"];
+
+/// The settings of a topic of the source that explain missing records.
+#[derive(Clone, Copy)]
+pub(crate) struct SourceTopicTraits {
+    /// Whether the source is known to compact the topic.
+    pub(crate) is_compacted: bool,
+    /// Whether the source may return nothing because it waits for an object store.
+    pub(crate) may_be_tiered: bool,
+}
 
 /// A client of the source.
 #[derive(Clone)]
@@ -77,6 +93,24 @@ impl SourceCluster {
             return Err(FaultKind::Unreachable.because(why));
         }
         Ok(metadata)
+    }
+
+    /// Returns the present traits of a topic. The settings of its copy may be older, or replaced.
+    pub(crate) async fn traits(&self, topic: &str) -> Result<SourceTopicTraits, CopyFault> {
+        let settings = match self.client.describe_configs(&Resource::Topic(topic.to_owned()), false).await {
+            // After a promotion, the right to read may be the only one that is left.
+            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                return Ok(SourceTopicTraits { is_compacted: false, may_be_tiered: true });
+            }
+            settings => settings.map_err(|error| fault_of(&error))?,
+        };
+        let has = |name: &str, word: &str| {
+            settings.iter().any(|it| it.name == name && it.value.as_ref().is_some_and(|value| value.contains(word)))
+        };
+        Ok(SourceTopicTraits {
+            is_compacted: has("cleanup.policy", "compact"),
+            may_be_tiered: TIERING_SETTINGS.iter().any(|name| has(name, "true")),
+        })
     }
 
     /// Returns the start or the end of each of these partitions.

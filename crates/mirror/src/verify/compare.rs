@@ -2,7 +2,8 @@
 //!
 //! The batches must be equal, except for their leader epochs. In a compacted topic, each side may
 //! have removed other records. Records at the same offset must then be equal, and the keys of the
-//! others are listed for the client, which checks that later records replace them.
+//! others are listed for the client, which checks that later records replace them. After a
+//! promotion, clients may have replaced or deleted any record that only the source still has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -36,10 +37,15 @@ struct RecordDigest {
 }
 
 /// The results for the part of a partition that one request covers.
-pub(super) struct Comparison {
-    pub(super) response: VerifyMirrorResponse,
+pub(crate) struct Comparison {
+    pub(crate) response: VerifyMirrorResponse,
     /// See [`VerifyMirrorResponse::keys`].
-    pub(super) keys: Vec<u8>,
+    pub(crate) keys: Vec<u8>,
+    /// The offset of each record in `keys`.
+    pub(crate) key_offsets: Vec<Offset>,
+    /// The first offset at which the sides have other records.
+    pub(crate) mismatch: Option<Offset>,
+    is_promoted: bool,
     wants_keys: bool,
 }
 
@@ -61,10 +67,13 @@ pub(super) fn with_outcomes(batches: Vec<SourceBatch>, mut aborted: Vec<(i64, i6
 }
 
 impl Comparison {
-    pub(super) fn new(is_compacted: bool, wants_keys: bool) -> Self {
+    pub(super) fn new(is_compacted: bool, is_promoted: bool, wants_keys: bool) -> Self {
         Comparison {
             response: VerifyMirrorResponse { is_compacted, ..Default::default() },
             keys: Vec::new(),
+            key_offsets: Vec::new(),
+            mismatch: None,
+            is_promoted,
             wants_keys,
         }
     }
@@ -74,6 +83,12 @@ impl Comparison {
         if self.response.differences.len() < DIFFERENCES_MAX {
             self.response.differences.push(text.into());
         }
+    }
+
+    /// Records that the sides have other records at `offset`.
+    fn mismatches(&mut self, offset: i64, text: String) {
+        self.mismatch.get_or_insert(Offset(offset));
+        self.differs(text);
     }
 
     /// Compares the batches of the two sides for the same offsets. Either side may have erased the
@@ -99,9 +114,9 @@ impl Comparison {
                 (true, false, ..) => self.add_records(offset, [source, mirror], start).await,
                 (true, true, ..) if self.wants_keys => self.add_records(offset, [source, mirror], start).await,
                 (_, true, ..) => {}
-                (.., None) => self.differs(format!("only the source has the batch at offset {offset}")),
-                (_, _, None, _) => self.differs(format!("only the mirror has the batch at offset {offset}")),
-                _ => self.differs(format!("the batches at offset {offset} differ")),
+                (.., None) => self.mismatches(offset, format!("only the source has the batch at offset {offset}")),
+                (_, _, None, _) => self.mismatches(offset, format!("only the mirror has the batch at offset {offset}")),
+                _ => self.mismatches(offset, format!("the batches at offset {offset} differ")),
             }
             ailurus_rt::yield_if_needed().await;
         }
@@ -109,11 +124,13 @@ impl Comparison {
 
     async fn add_records(&mut self, base: i64, sides: [Option<SideBatch>; 2], start: Offset) {
         let mut pairs = BTreeMap::<i64, [Option<RecordDigest>; 2]>::new();
+        let is_equal = sides[0].as_ref().map(content) == sides[1].as_ref().map(content);
         for (side, batch) in sides.into_iter().enumerate() {
             let Some((batch, false)) = batch.filter(|(batch, _)| !batch.header.is_control()) else { continue };
             let add = |record: Record| pairs.entry(record.offset.0).or_default()[side] = Some(digest(&record));
             if let Err(error) = visit_records(&batch.bytes, add).await {
-                return self.differs(format!("the records of the batch at offset {base} cannot be compared: {error}"));
+                let text = format!("the records of the batch at offset {base} cannot be compared: {error}");
+                return if is_equal { self.differs(text) } else { self.mismatches(base, text) };
             }
         }
         for (offset, pair) in pairs.split_off(&start.0) {
@@ -121,10 +138,11 @@ impl Comparison {
                 [source, mirror]
                     if source != mirror && (!self.response.is_compacted || source.and(mirror).is_some()) =>
                 {
-                    self.differs(format!("the records at offset {offset} differ"));
+                    self.mismatches(offset, format!("the records at offset {offset} differ"));
                     continue;
                 }
                 [Some(record), Some(_)] => (record, IN_SOURCE | IN_MIRROR),
+                [Some(record), None] if self.is_promoted => (record, IN_SOURCE | IN_MIRROR),
                 [Some(record), None] => (record, IN_SOURCE),
                 [None, Some(record)] => (record, IN_MIRROR),
                 [None, None] => unreachable!("each offset has a record"),
@@ -132,6 +150,7 @@ impl Comparison {
             self.wants_keys |= sides != IN_SOURCE | IN_MIRROR;
             // Compaction removes all records without a key.
             if let Some(key) = record.key.filter(|_| self.wants_keys) {
+                self.key_offsets.push(Offset(offset));
                 self.keys.extend(key.to_be_bytes());
                 self.keys.push(sides | if record.is_tombstone { IS_TOMBSTONE } else { 0 });
             }

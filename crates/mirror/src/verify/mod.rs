@@ -1,15 +1,19 @@
 //! Verifies a part of a mirrored partition: its leader reads both sides, and `compare` compares
 //! them. The client asks for one part after the other, so the broker keeps no state.
+//!
+//! The log records a difference that is found twice, so that the status shows it and `recopy`
+//! repairs it.
 
 mod compare;
 
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_client::admin::mirrors::{CHECK_DIFFERS, CHECK_EQUAL, CHECK_PENDING};
 use ailurus_client::{Isolation, Target, When};
 use ailurus_cluster::metadata::mirrors::MirrorLink;
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
-use ailurus_partition::{Partition, PartitionReadError};
+use ailurus_partition::{CopyExactness, Partition, PartitionReadError};
 use ailurus_record::{BatchHeader, is_filler};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
@@ -17,12 +21,14 @@ use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ailurus_wire::verify_mirror::VerifyMirrorResponse;
 use bytes::Bytes;
 
+use crate::copy::PartitionCopy;
 use crate::copy::admission::EXCESS_BYTES_MAX;
 use crate::copy::batches::{self, SourceBatch};
 use crate::messages::{CopyFault, FaultKind};
 use crate::service::{MirrorService, VERIFIED_PARTS_MAX};
-use crate::source::{self, SourceCluster};
-use compare::{Comparison, SideBatch, with_outcomes};
+use crate::source::{self, SourceCluster, SourceTopicTraits};
+pub(crate) use compare::Comparison;
+use compare::{SideBatch, with_outcomes};
 
 /// The bytes that one read requests of each side.
 const READ_BYTES: usize = 512 << 10;
@@ -45,6 +51,44 @@ struct Sides<'a> {
     link: MirrorLink,
     /// A compacted topic is read with `read_committed`, because compaction removes aborted records.
     is_compacted: bool,
+    may_be_tiered: bool,
+}
+
+/// The offsets of a partition in the source.
+struct SourceOffsets {
+    start: Offset,
+    stable_end: Offset,
+    end: Offset,
+}
+
+/// Answers a client's request for the part of a partition that begins at `from`. With
+/// `starts_check`, the copy becomes unchecked.
+pub(crate) async fn answer(
+    service: &MirrorService,
+    id: TopicIdPartition,
+    from: Offset,
+    wants_keys: bool,
+    starts_check: bool,
+) -> Result<VerifyMirrorResponse, VerifyRefusal> {
+    let Comparison { mut response, keys, .. } = part(service, id, from, wants_keys).await?;
+    let partition = service.cluster.partition(id).ok_or_else(not_leader)?;
+    let link = service.cluster.state().topic_by_id(id.topic).and_then(|topic| topic.mirror);
+    let copied = link.filter(|link| !link.is_promoted);
+    if let Some(link) = copied.filter(|_| starts_check) {
+        let copy = service.copiers.borrow().get(link.mirror, id).ok_or_else(not_leader)?;
+        copy.suspect().map_err(|_| not_leader())?;
+    }
+    let status = service.status(&partition).ok_or_else(not_leader)?;
+    if let Some(fault) = status.fault.as_ref().filter(|_| status.has_diverged() && response.differences.is_empty()) {
+        response.differences.push((&fault.reason).into());
+    }
+    response.check_state = match copied {
+        None => 0,
+        Some(_) if status.has_diverged() => CHECK_DIFFERS,
+        Some(_) if status.is_unchecked() => CHECK_PENDING,
+        Some(_) => CHECK_EQUAL,
+    };
+    Ok(VerifyMirrorResponse { keys: keys.into(), ..response })
 }
 
 /// Compares the part of a partition that begins at `from`. This shard must lead it.
@@ -53,33 +97,69 @@ pub(crate) async fn part(
     id: TopicIdPartition,
     from: Offset,
     wants_keys: bool,
-) -> Result<VerifyMirrorResponse, VerifyRefusal> {
+) -> Result<Comparison, VerifyRefusal> {
     let partition = service.cluster.partition(id).ok_or_else(not_leader)?;
     let may_be_large = partition.config().max_message_bytes as usize > EXCESS_BYTES_MAX;
     let _turn = service.verify_turn.acquire(if may_be_large { VERIFIED_PARTS_MAX } else { 1 }).await;
     let found = service.cluster.state().topic_by_id(id.topic).and_then(|it| Some((it.name.to_string(), it.mirror?)));
     let (topic, link) = found.ok_or((ErrorCode::InvalidRequest, "the topic is not mirrored".to_owned()))?;
     let source = service.source(link.mirror).await.map_err(refusal)?;
-    let is_compacted = partition.config().cleanup_policy.compact;
-    let mut comparison = Comparison::new(is_compacted, wants_keys);
-    Sides { service, source, partition, topic, link, is_compacted }.compare(from, &mut comparison).await?;
-    Ok(VerifyMirrorResponse { keys: comparison.keys.into(), ..comparison.response })
+    let count = source_partitions(&source, &topic, link).await?;
+    if link.is_promoted && id.partition.0 as usize >= count {
+        // The partition was added after the promotion.
+        return Ok(Comparison::new(false, true, false));
+    }
+    let SourceTopicTraits { is_compacted, may_be_tiered } = source.traits(&topic).await.map_err(refusal)?;
+    let is_compacted = is_compacted || partition.config().cleanup_policy.compact;
+    let sides = Sides { service, source, partition, topic, link, is_compacted, may_be_tiered };
+    let comparison = sides.compare(from, wants_keys).await?;
+    // Either side may have deleted records during the first comparison.
+    if let Some((offset, copy)) = comparison.mismatch.zip(sides.copy())
+        && sides.compare(offset, false).await?.mismatch == Some(offset)
+    {
+        copy.conclude(CopyExactness::OtherRecords(offset)).map_err(|_| not_leader())?;
+    }
+    Ok(comparison)
+}
+
+/// Returns the number of partitions that the source has of a mirrored topic.
+async fn source_partitions(source: &SourceCluster, topic: &str, link: MirrorLink) -> Result<usize, VerifyRefusal> {
+    let metadata = source.metadata(Some(&[topic.to_owned()])).await.map_err(refusal)?;
+    let is_other = |id: TopicId| id != link.source_id && ![id, link.source_id].contains(&TopicId::NONE);
+    match metadata.topic(topic).filter(|it| it.error != ErrorCode::UnknownTopicOrPartition && !is_other(it.id)) {
+        None => Err(refusal(FaultKind::Deleted.because("the source has deleted the topic"))),
+        Some(found) if found.error.is_error() => Err(refusal(source::fault_of_code(found.error))),
+        Some(found) => Ok(found.partitions.len()),
+    }
 }
 
 impl Sides<'_> {
-    async fn compare(&self, from: Offset, comparison: &mut Comparison) -> Result<(), VerifyRefusal> {
+    /// Returns the running copy of the partition.
+    fn copy(&self) -> Option<Rc<PartitionCopy>> {
+        let copy = self.service.copiers.borrow().get(self.link.mirror, self.partition.id());
+        copy.filter(|copy| copy.serves(&self.partition, self.link))
+    }
+
+    async fn compare(&self, from: Offset, wants_keys: bool) -> Result<Comparison, VerifyRefusal> {
         let (began, seal) = (rt::now(), self.partition.mirror_seal());
+        let mut comparison = Comparison::new(self.is_compacted, seal.is_some(), wants_keys);
         let (start, end) = (self.partition.log_start(), self.partition.consumer_end(self.is_compacted));
         let end = end.ok_or_else(not_leader)?.min(seal.map_or(Offset(i64::MAX), |seal| seal.copied_end));
-        let (source_start, source_end) = self.source_range().await?;
-        if seal.is_none() && start > source_start.max(from) {
-            comparison.differs(format!("the mirror begins at offset {start}, and the source at {source_start}"));
+        let offsets = self.source_offsets().await?;
+        let source_end = if self.is_compacted { offsets.stable_end } else { offsets.end };
+        if seal.is_none() && start > offsets.start.max(from) {
+            comparison.differs(format!("the mirror begins at offset {start}, and the source at {}", offsets.start));
         }
-        if source_end < end && from <= source_end && !self.is_compacted {
-            comparison.differs(format!("the mirror ends at offset {end}, and the source at {source_end}"));
+        if offsets.end < end && from <= offsets.end {
+            comparison.differs(format!("the mirror ends at offset {end}, and the source at {}", offsets.end));
         }
-        let (mut next, below) = (from.max(start).max(source_start), end.min(source_end));
-        while next < below && began.elapsed() < PART_MAX.0 && comparison.keys.len() < PART_MAX.1 {
+        if seal.is_some() && offsets.stable_end < offsets.end {
+            let first = offsets.stable_end;
+            comparison.differs(format!("the source has an open transaction at offset {first}, which is not copied"));
+        }
+        let (mut next, below) = (from.max(start).max(offsets.start), end.min(source_end));
+        let first = next;
+        while next < below && (next == first || began.elapsed() < PART_MAX.0) && comparison.keys.len() < PART_MAX.1 {
             let mut source = self.read_source(next).await?;
             let _permit = match source.iter().any(|(batch, _)| batch.bytes.len() > READ_BYTES + EXCESS_BYTES_MAX) {
                 true => Some(self.service.large_permit.acquire(1).await),
@@ -91,35 +171,28 @@ impl Sides<'_> {
             [&mut source, &mut mirror].into_iter().for_each(|side| {
                 side.retain(|(batch, _)| batch.header.base_offset < next.0 && !is_filler(&batch.bytes));
             });
-            comparison.add(source, mirror, start.max(source_start)).await;
+            comparison.add(source, mirror, start.max(offsets.start)).await;
         }
         let status = self.service.status(&self.partition).ok_or_else(not_leader)?;
         let is_paused = self.service.definition(self.link.mirror).is_none_or(|mirror| mirror.is_paused);
-        if let Some(fault) = status.fault.as_ref().filter(|fault| fault.kind == FaultKind::Diverged && next >= below) {
-            comparison.differs(fault.reason.clone());
-        }
         let response = &mut comparison.response;
-        response.is_final = next >= end && (seal.is_some() || is_paused || status.fault.is_some());
+        response.is_final = next >= end && (seal.is_some() || is_paused || status.stopping_fault().is_some());
         // The source may begin after the end of the copy.
         (response.next_offset, response.source_end_offset) = (next.min(end.max(from)).0, source_end.0);
-        Ok(())
+        Ok(comparison)
     }
 
-    /// Returns the offsets of the source that can be compared.
-    async fn source_range(&self) -> Result<(Offset, Offset), VerifyRefusal> {
-        let metadata = self.source.metadata(Some(std::slice::from_ref(&self.topic))).await.map_err(refusal)?;
-        let ids = [self.link.source_id, metadata.topic(&self.topic).map_or(TopicId::NONE, |topic| topic.id)];
-        let is_deleted = metadata.topic(&self.topic).is_none_or(|it| it.error == ErrorCode::UnknownTopicOrPartition);
-        if is_deleted || (ids[0] != ids[1] && !ids.contains(&TopicId::NONE)) {
-            return Err(refusal(FaultKind::Deleted.because("the source has deleted the topic")));
-        }
+    async fn source_offsets(&self) -> Result<SourceOffsets, VerifyRefusal> {
         let name = (self.topic.clone(), self.partition.id().partition.0);
-        let isolation = if self.is_compacted { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
-        let mut range = [Offset::ZERO; 2];
-        for (offset, when) in range.iter_mut().zip([When::Earliest, When::Latest]) {
-            *offset = self.source.offsets(std::slice::from_ref(&name), when, isolation).await.map_err(refusal)?[&name];
-        }
-        Ok(range.into())
+        let offset = async |when, isolation| {
+            Ok(self.source.offsets(std::slice::from_ref(&name), when, isolation).await.map_err(refusal)?[&name])
+        };
+        Ok(SourceOffsets {
+            start: offset(When::Earliest, Isolation::ReadUncommitted).await?,
+            // In this order, the ends differ only because of a transaction.
+            end: offset(When::Latest, Isolation::ReadUncommitted).await?,
+            stable_end: offset(When::Latest, Isolation::ReadCommitted).await?,
+        })
     }
 
     async fn read_source(&self, from: Offset) -> Result<Vec<SideBatch>, VerifyRefusal> {
@@ -133,9 +206,11 @@ impl Sides<'_> {
         let topics = vec![FetchTopic { topic: (&self.topic).into(), partitions: vec![wanted], ..Default::default() }];
         let isolation_level = self.is_compacted.into();
         let request = FetchRequest { max_wait_ms: 500, min_bytes: 1, isolation_level, topics, ..Default::default() };
+        let mut empty_answers = 0;
         for _ in 0..EMPTY_ANSWERS_MAX {
-            let response = client.call_in(Target::Leader(&self.topic, index), 7..=12, &request).await;
+            let response = client.call_in(Target::Leader(&self.topic, index), source::FETCH_BY_NAME, &request).await;
             let response = response.map_err(|error| refusal(source::fault_of(&error)))?;
+            let is_throttled = response.throttle_time_ms > 0;
             let Some(answer) = response.responses.into_iter().flat_map(|topic| topic.partitions).next() else {
                 continue;
             };
@@ -148,10 +223,15 @@ impl Sides<'_> {
             match batches::split(&records, from, Offset(answer.high_watermark)) {
                 (batches, _) if !batches.is_empty() => return Ok(with_outcomes(batches, aborted.collect())),
                 (_, Some(fault)) => return Err(refusal(fault)),
-                (_, None) => rt::sleep(LOAD_PAUSE).await,
+                (_, None) => empty_answers += u32::from(!is_throttled && answer.high_watermark > from.0),
             }
+            rt::sleep(LOAD_PAUSE).await;
         }
-        Ok(Vec::new())
+        // Only compaction removes the last records of a log.
+        if empty_answers == EMPTY_ANSWERS_MAX && self.is_compacted && !self.may_be_tiered {
+            return Ok(Vec::new());
+        }
+        Err(refusal(FaultKind::Unreachable.because(format_args!("the source returns nothing from offset {from} on"))))
     }
 
     async fn read_mirror(&self, from: Offset) -> Result<Vec<SideBatch>, VerifyRefusal> {
@@ -164,7 +244,10 @@ impl Sides<'_> {
                 Ok((read, aborted)) => break (read.batches, aborted),
                 Err(PartitionReadError::Pending) => rt::sleep(LOAD_PAUSE).await,
                 Err(PartitionReadError::NotLeader | PartitionReadError::OutOfRange) => return Err(not_leader()),
-                Err(_) => {
+                Err(error) => {
+                    if let (PartitionReadError::Damaged { from, .. }, Some(copy)) = (error, self.copy()) {
+                        copy.conclude(CopyExactness::OtherRecords(from)).map_err(|_| not_leader())?;
+                    }
                     return Err((ErrorCode::InvalidRecord, format!("the mirror cannot be read at offset {from}")));
                 }
             }

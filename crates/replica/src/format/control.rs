@@ -34,6 +34,34 @@ pub struct MirrorEntry {
     pub missed: u64,
     /// Set if the copy has ended.
     pub seal: Option<MirrorSeal>,
+    /// `None` in the entries of release `03f02289`, which ignores these last fields when it reads.
+    pub standing: Option<CopyStanding>,
+}
+
+/// What the leaders of a copy have learned about its relation to the source.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct CopyStanding {
+    /// Whether consumers get the same from both sides.
+    pub exactness: CopyExactness,
+    /// An end that the source has had. The seal gives no offset before it to clients.
+    pub source_end: Offset,
+    /// The offset after the last copied batch, once the seal is being prepared.
+    pub copied_end: Option<Offset>,
+}
+
+/// Whether consumers get the same from a copy as from its source.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CopyExactness {
+    /// Nothing suggests a difference.
+    Exact,
+    /// The copy may have missed a tombstone. A comparison of both sides decides.
+    Unchecked,
+    /// The source has removed the marker of the transaction that begins at this offset.
+    MissedMarker(Offset),
+    /// The key of the record at this offset has another latest value on each side.
+    OtherValue(Offset),
+    /// The sides have other records at this offset.
+    OtherRecords(Offset),
 }
 
 /// The offsets at which a copy has ended.
@@ -73,12 +101,7 @@ impl ControlEntry {
             ControlEntry::Tier(Some(tier)) => {
                 out.u8(TIER).flag(true).i64(tier.start.0).i64(tier.end.0).blob(&tier.list)
             }
-            ControlEntry::Mirror(MirrorEntry { epoch, missed, seal: None }) => {
-                out.u8(MIRROR).u64(*epoch).u64(*missed).flag(false)
-            }
-            ControlEntry::Mirror(MirrorEntry { epoch, missed, seal: Some(seal) }) => {
-                out.u8(MIRROR).u64(*epoch).u64(*missed).flag(true).i64(seal.copied_end.0).i64(seal.end.0)
-            }
+            ControlEntry::Mirror(entry) => put_mirror(out.u8(MIRROR), entry),
         };
         out.finish().head
     }
@@ -106,6 +129,7 @@ impl ControlEntry {
                     true => Some(MirrorSeal { copied_end: reader.offset()?, end: reader.offset()? }),
                     false => None,
                 },
+                standing: if reader.is_empty() { None } else { Some(read_standing(&mut reader)?) },
             }),
             _ => return Err(Malformed("a control entry is of an unknown kind")),
         })
@@ -114,4 +138,33 @@ impl ControlEntry {
 
 fn put_members<'a>(out: &'a mut FieldWriter, members: &[Voter]) -> &'a mut FieldWriter {
     members.iter().fold(out.count(members.len()), |out, member| out.i32(member.node.0).u64(member.replica.0))
+}
+
+fn put_mirror<'a>(out: &'a mut FieldWriter, entry: &MirrorEntry) -> &'a mut FieldWriter {
+    out.u64(entry.epoch).u64(entry.missed).flag(entry.seal.is_some());
+    if let Some(seal) = entry.seal {
+        out.i64(seal.copied_end.0).i64(seal.end.0);
+    }
+    let Some(standing) = entry.standing else { return out };
+    let (kind, offset) = match standing.exactness {
+        CopyExactness::Exact => (0, Offset::ZERO),
+        CopyExactness::Unchecked => (1, Offset::ZERO),
+        CopyExactness::MissedMarker(offset) => (2, offset),
+        CopyExactness::OtherValue(offset) => (3, offset),
+        CopyExactness::OtherRecords(offset) => (4, offset),
+    };
+    out.u8(kind).i64(offset.0).i64(standing.source_end.0).i64(standing.copied_end.map_or(-1, |end| end.0))
+}
+
+fn read_standing(reader: &mut FieldReader<'_>) -> Result<CopyStanding, Malformed> {
+    let exactness = match (reader.u8()?, reader.offset()?) {
+        (0, _) => CopyExactness::Exact,
+        (1, _) => CopyExactness::Unchecked,
+        (2, offset) => CopyExactness::MissedMarker(offset),
+        (3, offset) => CopyExactness::OtherValue(offset),
+        (4, offset) => CopyExactness::OtherRecords(offset),
+        _ => return Err(Malformed("the exactness of a copy is of an unknown kind")),
+    };
+    let (source_end, copied_end) = (reader.offset()?, reader.offset()?);
+    Ok(CopyStanding { exactness, source_end, copied_end: Some(copied_end).filter(|end| *end >= Offset::ZERO) })
 }

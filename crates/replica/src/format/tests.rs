@@ -155,8 +155,31 @@ fn the_entries_of_a_mirror_have_the_documented_format() {
     let sealed =
         (Some(MirrorSeal { copied_end: Offset(3), end: Offset(4) }), [&[1][..], &number(3), &number(4)].concat());
     for (seal, rest) in [(None, vec![0]), sealed] {
-        let entry = ControlEntry::Mirror(MirrorEntry { epoch: 7, missed: 2, seal });
+        let entry = ControlEntry::Mirror(MirrorEntry { epoch: 7, missed: 2, seal, standing: None });
         assert_eq!(entry.encode(), [&head[..], &rest].concat());
+        assert_eq!(ControlEntry::decode(&entry.encode()).ok(), Some(entry));
+    }
+}
+
+/// These bytes are stored on disks. Release `03f02289` reads only those before the standing.
+#[test]
+fn the_standing_of_a_copy_follows_the_other_fields() {
+    use crate::format::control::{CopyExactness, CopyStanding, MirrorEntry};
+    let plain = MirrorEntry { epoch: 7, missed: 2, seal: None, standing: None };
+    for (exactness, kind, offset, copied_end) in [
+        (CopyExactness::Exact, 0, 0, None),
+        (CopyExactness::Unchecked, 1, 0, Some(Offset(0))),
+        (CopyExactness::MissedMarker(Offset(3)), 2, 3, None),
+        (CopyExactness::OtherValue(Offset(4)), 3, 4, None),
+        (CopyExactness::OtherRecords(Offset(5)), 4, 5, Some(Offset(8))),
+    ] {
+        let standing = Some(CopyStanding { exactness, source_end: Offset(9), copied_end });
+        let entry = ControlEntry::Mirror(MirrorEntry { standing, ..plain });
+        let numbers = [offset, 9, copied_end.map_or(-1, |end| end.0)].map(i64::to_le_bytes);
+        assert_eq!(
+            entry.encode(),
+            [&ControlEntry::Mirror(plain).encode()[..], &[kind], numbers.as_flattened()].concat()
+        );
         assert_eq!(ControlEntry::decode(&entry.encode()).ok(), Some(entry));
     }
 }

@@ -26,7 +26,8 @@ impl Request for AlterMirrorRequest {
 /// cluster.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AlterMirrorRequest {
-    /// `create`, `alter`, `pause`, `resume`, `promote`, `recopy` or `remove`.
+    /// `create`, `alter`, `pause`, `resume`, `promote`, `recopy`, `remove` or `leftovers`, which
+    /// only reads the source.
     pub action: Str,
     /// The name of the mirror.
     pub name: Str,

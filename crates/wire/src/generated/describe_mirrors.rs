@@ -209,6 +209,9 @@ pub struct CopyFigures {
     pub bytes_per_second: i64,
     /// The expected time until nothing is missing; -1 if the lag does not shrink.
     pub remaining_ms: i64,
+    /// The number of partitions that may have missed a tombstone, and wait for a comparison with
+    /// the source.
+    pub unchecked_partitions: i32,
 }
 
 impl Default for CopyFigures {
@@ -223,6 +226,7 @@ impl Default for CopyFigures {
             skipped_offsets: 0,
             bytes_per_second: 0,
             remaining_ms: -1,
+            unchecked_partitions: 0,
         }
     }
 }
@@ -239,7 +243,13 @@ impl CopyFigures {
         m.skipped_offsets = r.i64()?;
         m.bytes_per_second = r.i64()?;
         m.remaining_ms = r.i64()?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.unchecked_partitions = r.i32()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -253,7 +263,13 @@ impl CopyFigures {
         w.i64(self.skipped_offsets);
         w.i64(self.bytes_per_second);
         w.i64(self.remaining_ms);
-        w.tags(0);
+        let tag0 = self.unchecked_partitions != 0;
+        w.tags(u32::from(tag0));
+        if tag0 {
+            w.tag(0, |w| {
+                w.i32(self.unchecked_partitions);
+            });
+        }
     }
 }
 

@@ -34,6 +34,9 @@ pub struct VerifyMirrorRequest {
     pub from_offset: i64,
     /// Whether the response lists the keys of a compacted topic that both sides have.
     pub wants_keys: bool,
+    /// Whether the leader also compares the whole partition by itself, because the client has found
+    /// keys that differ.
+    pub starts_check: bool,
 }
 
 impl VerifyMirrorRequest {
@@ -43,7 +46,13 @@ impl VerifyMirrorRequest {
         m.partition_index = r.i32()?;
         m.from_offset = r.i64()?;
         m.wants_keys = r.bool()?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.starts_check = r.bool()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -52,7 +61,13 @@ impl VerifyMirrorRequest {
         w.i32(self.partition_index);
         w.i64(self.from_offset);
         w.bool(self.wants_keys);
-        w.tags(0);
+        let tag0 = self.starts_check;
+        w.tags(u32::from(tag0));
+        if tag0 {
+            w.tag(0, |w| {
+                w.bool(self.starts_check);
+            });
+        }
     }
 }
 
@@ -108,6 +123,9 @@ pub struct VerifyMirrorResponse {
     /// Nine bytes for each record by offset: a digest of its key, and flags. 1: the source has it,
     /// 2: the copy has it, 4: it is a tombstone.
     pub keys: Bytes,
+    /// The leader's own comparison. 0: there is none, as after a promotion, 1: it is pending, 2: no
+    /// difference is known, 3: the copy differs.
+    pub check_state: i8,
 }
 
 impl Default for VerifyMirrorResponse {
@@ -126,6 +144,7 @@ impl Default for VerifyMirrorResponse {
             mirror_checksum: 0,
             differences: Vec::new(),
             keys: Bytes::new(),
+            check_state: 0,
         }
     }
 }
@@ -146,7 +165,13 @@ impl VerifyMirrorResponse {
         m.mirror_checksum = r.i64()?;
         m.differences = r.array(1, |r| r.str())?;
         m.keys = r.bytes()?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.check_state = r.i8()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -164,6 +189,12 @@ impl VerifyMirrorResponse {
         w.i64(self.mirror_checksum);
         w.array(&self.differences, |w, x| w.str(x));
         w.bytes(&self.keys);
-        w.tags(0);
+        let tag0 = self.check_state != 0;
+        w.tags(u32::from(tag0));
+        if tag0 {
+            w.tag(0, |w| {
+                w.i8(self.check_state);
+            });
+        }
     }
 }

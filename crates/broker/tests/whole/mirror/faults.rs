@@ -164,7 +164,7 @@ fn a_source_that_has_lost_records_stops_the_partition_until_a_recopy() {
 }
 
 #[test]
-fn verify_finds_a_changed_and_a_missing_batch_behind_the_end_of_the_copy() {
+fn verify_finds_a_changed_and_a_missing_batch_and_a_recopy_repairs_them() {
     with_scripted_source(1, async |old, new| {
         old.edit(0, |log| log[1] = batch_at(1, &["B"]));
         old.edit(1, |log| _ = log.remove(1));
@@ -173,6 +173,15 @@ fn verify_finds_a_changed_and_a_missing_batch_behind_the_end_of_the_copy() {
             assert_ne!(found.checksums.0, found.checksums.1);
             assert!(matches!(&found.differences[..], [text] if text.contains("offset 1")), "{found:?}");
         }
+        new.restart().await;
+        new.until_stopped(&["t:0", "t:1"], "other records than the copy at offset 1").await;
+        assert_eq!(new.alter(action("recopy")).await.topics[0].partitions, 2);
+        for index in 0..2 {
+            new.until_range("t", index, 0..3).await;
+            assert_eq!(new.batches("t", index).await, old.batches(index as usize));
+            assert_eq!(new.differences("t", index).await, [""; 0]);
+        }
+        new.promote().await;
     });
 }
 
@@ -272,5 +281,55 @@ fn batches_that_take_long_to_arrive_are_copied() {
             old.push(0, batch_at(offset, &[&"x".repeat(2 << 20)]));
             new.until_range("t", 0, 0..offset + 1).await;
         }
+    });
+}
+
+#[test]
+fn a_source_that_has_lost_only_its_last_record_is_copied_again() {
+    with_scripted_source(1, async |old, new| {
+        old.edit(0, |log| log.truncate(2));
+        new.restart().await;
+        new.until_stopped(&["t:0"], "the source ends at offset 2, and the copy at 3").await;
+        assert_eq!(new.alter(action("recopy")).await.topics[0].partitions, 1);
+        new.until_range("t", 0, 0..2).await;
+        new.promote().await;
+    });
+}
+
+#[test]
+fn a_recopy_repairs_a_paused_copy_that_ends_after_its_source() {
+    with_scripted_source(1, async |old, new| {
+        new.alter(action("pause")).await;
+        rt::sleep(ROUNDS).await;
+        old.edit(0, |log| log.truncate(1));
+        assert_eq!(new.differences("t", 0).await, ["the mirror ends at offset 3, and the source at 1"]);
+        assert_eq!(new.alter(action("recopy")).await.topics[0].partitions, 1);
+        new.alter(action("resume")).await;
+        new.until_range("t", 0, 0..1).await;
+    });
+}
+
+#[test]
+fn a_throttled_mirror_reports_its_lag() {
+    with_scripted_source(1, async |old, new| {
+        old.is_throttled.set(true);
+        rt::sleep(Duration::from_secs(1)).await;
+        old.push(0, batch_at(3, &["d", "e"]));
+        until_equal("the missing records", async || new.status().await.total.lag_offsets, 2).await;
+        until("the lag grows", async || new.status().await.total.lag_ms >= 10_000).await;
+        old.is_throttled.set(false);
+        new.until_range("t", 0, 0..5).await;
+        until_equal("the lag ends", async || new.status().await.total.lag_ms, 0).await;
+    });
+}
+
+#[test]
+fn a_source_without_fetch_sessions_is_named_by_the_dry_run_and_refused() {
+    on_stage(async |stage| {
+        let (old, new) = (ScriptedSource::start(&[0]).await, MirrorSide::start(&stage, "new", 1, &[]).await);
+        old.fetch_version.set(6);
+        let plan = new.alter(AlterMirrorRequest { validate_only: true, ..ScriptedSource::creation() }).await;
+        assert!(plan.notes.iter().any(|it| it.is_problem && it.text.contains("version 7 of Fetch")), "{plan:?}");
+        new.expect_refusal(ScriptedSource::creation(), "version 7 of Fetch").await;
     });
 }

@@ -215,3 +215,42 @@ fn prefixed_acls_follow_for_schemas_and_for_a_copy_that_is_no_longer_selected() 
         until_equal("the denials follow", async || new.client.all_acls().await.unwrap(), &all[..2]).await;
     });
 }
+
+#[test]
+fn a_reset_here_lasts_until_the_group_advances_on_the_source() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.fill("t", 9).await;
+        old.commit("g", 6).await;
+        new.alter(old.as_source()).await;
+        until_equal("the offset follows", async || new.committed("g").await, 6).await;
+        new.commit("g", 1).await;
+        rt::sleep(ROUNDS).await;
+        new.restart().await;
+        rt::sleep(ROUNDS).await;
+        assert_eq!(new.committed("g").await, 1);
+
+        old.commit("g", 7).await;
+        until_equal("the later commit follows", async || new.committed("g").await, 7).await;
+        new.commit("g", 2).await;
+        new.promote().await;
+        assert_eq!(new.committed("g").await, 2);
+    });
+}
+
+#[test]
+fn the_dry_run_names_rights_that_differ_and_leaves_out_the_topics_of_vendors() {
+    const OPEN: Settings =
+        &[AUTHORIZER[0], ("super.users", "User:ANONYMOUS;User:root"), ("allow.everyone.if.no.acl.found", "true")];
+    with_settings(OPEN, AUTHORIZER, async |old, new| {
+        for topic in ["t", "__amazon_msk_canary", "_confluent-metrics"] {
+            old.create(topic, 1, &[]).await;
+        }
+        let topics = names(&["*", "_confluent-metrics"]);
+        let plan = new.alter(AlterMirrorRequest { validate_only: true, topics, ..old.as_source() }).await;
+        assert_eq!(Vec::from_iter(plan.topics.iter().map(|topic| &*topic.name)), ["_confluent-metrics", "t"]);
+        for text in ["allow.everyone.if.no.acl.found is true on the source and false here", "user User:root"] {
+            assert!(plan.notes.iter().any(|note| note.text.contains(text)), "{text}: {plan:?}");
+        }
+    });
+}

@@ -4,6 +4,7 @@
 //! `stage` runs the machines, `side` is a cluster with its client, and `scripted` is a source whose
 //! batches a test chooses. The other modules have the tests.
 
+mod compaction;
 mod faults;
 mod following;
 mod operation;

@@ -122,7 +122,7 @@ fn a_forced_promotion_aborts_open_transactions_and_names_what_is_missing() {
         let remark = done.topics[0].remark.as_deref().unwrap();
         assert!(done.topics[0].offsets == 4 && remark.contains("open transactions are aborted: 2"), "{done:?}");
         assert!(done.notes.iter().any(|note| note.text.contains("after the last contact")), "{done:?}");
-        assert_eq!(new.offset("t", 0, When::Latest, Isolation::ReadCommitted).await, 5);
+        assert_eq!(new.offset("t", 0, When::Latest, Isolation::ReadCommitted).await, 7);
         let mut producer = new.transactional("x").await;
         producer.send(&("t".into(), 0), batch(&["own"])).await.unwrap();
         producer.commit().await.unwrap();
@@ -254,5 +254,55 @@ fn a_recopy_needs_the_source_and_leaves_no_offset_beyond_the_emptied_partition()
         assert_eq!(old.committed("g").await, 0);
         old.alter(action("resume")).await;
         until_equal("the offset follows", async || old.committed("g").await, 2).await;
+    });
+}
+
+#[test]
+fn a_forced_promotion_gives_out_no_offset_that_the_source_is_known_to_have() {
+    for is_lost in [false, true] {
+        with_two(async move |old, new| {
+            old.create("t", 1, &[]).await;
+            old.write("t", &["a"]).await;
+            new.alter(old.as_source()).await;
+            new.until_copied(&old, "t", 0).await;
+            new.alter(action("pause")).await;
+            rt::sleep(ROUNDS).await;
+            old.write("t", &["left behind"; 4]).await;
+            if is_lost {
+                rt::sleep(ROUNDS).await;
+                old.crash(1);
+                new.restart().await;
+            }
+            new.alter(forced_promotion()).await;
+            assert_eq!(new.write("t", &["own"]).await, 5);
+            assert_eq!(new.values("t").await, ["a", "own"]);
+            if !is_lost {
+                assert_eq!(new.differences("t", 0).await, ["the mirror lacks the offsets from 1 to 4"]);
+            }
+        });
+    }
+}
+
+#[test]
+fn topics_and_partitions_that_only_the_source_gets_after_a_promotion_are_found() {
+    with_two(async |old, new| {
+        let problems = async || {
+            let notes = new.alter(action("leftovers")).await.notes.into_iter().filter(|note| note.is_problem);
+            notes.map(|note| note.text.to_string()).collect::<Vec<_>>()
+        };
+        for topic in ["t", "u"] {
+            old.create(topic, 1, &[]).await;
+        }
+        new.alter(old.as_source()).await;
+        new.promote().await;
+        old.grow("t", 2).await.unwrap();
+        old.create("late", 1, &[]).await;
+        new.grow("u", 2).await.unwrap();
+        new.send("u", 1, batch(&["own"])).await.unwrap();
+        assert_eq!((problems().await, new.differences("u", 1).await), (vec![], vec![]));
+
+        old.send("t", 1, batch(&["a"])).await.unwrap();
+        old.write("late", &["a"]).await;
+        assert_eq!(problems().await, ["topics late, t: the source has records in partitions that the mirror lacks"]);
     });
 }

@@ -10,7 +10,7 @@ use ailurus_model::{Offset, Term};
 use ailurus_record::{BatchHeader, HEADER_LEN};
 use ailurus_rt::{Conn, Lane, Listener, StopRequest};
 use ailurus_wire::api_versions::{ApiVersion, ApiVersionsResponse};
-use ailurus_wire::describe_configs::{DescribeConfigsResponse, DescribeConfigsResult};
+use ailurus_wire::describe_configs::{DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult};
 use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData};
 use ailurus_wire::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
@@ -27,14 +27,9 @@ use super::stage::TEST_HOST;
 use super::*;
 use crate::PORT;
 
-/// The requests that the source answers, each with its highest version.
-const APIS: [(ApiKey, i16); 5] = [
-    (ApiKey::Fetch, 12),
-    (ApiKey::ListOffsets, 6),
-    (ApiKey::Metadata, 9),
-    (ApiKey::ApiVersions, 3),
-    (ApiKey::DescribeConfigs, 4),
-];
+/// The requests beside Fetch that the source answers, each with its highest version.
+const APIS: [(ApiKey, i16); 4] =
+    [(ApiKey::ListOffsets, 6), (ApiKey::Metadata, 9), (ApiKey::ApiVersions, 3), (ApiKey::DescribeConfigs, 4)];
 /// The timestamp in ListOffsets that stands for the start of a log.
 const EARLIEST: i64 = -2;
 /// Batches and responses of more bytes are large.
@@ -51,6 +46,12 @@ pub(super) struct ScriptedSource {
     logs: Rc<RefCell<Vec<ScriptedLog>>>,
     /// If set, no fetch returns a batch that ends after this offset.
     pub(super) withheld_from: Rc<Cell<Option<i64>>>,
+    /// The settings of the topic.
+    pub(super) settings: Rc<Cell<Settings>>,
+    /// Whether fetches are answered like those beyond a quota of Kafka.
+    pub(super) is_throttled: Rc<Cell<bool>>,
+    /// The highest version of Fetch that new connections learn.
+    pub(super) fetch_version: Rc<Cell<i16>>,
     /// The number of brokers, which lead the partitions in turn. They share one address.
     pub(super) brokers: Rc<Cell<i32>>,
     /// The time for which the second half of a large response is held back.
@@ -76,9 +77,17 @@ impl ScriptedSource {
     pub(super) async fn start(starts: &[i64]) -> ScriptedSource {
         let logs = Rc::new(RefCell::new(starts.iter().map(|start| (*start, Vec::new())).collect()));
         let listener = Listener::bind((Ipv4Addr::UNSPECIFIED, PORT).into()).await.unwrap();
-        let (withheld_from, large_delay, large_responses) = Default::default();
-        let source =
-            ScriptedSource { logs, withheld_from, brokers: Rc::new(Cell::new(1)), large_delay, large_responses };
+        let (withheld_from, large_delay, large_responses, settings, is_throttled) = Default::default();
+        let source = ScriptedSource {
+            logs,
+            withheld_from,
+            settings,
+            is_throttled,
+            fetch_version: Rc::new(Cell::new(12)),
+            brokers: Rc::new(Cell::new(1)),
+            large_delay,
+            large_responses,
+        };
         let shared = source.clone();
         let serve = move |connection| shared.clone().serve(connection);
         rt::spawn(rt::TaskClass::Kafka, listener.serve_here(Lane::Kafka, StopRequest::new(), serve)).detach();
@@ -136,12 +145,25 @@ impl ScriptedSource {
                 encode_response(
                     id,
                     version,
-                    &ApiVersionsResponse { api_keys: APIS.map(api).into(), ..Default::default() },
+                    &ApiVersionsResponse {
+                        api_keys: APIS
+                            .into_iter()
+                            .chain([(ApiKey::Fetch, self.fetch_version.get())])
+                            .map(api)
+                            .collect(),
+                        ..Default::default()
+                    },
                 )
             }
             ApiKey::Metadata => encode_response(id, version, &self.metadata()),
             ApiKey::DescribeConfigs => {
-                let results = vec![DescribeConfigsResult { resource_name: "t".into(), ..Default::default() }];
+                let entry = |&(name, value): &(&str, &str)| DescribeConfigsResourceResult {
+                    name: name.into(),
+                    value: Some(value.into()),
+                    ..Default::default()
+                };
+                let configs = self.settings.get().iter().map(entry).collect();
+                let results = vec![DescribeConfigsResult { resource_name: "t".into(), configs, ..Default::default() }];
                 encode_response(id, version, &DescribeConfigsResponse { results, ..Default::default() })
             }
             ApiKey::ListOffsets => {
@@ -193,8 +215,12 @@ impl ScriptedSource {
     }
 
     async fn fetch(&self, request: &FetchRequest) -> FetchResponse {
+        if self.is_throttled.get() {
+            rt::sleep(Duration::from_millis(100)).await;
+            return FetchResponse { throttle_time_ms: 500, ..Default::default() };
+        }
         let wanted = || request.topics.iter().flat_map(|topic| &topic.partitions);
-        if wanted().all(|it| it.fetch_offset == self.withheld_from.get().unwrap_or(self.range(it.partition).1)) {
+        if wanted().all(|it| it.fetch_offset >= self.withheld_from.get().unwrap_or(self.range(it.partition).1)) {
             rt::sleep(Duration::from_millis(request.max_wait_ms as u64)).await;
         }
         let partitions = wanted().map(|it| self.read(it)).collect();

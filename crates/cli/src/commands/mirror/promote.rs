@@ -48,8 +48,8 @@ pub(crate) struct PromoteArgs {
     consent: Consent,
 }
 
-/// Only partitions that `status` shows as differing from the source are concerned. The records that
-/// only this cluster has are lost.
+/// Only partitions that `status` or `verify` shows as differing from the source are concerned. The
+/// records that only this cluster has are lost.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus mirror recopy old --dry-run\n  ailurus mirror recopy old --topics orders")]
 pub(crate) struct RecopyArgs {

@@ -103,6 +103,7 @@ fn facts(mirror: &DescribedMirror) -> Vec<(&'static str, String)> {
     }
     let limit = (mirror.bytes_per_second > 0).then(|| format!(", limited to {}", rate(mirror.bytes_per_second)));
     let end = match total.remaining_ms {
+        0 if total.unchecked_partitions > 0 => "a comparison with the source is pending".to_owned(),
         0 => "nothing is missing".to_owned(),
         ..0 => "the end is unknown".to_owned(),
         remaining_ms => format!("about {} left", show_age(remaining_ms)),
@@ -110,7 +111,11 @@ fn facts(mirror: &DescribedMirror) -> Vec<(&'static str, String)> {
     facts.push(("lag", format!("{}, {}", counted(total.lag_offsets, "record"), show_age(total.lag_ms))));
     facts.push(("progress", format!("{}, {end}", show_progress(total))));
     facts.push(("rate", rate(total.bytes_per_second) + &limit.unwrap_or_default()));
-    let counts = [("stopped", total.stopped_partitions), ("unknown", total.unknown_partitions)];
+    let counts = [
+        ("stopped", total.stopped_partitions),
+        ("unknown", total.unknown_partitions),
+        ("unchecked", total.unchecked_partitions),
+    ];
     let counts = counts.into_iter().filter(|(_, count)| *count > 0);
     facts.extend(
         counts.map(|(name, count)| (name, counted(count.into(), "partition") + "; see `ailurus cluster health`")),
@@ -121,12 +126,15 @@ fn facts(mirror: &DescribedMirror) -> Vec<(&'static str, String)> {
 }
 
 fn state(mirror: &DescribedMirror, topic: &MirroredTopic) -> String {
-    let CopyFigures { stopped_partitions, unknown_partitions, lag_offsets, .. } = topic.figures;
+    let CopyFigures { stopped_partitions, unknown_partitions, unchecked_partitions, lag_offsets, .. } = topic.figures;
     match topic.partitions.iter().find_map(|it| Some((it.partition_index, it.fault.as_ref()?))) {
         _ if topic.is_promoted => "promoted".to_owned(),
         Some((index, why)) => format!("{stopped_partitions} stopped; partition {index}: {why}"),
         None if &*mirror.state == "paused" => "paused".to_owned(),
         None if unknown_partitions > 0 => "starting".to_owned(),
+        None if unchecked_partitions > 0 => {
+            format!("{unchecked_partitions} may have missed a tombstone; to be compared")
+        }
         None if lag_offsets > 0 => "copying".to_owned(),
         None => "up to date".to_owned(),
     }
@@ -157,6 +165,7 @@ fn show_progress(figures: &CopyFigures) -> String {
 fn figures_value(figures: &CopyFigures) -> Value {
     json!({
         "partitions": figures.partitions, "stopped_partitions": figures.stopped_partitions,
+        "unchecked_partitions": figures.unchecked_partitions,
         "unknown_partitions": figures.unknown_partitions, "lag_records": figures.lag_offsets, "lag_ms": figures.lag_ms,
         "copied_records": figures.copied_offsets, "missed_records": figures.skipped_offsets,
         "progress": progress(figures), "bytes_per_second": figures.bytes_per_second,

@@ -4,6 +4,7 @@ use ailurus_client::ClientError;
 use ailurus_client::admin::mirrors::PartitionComparison;
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
+use ailurus_wire::alter_mirror::{AlterMirrorRequest, AlterationNote};
 use ailurus_wire::describe_mirrors::MirroredTopic;
 use clap::Args;
 use serde_json::{Value, json};
@@ -44,19 +45,42 @@ impl VerifyMirrorArgs {
         let of_mirror = mirror.notes.iter().filter(|note| note.is_problem && self.topics.is_empty());
         let mut problems: Vec<String> = sums.iter().flat_map(|sum| sum.differences.clone()).collect();
         problems.extend(of_mirror.map(|note| note.text.to_string()));
+        let is_promoted = &*mirror.state == "promoted" || topics.iter().any(|topic| topic.is_promoted);
+        let leftovers = if is_promoted { self.leftovers(session).await? } else { Vec::new() };
+        problems.extend(leftovers.iter().filter(|note| note.is_problem).map(|note| note.text.to_string()));
+        let notes: Vec<_> = leftovers.iter().filter(|note| !note.is_problem).map(|note| &*note.text).collect();
         let headings = vec!["TOPIC", "#PARTITIONS", "#BATCHES", "#SIZE", "SOURCE", "MIRROR", "RESULT"];
         let rows: Vec<_> = topics.iter().zip(&sums).map(|(topic, sum)| row(topic, sum)).collect();
         let mut sections = Vec::from_iter((!rows.is_empty()).then_some(Section::Table { headings, rows }));
         sections.extend(problems.iter().map(|problem| Section::line(format!("problem: {problem}"))));
+        sections.extend(notes.iter().map(|note| Section::line(format!("note: {note}"))));
         sections.push(Section::line(match problems.len() {
             0 => format!("both sides are equal in {}", counted(topics.len() as i64, "topic")),
             count => format!("the sides differ: {}", counted(count as i64, "problem")),
         }));
         let values: Vec<_> = topics.iter().zip(&sums).map(|(topic, sum)| value(topic, sum)).collect();
-        let value =
-            json!({ "mirror": self.name, "equal": problems.is_empty(), "topics": values, "problems": problems });
+        let value = json!({
+            "mirror": self.name, "equal": problems.is_empty(), "topics": values, "problems": problems, "notes": notes,
+        });
         session.output.show(&value, &sections)?;
         if problems.is_empty() { Ok(()) } else { Err(CommandError::reported()) }
+    }
+
+    /// Returns the notes about what the source has beside the promoted partitions.
+    async fn leftovers(&self, session: &Session) -> Result<Vec<AlterationNote>, CommandError> {
+        let request = AlterMirrorRequest {
+            topics: report::words(&self.topics),
+            validate_only: true,
+            ..report::request("leftovers", &self.name)
+        };
+        match session.client.alter_mirror(&request).await {
+            // Release `03f02289` does not know the action, and the source may deny a right.
+            Err(ClientError::Refused { code: ErrorCode::InvalidRequest, message, .. }) => {
+                let text = format!("further topics and partitions of the source were not searched: {message}");
+                Ok(vec![AlterationNote { is_problem: false, text: text.into() }])
+            }
+            response => response.map(|it| it.notes).map_err(|error| report::explained(error, &self.name)),
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::group::effects::Cx;
 use crate::group::format::{CommittedOffset, GroupRecord};
 use crate::group::offsets::lag::{Readable, TopicLag};
 use crate::group::request::{CommitPartition, CommitRequest, FetchRequest, FetchedPartition, FetchedTopics};
-use crate::group::request::{OffsetDeleteRequest, PartitionErrors};
+use crate::group::request::{MirroredCommit, OffsetDeleteRequest, PartitionErrors};
 
 /// The leader epoch that marks an offset as copied by a mirror. Clients get -1 in its place,
 /// because the epochs of another cluster mean nothing here.
@@ -173,11 +173,11 @@ impl CommittedOffsets {
                 let leader_epoch = if expire_timestamp.is_some() { -1 } else { leader_epoch };
                 let value =
                     CommittedOffset { offset, leader_epoch, metadata, commit_timestamp, expire_timestamp, topic_id };
-                let value = match request.mirrored_since_ms {
+                let value = match request.mirrored {
                     None => Some(value),
-                    Some(since_ms) => Some(CommittedOffset { leader_epoch: MIRRORED_EPOCH, ..value }).filter(|copy| {
+                    Some(origin) => Some(CommittedOffset { leader_epoch: MIRRORED_EPOCH, ..value }).filter(|copy| {
                         let retention_ms = cx.config.offsets_retention_ms;
-                        self.offset(&topic, partition).is_none_or(|own| replaces(copy, own, since_ms, retention_ms))
+                        self.offset(&topic, partition).is_none_or(|own| replaces(copy, own, origin, retention_ms))
                     }),
                 };
                 if value.is_some() {
@@ -307,9 +307,8 @@ impl CommittedOffsets {
     }
 }
 
-/// Returns whether the `copy` of an offset takes the place of the `stored` one. The mirror was
-/// created at `since_ms`.
-fn replaces(copy: &CommittedOffset, stored: &CommittedOffset, since_ms: i64, retention_ms: i64) -> bool {
+/// Returns whether the `copy` of an offset takes the place of the `stored` one.
+fn replaces(copy: &CommittedOffset, stored: &CommittedOffset, origin: MirroredCommit, retention_ms: i64) -> bool {
     if stored.topic_id != copy.topic_id {
         return true;
     }
@@ -318,7 +317,7 @@ fn replaces(copy: &CommittedOffset, stored: &CommittedOffset, since_ms: i64, ret
             let may_expire = copy.commit_timestamp.saturating_sub(stored.commit_timestamp) > retention_ms / 16;
             may_expire || (copy.offset, &copy.metadata) != (stored.offset, &stored.metadata)
         }
-        _ => stored.commit_timestamp < since_ms || stored.offset < copy.offset,
+        _ => stored.commit_timestamp < origin.since_ms || (origin.has_risen && stored.offset < copy.offset),
     }
 }
 

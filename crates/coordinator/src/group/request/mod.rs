@@ -243,9 +243,18 @@ pub struct CommitRequest {
     /// Ids of the topics by name, as far as they are known. `None` for a topic that was deleted
     /// after the request had been checked. Filled in by [`crate::Groups::commit`].
     pub topic_ids: BTreeMap<String, Option<TopicId>>,
-    /// Set if a mirror copies the offsets: the time of its creation, in milliseconds since 1970. An
-    /// offset that a client has committed since then is only replaced by a higher one.
-    pub mirrored_since_ms: Option<i64>,
+    /// Set if a mirror copies the offsets.
+    pub mirrored: Option<MirroredCommit>,
+}
+
+/// The origin of offsets that a mirror copies. An offset that a client has committed since the
+/// creation of the mirror is only replaced by a higher one that has risen.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct MirroredCommit {
+    /// The time of the mirror's creation, in milliseconds since 1970.
+    pub since_ms: i64,
+    /// Whether the offsets are higher than all that the mirror has copied for their partitions.
+    pub has_risen: bool,
 }
 
 /// The result for each partition of a request, by topic and in the order of the request. `None`

@@ -422,7 +422,7 @@ impl World {
         let topics = by_topic(args.words[1..].iter().map(|word| commit_partition(word)));
         let id_of = |name: &String| Some((name.clone(), Some(self.consumers.catalog.topic(name)?.id)));
         let request = CommitRequest {
-            mirrored_since_ms: None,
+            mirrored: None,
             group_id: args.group(),
             generation: args.number("gen").unwrap_or(client.generation),
             member_id: args.text("id").map(lengthen).unwrap_or(client.member_id),

@@ -45,13 +45,14 @@ pub(crate) async fn describe_mirrors(
 }
 
 pub(crate) async fn verify_mirror(request: &mut RequestContext, body: VerifyMirrorRequest) -> VerifyMirrorResponse {
-    // The request changes nothing, but reads the source with the credentials of the mirror.
+    // The request reads the source with the credentials of the mirror, and may stop a partition.
     let right = request.check_cluster(Operation::Alter);
     let partition = match right.and_then(|()| partitions::find(request.cluster(), &body.topic, body.partition_index)) {
         Ok(partition) => partition,
         Err(error_code) => return VerifyMirrorResponse { error_code, ..Default::default() },
     };
-    let compared = request.shard().mirrors().verify(partition, Offset(body.from_offset), body.wants_keys);
+    let compared =
+        request.shard().mirrors().verify(partition, Offset(body.from_offset), body.wants_keys, body.starts_check);
     drop(body);
     request.let_go_of_frame();
     compared.await.unwrap_or_else(|(error_code, why)| VerifyMirrorResponse {

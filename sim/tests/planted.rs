@@ -6,8 +6,8 @@ use std::time::Duration;
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
 use ailurus_sim::mirror::{self, MirrorEnding, MirrorRunPlan, SourceMishap};
 use ailurus_sim::planted::{
-    BUGS, CLUSTER_BUGS, MIRROR_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS, TIERED_TRANSACTION_BUGS, TIERING_BUGS,
-    TRANSACTION_BUGS, UPGRADE_BUGS,
+    BUGS, CLUSTER_BUGS, MIRROR_BUGS, MIRROR_EXPIRY_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS, TIERED_TRANSACTION_BUGS,
+    TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS,
 };
 use ailurus_sim::scenario::{FaultPlan, Scenario};
 use ailurus_sim::{Report, overload, run_scenario};
@@ -53,11 +53,17 @@ fn every_planted_bug_of_mirrors_is_found() {
     find_with(&MIRROR_BUGS, |seed, bug| mirror::run_plan(forced_promotion(seed), bug));
 }
 
+#[test]
+fn every_planted_bug_of_mirrors_with_expiring_records_is_found() {
+    let plan = |seed| MirrorRunPlan { expires: true, mishap: None, ..forced_promotion(seed) };
+    find_with(&MIRROR_EXPIRY_BUGS, |seed, bug| mirror::run_plan(plan(seed), bug));
+}
+
 /// Returns a cheap plan with two single brokers, whose source loses records in every second seed.
 fn forced_promotion(seed: u64) -> MirrorRunPlan {
     let mishap = (seed % 2 == 1).then_some(SourceMishap::LosesRecords);
     let plan = MirrorRunPlan { brokers: [1, 1], is_operated: true, is_reversed: false, ..MirrorRunPlan::draw(seed) };
-    MirrorRunPlan { mishap, ending: MirrorEnding::Forced, ..plan }
+    MirrorRunPlan { mishap, ending: MirrorEnding::Forced, expires: false, ..plan }
 }
 
 /// Returns a cheap scenario in which a broker with a slow disk often loses power.

@@ -1,17 +1,20 @@
 //! Two clusters with faults between them, of which one mirrors the other.
 //!
 //! Clients write to the source while the target copies it, and both lose brokers and connections.
-//! The source may lose records, or create a topic again. Then the mirror is promoted, as planned or
-//! by force, and clients write to the target. Some runs finally reverse the direction.
+//! The source may lose records, create a topic again, or compact what the copy has not fetched.
+//! Then the mirror is promoted, as planned or by force, and clients write to the target. Some runs
+//! finally reverse the direction.
 //!
 //! One simulated process has all clients, and follows the `script`. It asks for the faults that it
 //! needs, and `disturbances` causes them from outside the machines.
 //!
 //! Reading order: `plan`; `script`; `workload`: the clients of the cluster that is written;
+//! `expiry`: tombstones and markers that expire before they are copied;
 //! `watcher`: the checks during the faults; `settling` and `promotion`: the checks after them;
 //! `logs`: the comparison of two partitions, which uses no code of the mirror.
 
 mod disturbances;
+mod expiry;
 mod logs;
 mod plan;
 mod promotion;

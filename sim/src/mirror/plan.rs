@@ -18,6 +18,8 @@ pub(super) const TRANSACTIONAL: &str = "transactional";
 pub(super) const TRIMMED: &str = "trimmed";
 /// The topic that a [`SourceMishap`] concerns. Other runs do not have it.
 pub(super) const FRAGILE: &str = "fragile";
+/// The topic whose tombstones and markers expire. It has clients and checks of its own.
+pub(super) const EXPIRING: &str = "expiring";
 /// The group that commits offsets in the source.
 pub(super) const GROUP: &str = "readers";
 
@@ -60,6 +62,8 @@ pub struct MirrorRunPlan {
     pub ending: MirrorEnding,
     /// Whether the source finally mirrors the target.
     pub is_reversed: bool,
+    /// Whether the source compacts a topic while its copy is held back.
+    pub expires: bool,
 }
 
 impl MirrorRunPlan {
@@ -77,6 +81,7 @@ impl MirrorRunPlan {
             mishap: mishaps[draw.below(mishaps.len() as u64) as usize],
             ending: if draw.chance(2) { MirrorEnding::Planned } else { MirrorEnding::Forced },
             is_reversed: draw.chance(3),
+            expires: draw.chance(3),
         }
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ailurus_client::admin::mirrors::PartitionComparison;
 use ailurus_client::{ClientError, Fetcher, FetcherConfig, Isolation, TopicPartition, When};
 
 use super::logs::{ServedBatch, ServedLog};
@@ -37,15 +38,20 @@ impl<'a> PromotedPair<'a> {
     /// Checks all properties. Returns whether the copy got the whole log of the source.
     pub(super) async fn check(&self) -> Result<bool, String> {
         let sealed = self.promoted.before(self.first_new_offset());
-        // A promotion by force appends markers that abort the open transactions.
-        let added = sealed.batches.values().rev().take_while(|batch| batch.is_abort() && !self.source.has(batch));
-        let copied = sealed.before(added.last().map_or(sealed.end, |first| first.header.base_offset));
+        // Markers and a gap follow the copied batches, so the log alone does not show their end.
+        let PartitionComparison { end, differences, .. } = verify(self.sites[1], self.partition).await?;
+        let copied = sealed.before(end.min(sealed.end));
+        let added = sealed.batches.range(copied.end..).find(|(_, batch)| !batch.is_abort());
+        self.require("a promotion only aborts", added.map(|(offset, _)| format!("at offset {offset}")))?;
+        let known = self.sites[1].source_ends.borrow().get(self.partition).copied().filter(|end| *end > sealed.end);
+        let reused = known.map(|known| format!("continues at {}, and its source had reached {known}", sealed.end));
+        self.require("no offset of the source is given out again", reused)?;
         self.check_records(&copied, &sealed)?;
         self.check_group(copied.end).await?;
         if self.partition.0 == TRANSACTIONAL {
             self.check_isolation().await?;
         }
-        let (differences, is_whole) = (verify(self.sites[1], self.partition).await?, copied.end == self.source.end);
+        let is_whole = copied.end == self.source.end;
         let found =
             || format!("has {} of {} offsets, and the differences {differences:?}", copied.end, self.source.end);
         self.require("verify agrees", (differences.is_empty() != is_whole).then(found)).map(|()| is_whole)

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_client::ClientError;
 use ailurus_client::admin::{ConfigUpdate, Resource, TopicSpec};
+use ailurus_client::{ClientError, TopicPartition};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::alter_mirror::AlterMirrorRequest;
 
+use super::expiry::{self, EXPIRY, ExpiryEpisode};
 use super::logs::ServedLog;
-use super::plan::{COMPACTED, FRAGILE, MirrorEnding, MirrorRunPlan, SourceMishap};
+use super::plan::{COMPACTED, EXPIRING, FRAGILE, MirrorEnding, MirrorRunPlan, PLAIN, SourceMishap};
 use super::promotion::PromotedPair;
 use super::settling::SettlingCheck;
 use super::sites::{AimedFault, MirrorSite, RunBoard, action, one_in, up_to};
@@ -25,6 +26,8 @@ const STEP_FAULTS: Duration = Duration::from_secs(8);
 const QUIET_MS: i32 = 200;
 /// The time within which a promotion usually ends after its quiet time, in milliseconds.
 const PROMOTION_MS: u64 = 60;
+/// The time within which a paused mirror elects its leaders, and stores the ends of its source.
+const STORING_TIME: Duration = Duration::from_secs(12);
 /// The limits of the bandwidth that the operator sets. The lower one is below the rate of writes.
 const LIMITS: [i64; 3] = [0, 4 << 10, 64 << 10];
 /// The settings of the compacted topic, which let both sides compact within a run.
@@ -46,13 +49,16 @@ pub(super) async fn run(
 ) -> Result<(), String> {
     let site = |place, context| MirrorSite::new(place, plan, context, board.clone());
     let script = MirrorScript { plan, source: site(0, source), target: site(1, target), board: board.clone() };
-    for topic in plan.topics() {
+    for topic in plan.topics().chain(plan.expires.then_some(EXPIRING)) {
         script.create_topic(topic).await?;
     }
     let mut watchers = CopyWatchers::start(&script.target);
     let clients = Box::pin(script.copy()).await?;
     Box::pin(script.promote(clients, &mut watchers)).await?;
     watchers.check(&script.source)?;
+    if plan.expires {
+        Box::pin(expiry::check_promoted(&script.target)).await?;
+    }
     let (mut suspects, mut own_starts) = (BTreeSet::new(), BTreeMap::new());
     for partition in plan.all_partitions() {
         let pair = Box::pin(PromotedPair::read([&script.source, &script.target], &partition)).await?;
@@ -76,6 +82,10 @@ impl MirrorScript {
         self.board.disturb_for(self.plan.duration);
         self.target.create_mirror(&self.source, false).await?;
         self.operate(self.plan.duration).await?;
+        if self.plan.expires {
+            self.release().await?;
+            Box::pin(ExpiryEpisode::run(&self.source, &self.target)).await?;
+        }
         match self.plan.mishap {
             Some(mishap) => self.suffer(mishap).await?,
             // The faults then last into the promotion, which finds a copy that is behind.
@@ -172,8 +182,11 @@ impl MirrorScript {
 
     /// Promotes the mirror, and lets new producers write to it. Ends all faults and clients.
     async fn promote(&self, clients: SiteClients, watchers: &mut CopyWatchers) -> Result<(), String> {
-        self.board.disturb_for(STEP_FAULTS);
         let is_forced = self.plan.ending == MirrorEnding::Forced;
+        if is_forced && one_in(4) {
+            self.fall_behind().await?;
+        }
+        self.board.disturb_for(STEP_FAULTS);
         let remaining = if is_forced {
             if one_in(2) {
                 self.board.aim(Duration::ZERO, AimedFault::Separation(STEP_FAULTS));
@@ -208,6 +221,18 @@ impl MirrorScript {
         self.target.alter_mirror(limit(0)).await
     }
 
+    /// Pauses the mirror without faults, and notes ends of the source that it must store.
+    async fn fall_behind(&self) -> Result<(), String> {
+        self.target.alter_mirror(action("pause")).await?;
+        self.board.heal().await;
+        rt::sleep(up_to(2000)).await;
+        let ends = |it: TopicPartition| Some((it.clone(), self.source.acknowledged_end(&it)?));
+        let ends = self.plan.partitions_of(PLAIN).into_iter().filter_map(ends).collect();
+        rt::sleep(STORING_TIME).await;
+        self.target.source_ends.replace(ends);
+        Ok(())
+    }
+
     /// Lets the former source follow the promoted cluster.
     async fn reverse(&self, check: SettlingCheck<'_>) -> Result<(), String> {
         let clients = SiteClients::all(&self.target);
@@ -222,6 +247,7 @@ impl MirrorScript {
     async fn create_topic(&self, name: &str) -> Result<(), String> {
         let configs: &[_] = match name {
             COMPACTED => &COMPACTION,
+            EXPIRING => &EXPIRY,
             FRAGILE if self.plan.mishap == Some(SourceMishap::LosesRecords) => &[("write.caching", "true")],
             _ => &[],
         };

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_client::TopicPartition;
+use ailurus_client::admin::mirrors::PartitionComparison;
 use ailurus_model::Acks;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
@@ -11,7 +12,7 @@ use ailurus_wire::ErrorCode;
 
 use super::logs::ServedLog;
 use super::plan::{COMPACTED, FRAGILE, PLAIN, SourceMishap};
-use super::sites::{MIRROR, MirrorSite, action};
+use super::sites::{MirrorSite, action};
 
 /// The expectations for one direction of the mirror.
 pub(super) struct SettlingCheck<'a> {
@@ -33,7 +34,7 @@ impl SettlingCheck<'_> {
             board.persist(&what, async || self.look(partition).await).await??;
         }
         for partition in &partitions {
-            let differences = verify(self.copy, partition).await?;
+            let differences = verify(self.copy, partition).await?.differences;
             if !differences.is_empty() {
                 return Err(format!("violated: verify agrees: {partition:?} is equal, but has {differences:?}"));
             }
@@ -45,7 +46,7 @@ impl SettlingCheck<'_> {
     async fn look(&self, partition: &TopicPartition) -> Result<Result<(), String>, String> {
         let copy = ServedLog::read(&self.copy.client, partition).await?;
         let source = ServedLog::read(&self.source.client, partition).await?;
-        let (fault, is_compacted) = (self.fault(partition).await?, partition.0 == COMPACTED);
+        let (fault, is_compacted) = (self.copy.fault(partition).await?, partition.0 == COMPACTED);
         let violated = |found: String| Ok(Err(format!("violated: the copy is a prefix: {partition:?} {found}")));
         if let Some(offset) = copy.first_difference(&source, is_compacted) {
             if !self.suspects.contains(partition) {
@@ -59,6 +60,11 @@ impl SettlingCheck<'_> {
         if copy.start > source.start.max(self.own_starts.get(partition).copied().unwrap_or(0)) {
             return violated(format!("starts at {}, and its source at {}", copy.start, source.start));
         }
+        if copy.start > source.start {
+            // `verify` reports an adopted partition that has deleted more than its new source.
+            self.repair(partition, true).await?;
+            return Err(format!("it starts at {}, and its source at {}", copy.start, source.start));
+        }
         let (own, other) = (copy.start..copy.end, source.start..source.end);
         match fault {
             None if own.end == other.end && own.start >= other.start => Ok(Ok(())),
@@ -66,23 +72,10 @@ impl SettlingCheck<'_> {
         }
     }
 
-    /// Returns the reason for which a partition is stopped.
-    async fn fault(&self, (name, index): &TopicPartition) -> Result<Option<String>, String> {
-        let mirrors = self.copy.client.describe_mirrors(Some(MIRROR), true).await.map_err(|error| error.to_string())?;
-        let topics = mirrors.iter().flat_map(|mirror| &mirror.topics).filter(|topic| *topic.name == **name);
-        let described = topics.flat_map(|topic| &topic.partitions).find(|it| it.partition_index == *index);
-        Ok(described.ok_or("the mirror does not describe it")?.fault.as_ref().map(ToString::to_string))
-    }
-
     /// Applies the remedy of the manual to a partition that differs, if the cluster has noticed it.
     async fn repair(&self, partition: &TopicPartition, is_stopped: bool) -> Result<(), String> {
         let is_recreated = self.copy.place == 1 && self.copy.plan.mishap == Some(SourceMishap::RecreatesTopic);
-        let deletes = match is_stopped {
-            true => partition.0 == FRAGILE && is_recreated,
-            // If the source has compacted the last batch of the copy, only `verify` can notice.
-            false => partition.0 == COMPACTED && !verify(self.copy, partition).await?.is_empty(),
-        };
-        if deletes {
+        if is_stopped && partition.0 == FRAGILE && is_recreated {
             tracing::info!(topic = partition.0, "the operator deletes a copy");
             let deleted = self.copy.client.delete_topics(std::slice::from_ref(&partition.0)).await;
             deleted.map(drop).map_err(|error| error.to_string())
@@ -106,8 +99,8 @@ impl SettlingCheck<'_> {
     }
 }
 
-/// Returns the differences that the mirror's own verification finds in a partition.
-pub(super) async fn verify(copy: &MirrorSite, (topic, index): &TopicPartition) -> Result<Vec<String>, String> {
+/// Returns what the mirror's own verification finds in a partition.
+pub(super) async fn verify(copy: &MirrorSite, (topic, index): &TopicPartition) -> Result<PartitionComparison, String> {
     let attempt = async || copy.client.verify_mirror(topic, *index).await;
-    Ok(copy.board.persist("a partition is verified", attempt).await?.differences)
+    copy.board.persist("a partition is verified", attempt).await
 }

@@ -117,12 +117,23 @@ pub(super) struct MirrorSite {
     pub(super) acknowledged: RefCell<BTreeMap<TopicPartition, RecordsByOffset>>,
     /// The id of the latest idempotent producer of each partition.
     pub(super) producer_ids: RefCell<BTreeMap<TopicPartition, i64>>,
+    /// The ends of the source that the mirror in this cluster must remember at its promotion.
+    pub(super) source_ends: RefCell<BTreeMap<TopicPartition, i64>>,
 }
 
 impl MirrorSite {
     pub(super) fn new(place: u8, plan: MirrorRunPlan, context: Context, board: Rc<RunBoard>) -> Rc<MirrorSite> {
         let (client, acknowledged, producer_ids) = (context.client(), RefCell::default(), RefCell::default());
-        Rc::new(MirrorSite { place, plan, board, context, client, acknowledged, producer_ids })
+        Rc::new(MirrorSite {
+            place,
+            plan,
+            board,
+            context,
+            client,
+            acknowledged,
+            producer_ids,
+            source_ends: RefCell::default(),
+        })
     }
 
     /// Returns the offset after the last acknowledged record of a partition.
@@ -152,6 +163,14 @@ impl MirrorSite {
             response.obstacle.map_or(Ok(()), |obstacle| Err(obstacle.to_string()))
         };
         self.board.persist(&format!("the mirror takes `{}`", request.action), attempt).await
+    }
+
+    /// Returns the reason for which a partition is stopped.
+    pub(super) async fn fault(&self, (name, index): &TopicPartition) -> Result<Option<String>, String> {
+        let mirrors = self.client.describe_mirrors(Some(MIRROR), true).await.map_err(|error| error.to_string())?;
+        let topics = mirrors.iter().flat_map(|mirror| &mirror.topics).filter(|topic| *topic.name == **name);
+        let described = topics.flat_map(|topic| &topic.partitions).find(|it| it.partition_index == *index);
+        Ok(described.ok_or("the mirror does not describe it")?.fault.as_ref().map(ToString::to_string))
     }
 
     /// Returns the committed offsets of the group.

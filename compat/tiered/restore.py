@@ -242,23 +242,20 @@ class Scenario:
         if not isinstance(self.store, stores.Folder):
             return
         folder = self.store.folder / "topics" / base64.urlsafe_b64decode(self.topics[COMPACTED]["id"] + "==").hex() / "0"
-        observe.until("sweeps delete the objects that compaction has replaced", lambda: len(list(folder.iterdir())) == 1)
-        (victim,) = folder.iterdir()
-        content = victim.read_bytes()
-        middle = len(content) // 2
-        victim.write_bytes(content[:middle] + bytes([content[middle] ^ 1]) + content[middle + 1 :])
-        self._check_problem(victim)
-        victim.unlink()
-        self._check_problem(victim)
-        _require(self.new.ask("storage", "verify", TOPIC)["sound"], f"{TOPIC} is not sound without an object of {COMPACTED}")
-        victim.write_bytes(content)
         foreign = self.store.folder / "topics" / "notes.txt"
         foreign.write_text("no broker wrote this")
         self._check_problem(foreign)
         foreign.unlink()
-        self._check_sound()
-        victim.write_bytes(content[:middle])
-        self._check_problem(victim)
+        for damage in (_flip_a_bit, pathlib.Path.unlink, _cut_in_half):
+            # The leader may have replaced the previous victim from its cache before it was put back.
+            observe.until("sweeps delete the objects that were replaced", lambda: len(list(folder.iterdir())) == 1)
+            (victim,) = folder.iterdir()
+            content = victim.read_bytes()
+            damage(victim)
+            self._check_problem(victim)
+            _require(self.new.ask("storage", "verify", TOPIC)["sound"], f"{TOPIC} is not sound without an object of {COMPACTED}")
+            victim.write_bytes(content)
+            self._check_sound()
 
     def _check_sound(self) -> None:
         report = self.new.ask("storage", "verify")
@@ -332,6 +329,16 @@ def _check_reports(site: Site) -> None:
 def _require(condition: bool, failure: str) -> None:
     if not condition:
         raise tools.Failed(failure)
+
+
+def _flip_a_bit(file: pathlib.Path) -> None:
+    content = bytearray(file.read_bytes())
+    content[len(content) // 2] ^= 1
+    file.write_bytes(content)
+
+
+def _cut_in_half(file: pathlib.Path) -> None:
+    os.truncate(file, file.stat().st_size // 2)
 
 
 def _require_equal(what: str, found: object, expected: object) -> None:

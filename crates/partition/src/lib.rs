@@ -41,5 +41,6 @@ pub use mirror::CopiedTransaction;
 pub use partition::{EpochMismatch, MirrorRole, Partition, PartitionInTransit, PartitionOpenError, Traffic};
 pub use producer_budget::ProducerBudget;
 pub use read::{AbortedTransaction, BatchesRead, CommittedRead, Divergence, OffsetAt, PartitionReadError};
+pub use remote::{CheckDepth, CopySearch, RemoteRepair, RepairedObject, SegmentCheck};
 pub use remote::{CompactedSegment, PartitionUpload, RemoteCompaction, UploadError};
 pub use transactions::{TransactionConfirmed, TransactionMarker, TransactionOutcome, VerificationGuard};

@@ -436,6 +436,7 @@ impl Partition {
     /// Reads the remote tier through the shard's `cache` from now on.
     pub fn use_store(&self, cache: &Rc<SectionCache>) {
         self.remote.get_or_init(|| Rc::new(RemoteState::new(cache.clone())));
+        self.replica.defer_expiry();
     }
 
     /// Updates the budget after the number of producers may have changed.

@@ -7,7 +7,7 @@ use ailurus_record::{BatchHeader, Batches, crc_ok};
 use bytes::Bytes;
 
 /// Size of the number of batches, with which a block ends.
-const COUNT_BYTES: usize = 4;
+pub(crate) const COUNT_BYTES: usize = 4;
 
 /// A batch whose transaction, if it has one, is decided.
 #[derive(Clone, Debug)]

@@ -24,11 +24,13 @@
 //! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
 //! them; `plan` decides about uploads, and `compaction` about passes; `cut` ends a list at a time;
 //! `verify` checks it; `directory` and `rebuild` make it from the objects; `quota` limits reads.
+//! `damage` has the parts of a repair.
 
 mod block;
 mod cache;
 mod compaction;
 mod cut;
+mod damage;
 mod directory;
 mod error;
 mod names;
@@ -47,8 +49,9 @@ pub use block::{RemoteBatch, RemoteBlock};
 pub use cache::SectionCache;
 pub use compaction::CompactionRules;
 pub use cut::TierCut;
+pub use damage::{Examination, RebuiltPage, Salvage, SegmentPlace, examine, is_present, salvage, segments_in};
 pub use directory::{ObjectDirectory, read_directory};
-pub use error::TierError;
+pub use error::{TierDamage, TierError};
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
 pub use plan::{SHARED_TIME_MAX_MS, UploadFacts, UploadKind, UploadRules};

@@ -70,6 +70,15 @@ impl ObjectName {
         matches!(self, ObjectName::Own { base, id, .. } if base >= start && id >> RANDOM_BITS < refoundings.into())
     }
 
+    /// Returns how often the partition was refounded before it wrote the object, unless the object
+    /// is shared.
+    pub fn own_refoundings(self) -> Option<u16> {
+        match self {
+            ObjectName::Own { id, .. } => Some((id >> RANDOM_BITS) as u16),
+            ObjectName::Shared(_) => None,
+        }
+    }
+
     /// Returns whether several partitions may have records in the object.
     pub fn is_shared(self) -> bool {
         matches!(self, ObjectName::Shared(_))

@@ -14,7 +14,7 @@ use crate::row::{BLOCK_HEIGHT, ObjectSection, SEGMENT_HEIGHT, TierRow, encode_ro
 /// The last bytes of every object.
 pub(crate) const MAGIC: &[u8; 7] = b"AILTIER";
 /// The largest size at which an object is full. Larger objects would save few requests.
-const OBJECT_BYTES_MAX: usize = 16 << 20;
+pub(crate) const OBJECT_BYTES_MAX: usize = 16 << 20;
 /// The largest size at which a block is full. It is the default size of a fetch from a partition.
 const BLOCK_BYTES_MAX: usize = 1 << 20;
 

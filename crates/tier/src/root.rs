@@ -4,7 +4,7 @@
 use ailurus_model::{Format, Offset, ReplicaId, Term, TopicIdPartition};
 use bytes::{Buf, BufMut, Bytes};
 
-use crate::row::{TierRow, are_consecutive, decode_rows, encode_rows};
+use crate::row::{TierRow, are_consecutive, decode_rows, encode_rows, recount};
 
 pub(crate) const FORMAT_VERSION: u8 = Format::Tier.only_version() as u8;
 /// Leader epochs in a root. The oldest ones are forgotten beyond this number.
@@ -144,6 +144,19 @@ impl TierRoot {
     /// Returns the root without its shared rows. It keeps their epochs.
     pub(crate) fn with_own_rows_only(mut self) -> TierRoot {
         self.rows.retain(|row| !row.object().is_shared());
+        self
+    }
+
+    /// Returns the same list with a root in which no lost row continues across `offset`.
+    #[must_use]
+    pub fn with_lost_split(mut self, offset: Offset) -> TierRoot {
+        let is_across = |row: &TierRow| row.is_lost() && row.base.max(self.start) < offset && offset < row.end;
+        if let Some(place) = self.rows.iter().position(is_across) {
+            let row = self.rows[place];
+            let parts = [row.base..offset, offset..row.end].map(|offsets| row.lost(offsets, row.object(), row.height));
+            self.rows.splice(place..=place, parts);
+            recount(&mut self.rows[place..], row.bytes_before);
+        }
         self
     }
 

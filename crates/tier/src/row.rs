@@ -1,5 +1,7 @@
 //! The row: the summary of a range of offsets, and the place of the section that has their details.
 
+use std::ops::Range;
+
 use ailurus_model::{Offset, TopicIdPartition};
 use bytes::{Buf, BufMut};
 
@@ -11,6 +13,8 @@ pub(crate) const ROW_BYTES: usize = 94;
 pub(crate) const BLOCK_HEIGHT: u8 = 0;
 /// The height of a row that refers to the rows of a segment's blocks. Higher rows refer to pages.
 pub(crate) const SEGMENT_HEIGHT: u8 = 1;
+/// The length of the section of a lost row. Every block and every list of rows is longer.
+const LOST_BYTES: u32 = 1;
 
 /// A range of bytes in an object, which is always read as a whole.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -76,6 +80,26 @@ impl TierRow {
     /// Returns the object that has the row's section.
     pub fn object(&self) -> ObjectName {
         self.section.object
+    }
+
+    /// Returns whether the row stands for records that are missing. Its section cannot be read.
+    pub fn is_lost(&self) -> bool {
+        self.section.length == LOST_BYTES
+    }
+
+    /// Returns a lost row for a block with some of this row's `offsets`.
+    #[must_use]
+    pub fn lost_block(&self, offsets: Range<Offset>) -> TierRow {
+        self.lost(offsets, self.object(), BLOCK_HEIGHT)
+    }
+
+    /// Returns a lost row for some of this row's `offsets`, whose records were in `object`. Its size
+    /// is an estimate.
+    pub(crate) fn lost(&self, offsets: Range<Offset>, object: ObjectName, height: u8) -> TierRow {
+        let (base, end) = (offsets.start, offsets.end);
+        let bytes = i128::from(self.bytes) * i128::from(end.since(base)) / i128::from(self.end.since(self.base));
+        let section = ObjectSection { object, position: 0, length: LOST_BYTES, crc: 0 };
+        TierRow { base, end, bytes: bytes as u64, height, section, ..*self }
     }
 
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {

@@ -10,9 +10,9 @@ use ailurus_rt::{self as rt, ObjectStore};
 
 use crate::*;
 
-const PARTITION: TopicIdPartition = TopicIdPartition { topic: TopicId(0xab), partition: PartitionId(7) };
+pub(crate) const PARTITION: TopicIdPartition = TopicIdPartition { topic: TopicId(0xab), partition: PartitionId(7) };
 
-fn run(seed: u64, test: impl AsyncFnOnce(Rc<SectionCache>) + 'static) {
+pub(crate) fn run(seed: u64, test: impl AsyncFnOnce(Rc<SectionCache>) + 'static) {
     let main = async move || test(SectionCache::new(ObjectStore::simulated(), 128 << 10)).await;
     Sim::new(seed, SimConfig { shards: 1, ..SimConfig::default() }).run(main).finished();
 }
@@ -25,18 +25,18 @@ fn batch(offset: Offset, term: i32, timestamp: i64, is_aborted: bool) -> RemoteB
 }
 
 /// A partition's batches, and their list in the simulated store.
-struct Model {
-    batches: Vec<RemoteBatch>,
-    root: TierRoot,
-    names: Vec<ObjectName>,
+pub(crate) struct Model {
+    pub(crate) batches: Vec<RemoteBatch>,
+    pub(crate) root: TierRoot,
+    pub(crate) names: Vec<ObjectName>,
 }
 
 impl Model {
-    fn new() -> Model {
+    pub(crate) fn new() -> Model {
         Model { batches: Vec::new(), root: TierRoot::empty(PARTITION, Offset(0), 0), names: Vec::new() }
     }
 
-    async fn upload(&mut self, count: u64, is_shared: bool, dice: &mut Dice) {
+    pub(crate) async fn upload(&mut self, count: u64, is_shared: bool, dice: &mut Dice) {
         for _ in 0..count {
             let at = 2 * self.batches.len() as i64;
             self.batches.push(batch(Offset(at), at as i32 / 50, at + dice.below(40) as i64, dice.below(3) == 0));
@@ -58,7 +58,7 @@ impl Model {
     }
 
     /// Replaces the segments from `from` on by one with some of their batches, and returns its end.
-    async fn replace(&mut self, from: Offset, cache: &Rc<SectionCache>, dice: &mut Dice) -> Offset {
+    pub(crate) async fn replace(&mut self, from: Offset, cache: &Rc<SectionCache>, dice: &mut Dice) -> Offset {
         let (tree, sizes) = (TierTree::new(&self.root, cache), ObjectSizes::tiny());
         let within = from.plus(dice.below(20) as i64).min(self.root.end().plus(-1));
         let end = tree.find_segment(within, &|_| true).await.unwrap().unwrap().end;

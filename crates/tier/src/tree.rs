@@ -127,6 +127,20 @@ impl<'a> TierTree<'a> {
         parse_block(row, self.cache.get(row).await?)
     }
 
+    /// Like [`TierTree::block`], and also checks each batch.
+    pub async fn sound_block(self, row: &TierRow) -> Result<RemoteBlock, TierError> {
+        let block = Some(self.block(row).await?).filter(|block| block.is_sound(row.base..row.end));
+        block.ok_or_else(|| TierError::damaged(row, "has an invalid batch"))
+    }
+
+    /// Returns the rows in the section of `row`, or the row itself if it is that of a block.
+    pub async fn rows_below(self, row: &TierRow) -> Result<Vec<TierRow>, TierError> {
+        match row.height {
+            BLOCK_HEIGHT => Ok(vec![*row]),
+            _ => self.children(row, &self.cache.get(row).await?),
+        }
+    }
+
     /// Waits until the cache has the block that contains `offset`, and returns its row.
     pub async fn load(self, offset: Offset) -> Result<Option<TierRow>, TierError> {
         let Some(row) = self.find_block(offset, &|_| true).await? else { return Ok(None) };

@@ -8,7 +8,7 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use bytes::Buf;
 
 use crate::cache::SectionCache;
-use crate::error::TierError;
+use crate::error::{TierDamage, TierError};
 use crate::names::ObjectName;
 use crate::object::MAGIC;
 use crate::root::{FORMAT_VERSION, TierRoot};
@@ -35,18 +35,21 @@ pub struct TierVerification {
     pub bytes: u64,
     /// One sentence for each damaged or missing object.
     pub problems: Vec<String>,
+    /// The damaged parts of objects among the problems.
+    pub damage: Vec<TierDamage>,
 }
 
 impl TierVerification {
     /// Records a damaged range, and returns the offset after it.
     fn note(&mut self, error: TierError) -> Result<Offset, ObjectStoreError> {
-        match &error {
-            TierError::Damaged { offsets, .. } => {
-                self.problems.push(error.to_string());
-                Ok(offsets.end)
-            }
-            TierError::Store(error) => Err(error.clone()),
-        }
+        Ok(self.add(error.into_damage()?))
+    }
+
+    fn add(&mut self, damage: TierDamage) -> Offset {
+        let end = damage.offsets.end;
+        self.problems.push(damage.to_string());
+        self.damage.push(damage);
+        end
     }
 }
 
@@ -100,7 +103,7 @@ async fn verify_segment(
     // The end of a shared object is checked once for all its partitions.
     let name = segment.object();
     if found.problems.len() == known && !name.is_shared() && !has_sound_end(store, name).await? {
-        found.problems.push(format!("the object {name} has a damaged end, although its records can be read"));
+        found.add(TierDamage::readable(segment, "has a damaged end"));
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use ailurus_admin::{Family, Source};
 use ailurus_cluster::ClusterShard;
+use ailurus_cluster::tiering::damage::report;
 use ailurus_cluster::tiering::{TieringStats, status};
 use ailurus_rt::{self as rt, Outside, Sharded};
 
@@ -25,6 +26,8 @@ pub(crate) struct TopicTier {
     pending_offsets: u64,
     pending_ms: i64,
     late_partitions: u64,
+    damaged_objects: u64,
+    damaged_offsets: u64,
 }
 
 impl TopicTier {
@@ -32,6 +35,8 @@ impl TopicTier {
         self.bytes += other.bytes;
         self.pending_offsets += other.pending_offsets;
         self.late_partitions += other.late_partitions;
+        self.damaged_objects += other.damaged_objects;
+        self.damaged_offsets += other.damaged_offsets;
         self.pending_ms = self.pending_ms.max(other.pending_ms);
     }
 }
@@ -50,7 +55,11 @@ async fn ask(cluster: Rc<ClusterShard>) -> Option<ShardTierMetrics> {
         let Some(name) = cluster.state().topic_by_id(partition.id().topic).map(|it| it.name.to_string()) else {
             continue;
         };
+        let (damaged_objects, damaged_offsets) =
+            report::of_partition(&partition).map_or((0, 0), |damage| (damage.objects, damage.offsets));
         let tier = TopicTier {
+            damaged_objects,
+            damaged_offsets,
             bytes: status.remote_bytes,
             pending_offsets: status.pending_offsets,
             pending_ms: status.pending_ms as i64,
@@ -75,7 +84,7 @@ pub(crate) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
     let total = |family: Family, value: fn(&TieringStats) -> u64| {
         family.count(&[], shards.iter().map(|shard| value(&shard.stats)).sum())
     };
-    vec![
+    let mut families = vec![
         by_topic(
             Family::gauge(
                 "ailurus_remote_size_bytes",
@@ -121,5 +130,39 @@ pub(crate) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
             ),
             |it| it.failures,
         ),
+    ];
+    families.extend(damage_families(by_topic, total));
+    families
+}
+
+/// Returns the metrics of damaged objects, and of their checks and repairs.
+fn damage_families(
+    by_topic: impl Fn(Family, fn(&TopicTier) -> f64) -> Family,
+    total: impl Fn(Family, fn(&TieringStats) -> u64) -> Family,
+) -> [Family; 5] {
+    let objects = Family::gauge(
+        "ailurus_remote_damaged_objects",
+        "Objects that are known to be missing or damaged, of the partitions that this broker leads.",
+    );
+    let offsets = Family::gauge(
+        "ailurus_remote_damaged_offsets",
+        "Offsets that cannot be read from the object store because of these objects.",
+    );
+    let repairs =
+        Family::counter("ailurus_remote_repairs_total", "Damaged objects that were replaced from good copies.");
+    let bytes = Family::counter(
+        "ailurus_remote_scrub_bytes_total",
+        "Bytes downloaded to check objects, by the scrubber or before their records leave the disk.",
+    );
+    let passes = Family::counter(
+        "ailurus_remote_scrub_passes_total",
+        "Passes of the scrubber over all objects of one partition that have ended.",
+    );
+    [
+        by_topic(objects, |tier| tier.damaged_objects as f64),
+        by_topic(offsets, |tier| tier.damaged_offsets as f64),
+        total(repairs, |it| it.repairs),
+        total(bytes, |it| it.scrubbed_bytes),
+        total(passes, |it| it.scrub_passes),
     ]
 }

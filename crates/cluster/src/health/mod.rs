@@ -13,6 +13,7 @@ use ailurus_model::{NodeId, TopicIdPartition};
 use crate::metadata::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
 use crate::shard::status::Presence;
+use crate::tiering::damage::report::StoreDamage;
 use crate::tiering::status::ClusterTiers;
 use crate::upgrade::status::UpgradeStatus;
 
@@ -181,6 +182,32 @@ impl Health {
             findings.push(Diagnosis::risk("no object is deleted", "a restore is not finished", next).finding(None));
         }
         findings
+    }
+
+    /// Returns the findings about missing and damaged objects.
+    pub fn of_store_damage(&self, damage: &BTreeMap<TopicIdPartition, StoreDamage>) -> Vec<Finding> {
+        let diagnose = |is_beyond_repair: bool| {
+            let all = || damage.values().filter(move |it| it.is_beyond_repair == is_beyond_repair);
+            let why = match (&all().next()?.example, all().map(|it| it.objects).sum::<u64>() - 1) {
+                (example, 0) => example.clone(),
+                (example, others) => format!("{example}; further objects: {others}"),
+            };
+            Some(match is_beyond_repair {
+                true => Diagnosis::problem(
+                    "records in the object store are lost",
+                    why,
+                    "put the objects back and run `ailurus storage verify`, or give the records up with `ailurus topic skip-damage TOPIC`",
+                ),
+                false => Diagnosis::problem(
+                    "objects in the store are missing or damaged",
+                    why,
+                    "the leaders repair what has a good copy; `ailurus topic skip-damage TOPIC --dry-run` shows what has none",
+                ),
+            })
+        };
+        let diagnoses = [false, true].map(diagnose);
+        let findings = self.group(|it| diagnoses[usize::from(damage.get(&it.id)?.is_beyond_repair)].clone());
+        findings.into_iter().map(|finding| Finding { age: None, ..finding }).collect()
     }
 
     fn diagnose_upgrade(&self) -> Option<Diagnosis> {

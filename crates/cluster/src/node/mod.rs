@@ -145,6 +145,7 @@ async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Conten
             Some(encode(&bytes_per_second))
         }
         PeerRequest::PrepareLevel(level) => Some(encode(&upgrade::prepare(&cluster, level).await)),
+        PeerRequest::StoreDamage => Some(encode(&tiering::damage::report::of_broker(&cluster).await)),
         PeerRequest::Tiers(partitions) => Some(encode(&tiering::status::of_broker(&cluster, partitions).await)),
         PeerRequest::NeededObjects { partitions, names } => {
             Some(encode(&tiering::sweep::answer(&cluster, partitions, names).await))

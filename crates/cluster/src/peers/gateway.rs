@@ -175,6 +175,7 @@ impl Gateway {
             request @ (PeerRequest::Positions(_)
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_)
+            | PeerRequest::StoreDamage
             | PeerRequest::PrepareLevel(_)
             | PeerRequest::NeededObjects { .. }
             | PeerRequest::Tiers(_)) => {

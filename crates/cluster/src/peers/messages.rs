@@ -53,6 +53,9 @@ pub(crate) enum PeerRequest {
     /// Asks for the tiers of those partitions that the broker leads. The response is a
     /// `TierReport`.
     Tiers(Vec<TopicIdPartition>),
+    /// Asks for the damaged objects that the broker's leaders know. The response is a list of
+    /// partitions, each with a `StoreDamage`.
+    StoreDamage,
 }
 
 impl PeerRequest {
@@ -70,6 +73,7 @@ impl PeerRequest {
             PeerRequest::PrepareLevel(_) | PeerRequest::NeededObjects { .. } | PeerRequest::Tiers(_) => {
                 FormatLevel::SECOND
             }
+            PeerRequest::StoreDamage => FormatLevel::THIRD,
         }
     }
 
@@ -85,6 +89,7 @@ impl PeerRequest {
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_)
             | PeerRequest::PrepareLevel(_)
+            | PeerRequest::StoreDamage
             | PeerRequest::NeededObjects { .. }
             | PeerRequest::Tiers(_) => is_member,
         }

@@ -10,10 +10,11 @@
 //! [`manifests`] keeps the cluster's state in the store, from which [`restore`] and `origin` bring
 //! it back. `lists` completes the saved lists from the objects, also for the `resumption` of
 //! refounded partitions. `rates` limits uploads and reads. [`status`], [`pending`] and [`verify`]
-//! answer operators.
+//! answer operators. [`damage`] finds and repairs damaged objects.
 
 mod claim;
 mod compaction;
+pub mod damage;
 mod lists;
 pub mod manifests;
 pub(crate) mod origin;
@@ -56,6 +57,7 @@ pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
         rt::spawn(rt::TaskClass::Compaction, compaction::run(cluster.clone(), tiering.clone())),
         rt::spawn(rt::TaskClass::Compaction, manifests::saving::save_roots(cluster.clone())),
     ];
+    tasks.extend(damage::start(cluster, tiering));
     if cluster.gateway().is_some() {
         tasks.push(rt::spawn(rt::TaskClass::Cluster, rates::run(cluster.clone())));
         tasks.push(rt::spawn(rt::TaskClass::Compaction, sweep::run(cluster.clone(), tiering.clone())));

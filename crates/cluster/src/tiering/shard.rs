@@ -67,6 +67,12 @@ pub struct TieringStats {
     pub read_bytes: u64,
     /// Objects deleted.
     pub deletions: u64,
+    /// Bytes read for checks of objects.
+    pub scrubbed_bytes: u64,
+    /// Passes of the scrubber over one partition that have ended.
+    pub scrub_passes: u64,
+    /// Damaged objects that were replaced.
+    pub repairs: u64,
     /// Uploads, sweeps and checks of the store's owner that have failed.
     pub failures: u64,
 }

@@ -104,6 +104,7 @@ pub async fn partition(
                 break;
             }
         }
+        partition.note_verified(from..found.next.unwrap_or(Offset(i64::MAX)), &found.damage).await?;
         Ok(found)
     };
     cluster.sharded().on_async(shard, Lane::Cluster, check).await

@@ -34,7 +34,7 @@ use super::upload::{PartitionUpload, UploadError};
 use crate::Partition;
 
 /// The interval at which a step checks whether the partition's upload has ended.
-const UPLOAD_POLL: Duration = Duration::from_millis(20);
+pub(super) const UPLOAD_POLL: Duration = Duration::from_millis(20);
 /// Time for which a step waits for that upload, after which its pass ends.
 const UPLOAD_TIME_MAX: Duration = Duration::from_secs(120);
 
@@ -71,7 +71,7 @@ pub struct CompactedSegment {
 }
 
 /// Keeps further uploads of a partition from beginning, until it is dropped.
-struct UploadReservation<'a>(&'a RemoteState);
+pub(super) struct UploadReservation<'a>(pub(super) &'a RemoteState);
 
 impl Drop for UploadReservation<'_> {
     fn drop(&mut self) {
@@ -100,7 +100,7 @@ impl Partition {
             tree.next_block(offset, offset).await?;
         }
         remote.damaged_at.set(None);
-        rules.decide(tree, rt::unix_ms()).await
+        rules.decide(tree, rt::unix_ms()).await.inspect_err(|error| self.note_remote_error(error))
     }
 }
 
@@ -118,6 +118,7 @@ impl RemoteCompaction {
             (partition.remote_tier().map_err(|_| UploadError::Outdated)?, partition.leader_epoch());
         let begun_ms = rt::unix_ms();
         let dirty = rules.decide(TierTree::new(&root, &remote.cache), begun_ms).await?.ok_or(UploadError::Outdated)?;
+        remote.unexpired_from.set(Some((term, partition.unexpired_from(&root))));
         let mut pass = RemoteCompaction {
             partition: partition.clone(),
             remote: remote.clone(),
@@ -138,7 +139,8 @@ impl RemoteCompaction {
     /// Lets later passes begin only after the damage in `error` is gone. Otherwise each pass would
     /// rewrite all objects before the damaged one.
     fn note_damage(&self, error: &UploadError) {
-        if let UploadError::Tier(TierError::Damaged { offsets, .. }) = error {
+        if let UploadError::Tier(error @ TierError::Damaged { offsets, .. }) = error {
+            self.partition.note_remote_error(error);
             self.remote.damaged_at.set(Some(offsets.end.plus(-1)));
         }
     }
@@ -245,6 +247,8 @@ impl RemoteCompaction {
                 segment.skip_to(row.end);
             }
         }
+        let raised = |(term, from): (Term, Offset)| (term, from.max(sieve.expired_below.get()));
+        self.remote.unexpired_from.update(|known| known.map(raised));
         (self.awaiting_marker, self.unread) = (sieve.awaiting_marker.into_inner(), sieve.unread);
         Ok(segment)
     }

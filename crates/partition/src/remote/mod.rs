@@ -13,10 +13,14 @@
 //!
 //! This file has the offsets and the changes of the list. `read` serves fetches, `search` finds
 //! records by time, `upload` fills objects, `compaction` rewrites them, `saving` knows the copies
-//! of the list in the store, and `retention` ends the life of records and objects.
+//! of the list in the store, and `retention` ends the life of records and objects. `checks` finds
+//! damaged objects, `damage` remembers them, and `repair` replaces them.
 
+mod checks;
 mod compaction;
+mod damage;
 mod read;
+mod repair;
 mod retention;
 mod saving;
 mod search;
@@ -31,7 +35,9 @@ use ailurus_rt as rt;
 use ailurus_tier::{TierCompaction, TierRoot};
 
 use crate::Partition;
+pub use checks::{CheckDepth, SegmentCheck};
 pub use compaction::{CompactedSegment, RemoteCompaction};
+pub use repair::{CopySearch, RemoteRepair, RepairedObject};
 pub use upload::{PartitionUpload, UploadError};
 
 impl Partition {

@@ -31,6 +31,12 @@ pub(crate) struct RemoteRead {
 }
 
 impl RemoteRead {
+    /// Returns whether a consumer would take `batch` for a part of an aborted transaction, because
+    /// the marker between them was skipped as damaged. The batch must begin the next read then.
+    fn would_hide(&self, RemoteBatch { header, is_aborted, .. }: &RemoteBatch) -> bool {
+        header.is_transactional() && !header.is_control() && !is_aborted && self.aborting.contains(&header.producer_id)
+    }
+
     fn push(&mut self, RemoteBatch { header, bytes, is_aborted }: RemoteBatch) {
         if header.is_control() {
             self.aborting.remove(&header.producer_id);
@@ -86,7 +92,7 @@ impl Partition {
                 read.bytes + batch.bytes.len() <= max_bytes || (at_least_one && read.batches.is_empty())
             };
             let mut wanted = block.batches().filter(|batch| batch.header.next_offset() > from).peekable();
-            while let Some(batch) = wanted.next_if(|batch| fits(&read, batch)) {
+            while let Some(batch) = wanted.next_if(|batch| fits(&read, batch) && !read.would_hide(batch)) {
                 read.push(batch);
             }
             pinned_bytes += row.bytes as usize;
@@ -133,7 +139,10 @@ impl Partition {
                     }
                     // The object may have left the list, and was deleted then.
                     Err(TierError::Damaged { .. }) if replica.tier() != entry => {}
-                    Err(error) => remote.failed.borrow_mut().push((offset, rt::now(), error)),
+                    Err(error) => {
+                        remote.damage.borrow_mut().note_error(root.partition(), replica.term(), &error);
+                        remote.failed.borrow_mut().push((offset, rt::now(), error));
+                    }
                 }
                 replica.notify_readers();
             };
@@ -144,6 +153,7 @@ impl Partition {
 
     /// Logs a failed read from time to time, and returns the answer for the reader.
     pub(super) fn remote_error(&self, error: &TierError) -> PartitionReadError {
+        self.note_remote_error(error);
         let logged_at = self.remote.get().map(|remote| &remote.logged_at);
         if let Some(logged_at) = logged_at.filter(|at| at.get().is_none_or(|at| at.elapsed() >= LOG_INTERVAL)) {
             logged_at.set(Some(rt::now()));

@@ -77,6 +77,9 @@ impl Partition {
     /// Deletes local records that are in the store: all of them if space `is_short`, and otherwise
     /// enough to leave at most `controls_max` control entries. Records that are compacted in the
     /// store, or that the replicas have compacted differently, are always deleted.
+    ///
+    /// Expired records, and those beyond `controls_max`, wait for the check of their objects, unless
+    /// there are twice as many entries. The copy of a damaged object always waits for its repair.
     pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
         if self.config().registry_managed {
             return self.evict_released();
@@ -86,13 +89,11 @@ impl Partition {
         let compacted = state.map(|state| state.clean_below.max(state.diverse_below));
         let wanted = match is_short {
             true => remote.end,
-            false => log.offset_halving_controls(controls_max).max(compacted).unwrap_or(Offset::ZERO).min(remote.end),
+            false => log.offset_halving_controls(2 * controls_max).max(compacted).unwrap_or(Offset::ZERO),
         };
         // The next leader repeats a deletion that this one cannot propose.
         let _ = self.align_starts();
-        if wanted > self.replica().proposed_start() && wanted <= self.replica().next_offset() {
-            let _ = self.replica().truncate_prefix(wanted);
-        }
+        self.release_local(wanted, log.offset_halving_controls(controls_max).unwrap_or(Offset::ZERO));
     }
 
     /// Returns those of `names` that this partition or a restore of it may ever read, or `None` if

@@ -8,6 +8,8 @@ use ailurus_replica::TierEntry;
 use ailurus_rt as rt;
 use ailurus_tier::{ObjectName, SectionCache, TierError, TierRoot, TierRow};
 
+use super::damage::DamageList;
+
 /// The reads and the upload of a partition that are under way.
 pub(crate) struct RemoteState {
     pub(super) cache: Rc<SectionCache>,
@@ -30,6 +32,14 @@ pub(crate) struct RemoteState {
     pub(super) damaged_at: Cell<Option<Offset>>,
     /// The offset from which the disk has a whole copy of the schema registry.
     pub(super) copied_from: Cell<Offset>,
+    /// The damaged objects that this replica has met as the leader.
+    pub(super) damage: RefCell<DamageList>,
+    /// The local start that is wanted in this term, once the objects before it are checked.
+    pub(super) wanted_start: Cell<(Term, Offset)>,
+    /// The objects before this offset were checked in this term.
+    pub(super) checked_below: Cell<(Term, Offset)>,
+    /// Compaction has removed no tombstone or marker from this offset on. Known in this term.
+    pub(super) unexpired_from: Cell<Option<(Term, Offset)>>,
     pub(super) is_uploading: Cell<bool>,
     /// Whether compaction waits for the end of the upload. No further one begins meanwhile.
     pub(super) is_reserved: Cell<bool>,
@@ -54,6 +64,10 @@ impl RemoteState {
             damaged_since: Cell::default(),
             damaged_at: Cell::default(),
             copied_from: Cell::new(Offset::ZERO),
+            damage: RefCell::default(),
+            wanted_start: Cell::default(),
+            checked_below: Cell::default(),
+            unexpired_from: Cell::default(),
             is_uploading: Cell::default(),
             is_reserved: Cell::default(),
             saved: RefCell::default(),

@@ -132,7 +132,8 @@ impl PartitionUpload {
         Ok(segment)
     }
 
-    async fn add_local(
+    /// Adds the next batches before `below` from the disk.
+    pub(super) async fn add_local(
         &self,
         segment: &mut RemoteSegmentBuilder,
         below: Offset,
@@ -176,6 +177,7 @@ impl PartitionUpload {
         tree.read_ahead(row.end, self.partition.local_start());
         let block = match tree.block(&row).await {
             Err(error @ TierError::Damaged { .. }) => {
+                self.partition.note_remote_error(&error);
                 let since = self.remote.damaged_since.get().unwrap_or_else(rt::now);
                 self.remote.damaged_since.set(Some(since));
                 if since.elapsed() < DAMAGE_TIME {

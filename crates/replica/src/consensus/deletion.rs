@@ -14,7 +14,7 @@ use ailurus_storage::StorageError;
 
 use super::starts::LeaderRetention;
 use super::{Consensus, CoreMode};
-use crate::format::control::ControlEntry;
+use crate::format::control::{ControlEntry, TierEntry};
 use crate::format::rows::RowBody;
 
 /// A leader that leaves a follower's reports unanswered for this many milliseconds runs a release
@@ -49,10 +49,13 @@ impl Consensus {
 
     /// Handles the result of the log's retention: the records before `start` have expired.
     pub(crate) fn on_expired(&self, start: Offset) {
+        let is_listed = |tier: &TierEntry| tier.start < tier.end && start <= tier.end;
         if !self.is_elected() {
             self.on_expired_as_follower(start);
         } else if rt::planted!("apply retention on one replica alone") {
             self.adopt_start(start);
+        } else if self.defers_expiry.get() && self.tier().committed().is_some_and(is_listed) {
+            self.deferred_start.set(Some((self.core().term(), start)));
         } else {
             self.raise_start(start);
         }

@@ -92,6 +92,11 @@ pub(crate) struct Consensus {
     mirror_entries: RefCell<Vec<(Index, MirrorEntry)>>,
     /// Known only on a follower that has had expired records in this term.
     leader_retention: Cell<Option<(Term, LeaderRetention)>>,
+    /// Whether the layer above deletes expired records that are in the object store, after it has
+    /// checked their objects.
+    pub(crate) defers_expiry: Cell<bool>,
+    /// The start that local retention has last asked for, with the term, if it was deferred.
+    pub(crate) deferred_start: Cell<Option<(Term, Offset)>>,
     /// Until this time, a leader's row "deleted" may answer "busy", as it does in every release.
     busy_until: Cell<u64>,
     /// Reads that wait for a majority, by their tokens, which ascend.
@@ -124,6 +129,8 @@ impl Consensus {
             tier: RefCell::default(),
             mirror_entries: RefCell::default(),
             leader_retention: Cell::new(None),
+            defers_expiry: Cell::new(false),
+            deferred_start: Cell::new(None),
             busy_until: Cell::new(0),
             reads: RefCell::default(),
             observer: OnceCell::new(),

@@ -41,6 +41,17 @@ impl Replica {
         self.consensus.logged_start().max(self.log_start())
     }
 
+    /// Lets the caller delete the records that local retention finds expired, if they are in the
+    /// object store. See [`Replica::deferred_start`].
+    pub fn defer_expiry(&self) {
+        self.consensus.defers_expiry.set(true);
+    }
+
+    /// Returns the offset before which local retention has found the records expired in this term.
+    pub fn deferred_start(&self) -> Option<Offset> {
+        self.consensus.deferred_start.get().filter(|(term, _)| *term == self.term()).map(|(_, start)| start)
+    }
+
     /// Notifies the readers that wait for this replica, because they can read more.
     pub fn notify_readers(&self) {
         self.waiters.notify_all();

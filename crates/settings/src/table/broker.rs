@@ -257,6 +257,10 @@ settings! {
     remote_log_manager_copy_max_bytes_per_second: i64 = "remote.log.manager.copy.max.bytes.per.second" { unit: Bytes, scope: LIVE, default: Some("9223372036854775807"), valid: AtLeast(1), example: "52428800" }
     "Maximum bytes of records that the broker reads from the object store per second, for all shards together. Records on the disk are not delayed."
     remote_log_manager_fetch_max_bytes_per_second: i64 = "remote.log.manager.fetch.max.bytes.per.second" { unit: Bytes, scope: LIVE, default: Some("9223372036854775807"), valid: AtLeast(1), example: "104857600" }
+    "Interval at which the leader of a tiered partition checks all its objects. The first pass begins five minutes after it has become the leader, or after this interval if it is shorter. -1 turns these passes off. By default `storage.scrub.interval.ms`."
+    remote_storage_scrub_interval_ms: Option<i64> = "remote.storage.scrub.interval.ms" { unit: Milliseconds, valid: ExactlyOrBetween(-1, 1000, 31_536_000_000), example: "2592000000" }
+    "Maximum bytes per second that these passes download, for all shards together. With 0, no object is downloaded for a check, not even before its records leave the disk: the leaders only check that it exists."
+    remote_storage_scrub_bytes_per_second: i64 = "remote.storage.scrub.bytes.per.second" { unit: Bytes, default: Some("1048576"), valid: ExactlyOrBetween(0, 1 << 10, 1 << 40), example: "8388608" }
     "Memory for uploads and for records that were read from the object store, per shard. An object has at most a quarter of this size. By default a part of `memory.bytes`, at most the value shown here."
     remote_storage_memory_bytes: i64 = "remote.storage.memory.bytes" { unit: Bytes, default: Some("67108864"), valid: AtLeast(4 << 20), example: "134217728" }
     "Maximum number of open segment files, per shard."

@@ -32,7 +32,7 @@ pub(super) fn keyed(pairs: &[(String, Option<String>)]) -> BatchBuilder {
     batch
 }
 
-async fn put(client: &Client, key: &str, value: Option<&str>) {
+pub(super) async fn put(client: &Client, key: &str, value: Option<&str>) {
     client.produce("t", 0, keyed(&[(key.into(), value.map(Into::into))]).build(), Acks::All).await.unwrap();
 }
 
@@ -74,7 +74,7 @@ pub(super) async fn read_all(client: &Client) -> Records {
 }
 
 /// Returns the keys that are not deleted, with their latest values.
-fn table(records: &Records) -> BTreeMap<String, String> {
+pub(super) fn table(records: &Records) -> BTreeMap<String, String> {
     let latest: BTreeMap<_, _> = records.iter().map(|(_, key, value)| (key.clone(), value.clone())).collect();
     latest.into_iter().filter_map(|(key, value)| Some((key, value?))).collect()
 }

@@ -50,6 +50,11 @@ fn each_missing_or_changed_object_is_found_although_the_cache_has_it() {
         let sound = verify_all(&client()).await;
         assert_eq!((sound.bytes, sound.problems), (55 * batch(&[0; 2]).build().len() as i64, vec![]));
         assert!(objects().iter().any(|name| name.starts_with("shared/")));
+        // An upload that never ends keeps repairs from replacing the objects.
+        let target = broker.target("t", 0);
+        let hold =
+            move |owner: &Rc<ClusterShard>| std::mem::forget(owner.partition(target).unwrap().begin_upload().unwrap());
+        broker.cluster.on(broker.cluster.local().shard_of(target).unwrap(), Lane::Cluster, hold).await;
         for name in objects() {
             let sound = with_store(|store| store.objects()[&name].clone());
             let flipped =

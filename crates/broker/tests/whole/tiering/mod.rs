@@ -2,6 +2,7 @@
 //! the clusters and the random faults.
 
 mod compaction;
+mod damage;
 mod inspection;
 mod rebuild;
 mod restore;

@@ -12,7 +12,8 @@ use crate::output::error::CommandError;
 use crate::output::report::Section;
 use crate::session::Session;
 
-/// Damaged batches are removed permanently. All other records are kept, with their offsets.
+/// Damaged batches are removed permanently, on the disk and in the object store. All other records
+/// are kept, with their offsets.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
     ailurus topic skip-damage orders --dry-run\n  \
@@ -38,7 +39,7 @@ impl SkipDamage {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let chosen = self.partition.map(|partition| vec![partition]);
         let partitions = partitions_of(&session.client, &self.topic, chosen.as_deref(), false).await?;
-        let found = self.ask(session, &partitions, true).await?;
+        let found = self.look(session, &partitions).await?;
         if found.is_empty() {
             let none = format!("topic {} has no known damage", self.topic);
             let mut lines = vec![Section::line(none)];
@@ -54,28 +55,61 @@ impl SkipDamage {
         }
         let action = format!("remove the damaged records at {} of topic `{}`", offsets(&found), self.topic);
         self.consent.ask(&action, &[table(&found)]).await?;
-        let damaged: Vec<TopicPartition> = found.into_iter().map(|(partition, _)| partition).collect();
-        let skipped = self.ask(session, &damaged, false).await?;
+        let mut skipped = Found::new();
+        for (partition, shown) in found {
+            let removed = self.skip_shown(session, &partition, &shown).await?;
+            skipped.extend((!removed.is_empty()).then_some((partition, removed)));
+        }
         let done =
             format!("removed the damaged records at {}; all other records of the topic can be read", offsets(&skipped));
         session.output.show(&values(&skipped), &[table(&skipped), Section::line(done)])
     }
 
-    async fn ask(
+    /// Removes the damage of one partition. One request may leave some in the object store, so the
+    /// command repeats it, as long as the operator has seen all that remains.
+    async fn skip_shown(
         &self,
         session: &Session,
-        partitions: &[TopicPartition],
-        only_look: bool,
-    ) -> Result<Found, CommandError> {
+        (topic, partition): &TopicPartition,
+        shown: &[ReportedDamage],
+    ) -> Result<Vec<ReportedDamage>, CommandError> {
+        let ask = async |only_look| session.client.skip_damage(topic, *partition, self.offset, only_look).await;
+        let (mut removed, mut before) = (Vec::new(), Vec::new());
+        loop {
+            let left = ask(true).await.map_err(fault)?;
+            if left.is_empty() {
+                removed.sort_by_key(|damage: &ReportedDamage| damage.from);
+                removed.dedup_by_key(|damage| damage.from);
+                return Ok(removed);
+            }
+            if left == before || !are_within(&left, shown) {
+                let error = CommandError::refused(format!("partition {partition} has further damage"));
+                return Err(error.hint("run the command again to see it"));
+            }
+            removed.extend(ask(false).await.map_err(fault)?);
+            before = left;
+        }
+    }
+
+    async fn look(&self, session: &Session, partitions: &[TopicPartition]) -> Result<Found, CommandError> {
         let mut found = Vec::new();
         for (topic, partition) in partitions {
-            let damages = session.client.skip_damage(topic, *partition, self.offset, only_look).await.map_err(fault)?;
+            let damages = session.client.skip_damage(topic, *partition, self.offset, true).await.map_err(fault)?;
             if !damages.is_empty() {
                 found.push(((topic.clone(), *partition), damages));
             }
         }
         Ok(found)
     }
+}
+
+/// Returns whether each offset of `damages` is in one of the ranges that were `shown`.
+fn are_within(damages: &[ReportedDamage], shown: &[ReportedDamage]) -> bool {
+    let mut shown: Vec<_> = shown.iter().map(|it| (it.from, it.to)).collect();
+    shown.sort_unstable();
+    let reach =
+        |from| shown.iter().fold(from, |reached, &(from, to)| if from <= reached { to.max(reached) } else { reached });
+    damages.iter().all(|damage| reach(damage.from) >= damage.to)
 }
 
 fn fault(error: ClientError) -> CommandError {
@@ -127,5 +161,14 @@ PARTITION  FROM   TO  DAMAGE
         assert_eq!(render(&[table(&found)]), expected);
         assert_eq!(offsets(&found), "11 offsets");
         assert_eq!(values(&found)[1]["to"], 100);
+    }
+
+    #[test]
+    fn only_offsets_that_were_shown_are_removed() {
+        let damage = |from, to| ReportedDamage { from, to, reason: String::new() };
+        let shown = [damage(20, 30), damage(10, 20), damage(40, 41)];
+        for (from, to, is_shown) in [(10, 30, true), (12, 13, true), (9, 11, false), (25, 41, false), (30, 31, false)] {
+            assert_eq!(are_within(&[damage(from, to)], &shown), is_shown, "{from} to {to}");
+        }
     }
 }

@@ -43,6 +43,7 @@ pub(crate) async fn describe_health(
     if health.controller.is_some() && health.modes.values().any(|mode| *mode == BrokerMode::Decommissioning) {
         findings.extend(health.obstacles(&blocked_decommissions(cluster).await));
     }
+    findings.extend(health.of_store_damage(&tiering::damage::report::of_cluster(cluster).await));
     let tiers = tiering::status::of_cluster(cluster).await;
     findings.extend(health.of_tiers(&tiers, cluster.state().is_restoring()));
     findings.extend(request.shard().mirrors().findings().await);

@@ -1,10 +1,11 @@
 //! Handles SkipDamage, a request that only Ailurus has. It lists or removes the damaged records of
-//! a partition.
+//! a partition, on the disk and in the object store.
 //!
 //! Kafka has no such request. DeleteRecords would also delete all good records before the damage.
 
 use std::rc::Rc;
 
+use ailurus_cluster::tiering::damage::repair::{self, RepairMode, TierDamage};
 use ailurus_model::Offset;
 use ailurus_partition::{DamagedRange, Partition};
 use ailurus_security::acl::Operation;
@@ -26,11 +27,24 @@ pub(crate) async fn skip_damage(request: &mut RequestContext, body: SkipDamageRe
     }
     let cluster = request.cluster().clone();
     let at = (body.offset >= 0).then_some(Offset(body.offset));
-    let wanted =
-        partitions::find(&cluster, &body.topic, body.partition_index).map(|target| (target, (at, body.validate_only)));
+    let target = match partitions::find(&cluster, &body.topic, body.partition_index) {
+        Ok(target) => target,
+        Err(error_code) => return SkipDamageResponse { error_code, ..Default::default() },
+    };
+    let wanted = Ok((target, (at, body.validate_only)));
     let mut answers = enqueued(request, ask_leaders(&cluster, vec![wanted], None, look_or_skip)).await;
-    match answers.pop().expect("one partition was asked about") {
-        Ok(Ok(damages)) => SkipDamageResponse { damages: damages.iter().map(answer).collect(), ..Default::default() },
+    // The repair of an object may have to read the disk, so the store waits for the next request
+    // while the disk has damage.
+    let both = match answers.pop().expect("one partition was asked about") {
+        Ok(Ok(local)) if local.is_empty() => {
+            let mode = if body.validate_only { RepairMode::Plan } else { RepairMode::Skip };
+            let remote = repair::skip(&cluster, target, at, mode).await;
+            Ok(remote.map(|remote| remote.iter().map(remote_answer).collect()))
+        }
+        local => local.map(|local| local.map(|damages| damages.iter().map(answer).collect())),
+    };
+    match both {
+        Ok(Ok(damages)) => SkipDamageResponse { damages, ..Default::default() },
         Ok(Err(why)) => SkipDamageResponse {
             error_code: ErrorCode::KafkaStorageError,
             error_message: Some(why.into()),
@@ -57,4 +71,9 @@ async fn look_or_skip(
 fn answer(damage: &DamagedRange) -> DamageAnswer {
     let reason = format!("{} at byte {}: {}", damage.path.display(), damage.position, damage.what);
     DamageAnswer { first_offset: damage.from.0, end_offset: damage.to.0, reason: reason.into() }
+}
+
+fn remote_answer(TierDamage { name, what, offsets, .. }: &TierDamage) -> DamageAnswer {
+    let reason = format!("the object {name} {what}").into();
+    DamageAnswer { first_offset: offsets.start.0, end_offset: offsets.end.0, reason }
 }

@@ -1,0 +1,27 @@
+//! Missing and damaged objects. The leader of a partition finds them, and keeps them in memory.
+//!
+//! `scrub` checks all objects at a low rate, and `leaving` those whose records are about to leave
+//! the disks. [`repair`] replaces damaged objects, and [`report`] collects the rest for operators.
+
+mod leaving;
+pub mod repair;
+pub mod report;
+mod scrub;
+
+use std::rc::Rc;
+
+use ailurus_partition::CheckDepth;
+use ailurus_rt as rt;
+
+use super::shard::Tiering;
+use crate::shard::ClusterShard;
+
+/// Starts the tasks of this shard.
+pub(super) fn start(cluster: &Rc<ClusterShard>, tiering: &Rc<Tiering>) -> [rt::Task<()>; 4] {
+    [
+        rt::spawn(rt::TaskClass::Compaction, leaving::run(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Compaction, repair::run(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Recovery, scrub::run(cluster.clone(), tiering.clone(), CheckDepth::Presence)),
+        rt::spawn(rt::TaskClass::Recovery, scrub::run(cluster.clone(), tiering.clone(), CheckDepth::Content)),
+    ]
+}

@@ -14,8 +14,8 @@ const SETTING: &str = "confluent.schema.validation.context.name";
 /// default one if the topic does not exist.
 ///
 /// # Errors
-/// The brokers do not answer, or the user lacks the right Describe on the topic. Kafka, and releases
-/// up to `03f02289`, demand DescribeConfigs instead.
+/// The brokers do not answer, or the user lacks the right Describe on the topic. Kafka, and
+/// releases up to `03f02289`, demand DescribeConfigs instead.
 pub async fn context_of_topic(client: &Client, topic: &str) -> Result<String, ClientError> {
     let options = DescribeConfigsRequest { schema_context_only: true, ..Default::default() };
     let settings = match Box::pin(client.ask_for_configs(&Resource::Topic(topic.to_owned()), options)).await {

@@ -98,7 +98,7 @@ def _filled(plan: Plan, name: str, objects: int) -> Iterator[Filled]:
         filled = Filled(subject, store, objects)
         filled.fill()
         assert isinstance(subject.process, subjects.Ailurus)
-        subject.process.settings = settings | {"remote.storage.sweep.interval.ms": "1000"}
+        subject.process.settings = settings | {"remote.storage.sweep.interval.ms": "1000", "log.remote.delete.delay.ms": "0"}
         yield filled
 
 

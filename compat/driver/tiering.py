@@ -21,7 +21,7 @@ def create_store(host: str) -> stores.Store:
 def broker_settings(store: stores.Store) -> dict[str, str]:
     """Returns settings with which uploads, local deletions and sweeps happen during each fault."""
     intervals = ("remote.storage.upload.interval.ms", "remote.storage.sweep.interval.ms", "log.retention.check.interval.ms")
-    return {"remote.storage.url": store.url} | dict.fromkeys(intervals, "300")
+    return {"remote.storage.url": store.url, "log.remote.delete.delay.ms": "1000"} | dict.fromkeys(intervals, "300")
 
 
 def until_only_remote(cluster: Cluster, topic: str, partitions: int) -> None:

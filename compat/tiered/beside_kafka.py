@@ -35,7 +35,7 @@ KAFKA = {
     "rlmm.config.remote.log.metadata.topic.replication.factor": "1",
     "rlmm.config.remote.log.metadata.topic.min.isr": "1",
 }
-AILURUS = {"remote.storage.upload.interval.ms": "100", "remote.storage.sweep.interval.ms": "300"}
+AILURUS = {"remote.storage.upload.interval.ms": "100", "remote.storage.sweep.interval.ms": "300", "log.remote.delete.delay.ms": "0"}
 
 #: The settings of a topic. `None` deletes a setting.
 Settings = dict[str, str | None]

@@ -26,6 +26,7 @@ from ledger import COMMITTED, DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
 BROKER_SETTINGS = {
     "remote.storage.upload.interval.ms": "300",
     "remote.storage.sweep.interval.ms": "300",
+    "log.remote.delete.delay.ms": "1000",
     "log.retention.check.interval.ms": "100",
     "transaction.state.log.num.partitions": "1",
     "offsets.topic.num.partitions": "1",

@@ -37,6 +37,7 @@ BROKER_SETTINGS = secure.AUTHORIZER | {
     "super.users": f"User:{ADMIN}",
     "remote.storage.upload.interval.ms": "300",
     "remote.storage.sweep.interval.ms": "300",
+    "log.remote.delete.delay.ms": "1000",
     "log.cleaner.backoff.ms": "100",
     "transaction.state.log.num.partitions": "1",
     "offsets.topic.num.partitions": "1",

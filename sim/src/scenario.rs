@@ -204,6 +204,15 @@ pub struct Scenario {
 impl Scenario {
     /// Draws the scenario of a seed.
     pub fn draw(seed: u64) -> Scenario {
+        Scenario::draw_as(seed, Draw::new(seed, "upgrade").chance(4), Draw::new(seed, "tiering").chance(4))
+    }
+
+    /// Like [`Scenario::draw`], always with tiered topics.
+    pub fn draw_tiered(seed: u64) -> Scenario {
+        Scenario::draw_as(seed, false, true)
+    }
+
+    fn draw_as(seed: u64, is_upgraded: bool, is_tiered: bool) -> Scenario {
         use GroupProtocol::{Classic, Consumer};
         let sizes = [1, 1, 3, 3, 3, 3, 3, 3, 5, 5];
         let mut scenario =
@@ -211,7 +220,7 @@ impl Scenario {
         let protocols = [&[Classic][..], &[Classic], &[Consumer], &[Classic, Consumer]];
         let choice = Draw::new(seed, "group protocols").below(protocols.len() as u64);
         scenario.clusters[0].group_protocols = protocols[choice as usize];
-        let scenario = match (Draw::new(seed, "upgrade").chance(4), Draw::new(seed, "tiering").chance(4)) {
+        let scenario = match (is_upgraded, is_tiered) {
             (true, _) => scenario.with_upgrade(),
             (false, true) => scenario.with_tiering(),
             (false, false) => scenario,
@@ -381,7 +390,7 @@ fn cluster(topology: &Draw, disks: &Draw, workload: &Draw) -> ClusterPlan {
     }
 }
 
-fn store_faults(draw: &Draw) -> StoreFaults {
+pub(crate) fn store_faults(draw: &Draw) -> StoreFaults {
     StoreFaults {
         latency: Duration::from_millis(draw.below(100)),
         throttled_ppm: draw.rate(200_000),
@@ -390,7 +399,7 @@ fn store_faults(draw: &Draw) -> StoreFaults {
         lateness: Duration::from_millis(draw.below(5000)),
         short_ppm: draw.rate(100_000),
         flipped_ppm: draw.rate(5_000),
-        outage: None,
+        ..StoreFaults::default()
     }
 }
 

@@ -87,6 +87,8 @@ pub enum Format {
     Tier,
     /// The objects from which a cluster is restored.
     Manifest,
+    /// The objects that say since when other objects are retired.
+    Notice,
 }
 
 impl Format {
@@ -111,6 +113,7 @@ impl Format {
             Format::TransactionRecord => &[(FIRST, 1)],
             Format::Connection => &[(FIRST, 2)],
             Format::Tier | Format::Manifest => &[(SECOND, 1)],
+            Format::Notice => &[(THIRD, 1)],
         }
     }
 

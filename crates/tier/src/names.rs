@@ -48,6 +48,12 @@ impl ObjectName {
         (name.to_string() == text).then_some(name)
     }
 
+    /// Returns the id, which no other object has.
+    pub fn id(self) -> u128 {
+        let (ObjectName::Own { id, .. } | ObjectName::Shared(id)) = self;
+        id
+    }
+
     /// Returns the range of all names that belong to `partition` alone.
     pub fn all_of(partition: TopicIdPartition) -> RangeInclusive<ObjectName> {
         let name = |base, id| ObjectName::Own { partition, base: Offset(base), id };

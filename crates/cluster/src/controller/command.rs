@@ -298,10 +298,7 @@ impl Decision<'_> {
             Command::CatchUp => Reply::Done,
             Command::ClaimStore { is_confirmed } => self.take(|head, _| claim_store(head, is_confirmed, new_id().0)),
             Command::RenounceStore(id) => self.take(|head, _| renounce_store(head, id, new_id().0)),
-            Command::DeletedTopics(changes) => self.take(|head, _| {
-                let is_stored = head.format_level() >= FormatLevel::THIRD;
-                changes.into_iter().filter(|_| is_stored).map(Change::DeletedTopic).collect()
-            }),
+            Command::DeletedTopics(changes) => self.take(|head, _| change_deleted(head, changes)),
             Command::Restore(order) => each_topic(vec![order], |order| {
                 self.attempt(|head, ids| restore::decide(head, &order, ids, defaults)).map(|()| TopicId::NONE)
             }),
@@ -379,6 +376,11 @@ fn claim_store(state: &ClusterState, is_confirmed: bool, new_id: u128) -> Vec<Ch
 fn renounce_store(state: &ClusterState, id: u128, new_id: u128) -> Vec<Change> {
     let is_current = state.store_owner() == Some(StoreOwner { id, is_confirmed: true });
     is_current.then_some(Change::StoreOwnerSet(StoreOwner { id: new_id, is_confirmed: false })).into_iter().collect()
+}
+
+/// Returns the changes of deleted topics, if the cluster's format level can store them.
+fn change_deleted(state: &ClusterState, changes: Vec<DeletedTopicChange>) -> Vec<Change> {
+    changes.into_iter().filter(|_| state.format_level() >= FormatLevel::THIRD).map(Change::DeletedTopic).collect()
 }
 
 fn each_topic<T>(items: Vec<T>, decide: impl FnMut(T) -> Result<TopicId, TopicRefusal>) -> Reply {

@@ -95,12 +95,7 @@ impl Event {
 /// Returns the events in `delta`. `state` and `layers` are the cluster's state and the settings of
 /// this broker, `node`, before `delta` is applied.
 pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId, delta: &Delta) -> Vec<Event> {
-    let mut added: HashMap<u128, usize> = HashMap::default();
-    for change in &delta.changes {
-        if let Change::PartitionCreated { topic, .. } = change {
-            *added.entry(*topic).or_default() += 1;
-        }
-    }
+    let mut added = added_partitions(delta);
     let mut events = [of_brokers(state, delta), of_plan(state, delta)].concat();
     for change in &delta.changes {
         match change {
@@ -168,6 +163,17 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
         events.extend(without_effect(state, change));
     }
     events
+}
+
+/// Returns the number of partitions that `delta` adds to each topic.
+fn added_partitions(delta: &Delta) -> HashMap<u128, usize> {
+    let mut added = HashMap::default();
+    for change in &delta.changes {
+        if let Change::PartitionCreated { topic, .. } = change {
+            *added.entry(*topic).or_default() += 1;
+        }
+    }
+    added
 }
 
 /// Returns the events in `delta` about brokers that join or lose their data.

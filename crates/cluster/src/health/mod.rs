@@ -13,6 +13,7 @@ use ailurus_model::{NodeId, TopicIdPartition};
 use crate::metadata::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
 use crate::shard::status::Presence;
+use crate::tiering::concerns::StoreConcerns;
 use crate::tiering::damage::report::StoreDamage;
 use crate::tiering::status::ClusterTiers;
 use crate::upgrade::status::UpgradeStatus;
@@ -208,6 +209,31 @@ impl Health {
         let diagnoses = [false, true].map(diagnose);
         let findings = self.group(|it| diagnoses[usize::from(damage.get(&it.id)?.is_beyond_repair)].clone());
         findings.into_iter().map(|finding| Finding { age: None, ..finding }).collect()
+    }
+
+    /// Returns the findings about a store that the cluster leaves alone, in whole or in part.
+    pub fn of_store(&self, concerns: &StoreConcerns) -> Vec<Finding> {
+        let refused = concerns.refusals.iter().map(|(why, brokers)| {
+            let brokers = brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+            let next = "correct remote.storage.url, or start the newest data directories; otherwise `ailurus \
+                        storage restore` takes the store over, and continues from its state";
+            let what = "nothing is written to the object store, or deleted there";
+            Diagnosis::problem(what, format!("on broker {brokers}: {why}"), next).finding(None)
+        });
+        let behind = Diagnosis::problem(
+            "no uploads",
+            "the store has a later state than the replicas",
+            "copy the records that the topic has received since, delete it, and run `ailurus storage restore TOPIC`",
+        );
+        let unknown = concerns.unknown.names.first().map(|first| {
+            let what =
+                format!("the object store has objects that the cluster does not know: {}", concerns.unknown.count);
+            let why = format!("another cluster or a lost state of this one has written them, for example {first}");
+            let next = "they are never deleted; `ailurus storage verify` names them; move them out of the store";
+            Diagnosis::problem(what, why, next).finding(None)
+        });
+        let behind = self.group(|partition| concerns.behind.contains(&partition.id).then(|| behind.clone()));
+        refused.chain(behind).chain(unknown).collect()
     }
 
     fn diagnose_upgrade(&self) -> Option<Diagnosis> {

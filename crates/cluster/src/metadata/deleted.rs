@@ -7,11 +7,11 @@
 use std::collections::BTreeMap;
 
 use ailurus_model::TopicId;
+use ailurus_settings::TopicOverrides;
 use serde::{Deserialize, Serialize};
 
-/// A topic may have objects if it has one of these settings. Turning tiering off requires the
-/// second one.
-const TIER_SETTINGS: [&str; 2] = ["remote.storage.enable", "remote.log.delete.on.disable"];
+/// The setting that turning tiering off requires.
+const DELETION_SETTING: &str = "remote.log.delete.on.disable";
 
 /// A deleted topic whose objects may still be in the store.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -40,6 +40,15 @@ pub enum DeletedTopicChange {
     Forgotten(TopicId),
 }
 
+impl DeletedTopic {
+    /// Parses the topic's own settings, without those that this version does not support.
+    pub fn overrides(&self) -> TopicOverrides {
+        let mut overrides = TopicOverrides::default();
+        self.configs.iter().for_each(|(name, value)| _ = overrides.set(name, value));
+        overrides
+    }
+}
+
 impl DeletedTopicChange {
     /// Applies the change, unless `topics` lacks its topic.
     pub(super) fn apply(self, topics: &mut BTreeMap<TopicId, DeletedTopic>) {
@@ -60,5 +69,10 @@ impl DeletedTopicChange {
 
 /// Returns whether a topic with these own settings may have objects in the store.
 pub(crate) fn may_have_objects(configs: &BTreeMap<String, String>) -> bool {
-    TIER_SETTINGS.iter().any(|name| configs.contains_key(*name))
+    configs.contains_key("remote.storage.enable") || configs.contains_key(DELETION_SETTING)
+}
+
+/// Returns whether a topic with these own settings gives up its objects while it is not tiered.
+pub(crate) fn permits_deletion(configs: &BTreeMap<String, String>) -> bool {
+    configs.get(DELETION_SETTING).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }

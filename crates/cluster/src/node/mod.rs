@@ -148,8 +148,10 @@ async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Conten
         PeerRequest::StoreDamage => Some(encode(&tiering::damage::report::of_broker(&cluster).await)),
         PeerRequest::Tiers(partitions) => Some(encode(&tiering::status::of_broker(&cluster, partitions).await)),
         PeerRequest::NeededObjects { partitions, names } => {
-            Some(encode(&tiering::sweep::answer(&cluster, partitions, names).await))
+            Some(encode(&tiering::sweep::needs::answer(&cluster, partitions, names).await))
         }
+        PeerRequest::Lists(partitions) => Some(encode(&tiering::concerns::lists_here(&cluster, partitions).await)),
+        PeerRequest::StoreConcerns => Some(encode(&tiering::concerns::of_broker(&cluster).await)),
         _ => None,
     }
 }

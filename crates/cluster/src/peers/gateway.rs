@@ -178,6 +178,8 @@ impl Gateway {
             | PeerRequest::StoreDamage
             | PeerRequest::PrepareLevel(_)
             | PeerRequest::NeededObjects { .. }
+            | PeerRequest::StoreConcerns
+            | PeerRequest::Lists(_)
             | PeerRequest::Tiers(_)) => {
                 let (_, service) = self.services()?.running.clone()?;
                 service(request).await?

@@ -56,6 +56,12 @@ pub(crate) enum PeerRequest {
     /// Asks for the damaged objects that the broker's leaders know. The response is a list of
     /// partitions, each with a `StoreDamage`.
     StoreDamage,
+    /// Asks why the broker leaves the store or some objects alone. The response is a
+    /// `BrokerConcerns`.
+    StoreConcerns,
+    /// Asks how far the lists of those partitions have come that the broker leads. The response is
+    /// a list of partitions, each with its `LedList`.
+    Lists(Vec<TopicIdPartition>),
 }
 
 impl PeerRequest {
@@ -73,7 +79,7 @@ impl PeerRequest {
             PeerRequest::PrepareLevel(_) | PeerRequest::NeededObjects { .. } | PeerRequest::Tiers(_) => {
                 FormatLevel::SECOND
             }
-            PeerRequest::StoreDamage => FormatLevel::THIRD,
+            PeerRequest::StoreDamage | PeerRequest::StoreConcerns | PeerRequest::Lists(_) => FormatLevel::THIRD,
         }
     }
 
@@ -91,6 +97,8 @@ impl PeerRequest {
             | PeerRequest::PrepareLevel(_)
             | PeerRequest::StoreDamage
             | PeerRequest::NeededObjects { .. }
+            | PeerRequest::StoreConcerns
+            | PeerRequest::Lists(_)
             | PeerRequest::Tiers(_) => is_member,
         }
     }

@@ -5,15 +5,16 @@
 //! A broker writes an object with this name, and then lists the folder. If it finds only that
 //! object, the claim is confirmed in the controller's log. Of two clusters that do this at the same
 //! time, at least one sees the other. From then on the object must exist, which shows that a broker
-//! has the right URL.
+//! has the right URL. A place that has objects and no owner is never claimed.
 //!
 //! A restore takes a place over: it deletes the object of the former owner, and waits until that
 //! cluster must have noticed, if it still runs.
 
 use std::time::Duration;
 
+use ailurus_model::Term;
 use ailurus_rt::{self as rt, ObjectStoreError};
-use ailurus_tier::OWNER_FOLDER;
+use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 use bytes::Bytes;
 
 use super::manifests::format::{MANIFESTS_FOLDER, ManifestName};
@@ -33,14 +34,23 @@ pub(super) enum ClaimError {
     Store(#[from] ObjectStoreError),
     #[error("there is no controller")]
     NoController,
-    #[error(
-        "remote.storage.url belongs to another cluster, as the object {0} shows; choose another prefix, or see `ailurus storage restore`"
-    )]
+    #[error("remote.storage.url belongs to another cluster, or to a later state of this one, as the object {0} shows")]
     Taken(String),
+    #[error("remote.storage.url has no owner, but has objects of a cluster, such as {0}")]
+    Used(String),
     #[error("a restore of another cluster has taken over remote.storage.url, as the object {0} shows")]
     Lost(String),
     #[error("the object {0} is missing: remote.storage.url must name the place that this cluster has used so far")]
     OtherPlace(String),
+    #[error("the cluster has given up the store meanwhile")]
+    Renounced,
+}
+
+impl ClaimError {
+    /// Returns whether the store has answered, and is not this cluster's.
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(self, ClaimError::Taken(_) | ClaimError::Used(_) | ClaimError::Lost(_) | ClaimError::OtherPlace(_))
+    }
 }
 
 impl From<Unavailable> for ClaimError {
@@ -77,26 +87,75 @@ pub(super) async fn put(
     false
 }
 
-/// Deletes objects. The owner is checked first, so a former owner deletes only objects that were
-/// unneeded before the takeover.
-pub(super) async fn delete(cluster: &ClusterShard, tiering: &Tiering, names: Vec<String>) -> Result<(), ClaimError> {
-    if !names.is_empty() {
-        let count = names.len() as u64;
-        check(cluster, tiering).await?;
-        tiering.store().delete(names).await?;
-        tiering.count(|stats| stats.deletions += count);
-    }
+/// Deletes objects that the `owner` has retired. The owner is checked first, so a former owner
+/// deletes only objects that were unneeded before the takeover.
+pub(super) async fn delete(
+    cluster: &ClusterShard,
+    tiering: &Tiering,
+    owner: u128,
+    names: Vec<String>,
+) -> Result<(), ClaimError> {
+    let count = names.len() as u64;
+    check_as(cluster, tiering, owner).await?;
+    tiering.store().delete(names).await?;
+    tiering.count(|stats| stats.deletions += count);
     Ok(())
 }
 
 /// Returns whether this shard may write to the store.
 pub(super) async fn holds(cluster: &ClusterShard, tiering: &Tiering) -> bool {
     let _turn = tiering.claim_turn.acquire(1).await;
+    let Some(owner) = admitted_owner(cluster, tiering) else { return false };
     if tiering.claimed_at.get().is_some_and(|at| at.elapsed() < CLAIM_TIME) {
         return true;
     }
     let activity = "the check of the store's owner, which all uploads await,";
-    check(cluster, tiering).await.inspect_err(|error| tiering.note_failure(activity, error)).is_ok()
+    check_as(cluster, tiering, owner).await.inspect_err(|error| tiering.note_failure(activity, error)).is_ok()
+}
+
+/// Returns the cluster's name as the owner, if its claim is confirmed.
+pub(super) fn confirmed_owner(cluster: &ClusterShard) -> Option<u128> {
+    cluster.state().store_owner().filter(|owner| owner.is_confirmed).map(|owner| owner.id)
+}
+
+/// Returns whether the claim is confirmed, and the store has not lost the cluster's name. An open
+/// restore that another one has overtaken counts as the owner, so that it does not take the store
+/// back.
+pub(super) async fn is_owner(cluster: &ClusterShard, tiering: &Tiering) -> bool {
+    confirmed_owner(cluster).is_some()
+        && match check(cluster, tiering).await {
+            Err(ClaimError::OtherPlace(_)) => false,
+            Err(ClaimError::Lost(_)) => cluster.state().is_restoring(),
+            Ok(_) | Err(_) => true,
+        }
+}
+
+/// Like [`confirmed_owner`], once `admission` lets this shard write.
+pub(super) fn admitted_owner(cluster: &ClusterShard, tiering: &Tiering) -> Option<u128> {
+    let is_quiet = tiering.standing.quiet_until.get().is_some_and(|until| rt::now() < until);
+    confirmed_owner(cluster).filter(|owner| !is_quiet && tiering.standing.admitted_as() == Some(*owner))
+}
+
+/// Returns the number of owners that the store has had before this cluster.
+pub(super) fn generation(cluster: &ClusterShard) -> u32 {
+    cluster.state().restore().map_or(0, |restore| restore.generation)
+}
+
+/// Returns the term of the controller's log, if this broker is the controller.
+pub(super) fn led_term(cluster: &ClusterShard) -> Option<Term> {
+    cluster.controller().filter(|controller| controller.accepts()).map(|controller| controller.replica().term())
+}
+
+/// Gives up the store, unless the cluster is no longer its `owner`.
+pub(super) async fn renounce(cluster: &ClusterShard, owner: u128, why: &str) -> Result<(), ClaimError> {
+    rt::rare!("tiering: a cluster renounces its store");
+    cluster.submit(Command::RenounceStore(owner)).await?;
+    tracing::error!(
+        reason = why,
+        "the cluster's state is older than its object store, so it no longer writes or deletes there; start the \
+         newest data directories instead, or continue from the store with `ailurus storage restore`"
+    );
+    Ok(())
 }
 
 /// Makes this cluster the owner instead of the `former` ones. The restore must be open.
@@ -105,22 +164,44 @@ pub(super) async fn take_over(
     tiering: &Tiering,
     mut former: Vec<String>,
 ) -> Result<(), ClaimError> {
-    let (name, _) = own_name(cluster).await?;
+    let name = name_of(own_name(cluster).await?.0);
     write_name(cluster, tiering, &name).await?;
     former.retain(|other| *other != name);
     tiering.store().delete(former).await?;
-    check(cluster, tiering).await
+    check(cluster, tiering).await.map(drop)
 }
 
-/// Checks that the place belongs to this cluster, and claims it if it has no owner.
-pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<(), ClaimError> {
-    let ((name, is_confirmed), asked_at) = (own_name(cluster).await?, rt::now());
+/// Checks that the place belongs to this cluster under the name `owner`.
+pub(super) async fn check_as(cluster: &ClusterShard, tiering: &Tiering, owner: u128) -> Result<(), ClaimError> {
+    let is_same = confirmed_owner(cluster) == Some(owner) && check(cluster, tiering).await? == owner;
+    if is_same && confirmed_owner(cluster) == Some(owner) { Ok(()) } else { Err(ClaimError::Renounced) }
+}
+
+/// Checks that the place belongs to this cluster, and claims it if it is empty. Returns the name of
+/// the owner.
+pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, ClaimError> {
+    let checked = verify_or_claim(cluster, tiering).await;
+    match &checked {
+        Ok(_) => _ = tiering.standing.refusal.take(),
+        Err(refusal) if refusal.is_refusal() => _ = tiering.standing.refusal.replace(Some(refusal.to_string())),
+        Err(_) => {}
+    }
+    checked
+}
+
+async fn verify_or_claim(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, ClaimError> {
+    let ((owner, is_confirmed), asked_at) = (own_name(cluster).await?, rt::now());
+    let name = name_of(owner);
     let mut names = tiering.store().list_all(OWNER_FOLDER).await?;
     if is_confirmed && !names.contains(&name) {
         return Err(other_than(&name, &names).map_or(ClaimError::OtherPlace(name), ClaimError::Lost));
     }
     if !is_confirmed {
         if names.is_empty() {
+            if let Some(found) = any_object(tiering).await?.filter(|_| !rt::planted!("claim a store that has objects"))
+            {
+                return Err(ClaimError::Used(found));
+            }
             write_name(cluster, tiering, &name).await?;
             names = tiering.store().list_all(OWNER_FOLDER).await?;
         }
@@ -139,7 +220,26 @@ pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<(
         cluster.submit(Command::ClaimStore { is_confirmed: true }).await?;
     }
     tiering.claimed_at.set(Some(asked_at));
-    Ok(())
+    Ok(owner)
+}
+
+/// Returns the name of a manifest, or of an object with records, if the store has any.
+async fn any_object(tiering: &Tiering) -> Result<Option<String>, ObjectStoreError> {
+    let is_of_broker = |name: &String| ObjectName::parse(name).is_some() || ManifestName::parse(name).is_some();
+    for folder in [MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER] {
+        let mut page = None;
+        loop {
+            let listing = tiering.store().list(folder, page).await?;
+            if let Some(name) = listing.names.into_iter().find(is_of_broker) {
+                return Ok(Some(name));
+            }
+            page = listing.next;
+            if page.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the name of the object for an owner.
@@ -147,13 +247,13 @@ pub(super) fn name_of(owner: u128) -> String {
     format!("{OWNER_FOLDER}/{owner:032x}")
 }
 
-/// Returns the name of this cluster's object, and whether its claim is confirmed.
-async fn own_name(cluster: &ClusterShard) -> Result<(String, bool), ClaimError> {
+/// Returns the cluster's name as an owner, and whether its claim is confirmed.
+async fn own_name(cluster: &ClusterShard) -> Result<(u128, bool), ClaimError> {
     if cluster.state().store_owner().is_none() {
         cluster.submit(Command::ClaimStore { is_confirmed: false }).await?;
     }
     let owner = cluster.state().store_owner().ok_or(ClaimError::NoController)?;
-    Ok((name_of(owner.id), owner.is_confirmed))
+    Ok((owner.id, owner.is_confirmed))
 }
 
 async fn write_name(cluster: &ClusterShard, tiering: &Tiering, name: &str) -> Result<(), ObjectStoreError> {

@@ -12,6 +12,8 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_tier::{ByteQuota, ObjectSizes, SectionCache};
 use bytes::Bytes;
 
+use super::standing::StoreStanding;
+
 /// Objects that a shard builds or writes at the same time. They share half of its memory.
 const UPLOADS_MAX: u64 = 2;
 /// The pause after a failed write. It doubles with each further one.
@@ -95,6 +97,8 @@ pub(crate) struct Tiering {
     pub(super) saved_groups: RefCell<(Revision, BTreeMap<TopicIdPartition, Offset>)>,
     /// When the store last showed that it belongs to this cluster.
     pub(super) claimed_at: Cell<Option<rt::Instant>>,
+    /// What is known about the store's owner and its saved state.
+    pub(super) standing: StoreStanding,
     /// The compacted partitions that have missed a round of uploads, because they were writing.
     pub(super) missed_round: RefCell<BTreeSet<TopicIdPartition>>,
     /// Held while a manifest is written. Manifests must not wait for a backlog of uploads.
@@ -124,6 +128,7 @@ impl Tiering {
             groups_wanted: Notify::new(),
             saved_groups: RefCell::default(),
             claimed_at: Cell::new(None),
+            standing: StoreStanding::default(),
             missed_round: RefCell::default(),
             manifest_turn: Semaphore::new(1),
             claim_turn: Semaphore::new(1),

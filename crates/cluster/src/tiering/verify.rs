@@ -18,7 +18,7 @@ use super::manifests::format::{MANIFESTS_FOLDER, Manifest, ManifestError, Manife
 use super::manifests::writer::ManifestWriter;
 use super::origin::{self, ORIGINS_FOLDER};
 use super::shard::Tiering;
-use super::{claim, sweep};
+use super::{claim, concerns, sweep};
 use crate::metadata::state::Topic;
 use crate::shard::ClusterShard;
 
@@ -136,6 +136,12 @@ pub async fn listing(cluster: &ClusterShard, page: Option<String>) -> Result<Lis
             }
             _ => objects(&first, tiering, &listing.names).await?,
         };
+        if number + 1 == FOLDERS.len() && listing.next.is_none() {
+            let unknown = concerns::of_cluster(&first).await.unknown.names.into_iter();
+            found.problems.extend(
+                unknown.map(|name| format!("the cluster does not know the object {name}, and never deletes it")),
+            );
+        }
         found.objects = listing.names.len();
         found.next = match listing.next {
             Some(token) => Some(format!("{number}:{token}")),
@@ -151,7 +157,7 @@ fn owners(cluster: &ClusterShard, names: &[String]) -> ListingVerification {
     let own = owner.map(|owner| claim::name_of(owner.id));
     let others = names.iter().filter(|name| Some(*name) != own.as_ref());
     let mut problems: Vec<_> =
-        others.map(|name| format!("the object {name} names another cluster as the owner")).collect();
+        others.map(|name| format!("the object {name} names another cluster as the owner; do not delete it")).collect();
     let missing = own.filter(|own| owner.is_some_and(|owner| owner.is_confirmed) && !names.contains(own));
     problems.extend(missing.map(|own| format!("the object {own} is missing, so the cluster writes nothing")));
     ListingVerification { problems, ..Default::default() }

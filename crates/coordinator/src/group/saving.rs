@@ -36,9 +36,10 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>, runtimes: impl Fn() -> Vec<Rc
                 entries.push(entry);
             }
         }
-        writer.save(&cluster, &mut entries.into_iter()).await;
-        ManifestWriter::note_saved_groups(&cluster, revision, ends);
-        saved = current;
+        if writer.save(&cluster, &mut entries.into_iter()).await {
+            ManifestWriter::note_saved_groups(&cluster, revision, ends);
+            saved = current;
+        }
     }
 }
 

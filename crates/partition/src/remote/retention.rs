@@ -102,7 +102,8 @@ impl Partition {
     pub async fn needed_objects(&self, names: &BTreeSet<ObjectName>, restored_as: u16) -> Option<Vec<ObjectName>> {
         // No earlier leader can list an object after this, and later ones use other names.
         self.replica().read_barrier().await.ok()?;
-        let remote = self.remote.get().filter(|_| self.is_leader())?;
+        let is_admitted = self.is_store_admitted() || !self.config().remote_storage_enable;
+        let remote = self.remote.get().filter(|_| self.is_leader() && is_admitted)?;
         let writing = remote.writing.get();
         let mut tiers = self.replica().possible_tiers();
         if !tiers.is_empty() && !ailurus_rt::planted!("delete objects that a manifest lists") {

@@ -9,6 +9,20 @@ use ailurus_replica::TierEntry;
 use crate::Partition;
 
 impl Partition {
+    /// Returns whether this replica may upload, save its list, and give objects up while it leads.
+    pub fn is_store_admitted(&self) -> bool {
+        self.remote.get().is_some_and(|remote| remote.is_admitted.get())
+    }
+
+    /// Records whether this replica's list is known not to be older than the one in the store. In
+    /// both cases the list must be saved again.
+    pub fn set_store_admitted(&self, is_admitted: bool) {
+        if let Some(remote) = self.remote.get() {
+            remote.is_admitted.set(is_admitted);
+            remote.saved.take();
+        }
+    }
+
     /// Returns whether this replica leads, and has a list that it has not saved in its term.
     pub fn has_unsaved_tier(&self) -> bool {
         let saved = self.remote.get().map(|remote| remote.saved.borrow());
@@ -47,6 +61,9 @@ impl Partition {
     }
 
     fn led_tier(&self) -> Option<(Term, TierEntry)> {
-        self.replica().tier().filter(|_| self.is_leader()).map(|tier| (self.leader_epoch(), tier))
+        self.replica()
+            .tier()
+            .filter(|_| self.is_leader() && self.is_store_admitted())
+            .map(|it| (self.leader_epoch(), it))
     }
 }

@@ -40,6 +40,8 @@ pub(crate) struct RemoteState {
     pub(super) checked_below: Cell<(Term, Offset)>,
     /// Compaction has removed no tombstone or marker from this offset on. Known in this term.
     pub(super) unexpired_from: Cell<Option<(Term, Offset)>>,
+    /// Whether this replica's list is known not to be older than the one in the store.
+    pub(super) is_admitted: Cell<bool>,
     pub(super) is_uploading: Cell<bool>,
     /// Whether compaction waits for the end of the upload. No further one begins meanwhile.
     pub(super) is_reserved: Cell<bool>,
@@ -68,6 +70,7 @@ impl RemoteState {
             wanted_start: Cell::default(),
             checked_below: Cell::default(),
             unexpired_from: Cell::default(),
+            is_admitted: Cell::default(),
             is_uploading: Cell::default(),
             is_reserved: Cell::default(),
             saved: RefCell::default(),

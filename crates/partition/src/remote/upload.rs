@@ -73,8 +73,9 @@ impl Partition {
     /// Like [`Partition::begin_upload`], for the holder of the reservation.
     pub(super) fn take_upload(self: &Rc<Self>) -> Option<PartitionUpload> {
         let remote = self.remote.get().filter(|remote| !remote.is_uploading.get() && self.replica().accepts())?;
-        let root =
-            self.logged_root().filter(|root| self.remote_root().as_ref() == Some(root) && self.may_continue(root))?;
+        let root = self.logged_root().filter(|root| {
+            remote.is_admitted.get() && self.remote_root().as_ref() == Some(root) && self.may_continue(root)
+        })?;
         remote.is_uploading.set(true);
         Some(PartitionUpload { partition: self.clone(), remote: remote.clone(), term: self.leader_epoch(), root })
     }
@@ -213,7 +214,8 @@ impl PartitionUpload {
     pub fn list(&self, root: TierRoot) -> Result<Receipt, UploadError> {
         let partition = &self.partition;
         // Within one term, other changes only raise the start, or end the tier.
-        let current = partition.logged_root().filter(|_| partition.leader_epoch() == self.term);
+        let current =
+            partition.logged_root().filter(|_| partition.leader_epoch() == self.term && partition.is_store_admitted());
         let current = current.filter(|current| *current == self.root.clone().trimmed(current.start()));
         let start = current.ok_or(UploadError::Outdated)?.start();
         let start = if rt::planted!("list an upload with the start at its beginning") { root.start() } else { start };

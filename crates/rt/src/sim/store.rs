@@ -35,6 +35,8 @@ pub struct StoreFaults {
     pub short_ppm: u32,
     /// Rate of reads in which one bit is wrong.
     pub flipped_ppm: u32,
+    /// The objects whose deletion is refused. The other names of the request are deleted.
+    pub held: Vec<String>,
 }
 
 /// The numbers of requests that have reached the simulated store.
@@ -139,7 +141,13 @@ impl SimStore {
                 return Ok(StoreResponse::Size(content.len() as u64));
             }
             StoreRequest::List { folder, page } => return Ok(StoreResponse::Listing(self.list(&folder, page))),
-            StoreRequest::Delete { names } => names.iter().for_each(|name| _ = self.objects.remove(name)),
+            StoreRequest::Delete { names } => {
+                let (held, free): (Vec<_>, Vec<_>) = names.iter().partition(|name| self.faults.held.contains(name));
+                free.into_iter().for_each(|name| _ = self.objects.remove(name));
+                if let Some(name) = held.first() {
+                    return Err(ObjectStoreError::Denied(format!("{name} is under a hold")));
+                }
+            }
         }
         Ok(StoreResponse::Done)
     }

@@ -4,6 +4,7 @@
 mod compaction;
 mod damage;
 mod inspection;
+mod mistakes;
 mod rebuild;
 mod restore;
 mod resumption;
@@ -40,6 +41,7 @@ const STORE: Settings = &[
     ("remote.storage.url", "file:///simulated"),
     ("remote.storage.upload.interval.ms", "1000"),
     ("remote.storage.sweep.interval.ms", "500"),
+    ("log.remote.delete.delay.ms", "0"),
     ("log.retention.check.interval.ms", "200"),
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),

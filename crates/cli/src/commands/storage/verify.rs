@@ -95,7 +95,7 @@ impl StoreFindings {
         sections.extend(self.problems.iter().map(|problem| Section::line(format!("  {problem}"))));
         if self.unneeded_count > 0 {
             let unneeded = counted(self.unneeded_count, "object");
-            sections.push(Section::line(format!("note: the next sweep deletes {unneeded} that no partition needs")));
+            sections.push(Section::line(format!("note: no partition needs {unneeded}; see remote.delete.delay.ms")));
         }
         session.output.show(&json, &sections)?;
         if self.problems.is_empty() { Ok(()) } else { Err(CommandError::reported()) }

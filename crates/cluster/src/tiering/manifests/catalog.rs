@@ -1,6 +1,6 @@
 //! The entries that count, among all manifests of a store.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ailurus_model::TopicIdPartition;
@@ -225,13 +225,6 @@ impl ManifestCatalog {
             }
         }
         found
-    }
-
-    /// Returns the manifests without the latest entry of any partition that `exists`.
-    pub(super) fn replaced(&self, exists: impl Fn(TopicIdPartition) -> bool) -> Vec<ManifestName> {
-        let partitions = self.entries.keys().map(|(partition, _)| *partition).filter(|partition| exists(*partition));
-        let needed: BTreeSet<_> = partitions.filter_map(|it| Some(self.latest(it)?.0)).collect();
-        self.names.iter().filter(|name| !needed.contains(name)).copied().collect()
     }
 
     fn latest(&self, partition: TopicIdPartition) -> Option<&(ManifestName, ManifestEntry)> {

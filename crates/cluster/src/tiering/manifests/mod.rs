@@ -7,14 +7,14 @@
 //!
 //! Invariants:
 //! - A manifest is deleted only after the store has a newer entry for each of its partitions that
-//!   still exists.
+//!   still exists, or can be restored.
 //! - An object is deleted only after the entry that counts no longer needs it.
 //!
 //! Reading order: [`format`]; [`writer`] writes manifests, for `saving` and for the coordinator of
-//! groups; [`catalog`] reads them; `sweeper` deletes those that their writers have left.
+//! groups; [`catalog`] reads them for a restore, and `index` for a running cluster.
 
 pub mod catalog;
 pub mod format;
+pub(super) mod index;
 pub(super) mod saving;
-pub(super) mod sweeper;
 pub mod writer;

@@ -35,8 +35,8 @@ pub(in crate::tiering) async fn save_roots(cluster: Rc<ClusterShard>) {
         writer.pause(&cluster).await;
         let partitions = if ManifestWriter::is_needed(&cluster) { cluster.partitions() } else { Vec::new() };
         if partitions.iter().any(|partition| partition.has_unsaved_tier()) || writer.has_lost(&cluster).await {
-            writer.save(&cluster, &mut partitions.iter().filter_map(|partition| root_entry(partition))).await;
-            partitions.iter().for_each(|partition| partition.end_saving());
+            let is_saved = writer.save(&cluster, &mut partitions.iter().filter_map(|it| root_entry(it))).await;
+            partitions.iter().filter(|_| is_saved).for_each(|partition| partition.end_saving());
         }
     }
 }
@@ -53,21 +53,15 @@ fn root_entry(partition: &Partition) -> Option<ManifestEntry> {
 
 /// Saves the state of the cluster while this broker is the controller, until it is dropped.
 pub(in crate::tiering) async fn save_cluster(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
-    let (mut writer, mut last) = (ManifestWriter::default(), None::<(Term, u32, rt::Instant)>);
+    let (mut writer, mut last) = (ManifestWriter::default(), None::<((u128, Term), u32, rt::Instant)>);
     loop {
         writer.pause(&cluster).await;
-        let Some(term) = led_term(&cluster) else { continue };
-        if !ManifestWriter::is_needed(&cluster) {
-            // A tiered topic without records can be restored, too.
-            if has_tiered_topic(&cluster) && !claim::holds(&cluster, &tiering).await {
-                tiering.pause().await;
-            }
-            continue;
-        }
+        let leading = claim::admitted_owner(&cluster, &tiering).zip(claim::led_term(&cluster));
+        let Some((owner, term)) = leading.filter(|_| tiering.standing.compared.get() == leading) else { continue };
         let period = ManifestWriter::interval(&cluster).clamp(HEARTBEAT.0, HEARTBEAT.1);
-        let recent = last.filter(|(saved_in, _, at)| *saved_in == term && at.elapsed() < period);
+        let recent = last.filter(|(saved_in, _, at)| *saved_in == (owner, term) && at.elapsed() < period);
         let is_saved = recent.is_some() && tiering.saved_revision.get() == cluster.state().revision();
-        if is_saved || !cluster.catch_up().await || led_term(&cluster) != Some(term) {
+        if is_saved || !cluster.catch_up().await || !is_leading(&cluster, owner, term) {
             continue;
         }
         let (revision, saved) = (cluster.state().revision(), saved_cluster(&cluster));
@@ -75,30 +69,30 @@ pub(in crate::tiering) async fn save_cluster(cluster: Rc<ClusterShard>, tiering:
         if recent.is_none_or(|(_, known, _)| known != crc) {
             let content = SavedContent::Cluster(Box::new(saved), rt::unix_ms(), period.as_millis() as u64);
             let entry = ManifestEntry { partition: CONTROLLER, version: EntryVersion::now(term, revision.0), content };
-            last = Some((term, crc, rt::now()));
-            writer.save(&cluster, &mut [entry].into_iter()).await;
+            last = Some(((owner, term), crc, rt::now()));
+            tiering.standing.written.set(Some(entry.version));
+            if !writer.save(&cluster, &mut [entry].into_iter()).await {
+                continue;
+            }
         }
         tiering.saved_revision.set(revision);
     }
 }
 
 /// Waits until the store has the cluster's state as of this call. Returns false if this broker is
-/// no longer the controller.
+/// no longer the controller, or the cluster no longer the owner.
 pub(in crate::tiering) async fn until_cluster_saved(cluster: &ClusterShard, tiering: &Tiering) -> bool {
     let revision = cluster.state().revision();
-    while tiering.saved_revision.get() < revision && led_term(cluster).is_some() {
+    while tiering.saved_revision.get() < revision
+        && claim::led_term(cluster).and(claim::confirmed_owner(cluster)).is_some()
+    {
         rt::sleep(SAVED_POLL).await;
     }
     tiering.saved_revision.get() >= revision
 }
 
-/// Returns the term of the controller's log, if this broker is the controller.
-fn led_term(cluster: &ClusterShard) -> Option<Term> {
-    cluster.controller().filter(|controller| controller.accepts()).map(|controller| controller.replica().term())
-}
-
-fn has_tiered_topic(cluster: &ClusterShard) -> bool {
-    cluster.state().topics().any(|topic| !topic.configs.is_empty() && cluster.topic_config(topic).remote_storage_enable)
+fn is_leading(cluster: &ClusterShard, owner: u128, term: Term) -> bool {
+    (claim::confirmed_owner(cluster), claim::led_term(cluster)) == (Some(owner), Some(term))
 }
 
 fn saved_cluster(cluster: &ClusterShard) -> SavedCluster {

@@ -7,7 +7,8 @@ use std::time::Duration;
 use ailurus_model::{Offset, Revision, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStoreError};
 
-use super::format::{Manifest, ManifestEntry, ManifestName};
+use super::format::{Manifest, ManifestEntry, ManifestError, ManifestName};
+use crate::metadata::change::CONTROLLER;
 use crate::shard::ClusterShard;
 use crate::tiering::{claim, rules};
 
@@ -31,9 +32,9 @@ pub struct ManifestWriter {
 }
 
 impl ManifestWriter {
-    /// Returns whether the cluster has objects, and therefore manifests.
+    /// Returns whether the cluster owns a store, and this shard may write there.
     pub fn is_needed(cluster: &ClusterShard) -> bool {
-        cluster.tiering().is_some() && cluster.state().store_owner().is_some_and(|owner| owner.is_confirmed)
+        cluster.tiering().is_some_and(|tiering| claim::admitted_owner(cluster, tiering).is_some())
     }
 
     /// Returns the longest time for which a change stays unsaved while the store works.
@@ -59,7 +60,7 @@ impl ManifestWriter {
         }
     }
 
-    /// Returns whether one of the last manifests has disappeared from the store, so that the task
+    /// Returns whether one of the last manifests is missing or damaged, so that the task
     /// must save again. The store is asked only from time to time.
     pub async fn has_lost(&mut self, cluster: &ClusterShard) -> bool {
         let is_due =
@@ -67,7 +68,8 @@ impl ManifestWriter {
         let Some(tiering) = cluster.tiering().filter(|_| is_due) else { return false };
         self.checked_at = Some(rt::now());
         for (name, _) in &self.previous {
-            if tiering.store().size(name.to_string()).await == Err(ObjectStoreError::NotFound) {
+            let read = Manifest::read(tiering.store(), *name).await;
+            if matches!(read, Err(ManifestError::Damaged(_) | ManifestError::Store(ObjectStoreError::NotFound))) {
                 return true;
             }
         }
@@ -80,13 +82,12 @@ impl ManifestWriter {
         rt::sleep(pause.min(ManifestWriter::interval(cluster))).await;
     }
 
-    /// Writes `entries`, however long the store fails.
-    ///
-    /// # Panics
-    /// Unless [`ManifestWriter::is_needed`].
-    pub async fn save(&mut self, cluster: &ClusterShard, entries: &mut dyn Iterator<Item = ManifestEntry>) {
-        let tiering = cluster.tiering().expect("the cluster has objects");
-        let generation = cluster.state().restore().map_or(0, |restore| restore.generation);
+    /// Writes `entries`, however long the store fails. Returns false if the cluster does not own
+    /// the store, or gives it up meanwhile.
+    pub async fn save(&mut self, cluster: &ClusterShard, entries: &mut dyn Iterator<Item = ManifestEntry>) -> bool {
+        let Some(tiering) = cluster.tiering() else { return false };
+        let (owner, generation) = (claim::admitted_owner(cluster, tiering), claim::generation(cluster));
+        let is_owner = || owner.is_some() && claim::confirmed_owner(cluster) == owner;
         let (mut entries, mut replaced) = (entries.peekable(), take(&mut self.previous));
         while entries.peek().is_some() {
             let _turn = tiering.manifest_turn.acquire(1).await;
@@ -96,15 +97,20 @@ impl ManifestWriter {
                 partitions.push(entry.partition);
                 rt::yield_if_needed().await;
             }
-            let name = ManifestName { generation, id: rt::random_u128() };
-            self.bytes += body.len();
-            claim::put(cluster, tiering, &name.to_string(), vec![Manifest::seal(body)], &|| true).await;
-            self.previous.push((name, partitions));
+            // The objects can replace a root, but not the names and the settings of topics.
+            let (copies, content) = (if partitions.contains(&CONTROLLER) { 2 } else { 1 }, Manifest::seal(body));
+            for name in (0..copies).map(|_| ManifestName { generation, id: rt::random_u128() }) {
+                if !claim::put(cluster, tiering, &name.to_string(), vec![content.clone()], &is_owner).await {
+                    return false;
+                }
+                self.bytes += content.len();
+                self.previous.push((name, partitions.clone()));
+            }
         }
         self.checked_at = Some(rt::now());
         // A manifest with a partition that was not saved again stays until a sweep deletes it.
         let saved: BTreeSet<_> = self.previous.iter().flat_map(|(_, partitions)| partitions).collect();
-        replaced.retain(|(_, partitions)| partitions.iter().all(|partition| saved.contains(partition)));
+        replaced.retain(|(name, all)| name.generation == generation && all.iter().all(|it| saved.contains(it)));
         if !replaced.is_empty()
             && claim::holds(cluster, tiering).await
             && let Err(error) =
@@ -112,5 +118,6 @@ impl ManifestWriter {
         {
             tiering.note_failure("the deletion of a manifest", &error);
         }
+        is_owner()
     }
 }

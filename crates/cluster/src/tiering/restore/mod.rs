@@ -15,6 +15,7 @@
 
 mod deleted;
 mod forecast;
+mod present;
 mod report;
 mod sources;
 mod topics;
@@ -70,7 +71,10 @@ pub async fn run<'a>(
     if request.new_name.is_some() && request.topics.as_ref().is_none_or(|names| names.len() != 1) {
         return Err(RestoreError::refused("a new name needs exactly one topic"));
     }
-    let is_owner = cluster.state().store_owner().is_some_and(|owner| owner.is_confirmed);
+    let is_owner = match tiering.store().is_read_only() {
+        true => claim::confirmed_owner(cluster).is_some(),
+        false => claim::is_owner(cluster, tiering).await,
+    };
     let restorer = ClusterRestorer { cluster, tiering, submit };
     if tiering.store().is_read_only() {
         restorer.view(request, is_owner).await
@@ -100,7 +104,9 @@ impl ClusterRestorer<'_> {
         let mut report = ClusterRestorer::describe(&catalog, is_owner);
         match request.step {
             RestoreStep::Plan => {}
-            _ if is_owner => claim::check(cluster, tiering).await.map_err(|error| RestoreError::refused(&error))?,
+            _ if is_owner => {
+                claim::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?
+            }
             RestoreStep::Topics => {
                 // Nothing is taken over for a request that is refused.
                 let named = catalog.topics();
@@ -158,7 +164,7 @@ impl ClusterRestorer<'_> {
         }
         let topics = deleted::chosen(&cluster.state(), request)?;
         cluster.state().format_level().allows(UNDELETE_LEVEL.0, UNDELETE_LEVEL.1).map_err(RestoreError::Refused)?;
-        claim::check(cluster, tiering).await.map_err(|error| RestoreError::refused(&error))?;
+        claim::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?;
         let catalog = self.catalog(false).await?;
         let mut sources = RestoreSources::find(cluster, tiering, &catalog, topics, &|_| false, request).await?;
         sources.found.others.clear();
@@ -207,6 +213,9 @@ impl ClusterRestorer<'_> {
     async fn take_over(&self, catalog: &ManifestCatalog, owners: Vec<String>) -> Result<(), RestoreError> {
         let used = catalog.clusters().iter().map(|saving| saving.cluster.next_producer_id).max().unwrap_or(0);
         let generation = catalog.generation().unwrap_or(0).saturating_add(1);
+        if let Some(lost) = claim::confirmed_owner(self.cluster) {
+            self.cluster.submit(Command::RenounceStore(lost)).await?;
+        }
         self.order(RestoreOrder::Begin { generation, next_producer_id: used + PRODUCER_IDS_SKIPPED }).await?;
         claim::take_over(self.cluster, self.tiering, owners).await.map_err(|error| RestoreError::refused(&error))
     }

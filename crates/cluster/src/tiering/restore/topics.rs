@@ -66,7 +66,12 @@ impl TopicRestorer<'_> {
             Some(name) => {
                 topic.name = name;
                 topic.ends = partitions(saved).map_while(|id| Some(self.cluster.state().origin(id)?.end)).collect();
-                RestoredTopicStatus::Present
+                let objection = match self.kind {
+                    RestoreKind::Takeover => super::present::objection(self.cluster, self.catalog, saved).await?,
+                    RestoreKind::Undelete | RestoreKind::ReadOnly => None,
+                };
+                topic.ends.retain(|_| objection.is_none());
+                objection.map_or(RestoredTopicStatus::Present, RestoredTopicStatus::Failed)
             }
             None if is_taken && topic.is_tiered => {
                 RestoredTopicStatus::Failed("another topic has this name; delete it first, or use --as".to_owned())

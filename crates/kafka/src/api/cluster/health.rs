@@ -45,6 +45,7 @@ pub(crate) async fn describe_health(
     }
     findings.extend(health.of_store_damage(&tiering::damage::report::of_cluster(cluster).await));
     let tiers = tiering::status::of_cluster(cluster).await;
+    findings.extend(health.of_store(&tiering::concerns::of_cluster(cluster).await));
     findings.extend(health.of_tiers(&tiers, cluster.state().is_restoring()));
     findings.extend(request.shard().mirrors().findings().await);
     DescribeHealthResponse {

@@ -25,7 +25,7 @@ type PageContent = Option<Box<[u8; PAGE_BYTES]>>;
 /// flush.
 const VERSIONS_MAX: usize = 6;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Version<T> {
     seq: u64,
     value: T,
@@ -35,7 +35,7 @@ struct Version<T> {
 }
 
 /// A durable value and its unflushed versions.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct VersionHistory<T> {
     durable: T,
     unflushed: Vec<Version<T>>,
@@ -82,7 +82,7 @@ impl<T> VersionHistory<T> {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Page {
     history: VersionHistory<PageContent>,
     /// True if the page uses disk space. This is the case if it was written or reserved and is
@@ -90,7 +90,7 @@ struct Page {
     allocated: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct FileState {
     pages: BTreeMap<u64, Page>,
     size: VersionHistory<u64>,

@@ -176,14 +176,15 @@ pub struct OpenMode {
     pub truncate: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Inode {
     Dir,
     File { state: FileState, linked: bool, opens: u32 },
 }
 
-/// The disk of one simulated machine. It survives the crashes of the machine.
-#[derive(Debug)]
+/// The disk of one simulated machine. It survives the crashes of the machine. A clone that has
+/// [crashed](SimDisk::crash) is a snapshot of the disk.
+#[derive(Clone, Debug)]
 pub struct SimDisk {
     faults: DiskFaults,
     dice: DiskRandom,

@@ -20,7 +20,7 @@ pub(super) const ROOT: Ino = 0;
 type EntryPath = (Ino, OsString);
 type Tree = BTreeMap<Ino, BTreeMap<OsString, Ino>>;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum NameChange {
     Link { place: EntryPath, ino: Ino },
     Unlink { place: EntryPath },
@@ -57,7 +57,7 @@ fn remove(tree: &mut Tree, (dir, name): &EntryPath) -> Option<Ino> {
     tree.get_mut(dir)?.remove(name)
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Namespace {
     live: Tree,
     durable: Tree,

@@ -1,5 +1,4 @@
-//! Deletes the objects that no partition needs: those of deleted records and topics, shared objects
-//! whose records were rewritten, and those whose upload never entered a list.
+//! Asks the leaders which objects they need.
 //!
 //! The controller lists the store first, and then asks the leaders. A leader answers after a
 //! majority has confirmed it. So an object that it neither lists nor writes can never be listed,
@@ -13,69 +12,22 @@ use std::time::Duration;
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Lane};
-use ailurus_tier::{ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
+use ailurus_tier::ObjectName;
 
-use super::claim::{self, ClaimError};
-use super::manifests::saving;
-use super::manifests::sweeper::ManifestSweeper;
-use super::shard::Tiering;
+use crate::metadata::deleted::may_have_objects;
 use crate::metadata::state::Topic;
 use crate::peers::messages::{ITEMS_MAX, PeerRequest, call};
 use crate::shard::ClusterShard;
 
-/// Time by which each listed object lengthens the pause between two sweeps. It bounds the requests
-/// that sweeps cost, whatever the size of the store.
-const PAUSE_PER_OBJECT: Duration = Duration::from_millis(20);
 /// Time limit for the answer of a broker, which may have to read from the store.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
-/// A topic may have a list of objects if it has one of these settings. Turning tiering off requires
-/// the second one.
-const TIER_SETTINGS: [&str; 2] = ["remote.storage.enable", "remote.log.delete.on.disable"];
-
-/// Sweeps the store from time to time while this broker is the controller.
-pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
-    let (mut listed, mut manifests) = (0, ManifestSweeper::default());
-    loop {
-        let interval = Duration::from_millis(cluster.settings().remote_storage_sweep_interval_ms.unsigned_abs());
-        rt::sleep(interval + PAUSE_PER_OBJECT * std::mem::take(&mut listed)).await;
-        let has_objects = cluster.state().store_owner().is_some_and(|owner| owner.is_confirmed);
-        if cluster.controller_id() != Some(cluster.node()) || !has_objects {
-            continue;
-        }
-        for folder in [SHARED_FOLDER, TOPICS_FOLDER] {
-            if let Err(error) = sweep(&cluster, &tiering, folder, &mut listed).await {
-                tiering.note_failure("a sweep of the object store", &error);
-            }
-        }
-        if let Err(error) = manifests.sweep(&cluster, &tiering).await {
-            tiering.note_failure("a sweep of the manifests", &error);
-        }
-    }
-}
-
-async fn sweep(cluster: &ClusterShard, tiering: &Tiering, folder: &str, listed: &mut u32) -> Result<(), ClaimError> {
-    let mut page = None;
-    // An open restore may still ask for any object of the former owner.
-    while !cluster.state().is_restoring() {
-        let listing = tiering.store().list(folder, page).await?;
-        let names: BTreeSet<ObjectName> = listing.names.iter().filter_map(|name| ObjectName::parse(name)).collect();
-        let garbage = unneeded(cluster, &names).await.unwrap_or_default();
-        *listed = listed.saturating_add((names.len() - garbage.len()) as u32);
-        // A restore must know that a topic is deleted, or no longer tiered.
-        if !garbage.is_empty() && saving::until_cluster_saved(cluster, tiering).await {
-            claim::delete(cluster, tiering, garbage.iter().map(ToString::to_string).collect()).await?;
-        }
-        page = listing.next;
-        if page.is_none() {
-            break;
-        }
-    }
-    Ok(())
-}
 
 /// Returns those of `names` that no partition needs, or `None` without a controller. The names must
 /// have been in the store before the call. Must be called on shard 0.
-pub(super) async fn unneeded(cluster: &ClusterShard, names: &BTreeSet<ObjectName>) -> Option<Vec<ObjectName>> {
+pub(in crate::tiering) async fn unneeded(
+    cluster: &ClusterShard,
+    names: &BTreeSet<ObjectName>,
+) -> Option<Vec<ObjectName>> {
     // After this, the state has every topic for which one of these objects was written.
     if !names.is_empty() && !cluster.catch_up().await {
         return None;
@@ -109,7 +61,7 @@ fn possible_owners(cluster: &ClusterShard, names: &BTreeSet<ObjectName>) -> BTre
         }
     }
     if names.iter().any(|name| name.is_shared()) {
-        let may_be_tiered = |topic: &&Topic| TIER_SETTINGS.iter().any(|name| topic.configs.contains_key(*name));
+        let may_be_tiered = |topic: &&Topic| may_have_objects(&topic.configs);
         owners.extend(state.topics().filter(may_be_tiered).flat_map(Topic::iter).map(|(partition, _)| partition));
     }
     owners

@@ -1,0 +1,44 @@
+//! Compares a topic that the cluster has with its saved state. A cluster that has started from a
+//! backup has its topics under the same ids as the store, but may have older lists.
+
+use super::report::RestoreError;
+use crate::metadata::state::Topic;
+use crate::shard::ClusterShard;
+use crate::tiering::admission::rules::lacks_tier;
+use crate::tiering::concerns;
+use crate::tiering::manifests::catalog::ManifestCatalog;
+use crate::tiering::manifests::format::SavedTopic;
+
+/// The reason why a topic that is behind is not replaced: it may have records that the store lacks.
+const BEHIND: &str = "the cluster has an older state of it than the store; copy the records that it has received \
+                      since, delete it, and restore again";
+
+/// Returns why the topic with the id of `saved` cannot stay as it is.
+pub(super) async fn objection(
+    cluster: &ClusterShard,
+    catalog: &ManifestCatalog,
+    saved: &SavedTopic,
+) -> Result<Option<String>, RestoreError> {
+    let ids: Vec<_> = {
+        let state = cluster.state();
+        if lacks_tier(&state, saved) {
+            return Ok(Some(BEHIND.to_owned()));
+        }
+        let tiered = state.topic_by_id(saved.id).filter(|topic| cluster.topic_config(topic).remote_storage_enable);
+        tiered.into_iter().flat_map(Topic::iter).map(|(id, placed)| (id, placed.refoundings)).collect()
+    };
+    let mut lists = Vec::new();
+    for (id, refoundings) in ids {
+        // A partition that this restore has created may not have a leader yet.
+        let is_newer = |term| refoundings > ailurus_replica::refoundings_before(term);
+        let found = catalog.root(id)?.filter(|(_, version)| !is_newer(version.term));
+        lists.extend(found.map(|(root, version)| (id, version.term, root.position())));
+    }
+    let led = concerns::led_lists(cluster, lists.iter().map(|(id, ..)| *id).collect()).await;
+    if lists.iter().any(|(id, term, position)| led.get(id).is_some_and(|led| led.is_behind(*term, position))) {
+        return Ok(Some(BEHIND.to_owned()));
+    }
+    let unled = lists.iter().find(|(id, ..)| !led.contains_key(id));
+    Ok(unled
+        .map(|(id, ..)| format!("it cannot be compared with the store while partition {} has no leader", id.partition)))
+}

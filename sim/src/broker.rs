@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ailurus_broker::{Broker, BrokerOptions, StartError};
 use ailurus_cluster::tiering::{ObjectSizes, TieringOptions};
-use ailurus_cluster::{ClientLimits, ClusterShard, ReplicationConfig};
+use ailurus_cluster::{ClientLimits, ClusterShard, ReplicationConfig, Rescue, node};
 use ailurus_model::FormatLevel;
 use ailurus_record::{Batches, Limits, records};
 use ailurus_rt::{self as rt, Lane, ObjectStore, Sharded};
@@ -31,10 +31,11 @@ const EXTRA_TAIL_BYTES: u64 = 32 << 10;
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The settings of a broker with an object store.
-const STORE_SETTINGS: [(&str, &str); 4] = [
+const STORE_SETTINGS: [(&str, &str); 5] = [
     ("remote.storage.url", "file:///simulated"),
     ("remote.storage.upload.interval.ms", "600"),
     ("remote.storage.sweep.interval.ms", "300"),
+    ("log.remote.delete.delay.ms", "1000"),
     ("log.retention.check.interval.ms", "500"),
 ];
 
@@ -63,6 +64,8 @@ pub struct Arguments {
     pub level_max: FormatLevel,
     /// Whether the broker has an object store.
     pub has_store: bool,
+    /// Whether a [`monitor::Monitor`] watches the machine.
+    pub is_monitored: bool,
 }
 
 /// Runs a broker until [`Control::stop`] is set.
@@ -85,6 +88,16 @@ pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), Start
     }
     control.serving.set(None);
     broker.stop().await;
+    Ok(())
+}
+
+/// Makes the broker the only member of all its logs, as `ailurus start --rescue` does.
+///
+/// # Errors
+/// Returns the reason if the broker cannot start.
+pub async fn rescue(arguments: Arguments) -> Result<(), StartError> {
+    let prepared = ailurus_broker::prepare(&options(&arguments), Rescue::Perform).await?;
+    node::stop(node::start(prepared.cluster_options).await?).await;
     Ok(())
 }
 
@@ -125,6 +138,7 @@ async fn read_log(log: &Rc<Log>) -> Content {
 /// Returns the options of a broker with tiny limits, whose replicas the monitor inspects.
 fn options(arguments: &Arguments) -> BrokerOptions {
     let (is_member, level_max) = (arguments.seeds.is_some(), arguments.level_max);
+    let inspect = arguments.is_monitored.then_some(monitor::inspect as _);
     // The other brokers spill all small tails when their memory is short.
     let tail_extra_bytes_max = if arguments.direct { EXTRA_TAIL_BYTES } else { 0 };
     let tiering =
@@ -136,7 +150,7 @@ fn options(arguments: &Arguments) -> BrokerOptions {
         options.release.levels = FormatLevel::FIRST..=level_max;
         options.limits = ClientLimits::default();
         if let Some(peering) = options.peering.as_mut().filter(|_| is_member) {
-            peering.replication = ReplicationConfig { inspect: Some(monitor::inspect), ..ReplicationConfig::tiny() };
+            peering.replication = ReplicationConfig { inspect, ..ReplicationConfig::tiny() };
             peering.invitation_wait = Duration::ZERO;
             let storage = &mut options.storage;
             (storage.housekeeping_interval, storage.clean_interval) = (BACKGROUND_INTERVAL, BACKGROUND_INTERVAL);

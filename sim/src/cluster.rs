@@ -270,6 +270,7 @@ impl Cluster {
                 seeds: None,
                 level_max: plan.level_max,
                 has_store: self.plan.store.is_some(),
+                is_monitored: true,
             },
             control: Rc::default(),
             process: None,

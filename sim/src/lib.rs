@@ -13,8 +13,8 @@
 //! In a quarter of the runs, the cluster begins with the previous release, and is
 //! [upgraded](upgrade). In a quarter of the others, topics are [tiered](tiering).
 //!
-//! Separate runs [overload] the CPUs of the brokers, count the traffic of a [large] cluster, and
-//! let one cluster [mirror] another.
+//! Separate runs [overload] the CPUs of the brokers, count the traffic of a [large] cluster, let
+//! one cluster [mirror] another, and let an operator make [mistakes].
 //!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
@@ -31,6 +31,7 @@ pub mod faults;
 pub mod history;
 pub mod large;
 pub mod mirror;
+pub mod mistakes;
 pub mod monitor;
 pub mod overload;
 pub mod planted;

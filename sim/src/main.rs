@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use ailurus_sim::Report;
+use ailurus_sim::scenario::Scenario;
 use clap::Parser;
 
 #[global_allocator]
@@ -48,6 +49,12 @@ struct Options {
     /// Run two clusters of which one mirrors the other.
     #[arg(long, conflicts_with = "large")]
     mirror: bool,
+    /// Run a cluster with tiered topics whose operator makes mistakes.
+    #[arg(long, conflicts_with_all = ["large", "mirror"])]
+    mistakes: bool,
+    /// Run only clusters with tiered topics.
+    #[arg(long, conflicts_with_all = ["large", "mirror", "mistakes"])]
+    tiered: bool,
     /// Number of threads. The default is the number of CPU cores.
     #[arg(long)]
     threads: Option<usize>,
@@ -56,7 +63,22 @@ struct Options {
 impl Options {
     /// Performs the run of a seed, of the kind that the options select.
     fn run(&self, seed: u64, bug: Option<&'static str>) -> Report {
-        if self.mirror { ailurus_sim::mirror::run(seed, bug) } else { ailurus_sim::run_with(seed, bug) }
+        match self {
+            Options { mirror: true, .. } => ailurus_sim::mirror::run(seed, bug),
+            Options { mistakes: true, .. } => ailurus_sim::mistakes::run(seed, bug),
+            _ => ailurus_sim::run_scenario(self.scenario(seed), bug),
+        }
+    }
+
+    /// Returns the scenario of a seed in an ordinary run.
+    fn scenario(&self, seed: u64) -> Scenario {
+        if self.tiered { Scenario::draw_tiered(seed) } else { Scenario::draw(seed) }
+    }
+
+    /// Returns the flag that selects the kind of run, unless it is the ordinary one.
+    fn kind(&self) -> Option<&'static str> {
+        let kinds = [(self.mirror, "--mirror"), (self.mistakes, "--mistakes"), (self.tiered, "--tiered")];
+        kinds.into_iter().find_map(|(is_chosen, flag)| is_chosen.then_some(flag))
     }
 }
 
@@ -79,9 +101,10 @@ fn main() -> ExitCode {
 /// Runs one seed and prints everything about it.
 fn replay(options: &Options, seed: u64, bug: Option<&'static str>) -> ExitCode {
     ailurus_sim::timeline::print();
-    match options.mirror {
-        true => println!("{:?}", ailurus_sim::mirror::MirrorRunPlan::draw(seed)),
-        false => println!("{}", ailurus_sim::scenario::Scenario::draw(seed)),
+    if options.mirror {
+        println!("{:?}", ailurus_sim::mirror::MirrorRunPlan::draw(seed));
+    } else if !options.mistakes {
+        println!("{}", options.scenario(seed));
     }
     let report = options.run(seed, bug);
     println!();
@@ -132,7 +155,7 @@ fn explore_in_processes(options: &Options, first: u64) -> ExitCode {
         let status = Command::new(&program)
             .args([format!("--first={}", first + done), format!("--count={count}")])
             .args(options.twice.then_some("--twice"))
-            .args(options.mirror.then_some("--mirror"))
+            .args(options.kind())
             .args(options.threads.map(|threads| format!("--threads={threads}")))
             .args(options.plant.as_ref().map(|bug| format!("--plant={bug}")))
             .status();
@@ -211,7 +234,7 @@ fn conclude(options: &Options, first: u64, took: Duration, totals: Totals) -> Ex
     match failed.first() {
         None => ExitCode::SUCCESS,
         Some(seed) => {
-            let kind = if options.mirror { " --mirror" } else { "" };
+            let kind = options.kind().map_or_else(String::new, |flag| format!(" {flag}"));
             println!("{} seeds failed. Repeat one with `cargo xtask sim{kind} --seed {seed}`.", failed.len());
             ExitCode::FAILURE
         }

@@ -1,6 +1,8 @@
 //! Bugs that the simulator must find. Each one is switched on by [`ailurus_rt::planted!`] where the
 //! code would have it.
 
+use crate::mistakes::Mistake;
+
 /// The bugs of a single broker, each with the number of seeds within which it must be found.
 pub const BUGS: [(&str, u64); 7] = [
     ("forget to flush an early write", 100),
@@ -34,6 +36,12 @@ pub const TIERING_BUGS: [(&str, u64); 5] = [
     ("keep objects that no list has", 20),
     ("list an upload with the start at its beginning", 30),
     ("delete objects that a manifest lists", 20),
+];
+
+/// Like [`TIERING_BUGS`], with an operator who makes one kind of [mistake](crate::mistakes).
+pub const MISTAKE_BUGS: [(&str, u64, Mistake); 2] = [
+    ("trust a state that is older than the store", 5, Mistake::OldDisks),
+    ("claim a store that has objects", 10, Mistake::SecondCluster),
 ];
 
 /// Like [`TIERING_BUGS`], with processors.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use ailurus_rt::sim::{DiskFaults, NetworkFaults};
 use ailurus_sim::mirror::{self, MirrorEnding, MirrorRunPlan, SourceMishap};
 use ailurus_sim::planted::{
-    BUGS, CLUSTER_BUGS, MIRROR_BUGS, MIRROR_EXPIRY_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS, TIERED_TRANSACTION_BUGS,
-    TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS,
+    BUGS, CLUSTER_BUGS, MIRROR_BUGS, MIRROR_EXPIRY_BUGS, MISTAKE_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS,
+    TIERED_TRANSACTION_BUGS, TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS,
 };
 use ailurus_sim::scenario::{FaultPlan, Scenario};
-use ailurus_sim::{Report, overload, run_scenario};
+use ailurus_sim::{Report, mistakes, overload, run_scenario};
 
 #[test]
 fn every_planted_bug_of_a_broker_is_found() {
@@ -41,6 +41,13 @@ fn every_planted_bug_under_overload_is_found() {
 fn every_planted_bug_of_tiered_storage_is_found() {
     find(&TIERING_BUGS, |seed| Scenario::with_brokers(seed, 1).with_tiering());
     find(&TIERED_TRANSACTION_BUGS, |seed| transactions(seed).with_tiering());
+}
+
+#[test]
+fn every_planted_bug_that_needs_a_mistake_is_found() {
+    for (bug, seeds_max, mistake) in MISTAKE_BUGS {
+        find_with(&[(bug, seeds_max)], |seed, bug| mistakes::run_with(seed, bug, 1, &[mistake]));
+    }
 }
 
 #[test]

@@ -256,6 +256,20 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "sim-tiers",
+        about: "1,000 seeds of simulated clusters with tiered topics; no property is violated",
+        command: "cargo xtask sim --tiered --first 0 --count 1000",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
+        name: "sim-mistakes",
+        about: "1,000 seeds of a simulated operator who makes mistakes; no uploaded record is lost",
+        command: "cargo xtask sim --mistakes --first 0 --count 1000",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
         name: "sim-mirrors",
         about: "1,000 seeds of two simulated clusters of which one mirrors the other; no property is violated",
         command: "cargo xtask sim --mirror --first 0 --count 1000",

@@ -1,0 +1,297 @@
+//! A cluster with tiered topics, and an operator who makes mistakes.
+//!
+//! Between phases in which clients write records and tombstones and the store has faults, the
+//! operator puts old disks back, rescues the cluster, loses disks, deletes topics and the store's
+//! owner, starts second clusters on the store, and damages manifests. After each mistake the
+//! operator does what health says.
+//!
+//! The properties:
+//! - A record that was uploaded, and that no trim, compaction or deletion has removed, is served
+//!   after each mistake, and by a cluster that is restored from the store at the end.
+//! - A cluster that is older than its store, or foreign to it, deletes no records there, and names
+//!   the way out.
+//!
+//! `site` has the machines, `ledger` the records, and `procedures` the ways out.
+
+mod ledger;
+mod procedures;
+mod site;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ailurus_client::Client;
+use ailurus_rt::sim::{StoreFaults, World};
+use ailurus_tier::ObjectName;
+
+use self::ledger::{Ledger, failed};
+use self::site::{Backup, Site};
+use crate::draw::Draw;
+use crate::run::{Report, run_stage};
+use crate::scenario::{Scenario, store_faults};
+use crate::timeline;
+
+/// Mistakes in one run.
+const MISTAKES: usize = 3;
+/// Time in which several sweeps delete what they consider garbage.
+const SWEEPS_TIME: Duration = Duration::from_secs(8);
+
+/// Something that goes wrong.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Mistake {
+    /// All brokers start from an old backup.
+    OldDisks,
+    /// The cluster continues with one broker, whose disk may be from an old backup.
+    Rescue,
+    /// One broker of three starts with an empty disk.
+    LostDisk,
+    /// A second cluster uses the store, whose owner may have been deleted.
+    SecondCluster,
+    /// A topic is deleted, and may be restored.
+    DeletedTopic,
+    /// All disks are lost, and a manifest is damaged or missing.
+    DamagedManifest,
+}
+
+impl Mistake {
+    /// All kinds.
+    pub const ALL: [Mistake; 6] = [
+        Mistake::OldDisks,
+        Mistake::Rescue,
+        Mistake::LostDisk,
+        Mistake::SecondCluster,
+        Mistake::DeletedTopic,
+        Mistake::DamagedManifest,
+    ];
+}
+
+/// Performs the run of a seed, with a planted bug if one is named.
+pub fn run(seed: u64, bug: Option<&'static str>) -> Report {
+    run_with(seed, bug, if Draw::new(seed, "brokers").chance(2) { 1 } else { 3 }, &Mistake::ALL)
+}
+
+/// Like [`run`], with so many brokers, and only these kinds of mistakes.
+pub fn run_with(seed: u64, bug: Option<&'static str>, brokers: u8, kinds: &[Mistake]) -> Report {
+    let scenario = Scenario { clusters: Vec::new(), ..Scenario::with_brokers(seed, 1) };
+    run_stage(scenario, bug, |stage, _| {
+        let draw = Draw::new(seed, "mistakes");
+        let site = Site::new(&mut stage.world, 0, brokers, 1 + draw.below(2) as u16);
+        let (world, ledger, backups) = (&mut stage.world, Ledger::default(), Vec::new());
+        stage.faults = MISTAKES;
+        Operator { world, draw, site, ledger, backups, clusters: 1 }.perform(kinds).err().into_iter().collect()
+    })
+}
+
+struct Operator<'a> {
+    world: &'a mut World,
+    draw: Draw,
+    site: Site,
+    ledger: Ledger,
+    /// Each is older than the store's manifests.
+    backups: Vec<Backup>,
+    /// Number of clusters so far.
+    clusters: u8,
+}
+
+impl Operator<'_> {
+    fn perform(&mut self, kinds: &[Mistake]) -> Result<(), String> {
+        self.site.start(self.world)?;
+        for _ in 0..MISTAKES {
+            self.work()?;
+            let mistake = kinds[self.draw.below(kinds.len() as u64) as usize];
+            timeline::set_time(self.world.now());
+            tracing::info!(?mistake, "the operator makes a mistake");
+            self.make(mistake).and_then(|()| self.mend()).map_err(|why| format!("{why} (after {mistake:?})"))?;
+        }
+        self.work()?;
+        self.restore_on_empty_disks()?;
+        self.mend()
+    }
+
+    /// Runs a task that reads or changes the ledger.
+    fn with_ledger(
+        &mut self,
+        task: impl AsyncFnOnce(&Client, &mut Ledger) -> Result<(), String> + 'static,
+    ) -> Result<(), String> {
+        let mut ledger = self.ledger.clone();
+        self.ledger =
+            self.site.operate(self.world, async move |client| task(&client, &mut ledger).await.map(|()| ledger))?;
+        Ok(())
+    }
+
+    /// Writes records, with a backup in between. The last records may not be uploaded.
+    fn work(&mut self) -> Result<(), String> {
+        let is_stopped = self.draw.chance(3);
+        for has_backup in [false, true] {
+            if has_backup {
+                if is_stopped {
+                    self.site.stop(self.world, true);
+                }
+                self.backups.push(self.site.back_up(self.world));
+                self.site.start(self.world)?;
+            }
+            let replicas = if self.draw.chance(3) { 1 } else { self.site.size() as i16 };
+            let creates = self.ledger.topics(false).len() < 2 || self.draw.chance(4);
+            self.with_ledger(async move |client, ledger| {
+                if creates {
+                    ledger.create_topic(client, replicas).await?;
+                }
+                ledger.write(client).await?;
+                while !ledger.note_uploads(client).await? {
+                    ailurus_rt::sleep(procedures::POLL).await;
+                }
+                Ok(())
+            })?;
+            self.world.run_for(Duration::from_secs(2));
+        }
+        self.world.store().set_faults(store_faults(&self.draw));
+        self.with_ledger(async |client, ledger| {
+            ledger.write(client).await?;
+            ledger.note_uploads(client).await.map(drop)
+        })?;
+        self.world.store().set_faults(StoreFaults { latency: Duration::from_millis(20), ..StoreFaults::default() });
+        Ok(())
+    }
+
+    fn make(&mut self, mistake: Mistake) -> Result<(), String> {
+        let broker = self.draw.below(self.site.size() as u64) as usize;
+        match mistake {
+            Mistake::Rescue | Mistake::LostDisk if self.site.size() == 1 => self.restore_on_empty_disks(),
+            Mistake::OldDisks => self.start_old_disks(),
+            Mistake::Rescue => {
+                self.site.stop(self.world, false);
+                if self.draw.chance(2) {
+                    self.put_back_any();
+                }
+                self.site.rescue(self.world, broker)?;
+                self.delete_forgotten()
+            }
+            Mistake::LostDisk => {
+                self.site.lose_disk(self.world, broker);
+                self.site.start(self.world)
+            }
+            Mistake::SecondCluster => self.start_second_cluster(),
+            Mistake::DeletedTopic => self.delete_topic(),
+            Mistake::DamagedManifest => {
+                self.site.stop(self.world, false);
+                self.damage_manifest();
+                self.restore_on_empty_disks()
+            }
+        }
+    }
+
+    /// Follows the advice of health, and compares the topics with the ledger.
+    fn mend(&mut self) -> Result<(), String> {
+        self.with_ledger(async |client, ledger| {
+            procedures::mend(client).await?;
+            ledger.check(client).await
+        })
+    }
+
+    fn restore_on_empty_disks(&mut self) -> Result<(), String> {
+        (0..self.site.size()).for_each(|number| self.site.lose_disk(self.world, number));
+        self.site.start(self.world)?;
+        self.site.operate(self.world, async |client| procedures::restore(&client, None).await)?;
+        self.delete_forgotten()
+    }
+
+    fn put_back_any(&mut self) {
+        self.site.put_back(self.world, &self.backups[self.draw.below(self.backups.len() as u64) as usize]);
+    }
+
+    /// Deletes again the topics that an old state has brought back.
+    fn delete_forgotten(&mut self) -> Result<(), String> {
+        self.with_ledger(async |client, ledger| {
+            let (known, all) = (ledger.topics(false), client.metadata(None, false).await.map_err(failed)?.topics);
+            let others =
+                all.into_iter().map(|topic| topic.name).filter(|it| it.starts_with("topic-") && !known.contains(it));
+            client.delete_topics(&Vec::from_iter(others)).await.map(drop).map_err(failed)
+        })
+    }
+
+    fn start_old_disks(&mut self) -> Result<(), String> {
+        self.site.stop(self.world, self.draw.chance(2));
+        // Late requests of the cluster that has ended take effect.
+        self.world.run_for(SWEEPS_TIME);
+        let (newest, before) = (self.site.back_up(self.world), self.objects());
+        self.put_back_any();
+        self.site.start(self.world)?;
+        self.site.operate(self.world, async |client| procedures::until_refused(&client).await)?;
+        if self.draw.chance(2) {
+            self.site.stop(self.world, false);
+            self.site.start(self.world)?;
+        }
+        self.check_stranger(None, &before)?;
+        match self.draw.below(3) {
+            0 => self.delete_forgotten(),
+            1 => self.restore_on_empty_disks(),
+            _ => {
+                self.site.stop(self.world, true);
+                self.site.put_back(self.world, &newest);
+                self.site.start(self.world)
+            }
+        }
+    }
+
+    fn start_second_cluster(&mut self) -> Result<(), String> {
+        self.site.stop(self.world, false);
+        self.world.run_for(SWEEPS_TIME);
+        if self.draw.chance(2) {
+            self.world.store().objects().retain(|name, _| !name.starts_with("owner/"));
+        }
+        let (mut second, before) = (Site::new(self.world, self.clusters, 1, 1), self.objects());
+        self.clusters += 1;
+        second.start(self.world)?;
+        self.check_stranger(Some(&second), &before)?;
+        second.stop(self.world, false);
+        self.site.start(self.world)
+    }
+
+    /// Uses a cluster that must leave the store alone, by default the operator's own.
+    fn check_stranger(&mut self, site: Option<&Site>, before: &BTreeSet<String>) -> Result<(), String> {
+        site.unwrap_or(&self.site).operate(self.world, async |client| {
+            ledger::create(&client, "stranger", 1, false).await?;
+            ledger::append(&client, &("stranger".to_owned(), 0)).await?;
+            procedures::until_refused(&client).await?;
+            ailurus_rt::sleep(SWEEPS_TIME).await;
+            client.delete_topics(&["stranger".to_owned()]).await.map(drop).map_err(failed)
+        })?;
+        let after = self.objects();
+        let deleted = before.difference(&after).next();
+        deleted
+            .map_or(Ok(()), |name| Err(format!("violated: an old or foreign cluster deletes nothing: {name} is gone")))
+    }
+
+    /// Returns the names of the objects with records.
+    fn objects(&mut self) -> BTreeSet<String> {
+        self.world.store().objects().keys().filter(|name| ObjectName::parse(name).is_some()).cloned().collect()
+    }
+
+    fn delete_topic(&mut self) -> Result<(), String> {
+        let (is_final, pause) = (self.draw.chance(3), Duration::from_millis(self.draw.below(20_000)));
+        self.with_ledger(async move |client, ledger| {
+            let Some(topic) = ledger.topics(true).pop() else { return Ok(()) };
+            client.delete_topics(std::slice::from_ref(&topic)).await.map_err(failed)?;
+            ailurus_rt::sleep(pause).await;
+            if is_final {
+                ledger.forget(&topic);
+                return Ok(());
+            }
+            procedures::restore(client, Some(&topic)).await
+        })
+    }
+
+    fn damage_manifest(&mut self) {
+        let mut store = self.world.store();
+        let names = Vec::from_iter(store.objects().keys().filter(|name| name.starts_with("manifests/")).cloned());
+        let name = &names[self.draw.below(names.len() as u64) as usize];
+        let mut bytes = store.objects().remove(name).expect("the name was just listed").to_vec();
+        let position = self.draw.below(bytes.len() as u64) as usize;
+        match self.draw.below(3) {
+            0 => return,
+            1 => bytes.truncate(position),
+            _ => bytes[position] ^= 1 << self.draw.below(8),
+        }
+        store.objects().insert(name.clone(), bytes.into());
+    }
+}

@@ -1,6 +1,7 @@
 //! The uploads of a shard. One task looks at the tiered partitions that the shard leads, and starts
 //! a task for each object that is due.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -40,10 +41,13 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
         if is_round {
             round_at = rt::now();
         }
-        let (mut slow, missed) = (Vec::new(), uploader.tiering.missed_round.take());
+        // A shared object has one delay of deletion, so only partitions with the same one share it.
+        let (mut slow, missed) = (BTreeMap::<i64, Vec<_>>::new(), uploader.tiering.missed_round.take());
         for partition in partitions {
             match uploader.due(&partition, is_round || missed.contains(&partition.id())) {
-                Some((upload, UploadKind::Shared)) => slow.push(upload),
+                Some((upload, UploadKind::Shared)) => {
+                    slow.entry(partition.config().remote_delete_delay_ms).or_default().push(upload)
+                }
                 Some((upload, kind)) => {
                     tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_own(upload, kind)));
                 }
@@ -51,8 +55,8 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
             }
             rt::yield_if_needed().await;
         }
-        if !slow.is_empty() {
-            tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_shared(slow)));
+        for sharing in slow.into_values() {
+            tasks.push(rt::spawn(rt::TaskClass::Compaction, uploader.clone().upload_shared(sharing)));
         }
     }
 }

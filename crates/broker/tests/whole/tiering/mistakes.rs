@@ -281,3 +281,20 @@ fn a_refused_deletion_blocks_no_other() {
         until("only the held object is left", async || objects() == [held.clone()]).await;
     });
 }
+
+#[test]
+fn a_short_delay_erases_no_shared_object_of_a_deleted_topic() {
+    with_seed(0, async |broker| {
+        broker.create("kept", 1, &[TIERED, &[("remote.delete.delay.ms", "3600000")]].concat()).await;
+        broker.create("erased", 1, TIERED).await;
+        rt::sleep(Duration::from_secs(5)).await;
+        for topic in ["kept", "erased"] {
+            broker.produce(topic, 0, &[(None, format!("the value of {topic}").as_bytes())]).await;
+        }
+        let has = |value: &[u8]| bucket_now().values().any(|object| object.windows(value.len()).any(|it| it == value));
+        until("both are uploaded", async || has(b"the value of kept") && has(b"the value of erased")).await;
+        client().delete_topics(&["kept".into(), "erased".into()]).await.unwrap();
+        until("one is erased", async || !has(b"the value of erased")).await;
+        assert!(has(b"the value of kept"));
+    });
+}

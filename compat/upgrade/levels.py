@@ -2,6 +2,7 @@
 
 import functools
 import hashlib
+import json
 import pathlib
 import shutil
 
@@ -40,6 +41,8 @@ def check_finalize_is_refused(fleet: Fleet) -> None:
 
     def is_refused() -> bool:
         ended = fleet.attempt(*FINALIZE)
+        if ended.code == 0 and not fleet.using(fleet.new) and not json.loads(ended.output)["changed"]:
+            return True  # no broker knows a higher level
         if ended.code == 0:
             raise tools.Failed(f"the upgrade was finalized, although the brokers {fleet.using(fleet.old)} have the old program")
         text = ended.errors + ended.output

@@ -16,10 +16,24 @@ impl Client {
     /// serves clients knows format levels.
     pub async fn describe_upgrade(&self) -> Result<Option<DescribeUpgradeResponse>, ClientError> {
         let what = || "the upgrade of the cluster".to_owned();
+        let ask = async |node| {
+            let response = self.call_unadvertised(Target::Node(node), 0, &DescribeUpgradeRequest {}).await?;
+            check(what, response.error_code, None).map(|()| response)
+        };
         let attempt = async || {
             let Some(node) = self.node_with_features().await? else { return Ok(None) };
-            let response = self.call_unadvertised(Target::Node(node), 0, &DescribeUpgradeRequest {}).await?;
-            check(what, response.error_code, None).map(|()| Some(response))
+            let first = ask(node).await?;
+            // A broker of the previous release does not know what the newest level allows.
+            if first.level < first.newest_level && first.gains.is_empty() {
+                for broker in self.metadata(Some(&[]), false).await?.brokers {
+                    if let Ok(other) = ask(broker.id).await
+                        && !other.gains.is_empty()
+                    {
+                        return Ok(Some(other));
+                    }
+                }
+            }
+            Ok(Some(first))
         };
         self.retry(&what(), attempt).await
     }

@@ -1,6 +1,7 @@
 //! `ailurus cluster upgrade`: shows the format level and the releases of the brokers, and raises
 //! the level.
 
+use ailurus_wire::ErrorCode;
 use ailurus_wire::describe_health::BrokerHealth;
 use ailurus_wire::describe_upgrade::{BrokerRelease, DescribeUpgradeResponse};
 use clap::Subcommand;
@@ -74,7 +75,15 @@ async fn finalize(session: &Session, status: &DescribeUpgradeResponse, consent: 
     if from >= to {
         return session.output.show(&json, &[Section::line(format!("the cluster is at format level {from} already"))]);
     }
-    session.client.finalize_upgrade(to, true).await?;
+    if let Err(error) = session.client.finalize_upgrade(to, true).await {
+        // A controller of the previous release refuses the level without naming the brokers.
+        if error.code() == Some(ErrorCode::InvalidUpdateVersion) && !status.obstacles.is_empty() {
+            let obstacles = status.obstacles.iter().map(|obstacle| &**obstacle).collect::<Vec<_>>().join("; ");
+            let sentence = format!("the format level cannot be raised to {to}: {obstacles}");
+            return Err(CommandError::from(error).reworded(sentence));
+        }
+        return Err(error.into());
+    }
     let stopped = status.brokers.iter().filter(|broker| !broker.is_running).map(|broker| {
         Section::line(format!("note: broker {} does not answer; start it with the new release only", broker.broker_id))
     });

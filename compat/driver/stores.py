@@ -30,17 +30,22 @@ AZURE_KEY = base64.b64encode(SECRET.encode()).decode()
 
 
 def install(out: typing.TextIO) -> None:
-    """Installs the servers."""
+    """Installs all servers."""
+    install_programs(out)
+    tools.need_program(out, "npm", "npm")
+    tools.npm(out, tools.COMPAT / "tiered", MODULES)
 
-    def install_programs() -> None:
+
+def install_programs(out: typing.TextIO) -> None:
+    """Installs MinIO and SeaweedFS."""
+
+    def create_environment() -> None:
         if not shutil.which("micromamba"):
             raise tools.Failed("micromamba is missing; it installs MinIO and SeaweedFS from conda-forge")
         channel = ["--override-channels", "--channel", "conda-forge"]
         tools.run(out, "micromamba", "create", "--quiet", "--yes", "--prefix", SERVERS, *channel, *PROGRAMS)
 
-    tools.once(out, SERVERS, " ".join(PROGRAMS), install_programs)
-    tools.need_program(out, "npm", "npm")
-    tools.npm(out, tools.COMPAT / "tiered", MODULES)
+    tools.once(out, SERVERS, " ".join(PROGRAMS), create_environment)
 
 
 def use_test_credentials() -> None:

@@ -375,6 +375,23 @@ class TieredRestoreSuite(TieredSuite):
     script, has_seed = "restore.py", False
 
 
+class ProceduresSuite(Suite):
+    """The procedures of the manual with tiered topics in MinIO: compat/procedures."""
+
+    owns_broker = True
+
+    def prepare(self, out: typing.TextIO) -> None:
+        tools.python(out)
+        stores.install_programs(out)
+
+    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
+        words = ["--bin", broker.program, *(["--only", *options.only.split(",")] if options.only else [])]
+        tools.run(out, tools.python(out), "-u", tools.COMPAT / "procedures" / "procedures.py", *words, timeout=2 * SUITE_SECONDS)
+
+    def remark(self) -> str:
+        return _results(self.name)
+
+
 class TieredOracleSuite(Suite):
     """The same steps with tiered topics in Apache Kafka and Ailurus: compat/tiered/beside_kafka.py."""
 
@@ -742,6 +759,7 @@ def _all() -> list[Suite]:
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
         TieredSuite("tiered", "a tiered topic while leaders are killed and replicas move; --full: MinIO, SeaweedFS and Azurite too"),
         TieredRestoreSuite("tiered-restore", "a lost cluster is restored from its object store; --full: MinIO, SeaweedFS and Azurite too"),
+        ProceduresSuite("procedures", "the procedures of the manual keep each record of a tiered topic in MinIO"),
         TieredOracleSuite("tiered-oracle", "tiered topics have the same offsets and error codes as in Apache Kafka"),
         TieredFaultsSuite("tiered-faults", "the suite `faults` with a tiered topic in MinIO (Linux, as root)"),
         SchemasSuite("schemas", "the schema registry with four clients, validation, rights and faults; --full: cuts too (Linux, as root)"),

@@ -57,7 +57,7 @@ class Ledger:
     def restart_writers(self, writers: dict[str, int]) -> None:
         """Replaces the producers with new ones, which use the current `settings` and continue the keys."""
         keys = [record.key for records in self.acknowledged.values() for record in records] + list(self.unconfirmed)
-        first = 1 + max(int(key.partition(":")[2]) for key in keys)
+        first = 1 + max((int(key.partition(":")[2]) for key in keys), default=-1)
         self.writers = [Writer(self, codec, steps) for codec, steps in writers.items()]
         for writer in self.writers:
             writer.sent = first

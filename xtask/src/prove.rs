@@ -228,6 +228,13 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "procedures",
+        about: "the procedures of the manual with tiered topics in MinIO, compared with a ledger",
+        command: "compat/run procedures",
+        minutes_max: 30,
+        summary: last_suite,
+    },
+    Step {
         name: "tiered-faults",
         about: "120 faults of a cluster under real clients, with a tiered topic in MinIO",
         command: "compat/run --full tiered-faults",

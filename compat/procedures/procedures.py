@@ -1,0 +1,66 @@
+"""Follows the procedures of docs/operations with tiered topics in MinIO, and compares with a ledger.
+
+Each procedure has its own bucket and clusters. compat/README.md lists them.
+"""
+
+import argparse
+import concurrent.futures
+import contextlib
+import pathlib
+import sys
+import time
+import traceback
+from collections.abc import Callable
+
+COMPAT = pathlib.Path(__file__).resolve().parent.parent
+sys.path[1:1] = [str(COMPAT / "tiered"), str(COMPAT)]
+
+import backups
+import brokers_and_disks
+import deletions
+import restores
+from driver import stores, tools
+from sites import Stage
+
+Procedure = Callable[[Stage], None]
+PROCEDURES: dict[str, Procedure] = {
+    procedure.__name__.replace("_", "-"): procedure
+    for module in (brokers_and_disks, backups, restores, deletions)
+    for procedure in module.PROCEDURES
+}
+#: Procedures that run at the same time. They wait most of the time.
+PARALLEL = 4
+
+
+def follow(name: str, program: pathlib.Path, server: stores.Minio) -> bool:
+    """Runs one procedure, prints its outcome, and returns whether it has passed."""
+    begun = time.monotonic()
+    try:
+        with contextlib.ExitStack() as stack:
+            PROCEDURES[name](Stage(name, program, server, stack))
+    except Exception:  # noqa: BLE001 - the other procedures continue, and the suite fails at the end
+        print(f"{name} failed after {time.monotonic() - begun:.0f} s:\n{traceback.format_exc()}")
+        return False
+    print(f"{name} passed in {time.monotonic() - begun:.0f} s")
+    return True
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--bin", type=pathlib.Path, required=True)
+    parser.add_argument("--only", nargs="+", choices=PROCEDURES, default=list(PROCEDURES))
+    options = parser.parse_args()
+    stores.use_test_credentials()
+    server = stores.Minio()
+    with stores.started(server), concurrent.futures.ThreadPoolExecutor(PARALLEL) as pool:
+        outcomes = {name: pool.submit(follow, name, options.bin, server) for name in options.only}
+        if failed := [name for name, outcome in outcomes.items() if not outcome.result()]:
+            raise tools.Failed(f"{len(failed)} of {len(outcomes)} procedures failed: {', '.join(failed)}")
+    print(f"result: {len(outcomes)} procedures kept each record")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except tools.Failed as failure:
+        sys.exit(str(failure))

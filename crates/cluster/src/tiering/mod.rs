@@ -47,24 +47,25 @@ pub use shard::{TieringOptions, TieringStats};
 /// Starts the tasks of this shard, if the broker has a store.
 pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
     let Some(tiering) = cluster.tiering() else { return Vec::new() };
-    if tiering.store().is_read_only() {
-        // These two change only the lists in this cluster's logs.
-        return vec![
-            rt::spawn(rt::TaskClass::Compaction, upkeep::run(cluster.clone())),
-            rt::spawn(rt::TaskClass::Compaction, retention::run(cluster.clone())),
-        ];
-    }
+    // These tasks change only the lists in this cluster's logs, and the rates.
     let mut tasks = vec![
         rt::spawn(rt::TaskClass::Compaction, upkeep::run(cluster.clone())),
-        rt::spawn(rt::TaskClass::Compaction, admission::admit_leaders(cluster.clone(), tiering.clone())),
-        rt::spawn(rt::TaskClass::Compaction, uploads::run(cluster.clone(), tiering.clone())),
         rt::spawn(rt::TaskClass::Compaction, retention::run(cluster.clone())),
-        rt::spawn(rt::TaskClass::Compaction, compaction::run(cluster.clone(), tiering.clone())),
-        rt::spawn(rt::TaskClass::Compaction, manifests::saving::save_roots(cluster.clone())),
     ];
-    tasks.extend(damage::start(cluster, tiering));
     if cluster.gateway().is_some() {
         tasks.push(rt::spawn(rt::TaskClass::Cluster, rates::run(cluster.clone())));
+    }
+    if tiering.store().is_read_only() {
+        return tasks;
+    }
+    tasks.extend([
+        rt::spawn(rt::TaskClass::Compaction, admission::admit_leaders(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Compaction, uploads::run(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Compaction, compaction::run(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Compaction, manifests::saving::save_roots(cluster.clone())),
+    ]);
+    tasks.extend(damage::start(cluster, tiering));
+    if cluster.gateway().is_some() {
         tasks.push(rt::spawn(rt::TaskClass::Compaction, admission::admit_broker(cluster.clone(), tiering.clone())));
         tasks.push(rt::spawn(rt::TaskClass::Compaction, sweep::run(cluster.clone(), tiering.clone())));
         tasks.push(rt::spawn(

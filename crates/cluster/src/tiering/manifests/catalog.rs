@@ -1,6 +1,6 @@
 //! The entries that count, among all manifests of a store.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ailurus_model::TopicIdPartition;

@@ -122,6 +122,8 @@ pub async fn listing(cluster: &ClusterShard, page: Option<String>) -> Result<Lis
             number.parse::<usize>().ok().filter(|number| *number < FOLDERS.len()).ok_or(VerifyError::InvalidPage)?;
         let listing = tiering.store().list(FOLDERS[number], Some(token.to_owned()).filter(|it| !it.is_empty())).await?;
         let mut found = match FOLDERS[number] {
+            // A cluster that only reads expects another one to own the store.
+            OWNER_FOLDER if tiering.store().is_read_only() => ListingVerification::default(),
             OWNER_FOLDER => owners(&first, &listing.names),
             MANIFESTS_FOLDER => {
                 let mut found = manifests(tiering, &listing.names).await?;

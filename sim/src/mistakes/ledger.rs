@@ -153,8 +153,8 @@ impl PartitionLedger {
         self.records.retain(|offset, _| *offset < end);
         // A batch whose response was lost is stored twice.
         let is_written = |offset, record| match self.records.get(offset) {
-            Some(written) => written == record,
-            None => self.records.values().any(|written| written == record),
+            Some(written) => written == *record,
+            None => self.records.values().any(|written| written == *record),
         };
         if let Some((offset, _)) = found.iter().find(|(offset, record)| !is_written(offset, record)) {
             return Err(format!("has another record at offset {offset}"));

@@ -149,6 +149,8 @@ fn a_lost_object_leaves_a_gap_that_the_plan_names() {
 fn a_rebuilt_list_has_no_key_whose_tombstone_is_gone() {
     let (expected, bucket) = live(1, NO_SWEEPS, &Bucket::new(), async |broker| {
         broker.create("t", 1, COMPACTED).await;
+        // The last upload may have a single record.
+        broker.alter("t", "min.cleanable.dirty.ratio", "0").await;
         let client = client();
         for number in 0..400 {
             let pair = match number {

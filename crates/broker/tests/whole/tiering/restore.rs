@@ -212,9 +212,8 @@ fn one_topic_is_restored_to_any_time_until_the_restore_is_finished() {
         rt::sleep(Duration::from_secs(10)).await;
         assert!(with_store(|store| former.iter().all(|name| store.objects().contains_key(name))));
         assert!(broker.cluster.local().state().topic("u").is_none());
-        assert!(
-            client.describe_health(None).await.unwrap().unwrap().findings[0].why.contains("restore is not finished")
-        );
+        let findings = client.describe_health(None).await.unwrap().unwrap().findings;
+        assert!(findings[0].why.contains("restore is not finished"), "{findings:?}");
     });
     live(3, &[], &open, async |broker| {
         let client = client();

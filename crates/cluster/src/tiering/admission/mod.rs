@@ -60,7 +60,10 @@ pub(super) async fn admit_broker(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>
         if is_done || !scanned.1 {
             index = ManifestIndex::default();
         } else if let Err(error) = admit(&cluster, &tiering, &mut index).await {
-            tiering.note_failure("the check of the store's owner, which all uploads await,", &error);
+            // A restore is about to replace the former owner. Until then, health shows the refusal.
+            if !(matches!(error, ClaimError::Taken(_)) && cluster.state().is_restoring()) {
+                tiering.note_failure("the check of the store's owner, which all uploads await,", &error);
+            }
             tiering.pause().await;
         }
     }

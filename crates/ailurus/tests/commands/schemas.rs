@@ -285,5 +285,5 @@ fn the_context_of_a_topic_applies_to_users_who_may_not_read_its_settings() {
     broker.out(&words("acl add --allow User:ann --consumer --producer --topic t"));
     broker.feed(&words("produce t --encode"), "{\"count\":7}\n");
     home.says(&format!("consume t -e --decode {ann}"), 0, "{\"count\":7}");
-    home.says(&format!("config get topic t {ann}"), 1, "DescribeConfigs");
+    home.says(&format!("config get topic t {ann}"), 1, "TOPIC_AUTHORIZATION_FAILED");
 }

@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use ailurus_wire::describe_health::DescribeHealthRequest;
-
 use super::compaction::{COMPACTED, put, read_all, table};
 use super::inspection::verify_all;
 use super::*;
-use crate::trio::{call, on_three};
+use crate::trio::on_three;
 
 /// A topic that keeps everything, also on the disk.
 const ON_BOTH: Settings = &[("remote.storage.enable", "true"), ("retention.ms", "-1")];
@@ -355,12 +353,13 @@ fn compaction_continues_after_a_skip() {
         until("no copy is left", async || verify_all(&client).await.unneeded.is_empty()).await;
         let [(name, base), (_, end)] = own_objects()[1..3].to_owned().try_into().unwrap();
         spoil(&name, REMOVED);
-        put(&client, "99", Some("2")).await;
+        let pairs = Vec::from_iter((95..100).map(|key: i32| (key.to_string(), Some("2".to_owned()))));
+        client.produce("t", 0, compaction::keyed(&pairs).build(), Acks::All).await.unwrap();
         until_lost().await;
         assert_eq!(skip(false).await, [base..end; 1]);
-        until_compacted(broker, 101).await;
+        until_compacted(broker, 105).await;
         let kept: Vec<_> = read_all(&client).await.iter().map(|(offset, ..)| *offset).collect();
-        assert_eq!(kept, Vec::from_iter((0..base).chain(end..99).chain([100])));
+        assert_eq!(kept, Vec::from_iter((0..base).chain(end..95).chain(100..105)));
     });
 }
 
@@ -375,8 +374,11 @@ fn each_broker_reports_the_damage_that_the_leader_knows() {
         until("the disks have no record", async || trio.look_at(1, "t", |it| it.local_start().0).await == 2).await;
         spoil(&objects()[0], REMOVED);
         assert_eq!(client.skip_damage("t", 0, Some(0), true).await.unwrap().len(), 1);
-        let reports = async |broker| {
-            let health = call(broker, 0, &DescribeHealthRequest::default()).await;
+        let reports = async |broker: i32| {
+            let bootstrap = vec![format!("b{broker}:{PORT}")];
+            let client = Client::new(ClientConfig { bootstrap, ..Default::default() });
+            let health = client.describe_health(None).await.unwrap().unwrap();
+            assert_eq!(health.broker_id, broker);
             health
                 .findings
                 .iter()

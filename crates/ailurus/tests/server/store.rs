@@ -10,8 +10,8 @@ fn an_option_without_effect_stops_only_a_new_broker() {
     let url = "remote.storage.url=s3://a?endpoint=http://127.0.0.1:1&server_side_encryption=AES256&sse_kms_key_id=b";
     let (code, said) = failed_start(&dir, &["--set", url]);
     assert!(code == 64 && said.contains("sse_kms_key_id has no effect"), "{said}");
-    assert!(Broker::start(&dir, &[]).end("TERM").success());
-    assert!(Broker::with_log("warn", &log, &dir, &["--set", url]).end("TERM").success());
+    assert!(Broker::start(&dir, &[]).end("-TERM").success());
+    assert!(Broker::with_log("warn", &log, &dir, &["--set", url]).end("-TERM").success());
     assert!(std::fs::read_to_string(log).unwrap().contains("sse_kms_key_id has no effect"));
 }
 
@@ -27,7 +27,7 @@ fn a_stop_names_the_records_that_are_not_uploaded() {
         broker.feed(&["produce", topic], "a\nb\n");
     }
     assert!(broker.out(&["storage", "upload", "sent"]).starts_with("complete"));
-    assert!(broker.end("TERM").success());
+    assert!(broker.end("-TERM").success());
     let said = std::fs::read_to_string(log).unwrap();
     assert!(said.contains("2 of left") && !said.contains("of sent"), "{said}");
 }

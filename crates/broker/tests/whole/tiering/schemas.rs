@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::restore::{all, live, restore};
+use super::restore::{all, live, restore, step};
 use super::*;
 use crate::registry::{call, get, record, register};
 use crate::trio::{Trio, on_three};
@@ -72,6 +72,7 @@ fn a_restored_registry_returns_to_the_disks() {
         with_store(|store| store.objects().extend(bucket.clone()));
         let client = trio_client();
         restore(&client, all()).await;
+        step(&client, all(), "finish").await.unwrap();
         check_failover(&trio, &client).await;
     });
 }

@@ -40,6 +40,7 @@ fn a_restore_has_everything_after_an_upload() {
         live(2, &[], &bucket, async |broker| {
             let client = client();
             restore(&client, all()).await;
+            assert!(broker.cluster.local().until_led("t", Duration::from_secs(60)).await);
             check_readable(broker, 0..100).await;
             assert_eq!(client.committed("g").await.unwrap()[&("t".to_owned(), 0)].offset, 98);
             assert!(broker.cluster.local().state().topic("late").is_some());
@@ -100,22 +101,21 @@ fn uploads_and_reads_keep_their_byte_rates() {
 }
 
 #[test]
-fn objects_shrink_on_a_slow_link_and_grow_again() {
+fn objects_shrink_after_timeouts_and_grow_again() {
     with_one_broker(async |broker| {
-        let largest = || with_store(|store| store.objects().values().map(Bytes::len).max().unwrap());
         broker.create("t", 1, TIERED).await;
         fill(1).await;
         until_only_remote(broker, 2).await;
-        let latency = Duration::from_secs(200);
-        set_faults(StoreFaults { latency, ..Default::default() });
+        set_faults(StoreFaults { latency: Duration::from_secs(22), throttled_ppm: 400_000, ..Default::default() });
         fill(200).await;
-        rt::sleep(Duration::from_secs(3000)).await;
-        let sizes =
-            with_store(|store| Vec::from_iter(store.objects().iter().map(|(name, it)| (name.clone(), it.len()))));
-        let last = sizes.iter().rfind(|(name, _)| name.starts_with("topics/")).unwrap();
-        assert!(last.1 < largest() * 3 / 4, "{sizes:?}");
+        let is_small = |(name, content): (&String, &Bytes)| name.starts_with("topics/") && content.len() < 3500;
+        while !with_store(|store| store.objects().iter().any(is_small)) {
+            assert!(offsets(broker).await[3] < 300, "the objects keep their size");
+            assert!(rt::now() < rt::Instant::ZERO + Duration::from_secs(3600), "nothing is uploaded");
+            rt::sleep(Duration::from_secs(5)).await;
+        }
+        assert!(offsets(broker).await[3] < 380, "only the last object is small");
         set_faults(StoreFaults::default());
-        rt::sleep(2 * latency).await;
         until_only_remote(broker, 402).await;
         assert!(objects().len() < 28, "{:?}", objects());
         check_readable(broker, 0..402).await;

@@ -152,9 +152,9 @@ impl PartitionLedger {
         }
         self.records.retain(|offset, _| *offset < end);
         // A batch whose response was lost is stored twice.
-        let is_written = |offset, record| match self.records.get(offset) {
-            Some(written) => written == *record,
-            None => self.records.values().any(|written| written == *record),
+        let is_written = |offset: &i64, record: &(Vec<u8>, Option<Vec<u8>>)| match self.records.get(offset) {
+            Some(written) => written == record,
+            None => self.records.values().any(|written| written == record),
         };
         if let Some((offset, _)) = found.iter().find(|(offset, record)| !is_written(offset, record)) {
             return Err(format!("has another record at offset {offset}"));

@@ -47,8 +47,9 @@ pub async fn salvage(store: &ObjectStore, root: &TierRoot, row: &TierRow) -> Res
     // The earlier reads may have failed on the way.
     let is_suspect = is_suspect && crc32c(&bytes) != row.section.crc;
     let (mut next, mut follows_at) = (row.base, Some(0));
-    for run in &runs {
-        let own_flags = flags_after(&bytes, run);
+    for (number, run) in runs.iter().enumerate() {
+        let next_start = runs.get(number + 1).map_or(row.section.position as usize, |next| next.start);
+        let own_flags = flags_after(&bytes, row, run, next_start);
         let flags = own_flags.map(|flags| &flags[flags.len() - run.batches.len()..]);
         let flags = flags.or_else(|| flags_at_end(&bytes, row).filter(|_| run.start == 0)).filter(|_| !is_suspect);
         let mut follows = follows_at == Some(run.start);
@@ -127,12 +128,22 @@ async fn runs_in(bytes: &Bytes) -> Vec<BatchRun> {
     runs
 }
 
-/// Returns the flags of the block that ends with `run`, if its end is intact.
-fn flags_after<'a>(bytes: &'a [u8], run: &BatchRun) -> Option<&'a [u8]> {
-    let rest = &bytes[run.end..];
-    let has_count = |count: &usize| rest[*count..].starts_with(&(*count as u32).to_le_bytes());
+/// Returns the flags of the block that ends with `run`, if its end is intact. The next run of `row`
+/// begins at `next_start`.
+fn flags_after<'a>(bytes: &'a [u8], row: &TierRow, run: &BatchRun, next_start: usize) -> Option<&'a [u8]> {
+    let (rest, batches) = (&bytes[run.end..], run.batches.len());
+    if row.height == BLOCK_HEIGHT {
+        return flags_at_end(bytes, row).filter(|flags| run.end as u64 == row.bytes && flags.len() >= batches);
+    }
+    // The zeros with which a damaged batch begins may look like flags, and its offset like a count.
+    let later = run.batches[batches - 1].0.next_offset()..row.end;
+    let may_be_batch = rest.first_chunk::<8>().is_some_and(|base| later.contains(&Offset(i64::from_be_bytes(*base))));
+    let is_end = |count: &usize| {
+        let is_placed = run.end + count + COUNT_BYTES == next_start || (*count == batches && !may_be_batch);
+        is_placed && rest[*count..].starts_with(&(*count as u32).to_le_bytes())
+    };
     let count_max = rest.iter().take_while(|flag| **flag <= 1).count();
-    (run.batches.len()..=count_max).find(has_count).map(|count| &rest[..count])
+    (batches..=count_max).find(is_end).map(|count| &rest[..count])
 }
 
 /// Returns the flags of the block of `row`, if its end is intact.

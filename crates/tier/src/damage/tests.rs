@@ -65,6 +65,7 @@ fn no_changed_bit_of_a_block_makes_a_saved_batch_wrong() {
     });
 }
 
+/// The first bytes of the batch at offset 7 look like the end of a block of seven batches.
 #[test]
 fn an_object_without_its_index_keeps_its_whole_blocks() {
     run(1, async |_| {

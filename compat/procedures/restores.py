@@ -68,7 +68,7 @@ def restore_without_manifests(stage: Stage) -> None:
     plan = json.loads(new.run("storage", "restore", "--dry-run").stdout)
     (name,) = [it["topic"] for it in plan["topics"]]
     require_says(RESTORE, "`--as NAME`", "`--set NAME=VALUE`")
-    new.ask("storage", "restore", name, "--as", TOPIC, "--set", "local.retention.bytes=1", "--yes")
+    new.ask("storage", "restore", name, "--as", TOPIC, "--set", "local.retention.bytes=1", "--set", "segment.bytes=4096", "--yes")
     new.follow(RESTORE, "ailurus storage restore --finish", "--yes")
     new.check_whole(ledger)
 

@@ -170,6 +170,8 @@ def run_pass(name: str, old: Program, new: Program, shards: int, seed: int) -> s
     """Runs a pass with a new cluster, and returns its summary."""
     store = stores.Folder()
     wish = clusters.Wish(f"upgrade.{name}", SETTINGS | tiering.broker_settings(store))
+    # Release 03f02289 does not start with this setting.
+    del wish.settings["log.remote.delete.delay.ms"]
     cluster = clusters.of_ailurus(old.path, wish, ["127.0.0.1"] * 3, shards, sys.stdout)
     with stores.started(store), clusters.started(cluster), contextlib.ExitStack() as clients:
         fleet = Fleet(wish.name, cluster, old, new)

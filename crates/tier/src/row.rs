@@ -93,8 +93,8 @@ impl TierRow {
         self.lost(offsets, self.object(), BLOCK_HEIGHT)
     }
 
-    /// Returns a lost row for some of this row's `offsets`, whose records were in `object`. Its size
-    /// is an estimate.
+    /// Returns a lost row for some of this row's `offsets`, whose records were in `object`. Its
+    /// size is an estimate.
     pub(crate) fn lost(&self, offsets: Range<Offset>, object: ObjectName, height: u8) -> TierRow {
         let (base, end) = (offsets.start, offsets.end);
         let bytes = i128::from(self.bytes) * i128::from(end.since(base)) / i128::from(self.end.since(self.base));

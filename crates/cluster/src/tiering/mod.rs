@@ -10,8 +10,8 @@
 //! `uploads`, `retention` and `compaction` run on each shard, and `sweep` on the controller.
 //! [`manifests`] keeps the cluster's state in the store, from which [`restore`] and `origin` bring
 //! it back. `lists` completes the saved lists from the objects, also for the `resumption` of
-//! refounded partitions. `rates` limits uploads and reads. [`status`], [`pending`], [`concerns`] and
-//! [`verify`] answer operators. [`damage`] finds and repairs damaged objects.
+//! refounded partitions. `rates` limits uploads and reads. [`status`], [`pending`], [`concerns`]
+//! and [`verify`] answer operators. [`damage`] finds and repairs damaged objects.
 
 mod admission;
 mod claim;

@@ -152,8 +152,8 @@ impl Partition {
         if known.get().0 == self.leader_epoch() { known.get().1 } else { Offset::ZERO }
     }
 
-    /// Deletes the uploaded records before `at_once` from the disks. Those before `after_check`, and
-    /// those that have expired, follow as far as their objects are checked.
+    /// Deletes the uploaded records before `at_once` from the disks. Those before `after_check`,
+    /// and those that have expired, follow as far as their objects are checked.
     pub(super) fn release_local(&self, at_once: Offset, after_check: Offset) {
         let Some(offsets) = self.remote_offsets() else { return };
         let checked = match self.remote.get() {

@@ -78,8 +78,9 @@ impl Partition {
     /// enough to leave at most `controls_max` control entries. Records that are compacted in the
     /// store, or that the replicas have compacted differently, are always deleted.
     ///
-    /// Expired records, and those beyond `controls_max`, wait for the check of their objects, unless
-    /// there are twice as many entries. The copy of a damaged object always waits for its repair.
+    /// Expired records, and those beyond `controls_max`, wait for the check of their objects,
+    /// unless there are twice as many entries. The copy of a damaged object always waits for its
+    /// repair.
     pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
         if self.config().registry_managed {
             return self.evict_released();

@@ -34,8 +34,8 @@ struct Cover {
 impl RebuiltPage {
     /// Chooses among `segments` those that cover the most offsets of `page` from `start` on. Of
     /// several versions of the same offsets it chooses the smallest, because compaction and skipped
-    /// damage only remove records. Offsets without a segment get lost rows. `unread` are the objects
-    /// whose directories are damaged.
+    /// damage only remove records. Offsets without a segment get lost rows. `unread` are the
+    /// objects whose directories are damaged.
     pub fn new(page: &TierRow, start: Offset, segments: &[TierRow], unread: &[ObjectName]) -> RebuiltPage {
         // A page is stored in the object of its last segment.
         let ObjectName::Own { partition, base: last_base, .. } = page.object() else {

@@ -1,6 +1,7 @@
 //! Checks objects before local retention deletes their records from the disks.
 //!
-//! While the store fails, the records stay. A disk that is nearly full deletes them without a check.
+//! While the store fails, the records stay. A disk that is nearly full deletes them without a
+//! check.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;

@@ -95,8 +95,8 @@ async fn repair(
     Ok(lost)
 }
 
-/// Plans or performs the skip of a partition's known damage in the store, and of that in the segment
-/// that contains `at`. Returns the offsets without a good copy.
+/// Plans or performs the skip of a partition's known damage in the store, and of that in the
+/// segment that contains `at`. Returns the offsets without a good copy.
 ///
 /// If the damage is too much for one request, a skip leaves some for the next one. A plan then has
 /// all offsets of the remaining damage, although some of them may have a copy.

@@ -1,8 +1,9 @@
 //! Checks all objects of the partitions that a shard leads, at a low rate.
 //!
 //! One task asks only whether each object exists, so that its pass ends soon even in a large store.
-//! Another one downloads the objects. No progress is stored. Instead, the partitions take turns, and
-//! each pass begins at a random offset, so a broker that restarts often still reaches every object.
+//! Another one downloads the objects. No progress is stored. Instead, the partitions take turns,
+//! and each pass begins at a random offset, so a broker that restarts often still reaches every
+//! object.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

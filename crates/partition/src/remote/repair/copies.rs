@@ -21,7 +21,8 @@ pub struct CopySearch {
 }
 
 impl CopySearch {
-    /// Returns the segments of other objects that may have the records of the `damage` in `segment`.
+    /// Returns the segments of other objects that may have the records of the `damage` in
+    /// `segment`.
     pub(super) async fn find(
         &mut self,
         partition: &Partition,

@@ -72,4 +72,4 @@ pub const MIRROR_BUGS: [(&str, u64); 4] = [
 ];
 
 /// Like [`MIRROR_BUGS`], with a source that compacts while its copy is held back.
-pub const MIRROR_EXPIRY_BUGS: [(&str, u64); 2] = [("miss a marker in a gap", 60), ("miss a tombstone in a gap", 60)];
+pub const MIRROR_EXPIRY_BUGS: [(&str, u64); 2] = [("miss a marker in a gap", 100), ("miss a tombstone in a gap", 200)];

@@ -23,16 +23,14 @@
 //!
 //! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
 //! them; `plan` decides about uploads, and `compaction` about passes; `cut` ends a list at a time;
-//! `verify` checks it; `directory` and `rebuild` make it from the objects; `quota` limits reads.
-//! `damage` has the parts of a repair.
+//! `position` compares lists; `unlisted` reads objects without one, and `rebuild` makes one from
+//! them; `quota` limits reads. `damage` checks a list, and has the parts of a repair.
 
 mod block;
 mod cache;
 mod compaction;
-mod contain;
 mod cut;
 mod damage;
-mod directory;
 mod error;
 mod names;
 mod object;
@@ -45,15 +43,16 @@ mod row;
 #[cfg(test)]
 mod tests;
 mod tree;
-mod verify;
+mod unlisted;
 
 pub use block::{RemoteBatch, RemoteBlock};
 pub use cache::SectionCache;
 pub use compaction::CompactionRules;
-pub use contain::{Containment, containment};
 pub use cut::TierCut;
-pub use damage::{Examination, RebuiltPage, Salvage, SegmentPlace, examine, is_present, salvage, segments_in};
-pub use directory::{ObjectDirectory, read_directory};
+pub use damage::{
+    Examination, RebuiltPage, Salvage, SegmentPlace, TierVerification, examine, has_sound_end, is_present, salvage,
+    segments_in, verify,
+};
 pub use error::{TierDamage, TierError};
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
@@ -64,4 +63,4 @@ pub use rebuild::{ListBuilder, ListDraft};
 pub use root::{TierCompaction, TierRoot};
 pub use row::TierRow;
 pub use tree::TierTree;
-pub use verify::{TierVerification, has_sound_end, verify};
+pub use unlisted::{ObjectDirectory, SegmentContainment, containment, read_directory};

@@ -114,7 +114,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// Records how far the leaders have uploaded, and returns whether they have uploaded everything.
+    /// Records how far the leaders have uploaded, and returns whether they have uploaded
+    /// everything.
     pub(super) async fn note_uploads(&mut self, client: &Client) -> Result<bool, String> {
         let mut complete = 0;
         for topic in self.topics(false) {

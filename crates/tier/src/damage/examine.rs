@@ -3,12 +3,12 @@
 use ailurus_model::Offset;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
+use super::verify::has_sound_end;
 use crate::cache::SectionCache;
 use crate::error::{TierDamage, TierError};
 use crate::root::TierRoot;
 use crate::row::{SEGMENT_HEIGHT, TierRow};
 use crate::tree::TierTree;
-use crate::verify::has_sound_end;
 
 /// The size of the cache of an examination. It reads each section once, so one at a time is enough.
 const CACHE_BYTES: u64 = 16 << 10;

@@ -6,12 +6,12 @@ use std::ops::Range;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
-use crate::directory::read_directory;
 use crate::error::TierError;
 use crate::names::ObjectName;
 use crate::root::TierRoot;
 use crate::row::{SEGMENT_HEIGHT, TierRow, recount};
 use crate::tree::TierTree;
+use crate::unlisted::read_directory;
 
 /// Directories that are read at the same time.
 const READS_AT_ONCE: usize = 16;

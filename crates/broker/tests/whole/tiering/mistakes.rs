@@ -1,5 +1,6 @@
-//! States of a cluster that are older than their store or foreign to it, and the delay of deletions.
-//! Each life of the broker is a simulation of its own, which hands its disk and its bucket on.
+//! States of a cluster that are older than their store or foreign to it, and the delay of
+//! deletions. Each life of the broker is a simulation of its own, which hands its disk and its
+//! bucket on.
 
 use std::collections::BTreeMap;
 

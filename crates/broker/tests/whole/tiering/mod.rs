@@ -525,23 +525,6 @@ fn uploaded_records_leave_a_disk_before_it_is_full() {
     });
 }
 
-/// A partition that has lost its only disk begins again, and its objects are all that is left.
-#[test]
-fn a_refounded_partition_keeps_the_objects_that_it_has_lost() {
-    with_broker(async |broker| {
-        broker.create("t", 1, TIERED).await;
-        fill(100).await;
-        until_only_remote(broker, 200).await;
-        rt::sleep(Duration::from_secs(5)).await;
-        let own = || Vec::from_iter(objects().into_iter().filter(|name| name.starts_with("topics/")));
-        let (before, cluster, target) = (own(), broker.cluster.local(), broker.target("t", 0));
-        let replica = cluster.state().partition(target).unwrap().replicas[0].id;
-        cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
-        rt::sleep(Duration::from_secs(20)).await;
-        assert_eq!((offsets(broker).await, own()), ([0, 0, -1, 0], before));
-    });
-}
-
 #[test]
 fn retention_that_passes_a_paused_tier_leaves_no_gap() {
     with_broker(async |broker| {

@@ -40,8 +40,8 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// Time for which a broker waits for the controller's comparison. The controller alone may be cut
 /// off from the store, which must not stop the uploads of other brokers.
 const CONTROLLER_TIME_MAX: Duration = Duration::from_secs(30);
-/// Time for which a broker writes nothing after it has read saved lists. A cluster that is behind in
-/// any partition usually finds that out first, and so replaces no entry of the manifests.
+/// Time for which a broker writes nothing after it has read saved lists. A cluster that is behind
+/// in any partition usually finds that out first, and so replaces no entry of the manifests.
 const QUIET_TIME: Duration = Duration::from_secs(3);
 
 /// Claims the store and admits this broker, and again whenever the owner or the term changes. Runs

@@ -25,7 +25,8 @@ impl LedList {
         Some(LedList { term: partition.leader_epoch(), log_end: partition.replica().next_offset(), position })
     }
 
-    /// Returns whether the list that a leader has saved in `term` cannot be in the past of this one.
+    /// Returns whether the list that a leader has saved in `term` cannot be in the past of this
+    /// one.
     pub(crate) fn is_behind(&self, term: Term, saved: &ListPosition) -> bool {
         // A partition that is refounded reads the store first, or is restored from it.
         let (own, theirs) = (refoundings_before(self.term), refoundings_before(term));

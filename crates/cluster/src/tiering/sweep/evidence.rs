@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
 use ailurus_rt::ObjectStoreError;
-use ailurus_tier::{Containment, ObjectName, TierRoot, TierRow, containment, read_directory};
+use ailurus_tier::{ObjectName, SegmentContainment, TierRoot, TierRow, containment, read_directory};
 
 use super::retired::Retired;
 use crate::metadata::deleted::permits_deletion;
@@ -60,7 +60,8 @@ pub(super) struct Evidence<'a> {
     index: &'a ManifestIndex,
     /// The deleted topics whose delay has passed.
     expired: &'a BTreeSet<TopicId>,
-    /// Whether the manifests of a former owner are left, so that the restore has not been tidied up.
+    /// Whether the manifests of a former owner are left, so that the restore has not been tidied
+    /// up.
     follows_restore: bool,
     /// Whether an object was retired only because the restore has left it out.
     has_leftovers: bool,
@@ -85,7 +86,8 @@ impl<'a> Evidence<'a> {
         self.has_leftovers
     }
 
-    /// Returns whether an earlier `judgement` of an object is still true, as far as the state tells.
+    /// Returns whether an earlier `judgement` of an object is still true, as far as the state
+    /// tells.
     pub(super) fn still_holds(&self, judgement: Judgement) -> bool {
         let Judgement::KeptFor(topic) = judgement else { return true };
         self.cluster.state().deleted_topics().contains_key(&topic) && !self.expired.contains(&topic)
@@ -161,9 +163,9 @@ impl<'a> Evidence<'a> {
             return Ok(Judgement::Unknown);
         };
         Ok(match self.compare(partition, saved, segment).await? {
-            Containment::Contained => retired,
-            Containment::Undecided => Judgement::Undecided,
-            Containment::Different => Judgement::Unknown,
+            SegmentContainment::Contained => retired,
+            SegmentContainment::Undecided => Judgement::Undecided,
+            SegmentContainment::Different => Judgement::Unknown,
         })
     }
 
@@ -197,9 +199,9 @@ impl<'a> Evidence<'a> {
         if !was_listed {
             for (partition, saved, segment) in comparable.into_iter().take(COMPARED_SEGMENTS_MAX) {
                 match self.compare(partition, saved, segment).await? {
-                    Containment::Contained => {}
-                    Containment::Undecided => doubt = doubt.or(Some(Judgement::Undecided)),
-                    Containment::Different => doubt = Some(Judgement::Unknown),
+                    SegmentContainment::Contained => {}
+                    SegmentContainment::Undecided => doubt = doubt.or(Some(Judgement::Undecided)),
+                    SegmentContainment::Different => doubt = Some(Judgement::Unknown),
                 }
             }
             if let Some(doubt) = doubt {
@@ -222,7 +224,7 @@ impl<'a> Evidence<'a> {
         partition: TopicIdPartition,
         saved: SavedList,
         segment: TierRow,
-    ) -> Result<Containment, ObjectStoreError> {
+    ) -> Result<SegmentContainment, ObjectStoreError> {
         if self.roots.as_ref().is_none_or(|(name, _)| *name != saved.manifest) {
             let entries = match Manifest::read(self.tiering.store(), saved.manifest).await {
                 Ok(Manifest(entries)) => entries,
@@ -234,7 +236,7 @@ impl<'a> Evidence<'a> {
         }
         match self.roots.as_ref().and_then(|(_, roots)| roots.get(&partition)) {
             Some(root) => containment(root, segment, &self.tiering.cache).await,
-            None => Ok(Containment::Undecided),
+            None => Ok(SegmentContainment::Undecided),
         }
     }
 }

@@ -294,13 +294,15 @@ impl<'a> Sweep<'a> {
         })
     }
 
-    /// Retires objects, and returns whether their delay has passed. That is at least `delay_ms_min`.
+    /// Retires objects, and returns whether their delay has passed. That is at least
+    /// `delay_ms_min`.
     fn has_waited(&mut self, all: &mut RetiredObjects, retired: Retired, delay_ms_min: i64) -> bool {
         let delay_ms = self.delay_of(retired.topic()).max(delay_ms_min);
         delay_ms == 0 || all.retire(retired, rt::unix_ms()) >= delay_ms
     }
 
-    /// Returns `remote.delete.delay.ms` of a topic, or the brokers' default if the topic is unknown.
+    /// Returns `remote.delete.delay.ms` of a topic, or the brokers' default if the topic is
+    /// unknown.
     fn delay_of(&mut self, id: TopicId) -> i64 {
         let cluster = self.cluster;
         *self.delays.entry(id).or_insert_with(|| {

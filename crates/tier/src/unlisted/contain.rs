@@ -13,7 +13,7 @@ use crate::tree::TierTree;
 
 /// The relation between an unlisted segment and a list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Containment {
+pub enum SegmentContainment {
     /// The list has each readable batch of the segment, unless it was deleted or compacted.
     Contained,
     /// The list ends before the segment does, or is damaged where the segment may be intact.
@@ -30,9 +30,9 @@ pub async fn containment(
     root: &TierRoot,
     segment: TierRow,
     cache: &Rc<SectionCache>,
-) -> Result<Containment, ObjectStoreError> {
+) -> Result<SegmentContainment, ObjectStoreError> {
     if segment.end > root.end() {
-        return Ok(Containment::Undecided);
+        return Ok(SegmentContainment::Undecided);
     }
     let unlisted = TierRoot::empty(root.partition(), segment.base, 0).with_rows(vec![segment], &[]);
     let (listed, unlisted) = (TierTree::new(root, cache), TierTree::new(&unlisted, cache));
@@ -49,13 +49,13 @@ pub async fn containment(
         let batches: Vec<RemoteBatch> = block.batches().filter(|batch| batch.header.next_offset() > from).collect();
         match has_all(listed, &batches).await {
             Ok(true) => from = row.end,
-            Ok(false) => return Ok(Containment::Different),
-            Err(TierError::Damaged { .. }) => return Ok(Containment::Undecided),
+            Ok(false) => return Ok(SegmentContainment::Different),
+            Err(TierError::Damaged { .. }) => return Ok(SegmentContainment::Undecided),
             Err(TierError::Store(error)) => return Err(error),
         }
         rt::yield_if_needed().await;
     }
-    Ok(Containment::Contained)
+    Ok(SegmentContainment::Contained)
 }
 
 /// Returns whether `tree` has each of `batches`, which are ordered and end within its list.

@@ -48,6 +48,17 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} damaged offsets in {{ $labels.topic }}, partition {{ $labels.partition }}; consumers stop before them"
+      - alert: AilurusDamagedObjects
+        expr: ailurus_remote_damaged_objects > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot repair {{ $value }} missing or damaged objects of {{ $labels.topic }}; see ailurus cluster health"
+      - alert: AilurusObjectsRepaired
+        expr: increase(ailurus_remote_repairs_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has replaced missing or damaged objects; find out what deletes or changes them"
       - alert: AilurusDiskErrors
         expr: sum by (instance) (increase(ailurus_disk_errors_total[10m])) > 0
         labels: { severity: warning }

@@ -31,11 +31,10 @@ const EXTRA_TAIL_BYTES: u64 = 32 << 10;
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The settings of a broker with an object store.
-const STORE_SETTINGS: [(&str, &str); 5] = [
+const STORE_SETTINGS: [(&str, &str); 4] = [
     ("remote.storage.url", "file:///simulated"),
     ("remote.storage.upload.interval.ms", "600"),
     ("remote.storage.sweep.interval.ms", "300"),
-    ("log.remote.delete.delay.ms", "1000"),
     ("log.retention.check.interval.ms", "500"),
 ];
 
@@ -172,6 +171,8 @@ fn settings(Arguments { addr, direct, seeds, has_store, .. }: &Arguments) -> Bro
         set("cluster.seeds", &seeds.iter().map(cluster_addr).collect::<Vec<_>>().join(","));
     }
     STORE_SETTINGS.iter().filter(|_| *has_store).for_each(|(name, value)| set(name, value));
+    // A delay hides some deletions that come too early, so a broker that runs alone has none.
+    set("log.remote.delete.delay.ms", if seeds.is_some() { "1000" } else { "0" });
     set("group.initial.rebalance.delay.ms", "100");
     set("group.consumer.min.session.timeout.ms", "6000");
     set("group.consumer.session.timeout.ms", "6000");

@@ -241,8 +241,12 @@ impl Operator<'_> {
         }
         let (mut second, before) = (Site::new(self.world, self.clusters, 1, 1), self.objects());
         self.clusters += 1;
+        let count = self.world.store().objects().len();
         second.start(self.world)?;
         self.check_stranger(Some(&second), &before)?;
+        if self.world.store().objects().len() != count {
+            return Err("violated: a foreign cluster writes nothing".to_owned());
+        }
         second.stop(self.world, false);
         self.site.start(self.world)
     }

@@ -39,7 +39,8 @@ impl TierRoot {
     /// Returns the progress of the list.
     pub fn position(&self) -> ListPosition {
         let (state, own_end) = (self.compaction(), self.own_end());
-        let replaced = if state.steps > 0 { own_end } else { state.clean_below };
+        // A repair is a step too, but keeps all batches.
+        let replaced = if state.steps > 0 && state.clean_below > Offset::ZERO { own_end } else { state.clean_below };
         ListPosition {
             start: self.start(),
             own_end,
@@ -48,6 +49,26 @@ impl TierRoot {
             steps: state.steps,
             caught_up_ms: self.caught_up_ms(),
             is_tentative: self.is_tentative(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
+
+    use super::*;
+    use crate::{ObjectSizes, RemoteSegmentBuilder, TierCompaction, own_object};
+
+    #[test]
+    fn compaction_explains_missing_batches_and_a_repair_does_not() {
+        let empty = TierRoot::empty(TopicIdPartition { topic: TopicId(9), partition: PartitionId(0) }, Offset::ZERO, 0);
+        let mut segment = RemoteSegmentBuilder::new(Offset::ZERO, 100, 0);
+        segment.skip_to(Offset(10));
+        let (.., root) = own_object(&empty, segment, 1, ObjectSizes::tiny());
+        for (clean_below, rewritten_below) in [(0, 0), (4, 10)] {
+            let state = TierCompaction { steps: 1, clean_below: Offset(clean_below), ..Default::default() };
+            assert_eq!(root.clone().with_compaction(state).position().rewritten_below, Offset(rewritten_below));
         }
     }
 }

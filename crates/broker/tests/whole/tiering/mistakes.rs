@@ -299,3 +299,52 @@ fn a_short_delay_erases_no_shared_object_of_a_deleted_topic() {
         assert!(has(b"the value of kept"));
     });
 }
+
+#[test]
+fn a_partition_that_begins_empty_in_an_old_cluster_does_not_replace_the_stored_one() {
+    let (backup, later) = backup_and_later(FormatLevel::NEWEST, false);
+    later.with_disk_of(&backup).live(async |broker| {
+        until_problem("ailurus storage restore").await;
+        let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
+        let replica = cluster.state().partition(target).unwrap().replicas[0].id;
+        cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
+        rt::sleep(Duration::from_secs(5)).await;
+        let failed = restore_step("topics").await;
+        assert!(failed.len() == 1 && failed[0].starts_with("t: the cluster has an older state"), "{failed:?}");
+    });
+}
+
+#[test]
+fn objects_do_not_inherit_the_time_of_an_earlier_tier() {
+    with_one_broker(async |broker| {
+        broker.create("t", 1, &[&TIERED[..2], &[("remote.delete.delay.ms", "20000")]].concat()).await;
+        fill(100).await;
+        let off = [("remote.storage.enable", "false"), ("remote.log.delete.on.disable", "true")];
+        for is_first in [true, false] {
+            until("all records are uploaded", async || offsets(broker).await[2] == 199).await;
+            rt::sleep(Duration::from_secs(if is_first { 5 } else { 40 })).await;
+            let own = Vec::from_iter(objects().into_iter().filter(|name| name.starts_with("topics/")));
+            alter("t", &off).await.unwrap();
+            rt::sleep(Duration::from_secs(10)).await;
+            assert!(!own.is_empty() && own.iter().all(|name| objects().contains(name)));
+            alter("t", &TIERED[..1]).await.unwrap();
+        }
+    });
+}
+
+#[test]
+fn a_damaged_shared_object_stays_although_uploads_pass_it() {
+    with_one_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(2).await;
+        settle(broker, 4).await;
+        let name = objects().remove(0);
+        let mut bytes = bucket_now()[&name].to_vec();
+        bytes[100] ^= 1;
+        with_store(|store| store.objects().insert(name.clone(), bytes.into()));
+        fill(100).await;
+        rt::sleep(Duration::from_secs(90)).await;
+        assert_eq!(offsets(broker).await[2], 203);
+        assert!(name.starts_with("shared/") && objects().contains(&name));
+    });
+}

@@ -190,9 +190,12 @@ pub(super) async fn admit_leaders(cluster: Rc<ClusterShard>, tiering: Rc<Tiering
 fn compare_list(cluster: &ClusterShard, partition: &Partition, saved: Option<&SavedList>) -> Option<bool> {
     let led = LedList::of(partition)?;
     let is_behind = |saved: &SavedList| {
+        if saved.manifest.generation < claim::generation(cluster) {
+            let is_restored = rules::is_restored_since(&cluster.state(), partition.id(), saved.term);
+            return !is_restored && led.is_behind_former(saved.term, &saved.position);
+        }
         // A term has one leader, and this one has not saved yet.
-        let is_other_leader = saved.manifest.generation == claim::generation(cluster) && saved.term >= led.term;
-        is_other_leader || led.is_behind(saved.term, &saved.position)
+        saved.term >= led.term || led.is_behind(saved.term, &saved.position)
     };
     Some(saved.is_some_and(is_behind) && !rt::planted!("trust a state that is older than the store"))
 }

@@ -1,6 +1,6 @@
 //! Decides whether the store is ahead of the cluster's state. These are pure functions.
 
-use ailurus_model::{Offset, Revision, Term};
+use ailurus_model::{Offset, Revision, Term, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_replica::refoundings_before;
 use ailurus_tier::ListPosition;
@@ -30,11 +30,25 @@ impl LedList {
     pub(crate) fn is_behind(&self, term: Term, saved: &ListPosition) -> bool {
         // A partition that is refounded reads the store first, or is restored from it.
         let (own, theirs) = (refoundings_before(self.term), refoundings_before(term));
+        own < theirs || (own == theirs && !self.has_reached(saved))
+    }
+
+    /// Like [`LedList::is_behind`], for the list of a former owner. A partition that was refounded
+    /// while its cluster did not own the store has not read that list.
+    pub(crate) fn is_behind_former(&self, term: Term, saved: &ListPosition) -> bool {
+        self.is_behind(term, saved) || !self.has_reached(saved)
+    }
+
+    fn has_reached(&self, saved: &ListPosition) -> bool {
         // Tiering was turned off and on, and the new tier has yet to upload the same records.
         let has_begun_again = self.position.caught_up_ms > saved.caught_up_ms && self.log_end >= saved.end;
-        let has_reached = saved.is_tentative || self.position.has_reached(saved) || has_begun_again;
-        own < theirs || (own == theirs && !has_reached)
+        saved.is_tentative || self.position.has_reached(saved) || has_begun_again
     }
+}
+
+/// Returns whether a restore has created the partition after its list was saved in `term`.
+pub(crate) fn is_restored_since(state: &ClusterState, partition: TopicIdPartition, term: Term) -> bool {
+    state.origin(partition).is_some_and(|origin| origin.refoundings > refoundings_before(term))
 }
 
 /// Returns why the `saved` cluster cannot be in the past of `state`. The controller leads in

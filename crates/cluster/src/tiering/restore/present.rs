@@ -4,7 +4,7 @@
 use super::report::RestoreError;
 use crate::metadata::state::Topic;
 use crate::shard::ClusterShard;
-use crate::tiering::admission::rules::lacks_tier;
+use crate::tiering::admission::rules::{is_restored_since, lacks_tier};
 use crate::tiering::concerns;
 use crate::tiering::manifests::catalog::ManifestCatalog;
 use crate::tiering::manifests::format::SavedTopic;
@@ -25,17 +25,15 @@ pub(super) async fn objection(
             return Ok(Some(BEHIND.to_owned()));
         }
         let tiered = state.topic_by_id(saved.id).filter(|topic| cluster.topic_config(topic).remote_storage_enable);
-        tiered.into_iter().flat_map(Topic::iter).map(|(id, placed)| (id, placed.refoundings)).collect()
+        tiered.into_iter().flat_map(Topic::iter).map(|(id, _)| id).collect()
     };
     let mut lists = Vec::new();
-    for (id, refoundings) in ids {
-        // A partition that this restore has created may not have a leader yet.
-        let is_newer = |term| refoundings > ailurus_replica::refoundings_before(term);
-        let found = catalog.root(id)?.filter(|(_, version)| !is_newer(version.term));
+    for id in ids {
+        let found = catalog.root(id)?.filter(|(_, version)| !is_restored_since(&cluster.state(), id, version.term));
         lists.extend(found.map(|(root, version)| (id, version.term, root.position())));
     }
     let led = concerns::led_lists(cluster, lists.iter().map(|(id, ..)| *id).collect()).await;
-    if lists.iter().any(|(id, term, position)| led.get(id).is_some_and(|led| led.is_behind(*term, position))) {
+    if lists.iter().any(|(id, term, position)| led.get(id).is_some_and(|led| led.is_behind_former(*term, position))) {
         return Ok(Some(BEHIND.to_owned()));
     }
     let unled = lists.iter().find(|(id, ..)| !led.contains_key(id));

@@ -100,7 +100,15 @@ impl<'a> Evidence<'a> {
         match topic {
             // The list of a former owner says nothing about this one's.
             Some(topic) if self.cluster.topic_config(topic).remote_storage_enable => {
-                PartitionFate::Tiered(saved.filter(|_| is_saved_here))
+                let mut saved = saved.filter(|_| is_saved_here);
+                // The list does not show a first pass of compaction before its end.
+                let is_compacted = self.cluster.topic_config(topic).cleanup_policy.compact;
+                if let Some(SavedList { position, .. }) =
+                    saved.as_mut().filter(|it| is_compacted && it.position.steps > 0)
+                {
+                    position.rewritten_below = position.rewritten_below.max(position.own_end);
+                }
+                PartitionFate::Tiered(saved)
             }
             Some(topic) if is_saved_here || permits_deletion(&topic.configs) => PartitionFate::GivenUp,
             None if state.deleted_topics().contains_key(&partition.topic) => {
@@ -160,7 +168,8 @@ impl<'a> Evidence<'a> {
             return Ok(Judgement::Undecided);
         }
         let Some((_, segment)) = read_directory(self.tiering.store(), name).await?.and_then(|mut all| all.pop()) else {
-            return Ok(Judgement::Unknown);
+            let may_be_repaired = saved.position.steps > 0 && base < saved.position.own_end;
+            return Ok(if may_be_repaired { retired } else { Judgement::Unknown });
         };
         Ok(match self.compare(partition, saved, segment).await? {
             SegmentContainment::Contained => retired,

@@ -235,11 +235,13 @@ impl<'a> Sweep<'a> {
                 }
                 rt::yield_if_needed().await;
             }
-            // An object keeps its time while its leader gives no answer.
-            names
-                .iter()
-                .filter(|name| candidates.binary_search(name).is_err())
-                .for_each(|name| memory.retired.keep(*name));
+            // An object keeps its time while a partition has no leader. An object that is in use
+            // must not keep the time of a former one at the same offset.
+            let may_be_retired = |name: &&ObjectName| match name {
+                ObjectName::Own { partition, .. } => self.cluster.leader(*partition).is_none(),
+                ObjectName::Shared(_) => true,
+            };
+            names.iter().filter(may_be_retired).for_each(|name| memory.retired.keep(*name));
             self.kept = self.kept.saturating_add((names.len() - due.len()) as u32);
             // A deleted topic may have been restored since the first answer.
             let garbage = unneeded(self.cluster, &due).await.ok_or(ClaimError::NoController)?;

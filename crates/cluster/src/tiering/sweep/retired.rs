@@ -24,6 +24,9 @@ const MAGIC: &[u8; 7] = b"AILGONE";
 const ENTRIES_MAX: usize = 1 << 14;
 /// A larger object is not read, because no broker has written it.
 const NOTICE_BYTES_MAX: u64 = 64 * ENTRIES_MAX as u64;
+/// Complete sweeps for which an entry stays although no object uses it. A new leader gives no
+/// answer for a moment, and its objects must not begin their delay again because of that.
+const IDLE_SWEEPS_MAX: u8 = 3;
 /// Reads with a wrong checksum, after which a notice counts as damaged.
 const ATTEMPTS_MAX: u32 = 3;
 
@@ -54,8 +57,8 @@ struct Retirement {
     since_ms: i64,
     /// The id of the notice with the entry, once the store has it.
     notice: Option<u128>,
-    /// Whether the entry has applied to an object in this sweep.
-    is_used: bool,
+    /// The number of complete sweeps since the entry has last applied to an object.
+    idle_sweeps: u8,
 }
 
 /// The retired objects of one generation.
@@ -78,7 +81,6 @@ impl RetiredObjects {
 
     /// Begins a sweep, and reads the notices that other controllers have written.
     pub(super) async fn begin(&mut self, store: &ObjectStore) -> Result<(), ObjectStoreError> {
-        self.entries.values_mut().for_each(|entry| entry.is_used = false);
         self.former.clear();
         self.advanced.clear();
         let mut listed = BTreeSet::new();
@@ -94,7 +96,7 @@ impl RetiredObjects {
         self.entries.values_mut().for_each(|entry| entry.notice = entry.notice.filter(|id| listed.contains(id)));
         for id in Vec::from_iter(listed.difference(&self.known).copied()) {
             for (retired, since_ms) in read(store, name_of(self.generation, id)).await? {
-                let new = Retirement { since_ms, notice: Some(id), is_used: false };
+                let new = Retirement { since_ms, notice: Some(id), idle_sweeps: 0 };
                 let entry = self.entries.entry(retired).or_insert(new);
                 // The later time is the safe one.
                 if entry.since_ms <= since_ms {
@@ -122,7 +124,7 @@ impl RetiredObjects {
     /// Keeps the entry of an object, if it has one, although this sweep does not judge the object.
     pub(super) fn keep(&mut self, name: ObjectName) {
         if let Some(entry) = self.entry_of(name).and_then(|retired| self.entries.get_mut(&retired)) {
-            entry.is_used = true;
+            entry.idle_sweeps = 0;
         }
     }
 
@@ -138,17 +140,18 @@ impl RetiredObjects {
                 };
                 entry
             }
-            _ => self.entries.entry(retired).or_insert(Retirement { since_ms: now_ms, notice: None, is_used: true }),
+            _ => self.entries.entry(retired).or_insert(Retirement { since_ms: now_ms, notice: None, idle_sweeps: 0 }),
         };
-        entry.is_used = true;
+        entry.idle_sweeps = 0;
         now_ms.saturating_sub(entry.since_ms).max(0)
     }
 
-    /// Ends a sweep. If it `is_complete`, the entries that it has not used are dropped.
+    /// Ends a sweep. If it `is_complete`, entries without objects are dropped in time.
     pub(super) fn end(&mut self, now_ms: i64, is_complete: bool) {
-        self.entries.retain(|_, entry| entry.is_used || !is_complete);
+        self.entries.values_mut().for_each(|entry| entry.idle_sweeps += u8::from(is_complete));
+        self.entries.retain(|_, entry| entry.idle_sweeps <= IDLE_SWEEPS_MAX);
         for (partition, base) in std::mem::take(&mut self.advanced) {
-            let entry = Retirement { since_ms: now_ms, notice: None, is_used: true };
+            let entry = Retirement { since_ms: now_ms, notice: None, idle_sweeps: 0 };
             self.entries.insert(Retired::UpTo(partition, base), entry);
         }
     }

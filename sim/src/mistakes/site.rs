@@ -20,6 +20,9 @@ const STEP_MAX: Duration = Duration::from_secs(600);
 /// The disks of all brokers at one moment.
 pub(super) type Backup = Vec<SimDisk>;
 
+/// A running broker, with the means to stop it.
+type BrokerProcess = (Rc<Control>, ProcessHandle<Result<(), StartError>>);
+
 /// A cluster, and the machine from which its operator works.
 pub(super) struct Site {
     brokers: Vec<SiteBroker>,
@@ -29,7 +32,7 @@ pub(super) struct Site {
 struct SiteBroker {
     machine: MachineId,
     arguments: Arguments,
-    process: Option<(Rc<Control>, ProcessHandle<Result<(), StartError>>)>,
+    process: Option<BrokerProcess>,
 }
 
 impl Site {

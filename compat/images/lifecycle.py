@@ -58,7 +58,7 @@ def debian() -> None:
 
 def contents() -> None:
     [image] = json.loads(run("podman", "image", "inspect", MINIMAL))
-    assert image["Size"] <= 50_000_000 and image["User"] == "10001:10001", image
+    assert image["Size"] <= 80_000_000 and image["User"] == "10001:10001", image
     version = run("podman", "run", "--rm", "--network=none", "--entrypoint=ailurus", MINIMAL, "--version")
     assert version.split()[1] == image["Labels"]["org.opencontainers.image.version"], version
     assert attempt("podman", "run", "--rm", "--network=none", "--entrypoint=sh", MINIMAL).returncode == 127

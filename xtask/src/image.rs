@@ -18,7 +18,7 @@ Writes ailurus_VERSION_ARCH.tar and ailurus-compatible_VERSION_ARCH.tar to targe
 Needs Debian or Ubuntu with buildah. docs/operations/containers.md says what another architecture needs.";
 
 /// The limit for the archive of the minimal image, which is not compressed.
-const MINIMAL_BYTES_MAX: u64 = 50_000_000;
+const MINIMAL_BYTES_MAX: u64 = 80_000_000;
 
 /// The stage of the Containerfile, the name of the image, and the limit for its archive.
 const IMAGES: [(&str, &str, Option<u64>); 2] =

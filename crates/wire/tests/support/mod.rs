@@ -104,6 +104,7 @@ impl Maker<'_> {
         match &field.ty {
             Type::Str | Type::Array(_) => vec![u8::from(default.is_none())],
             Type::Bool => vec![0],
+            Type::I8 => (number(default) as i8).to_be_bytes().into(),
             Type::I16 | Type::Error => (number(default) as i16).to_be_bytes().into(),
             Type::I32 => (number(default) as i32).to_be_bytes().into(),
             Type::I64 => (number(default) as i64).to_be_bytes().into(),

@@ -27,8 +27,8 @@ pub(super) struct ListSearch<'a> {
     pub(super) topics: Option<BTreeSet<TopicId>>,
     /// The saved roots of wanted partitions.
     pub(super) roots: BTreeMap<TopicIdPartition, SavedRoot>,
-    /// Whether a root is also continued with uploads after later refoundings. For a restore, these
-    /// may be the uploads of an abandoned one.
+    /// Whether a root is also continued with uploads after later refoundings. After an open
+    /// restore, these may be uploads that are to be discarded.
     pub(super) follows_refoundings: bool,
     pub(super) is_wanted: &'a dyn Fn(TopicIdPartition) -> bool,
 }

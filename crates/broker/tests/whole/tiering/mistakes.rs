@@ -348,3 +348,26 @@ fn a_damaged_shared_object_stays_although_uploads_pass_it() {
         assert!(name.starts_with("shared/") && objects().contains(&name));
     });
 }
+
+#[test]
+fn the_list_of_a_former_owner_is_continued_if_the_later_one_is_lost() {
+    use ailurus_cluster::tiering::manifests::format::{Manifest, ManifestName, SavedContent};
+    let (_, first) = backup_and_later(FormatLevel::NEWEST, false);
+    let mut second = Site { disk: None, ..first.clone() }.live(async |broker| {
+        assert_eq!(restore_step("topics").await, [""; 0]);
+        restore_step("finish").await;
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+        fill(50).await;
+        settle(broker, 320).await;
+    });
+    second.bucket.retain(|text, bytes| {
+        let Some(name) = ManifestName::parse(text) else { return true };
+        !Manifest::decode(name, bytes).unwrap().0.iter().any(|entry| matches!(entry.content, SavedContent::Root(_)))
+    });
+    second.bucket.extend(first.bucket.into_iter().filter(|(name, _)| name.starts_with("manifests/")));
+    Site { disk: None, ..second }.live(async |broker| {
+        assert_eq!(restore_step("topics").await, [""; 0]);
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+        check_readable(broker, 0..320).await;
+    });
+}

@@ -102,9 +102,14 @@ impl RestoreSources {
         };
         let root = |id| Some((id, catalog.restorable_root(id, request.discards_unfinished)?));
         let roots = catalog.partitions().filter(|id| is_wanted(*id)).filter_map(root).collect();
-        let found = ListSearch { topics: None, roots, follows_refoundings: false, is_wanted: &is_wanted }
-            .run(&tiering.cache)
-            .await?;
+        let found = ListSearch {
+            topics: None,
+            roots, // The manifest with the root after a refounding may be lost, while an older one is left.
+            follows_refoundings: catalog.clusters().first().is_some_and(|latest| !latest.cluster.is_restoring),
+            is_wanted: &is_wanted,
+        }
+        .run(&tiering.cache)
+        .await?;
         let mut counts: BTreeMap<TopicId, u32> =
             found.lists.keys().map(|id| (id.topic, id.partition.0.unsigned_abs() + 1)).collect();
         // The latest state of the cluster may be lost, and with it some partitions.

@@ -167,7 +167,10 @@ impl PartitionObjects {
             return Ok(rolled);
         }
         self.read_own(store, |base| !is_later(base)).await?;
-        let rebuilt = builder.rebuild(Some((root, *refoundings)), &self.rows).await?;
+        // A root from before the latest refounding says nothing about the records since.
+        let is_outdated = self.follows_refoundings && self.own.iter().any(|name| name.refoundings() > *refoundings);
+        let saved = (!is_outdated).then_some((root, *refoundings));
+        let rebuilt = builder.rebuild(saved, &self.rows).await?;
         // A missing object stays in the list, so that it can be put back.
         let is_better = rebuilt.end() >= rolled.end() && rebuilt.gaps().all(|gap| gap.start >= root.end());
         Ok(if is_better && !(store.is_read_only() && rebuilt.needs_objects()) { rebuilt } else { rolled })

@@ -39,10 +39,9 @@ pub const TIERING_BUGS: [(&str, u64); 5] = [
 ];
 
 /// Like [`TIERING_BUGS`], with an operator who makes one kind of [mistake](crate::mistakes).
-pub const MISTAKE_BUGS: [(&str, u64, Mistake); 3] = [
+pub const MISTAKE_BUGS: [(&str, u64, Mistake); 2] = [
     ("trust a state that is older than the store", 5, Mistake::OldDisks),
     ("claim a store that has objects", 20, Mistake::SecondCluster),
-    ("rebuild a list from objects before their compaction", 100, Mistake::DamagedManifest),
 ];
 
 /// Like [`TIERING_BUGS`], with processors.

@@ -99,6 +99,10 @@ impl Partition {
             None => Offset::ZERO,
             Some(tier) if tier.start < tier.end => return Ok(()),
             Some(tier) => match self.decode_root(&tier) {
+                // Retention has passed an empty list. A sweep needs the new start as its evidence.
+                root if root.rows().is_empty() && !root.is_tentative() && root.start() < replica.proposed_start() => {
+                    return self.propose_root(&root.trimmed(replica.proposed_start())).map(drop);
+                }
                 root if self.may_continue(&root) => return Ok(()),
                 root => root.compaction().diverse_below,
             },

@@ -541,6 +541,10 @@ fn retention_that_passes_a_paused_tier_leaves_no_gap() {
             local_start > 20
         })
         .await;
+        until("the empty list starts where the log does", async || {
+            broker.at_owner("t", 0, |it| it.replica().tier().is_some_and(|tier| tier.start == it.local_start())).await
+        })
+        .await;
         until("the objects are deleted", async || objects().is_empty()).await;
     });
 }

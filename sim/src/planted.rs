@@ -65,10 +65,10 @@ pub const OVERLOAD_BUGS: [(&str, u64); 1] = [("begin rounds however much they co
 
 /// Like [`BUGS`], for two clusters with a [mirror](crate::mirror).
 pub const MIRROR_BUGS: [(&str, u64); 4] = [
-    ("leave transactions open at a promotion", 15),
-    ("keep the producers of a promoted mirror", 15),
-    ("trust a source that has changed", 120),
-    ("copy offsets beyond the end of a mirror", 30),
+    ("leave transactions open at a promotion", 5),
+    ("keep the producers of a promoted mirror", 5),
+    ("trust a source that has changed", 60),
+    ("copy offsets beyond the end of a mirror", 10),
 ];
 
 /// Like [`MIRROR_BUGS`], with a source that compacts while its copy is held back.

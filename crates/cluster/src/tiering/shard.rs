@@ -97,7 +97,7 @@ pub(crate) struct Tiering {
     pub(super) saved_groups: RefCell<(Revision, BTreeMap<TopicIdPartition, Offset>)>,
     /// When the store last showed that it belongs to this cluster.
     pub(super) claimed_at: Cell<Option<rt::Instant>>,
-    /// What is known about the store's owner and its saved state.
+    /// The results of the checks of the store's owner and of its saved state.
     pub(super) standing: StoreStanding,
     /// The compacted partitions that have missed a round of uploads, because they were writing.
     pub(super) missed_round: RefCell<BTreeSet<TopicIdPartition>>,

@@ -1,4 +1,4 @@
-//! What a shard knows about the relation between its cluster and the object store.
+//! One shard's record of whether its cluster owns the object store, and may write there.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};

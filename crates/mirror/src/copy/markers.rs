@@ -20,7 +20,7 @@ const SEARCH_BYTES: i32 = 256 << 10;
 /// The open transactions of a copy whose markers may be lost.
 #[derive(Default)]
 pub(super) struct EndedTransactions {
-    /// Those of which the source has no batch.
+    /// The transactions of which the source has no batch.
     pub(super) removed: Vec<CopiedTransaction>,
     /// The first offset of one whose batches the source has turned into ordinary ones, as Redpanda
     /// does after a commit.

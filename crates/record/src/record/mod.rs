@@ -192,7 +192,7 @@ pub async fn read_fitting_records(
     each_record(batch, limits, record_bytes_max, workspace, WhenOversized::Continue, visit).await
 }
 
-/// What a reader does at an [`OversizedRecord`].
+/// A reader's reaction to an [`OversizedRecord`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum WhenOversized {
     Fail,

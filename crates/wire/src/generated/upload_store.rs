@@ -89,7 +89,7 @@ pub struct UploadStoreResponse {
     pub is_cluster_saved: bool,
     /// A recent failure of the broker's work on the store.
     pub failure: Option<Str>,
-    /// Those of the topics that exist and are tiered, or hold the offsets of groups.
+    /// The requested topics that exist and are tiered, or hold the offsets of groups.
     pub topics: Vec<UploadTopic>,
 }
 
@@ -133,7 +133,7 @@ impl UploadStoreResponse {
     }
 }
 
-/// Those of the topics that exist and are tiered, or hold the offsets of groups.
+/// The requested topics that exist and are tiered, or hold the offsets of groups.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct UploadTopic {
     /// The topic's name.

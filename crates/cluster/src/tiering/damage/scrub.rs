@@ -29,7 +29,7 @@ struct ScrubPass {
     next_at: rt::Instant,
     /// The offsets from the random one on that the current pass has not checked.
     later: Range<Offset>,
-    /// The same for the offsets before the random one, which are checked afterwards.
+    /// The unchecked offsets before the random one. The pass checks them last.
     earlier: Range<Offset>,
 }
 

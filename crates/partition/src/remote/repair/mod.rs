@@ -57,7 +57,7 @@ pub struct RemoteRepair {
 pub struct RepairedObject {
     /// The name of the object.
     pub name: ObjectName,
-    /// Its content.
+    /// The content of the object.
     pub parts: Vec<Bytes>,
     root: TierRoot,
     /// The offsets of the new list that cannot be read.

@@ -29,6 +29,11 @@ fn of_s3(of_url: &[(String, String)], all: &[(String, String)]) -> Option<(&'sta
             "without server_side_encryption=aws:kms or aws:kms:dsse",
         ),
         (
+            "AWS_SSE_CUSTOMER_KEY_BASE64",
+            named(all, "sse_customer_key_base64").is_some() && encryption != Some("sse-c"),
+            "without AWS_SERVER_SIDE_ENCRYPTION=sse-c",
+        ),
+        (
             "sse_bucket_key_enabled",
             named(all, "sse_bucket_key_enabled").is_some_and(|value| match encryption {
                 Some(kind) => kind != "aws:kms" && is_true(Some(value)),

@@ -55,6 +55,8 @@ fn options_without_effect_are_named() {
         ("s3://b?sse_kms_key_id=HIDDEN&server_side_encryption=AES256", &[], Some("sse_kms_key_id")),
         ("s3://b?sse_kms_key_id=HIDDEN", &[("AWS_SERVER_SIDE_ENCRYPTION", "aws:kms")], None),
         ("s3://b", &[("AWS_SSE_KMS_KEY_ID", "HIDDEN")], Some("sse_kms_key_id")),
+        ("s3://b", &[("AWS_SSE_CUSTOMER_KEY_BASE64", "HIDDEN")], Some("AWS_SSE_CUSTOMER_KEY_BASE64")),
+        ("s3://b", &[("AWS_SSE_CUSTOMER_KEY_BASE64", "a"), ("AWS_SERVER_SIDE_ENCRYPTION", "sse-c")], None),
         ("s3://b?sse_bucket_key_enabled=false", &[], Some("sse_bucket_key_enabled")),
         ("s3://b?sse_bucket_key_enabled=true&server_side_encryption=AES256", &[], Some("sse_bucket_key_enabled")),
         ("s3://b?sse_bucket_key_enabled=true&server_side_encryption=aws:kms", &[], None),

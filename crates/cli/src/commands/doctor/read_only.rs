@@ -7,7 +7,11 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
 /// Returns a sentence about the store at `url`, as an error if a broker cannot read the store.
 pub(super) async fn test(url: &str, timeout: Duration) -> Result<String, String> {
-    let store = ailurus_objects::open(url).map_err(|why| format!("remote.storage.url: {why}"))?.read_only();
+    let refused = |why| format!("remote.storage.url: {why}");
+    if let Some(ignored) = ailurus_objects::check_url(url).map_err(refused)? {
+        return Err(refused(ignored));
+    }
+    let store = ailurus_objects::open(url).map_err(refused)?.read_only();
     let place = url.split('?').next().unwrap_or(url);
     match rt::timeout(timeout, read_manifest(&store)).await {
         Ok(Ok(true)) => Ok(format!("{place}: a manifest was listed and read; nothing was written")),
@@ -44,6 +48,8 @@ mod tests {
             assert!(test(&url, timeout).await.unwrap().contains("nothing was written"));
             store.delete(vec![name]).await.unwrap();
             assert!(test(&url, timeout).await.unwrap_err().contains("there is no manifest"));
+            let ignored = test("s3://b?endpoint=http://127.0.0.1:1&allow_http=true&sse_kms_key_id=k", timeout).await;
+            assert!(ignored.unwrap_err().contains("has no effect"));
             Ok(())
         })
         .unwrap();

@@ -35,6 +35,9 @@ const CREATE_ATTEMPTS_MAX: usize = 16;
 /// Unfinished listings that are remembered. Any other one reads its directories again.
 const WALKS_MAX: usize = 8;
 
+/// The number of an I/O error on every Unix. The standard library has no kind for it.
+const EIO: i32 = 5;
+
 /// A store in a folder.
 pub(crate) struct FolderStore {
     root: PathBuf,
@@ -68,6 +71,8 @@ impl FolderStore {
                 }
                 ErrorKind::NotFound if is_read => ObjectStoreError::NotFound,
                 ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => ObjectStoreError::Denied(text(&error)),
+                // A bad sector affects one file for good, like a missing right.
+                _ if is_read && error.raw_os_error() == Some(EIO) => ObjectStoreError::Denied(text(&error)),
                 _ => ObjectStoreError::Unavailable(text(&error)),
             }
         })

@@ -18,7 +18,7 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use bytes::Bytes;
 
 use crate::error::TierError;
-use crate::names::OWNER_FOLDER;
+use crate::names::{OWNER_FOLDER, ObjectName};
 use crate::quota::ByteQuota;
 use crate::row::{BLOCK_HEIGHT, ObjectSection, TierRow};
 
@@ -220,6 +220,9 @@ impl SectionCache {
                 {
                     return Err(TierError::damaged(row, "is too short"));
                 }
+                Err(ObjectStoreError::Denied(_)) if is_refused_alone(&self.store, row.object()).await => {
+                    return Err(TierError::damaged(row, "is refused by the store"));
+                }
                 bytes => bytes?,
             };
             self.read_bytes.update(|sum| sum + u64::from(length));
@@ -245,4 +248,15 @@ impl SectionCache {
             Err(error) => error.into(),
         }
     }
+}
+
+/// Returns whether the store denies the object `name` at a time at which it serves its owner. Wrong
+/// credentials say nothing about an object.
+pub(crate) async fn is_refused_alone(store: &ObjectStore, name: ObjectName) -> bool {
+    let Ok(Some(owner)) = store.list(OWNER_FOLDER, None).await.map(|mut owners| owners.names.pop()) else {
+        return false;
+    };
+    store.get(owner.clone(), 0..1).await.is_ok()
+        && matches!(store.get(name.to_string(), 0..1).await, Err(ObjectStoreError::Denied(_)))
+        && store.get(owner, 0..1).await.is_ok()
 }

@@ -50,8 +50,8 @@ pub use cache::SectionCache;
 pub use compaction::CompactionRules;
 pub use cut::TierCut;
 pub use damage::{
-    Examination, RebuiltPage, Salvage, SegmentPlace, TierVerification, examine, has_sound_end, is_present, salvage,
-    segments_in, verify,
+    Examination, RebuiltPage, Salvage, SegmentPlace, TierVerification, examine, is_present, salvage, segments_in,
+    verify,
 };
 pub use error::{TierDamage, TierError};
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};

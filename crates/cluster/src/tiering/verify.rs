@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_model::{Offset, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Lane, ObjectStoreError};
-use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER, has_sound_end};
+use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER, read_directory};
 
 pub use ailurus_tier::TierVerification;
 
@@ -227,12 +227,12 @@ async fn objects(
     for part in shared.chunks(ENDS_AT_ONCE) {
         let check = |&name: &ObjectName| {
             let store = tiering.store().clone();
-            (name, rt::spawn(rt::TaskClass::Compaction, async move { has_sound_end(&store, name).await }))
+            (name, rt::spawn(rt::TaskClass::Compaction, async move { read_directory(&store, name).await }))
         };
         for (name, task) in part.iter().map(check).collect::<Vec<_>>() {
             match task.await {
-                Ok(true) | Err(ObjectStoreError::NotFound) => {}
-                Ok(false) => problems.push(format!("the object {name} has a damaged end")),
+                Ok(Some(_)) | Err(ObjectStoreError::NotFound) => {}
+                Ok(None) => problems.push(format!("the object {name} has a damaged end")),
                 Err(error) => return Err(error.into()),
             }
         }

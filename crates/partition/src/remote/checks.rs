@@ -115,9 +115,11 @@ impl Partition {
         Ok(Some(check))
     }
 
-    /// Returns whether records wait for the check of their objects before they leave the disk.
-    pub fn awaits_check(&self) -> bool {
-        self.unchecked().is_some()
+    /// Returns the offsets that wait for the check of their objects before they leave the disk.
+    pub fn awaited_checks(&self) -> Option<Range<Offset>> {
+        let (remote, offsets) = self.remote.get().filter(|_| self.is_leader()).zip(self.remote_offsets())?;
+        let from = self.in_this_term(&remote.checked_below).max(self.replica().proposed_start());
+        Some(from..self.wanted_start(&remote.wanted_start).min(offsets.end)).filter(|awaited| !awaited.is_empty())
     }
 
     /// Checks the next segment whose records are about to leave the disk, and deletes them if it is
@@ -126,22 +128,16 @@ impl Partition {
     /// # Errors
     /// The store does not answer.
     pub async fn check_leaving(&self, depth: CheckDepth) -> Result<Option<u64>, ObjectStoreError> {
-        let (term, Some((remote, from))) = (self.leader_epoch(), self.remote.get().zip(self.unchecked())) else {
+        let (term, Some((remote, awaited))) = (self.leader_epoch(), self.remote.get().zip(self.awaited_checks()))
+        else {
             return Ok(None);
         };
-        let Some(check) = self.check_remote(from, depth).await?.filter(|check| check.is_recorded) else {
+        let Some(check) = self.check_remote(awaited.start, depth).await?.filter(|check| check.is_recorded) else {
             return Ok(None);
         };
         remote.checked_below.set((term, check.next));
         self.release_local(Offset::ZERO, Offset::ZERO);
         Ok(Some(check.read_bytes))
-    }
-
-    /// Returns the first offset that waits for its check.
-    fn unchecked(&self) -> Option<Offset> {
-        let (remote, offsets) = self.remote.get().filter(|_| self.is_leader()).zip(self.remote_offsets())?;
-        let from = self.in_this_term(&remote.checked_below).max(self.replica().proposed_start());
-        (from < self.wanted_start(&remote.wanted_start).min(offsets.end)).then_some(from)
     }
 
     fn wanted_start(&self, known: &Cell<(Term, Offset)>) -> Offset {

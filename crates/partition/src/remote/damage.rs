@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_model::{Offset, Term, TopicIdPartition};
 use ailurus_rt as rt;
-use ailurus_tier::{TierDamage, TierError};
+use ailurus_tier::{ObjectName, TierDamage, TierError};
 
 /// Damaged ranges that a partition remembers. Further ones are found when these are gone.
 const DAMAGE_MAX: usize = 1000;
@@ -66,7 +66,7 @@ impl DamageList {
 
     /// Adds `damage`, and logs it if it is new. Returns false if the list is full.
     pub(super) fn note(&mut self, partition: TopicIdPartition, damage: TierDamage) -> bool {
-        let has_room = self.known.len() < DAMAGE_MAX;
+        let has_room = self.known.contains_key(&key_of(&damage)) || self.make_room(&damage);
         match self.known.get_mut(&key_of(&damage)) {
             Some(known) => {
                 known.is_beyond_repair &= known.damage == damage;
@@ -81,6 +81,20 @@ impl DamageList {
             None => return false,
         }
         true
+    }
+
+    /// Returns whether the list can take `damage`. Earlier damage without a good copy gives way,
+    /// because later damage may still have one. A shared object stays only while it is listed here.
+    fn make_room(&mut self, damage: &TierDamage) -> bool {
+        let gives_way = |(_, known): &(&(Offset, Offset), &KnownDamage)| {
+            known.is_beyond_repair && ObjectName::parse(&known.damage.name).is_some_and(|name| !name.is_shared())
+        };
+        if self.known.len() >= DAMAGE_MAX
+            && let Some((&key, _)) = self.known.range(..key_of(damage)).find(gives_way)
+        {
+            self.known.remove(&key);
+        }
+        self.known.len() < DAMAGE_MAX
     }
 
     /// Replaces the damage of the segments with these `offsets`. Returns false if the list is full.
@@ -100,10 +114,10 @@ impl DamageList {
         self.known.values().map(|known| (&known.damage, known.is_beyond_repair))
     }
 
-    /// Returns an offset whose segment is due for an attempt, and counts the attempt. The latest
-    /// records come first, because they are most likely to be on the disk.
+    /// Returns an offset whose segment is due for an attempt, and counts the attempt. The earliest
+    /// records come first, because only repairs in this order fold the rows into pages again.
     pub(super) fn take_due(&mut self) -> Option<Offset> {
-        let ((last, _), known) = self.known.iter_mut().rev().find(|(_, known)| known.is_due())?;
+        let ((last, _), known) = self.known.iter_mut().find(|(_, known)| known.is_due())?;
         (known.looked_at, known.is_wanted) = (rt::now(), false);
         Some(*last)
     }
@@ -113,5 +127,32 @@ impl DamageList {
         for (_, known) in self.known.iter_mut().filter(|((last, _), _)| offsets.contains(last)) {
             (known.looked_at, known.is_beyond_repair) = (rt::now(), true);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ailurus_model::{PartitionId, TopicId};
+    use ailurus_rt::sim::{Sim, SimConfig};
+
+    use super::*;
+
+    #[test]
+    fn damage_without_a_copy_gives_way_to_later_damage() {
+        let main = async || {
+            let partition = TopicIdPartition { topic: TopicId(9), partition: PartitionId(0) };
+            let at = |offset: usize| {
+                let base = Offset(offset as i64);
+                let name = ObjectName::Own { partition, base, id: 1 }.to_string();
+                TierDamage { name, what: "is missing", offsets: base..base.next(), is_readable: false }
+            };
+            let mut list = DamageList::default();
+            assert!((1..=DAMAGE_MAX).all(|offset| list.note(partition, at(offset))));
+            assert!(!list.note(partition, at(DAMAGE_MAX + 1)));
+            list.give_up(&(Offset::ZERO..Offset(i64::MAX)));
+            assert!(!list.note(partition, at(0)) && list.note(partition, at(DAMAGE_MAX + 1)));
+            assert_eq!(list.iter().count(), DAMAGE_MAX);
+        };
+        Sim::new(1, SimConfig::default()).run(main).finished();
     }
 }

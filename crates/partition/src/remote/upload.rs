@@ -10,7 +10,7 @@ use ailurus_record::BatchHeader;
 use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_rt as rt;
 use ailurus_tier::{
-    ObjectName, ObjectSizes, RemoteBatch, RemoteSegmentBuilder, TierError, TierRoot, TierTree, UploadKind,
+    ObjectName, ObjectSizes, RemoteBatch, RemoteSegmentBuilder, TierDamage, TierError, TierRoot, TierTree, UploadKind,
 };
 
 use super::state::RemoteState;
@@ -28,6 +28,9 @@ pub enum UploadError {
     /// The records cannot be read from the disk.
     #[error("the records from offset {0} on cannot be read from the disk")]
     Unreadable(Offset),
+    /// A repair would leave no room for uploads in the root.
+    #[error("the root of the list of objects would have more than {0} rows")]
+    LongRoot(usize),
     /// The store has failed.
     #[error(transparent)]
     Tier(#[from] TierError),
@@ -181,7 +184,11 @@ impl PartitionUpload {
                 self.partition.note_remote_error(&error);
                 let since = self.remote.damaged_since.get().unwrap_or_else(rt::now);
                 self.remote.damaged_since.set(Some(since));
-                if since.elapsed() < DAMAGE_TIME {
+                // A repair that is still to come may find intact batches, or a copy.
+                let awaits_repair = |(damage, is_beyond_repair): &(TierDamage, bool)| {
+                    !is_beyond_repair && damage.offsets.start < row.end && damage.offsets.end > from
+                };
+                if since.elapsed() < DAMAGE_TIME || self.partition.remote_damage().iter().any(awaits_repair) {
                     return Err(error.into());
                 }
                 tracing::error!(partition = %self.partition.id(), %error, "records in a shared object are lost");

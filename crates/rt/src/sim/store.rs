@@ -37,6 +37,8 @@ pub struct StoreFaults {
     pub flipped_ppm: u32,
     /// The objects whose deletion is refused. The other names of the request are deleted.
     pub held: Vec<String>,
+    /// The objects whose content is refused, like that of archived ones.
+    pub archived: Vec<String>,
 }
 
 /// The numbers of requests that have reached the simulated store.
@@ -130,6 +132,9 @@ impl SimStore {
                 let first = *self.written.entry(name.clone()).or_insert(crc32c(&content));
                 assert_eq!(first, crc32c(&content), "the name {name} is used for a second content");
                 self.objects.insert(name, content);
+            }
+            StoreRequest::Get { name, .. } if self.faults.archived.contains(&name) => {
+                return Err(ObjectStoreError::Denied(format!("{name} is archived")));
             }
             StoreRequest::Get { name, range } => {
                 let content = self.objects.get(&name).ok_or(ObjectStoreError::NotFound)?;

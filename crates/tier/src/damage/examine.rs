@@ -3,18 +3,15 @@
 use ailurus_model::Offset;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
-use super::verify::has_sound_end;
 use crate::cache::SectionCache;
 use crate::error::{TierDamage, TierError};
 use crate::root::TierRoot;
 use crate::row::{SEGMENT_HEIGHT, TierRow};
 use crate::tree::TierTree;
+use crate::unlisted::read_directory;
 
 /// The size of the cache of an examination. It reads each section once, so one at a time is enough.
 const CACHE_BYTES: u64 = 16 << 10;
-/// Reads of an object's end, after which it counts as damaged. The fault may have happened on the
-/// way.
-const ATTEMPTS_MAX: u32 = 3;
 
 /// The way from a root to the remote segment that contains an offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -116,17 +113,8 @@ pub async fn examine(
         }
         rt::yield_if_needed().await;
     }
-    if damage.is_empty() && !segment.object().is_shared() && has_damaged_end(store, segment).await? {
+    if damage.is_empty() && !segment.object().is_shared() && read_directory(store, segment.object()).await?.is_none() {
         damage.push(TierDamage::readable(segment, "has a damaged end"));
     }
     Ok(Examination { damage, read_bytes: cache.read_bytes() })
-}
-
-async fn has_damaged_end(store: &ObjectStore, segment: &TierRow) -> Result<bool, ObjectStoreError> {
-    for _ in 0..ATTEMPTS_MAX {
-        if has_sound_end(store, segment.object()).await? {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }

@@ -15,4 +15,4 @@ mod verify;
 pub use examine::{Examination, SegmentPlace, examine, is_present};
 pub use page::{RebuiltPage, segments_in};
 pub use salvage::{Salvage, salvage};
-pub use verify::{TierVerification, has_sound_end, verify};
+pub use verify::{TierVerification, verify};

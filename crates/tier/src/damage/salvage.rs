@@ -10,6 +10,7 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use bytes::Bytes;
 
 use crate::block::{COUNT_BYTES, RemoteBatch};
+use crate::cache::is_refused_alone;
 use crate::root::TierRoot;
 use crate::row::{BLOCK_HEIGHT, TierRow};
 
@@ -96,7 +97,10 @@ async fn read_damaged(store: &ObjectStore, row: &TierRow) -> Result<Bytes, Objec
     }
     let mut known = None;
     for _ in 0..READS_MAX {
-        let bytes = store.get(name.clone(), range.clone()).await?;
+        let bytes = match store.get(name.clone(), range.clone()).await {
+            Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, row.object()).await => return Ok(Bytes::new()),
+            bytes => bytes?,
+        };
         if known.replace(crc32c(&bytes)) == known {
             return Ok(bytes);
         }

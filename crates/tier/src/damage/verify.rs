@@ -2,21 +2,16 @@
 
 use std::time::Duration;
 
-use ailurus_base::crc::crc32c;
 use ailurus_model::Offset;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
-use bytes::Buf;
 
 use crate::cache::SectionCache;
 use crate::error::{TierDamage, TierError};
-use crate::names::ObjectName;
-use crate::object::MAGIC;
-use crate::root::{FORMAT_VERSION, TierRoot};
+use crate::root::TierRoot;
 use crate::row::TierRow;
 use crate::tree::TierTree;
+use crate::unlisted::read_directory;
 
-/// Size of the trailer of an object in bytes.
-const TRAILER_BYTES: u64 = 16;
 /// The least size of the cache of a verification. A smaller one would not read ahead.
 const CACHE_BYTES_MIN: u64 = 256 << 10;
 /// Time after which a verification begins no further segment, so that its caller gets an answer.
@@ -102,24 +97,8 @@ async fn verify_segment(
     found.segments += 1;
     // The end of a shared object is checked once for all its partitions.
     let name = segment.object();
-    if found.problems.len() == known && !name.is_shared() && !has_sound_end(store, name).await? {
+    if found.problems.len() == known && !name.is_shared() && read_directory(store, name).await?.is_none() {
         found.add(TierDamage::readable(segment, "has a damaged end"));
     }
     Ok(())
-}
-
-/// Returns whether an object ends with a trailer, and with a directory that matches its checksum.
-///
-/// # Errors
-/// [`ObjectStoreError`].
-pub async fn has_sound_end(store: &ObjectStore, name: ObjectName) -> Result<bool, ObjectStoreError> {
-    let size = store.size(name.to_string()).await?;
-    let Some(end) = size.checked_sub(TRAILER_BYTES) else { return Ok(false) };
-    let mut trailer = store.get(name.to_string(), end..size).await?;
-    let (length, crc, version) = (u64::from(trailer.get_u32_le()), trailer.get_u32_le(), trailer.get_u8());
-    // A directory has about a hundred bytes for each partition of a shard.
-    if version != FORMAT_VERSION || trailer != MAGIC[..] || !(1..=end.min(16 << 20)).contains(&length) {
-        return Ok(false);
-    }
-    Ok(crc32c(&store.get(name.to_string(), end - length..end).await?) == crc)
 }

@@ -5,6 +5,7 @@ use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_rt::{ObjectStore, ObjectStoreError};
 use bytes::{Buf, Bytes};
 
+use crate::cache::is_refused_alone;
 use crate::names::ObjectName;
 use crate::object::MAGIC;
 use crate::root::FORMAT_VERSION;
@@ -26,7 +27,8 @@ const OFFSET_MAX: i64 = 1 << 61;
 /// The remote segments of an object, each with its partition.
 pub type ObjectDirectory = Vec<(TopicIdPartition, TierRow)>;
 
-/// Returns the directory of the object `name`, or `None` if the end of the object is damaged.
+/// Returns the directory of the object `name`, or `None` if the end of the object is damaged, or
+/// the store refuses only this object.
 ///
 /// # Errors
 /// [`ObjectStoreError`].
@@ -37,8 +39,11 @@ pub async fn read_directory(
     let size = store.size(name.to_string()).await?;
     // The fault may have happened on the way.
     for _ in (0..ATTEMPTS_MAX).take_while(|_| size > TRAILER_BYTES as u64) {
-        if let Some(bytes) = read_checked(store, name, size).await? {
-            return Ok(decode(name, &bytes));
+        match read_checked(store, name, size).await {
+            Ok(Some(bytes)) => return Ok(decode(name, &bytes)),
+            Ok(None) => {}
+            Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, name).await => return Ok(None),
+            Err(error) => return Err(error),
         }
     }
     Ok(None)

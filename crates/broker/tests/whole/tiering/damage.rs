@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use ailurus_model::Offset;
+
 use super::compaction::{COMPACTED, put, read_all, table};
 use super::inspection::verify_all;
 use super::*;
@@ -63,7 +65,7 @@ async fn fill_own(broker: Broker, settings: Settings) {
 }
 
 /// Like [`fill_own`], and waits until the records have left the disk.
-async fn fill_remote(broker: Broker) {
+pub(super) async fn fill_remote(broker: Broker) {
     fill_own(broker, ON_BOTH).await;
     leave_disk(broker, 200).await;
 }
@@ -167,6 +169,99 @@ fn records_do_not_leave_the_disk_before_their_damaged_objects_are_repaired() {
             until_sound().await;
         });
     }
+}
+
+#[test]
+fn a_long_backlog_of_checks_is_read_whole() {
+    with_one_broker(async |broker| {
+        fill_own(broker, ON_BOTH).await;
+        spoil(&own_objects().pop().unwrap().0, |sound| Some(flipped(&sound, 100)));
+        set_faults(StoreFaults { latency: Duration::from_secs(2), ..Default::default() });
+        alter("t", &[("local.retention.bytes", "0")]).await.unwrap();
+        rt::sleep(Duration::from_secs(45)).await;
+        assert!(offsets(broker).await[1] < 200, "the checks take longer than one round");
+        rt::sleep(Duration::from_secs(300)).await;
+        set_faults(StoreFaults::default());
+        until_only_remote(broker, 200).await;
+        check_readable(broker, 0..200).await;
+    });
+}
+
+#[test]
+fn records_that_leave_the_disk_before_they_expire_are_read_first() {
+    with_one_broker(async |broker| {
+        fill_own(broker, &[("remote.storage.enable", "true")]).await;
+        spoil(&own_objects()[0].0, FLIPPED);
+        let entries = broker.at_owner("t", 0, |it| it.remote_root().unwrap().rows().len()).await;
+        for controls_max in (1..=entries + 16).rev() {
+            broker.at_owner("t", 0, move |it| it.evict_uploaded(false, controls_max)).await;
+            rt::sleep(Duration::from_secs(5)).await;
+        }
+        assert!(offsets(broker).await[1] > 100);
+        check_readable(broker, 0..200).await;
+    });
+}
+
+#[test]
+fn an_object_that_the_store_refuses_is_repaired_or_reported() {
+    with_settings(&[NO_SWEEPS], async |broker| {
+        fill_own(broker, ON_BOTH).await;
+        let archive = |place: usize| {
+            set_faults(StoreFaults { archived: vec![own_objects()[place].0.clone()], ..Default::default() });
+        };
+        archive(0);
+        leave_disk(broker, 200).await;
+        assert_eq!(broker.cluster.local().tiering_stats().unwrap().repairs, 1);
+        archive(3);
+        assert!(verify_all(&client()).await.problems[0].contains("is refused by the store"));
+        until_lost().await;
+        set_faults(StoreFaults::default());
+        until_sound().await;
+        check_readable(broker, 0..200).await;
+    });
+}
+
+#[test]
+fn a_repair_gets_its_turn_behind_a_backlog_of_uploads() {
+    with_one_broker(async |broker| {
+        fill_own(broker, ON_BOTH).await;
+        spoil(&own_objects()[0].0, REMOVED);
+        broker.create("busy", 30, &[("remote.storage.enable", "true"), ("remote.log.copy.disable", "true")]).await;
+        for partition in (0..30).cycle().take(30 * 8) {
+            client().produce("busy", partition, batch(&[rt::unix_ms(); 40]).build(), Acks::All).await.unwrap();
+        }
+        set_faults(StoreFaults { latency: Duration::from_secs(3), ..Default::default() });
+        alter("busy", &[("remote.log.copy.disable", "false")]).await.unwrap();
+        alter("t", &[("local.retention.bytes", "0")]).await.unwrap();
+        rt::sleep(Duration::from_secs(150)).await;
+        assert!(broker.at_owner("busy", 29, |it| it.pending_upload_bytes()).await > 0);
+        assert_eq!(broker.cluster.local().tiering_stats().unwrap().repairs, 1);
+    });
+}
+
+#[test]
+fn a_skip_ends_before_a_batch_that_is_partly_on_the_disk() {
+    with_settings(&[NO_SWEEPS], async |broker| {
+        fill_own(broker, ON_BOTH).await;
+        broker.at_owner("t", 0, |it| it.replica().truncate_prefix(Offset(5)).map(drop).unwrap()).await;
+        until("the disk begins within a batch", async || offsets(broker).await[1] == 5).await;
+        spoil(&own_objects()[0].0, REMOVED);
+        let lost = client().skip_damage("t", 0, Some(0), false).await.unwrap();
+        assert_eq!(Vec::from_iter(lost.iter().map(|it| (it.from, it.to))), [(0, 5)]);
+        until_sound().await;
+    });
+}
+
+#[test]
+fn repairs_of_many_objects_leave_a_short_root() {
+    with_one_broker(async |broker| {
+        fill_own(broker, ON_BOTH).await;
+        let rows = async || broker.at_owner("t", 0, |it| it.remote_root().unwrap().rows().len()).await;
+        let before = rows().await;
+        own_objects().iter().for_each(|(name, _)| _ = spoil(name, |sound| Some(flipped(&sound, 100))));
+        until_sound().await;
+        assert!(rows().await <= before, "{} rows instead of {before}", rows().await);
+    });
 }
 
 #[test]

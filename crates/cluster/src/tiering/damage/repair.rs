@@ -20,7 +20,7 @@ use crate::tiering::{claim, status};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Attempts to write an object, after which a repair ends.
 const ATTEMPTS_MAX: u32 = 4;
-/// Time for which a repair waits for the memory of an upload.
+/// Time for which a request waits for the memory of an upload.
 const TURN_TIME_MAX: Duration = Duration::from_secs(30);
 /// Time after which the repairs of a partition let those of the others go first.
 const PARTITION_TIME_MAX: Duration = Duration::from_secs(30);
@@ -73,7 +73,13 @@ async fn repair(
     let Some(repair) = RemoteRepair::begin(partition, offset, mode != RepairMode::Repair, search).await? else {
         return Ok(Vec::new());
     };
-    let turn = rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await.map_err(|_| UploadError::Outdated)?;
+    let turn = match mode {
+        // A backlog of uploads may last for ever, so the repair keeps its place in the queue.
+        RepairMode::Repair => tiering.upload_turns.acquire(1).await,
+        RepairMode::Plan | RepairMode::Skip => {
+            rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await.map_err(|_| UploadError::Outdated)?
+        }
+    };
     let (lost, object) = repair.collect(tiering.sizes).await?;
     let Some(mut object) = object.filter(|_| mode != RepairMode::Plan) else { return Ok(lost) };
     let (name, attempts) = (object.name.to_string(), Cell::new(0));

@@ -208,7 +208,10 @@ impl<'a> SegmentCollector<'a> {
         if offsets.is_empty() {
             return;
         }
-        if self.skips {
+        if self.skips && end < row.end {
+            // The next batch may begin before `end`, which leaves no room for a filler.
+            self.found.segment.skip_to(end);
+        } else if self.skips {
             // Consumers advance only with a batch, and no later one may exist.
             let last = end.plus(-1);
             let bytes = filler(last, end, self.tree.root().term_of(last).unwrap_or(Term(0)));

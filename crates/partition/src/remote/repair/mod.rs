@@ -34,7 +34,10 @@ use crate::Partition;
 use collect::{Collected, SegmentCollector};
 pub use copies::CopySearch;
 
-/// Time for which a repair waits for the upload of its partition.
+/// Rows of a root beyond which no page is unfolded for a repair. One entry of the log holds about
+/// 11,000, and uploads need the remainder.
+const ROOT_ROWS_MAX: usize = 8000;
+/// Time for which a skip waits for the upload of its partition. A repair waits for its end.
 const UPLOAD_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// The repair of one damaged segment. All shared rows of a list count as one segment.
@@ -94,12 +97,15 @@ impl RemoteRepair {
         };
         let last = page.as_ref().and_then(|page| page.rows().last()).unwrap_or(&row);
         let copies = search.find(partition, remote, &root, last, &known).await.map_err(TierError::from)?;
-        let upload = until_upload(partition, remote).await?;
+        let upload = until_upload(partition, remote, !skips).await?;
         let tree = TierTree::new(upload.root(), &remote.cache);
         let root = match &page {
             Some(page) => page.apply(tree).await?.ok_or(UploadError::Outdated)?,
             None => tree.unfolded(&[row.base.max(upload.root().start()), row.end]).await?,
         };
+        if root.rows().len() > ROOT_ROWS_MAX.max(upload.root().rows().len()) {
+            return Err(UploadError::LongRoot(ROOT_ROWS_MAX));
+        }
         let is_repaired = |it: &&TierRow| match last.object().is_shared() {
             true => it.object().is_shared(),
             false => (it.object(), it.end) == (last.object(), last.end),
@@ -191,9 +197,16 @@ impl RemoteRepair {
 }
 
 /// Waits until the partition's upload has ended, and takes its place.
-async fn until_upload(partition: &Rc<Partition>, remote: &RemoteState) -> Result<PartitionUpload, UploadError> {
-    let (since, _reservation) = (rt::now(), UploadReservation(remote));
+async fn until_upload(
+    partition: &Rc<Partition>,
+    remote: &RemoteState,
+    is_patient: bool,
+) -> Result<PartitionUpload, UploadError> {
+    let (mut since, _reservation) = (rt::now(), UploadReservation(remote));
     while since.elapsed() < UPLOAD_TIME_MAX && partition.is_leader() {
+        if is_patient && remote.is_uploading.get() {
+            since = rt::now();
+        }
         remote.is_reserved.set(true);
         match partition.take_upload() {
             Some(upload) => return Ok(upload),

@@ -48,7 +48,7 @@ pub(super) struct FoundLists {
 #[derive(Clone)]
 pub(super) struct FoundList {
     pub(super) draft: ListDraft,
-    /// The end of the saved root, or `None` if only the objects are left.
+    /// The end of the saved root, or `None` if the objects alone have decided the list.
     pub(super) saved_end: Option<Offset>,
     /// How often the partition had been refounded when it had this list.
     pub(super) refoundings: u16,
@@ -58,6 +58,8 @@ pub(super) struct FoundList {
     pub(super) unlisted: Vec<ObjectName>,
     /// An object that the list needs, and the store lacks.
     pub(super) missing: Option<ObjectName>,
+    /// An object that would continue the list, but whose directory is damaged.
+    pub(super) damaged_next: Option<ObjectName>,
 }
 
 /// What the listings and the shared objects show of one partition.
@@ -71,6 +73,8 @@ struct PartitionObjects {
     /// The rows from the directories that were read.
     rows: Vec<TierRow>,
     damaged: Vec<ObjectName>,
+    /// Whether the list was rebuilt without regard to the saved root.
+    ignores_saved: bool,
 }
 
 impl ListSearch<'_> {
@@ -129,7 +133,7 @@ impl PartitionObjects {
         let mut draft = match &saved {
             Some(saved) => self.continued(builder, saved, &shared).await?,
             None => {
-                self.read_own(cache.store(), |_| true).await?;
+                self.read_own(cache.store(), |_| !rt::planted!("rebuild a list from shared objects alone")).await?;
                 builder.rebuild(None, &self.rows).await?
             }
         };
@@ -137,9 +141,14 @@ impl PartitionObjects {
             draft = draft.without_new_objects();
         }
         let appended = draft.last_term().map_or(0, refoundings_before);
+        let refoundings = saved.as_ref().map_or(appended, |saved| saved.refoundings.max(appended));
+        let is_next = |name: &&ObjectName| {
+            matches!(name, ObjectName::Own { base, .. } if *base >= draft.end()) && name.refoundings() >= refoundings
+        };
         let list = FoundList {
-            saved_end: saved.as_ref().map(|saved| saved.root.end()),
-            refoundings: saved.map_or(appended, |saved| saved.refoundings.max(appended)),
+            saved_end: saved.filter(|_| !self.ignores_saved).map(|saved| saved.root.end()),
+            refoundings,
+            damaged_next: self.damaged.iter().find(is_next).copied(),
             named_refoundings: self.own.iter().map(|name| name.refoundings()).max().unwrap_or(0),
             unlisted: self.rows.iter().filter(|row| row.end > draft.end()).map(TierRow::object).collect(),
             missing: self.missing(&draft, &shared),
@@ -173,7 +182,9 @@ impl PartitionObjects {
         let rebuilt = builder.rebuild(saved, &self.rows).await?;
         // A missing object stays in the list, so that it can be put back.
         let is_better = rebuilt.end() >= rolled.end() && rebuilt.gaps().all(|gap| gap.start >= root.end());
-        Ok(if is_better && !(store.is_read_only() && rebuilt.needs_objects()) { rebuilt } else { rolled })
+        let is_used = is_better && !(store.is_read_only() && rebuilt.needs_objects());
+        self.ignores_saved = is_used && is_outdated;
+        Ok(if is_used { rebuilt } else { rolled })
     }
 
     /// Reads the directories of the own objects whose first offset `is_wanted`.

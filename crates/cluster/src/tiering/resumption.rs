@@ -6,6 +6,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use ailurus_model::{Term, TopicIdPartition};
 use ailurus_replica::TierEntry;
 use ailurus_rt::{self as rt, ObjectStoreError};
 use ailurus_storage::{Log, StorageError};
-use ailurus_tier::{OWNER_FOLDER, TierCompaction, TierError, TierRoot};
+use ailurus_tier::{OWNER_FOLDER, ObjectName, TierCompaction, TierError, TierRoot};
 
 use super::lists::{FoundList, ListSearch};
 use super::manifests::catalog::ManifestCatalog;
@@ -46,8 +47,10 @@ pub(crate) enum ResumptionError {
     Manifests(String),
     #[error("remote.storage.url does not name a store that this cluster owns")]
     NotOwned,
-    #[error("the owner of the store has refounded it since; delete the topic, and restore it again")]
+    #[error("the owner of the store has recovered or restored it since; delete the topic, and restore it again")]
     Outdated,
+    #[error("the object {0} has its last records, and is damaged; put it back, or move it out of the store")]
+    DamagedEnd(ObjectName),
 }
 
 /// The outcome of a search for one partition.
@@ -104,8 +107,19 @@ impl Resumption {
         if list.refoundings >= request.refoundings && request.owner.is_none() {
             return Err(ResumptionError::Outdated);
         }
-        if !(restored_as..request.refoundings).contains(&list.refoundings) {
+        let is_continued = (restored_as..request.refoundings).contains(&list.refoundings);
+        if !is_continued || rt::planted!("refound a partition without its objects") {
             return Ok(None);
+        }
+        // The offsets of that object are unknown, and would be given out again.
+        if let Some(name) = list.damaged_next.filter(|_| request.owner.is_some()) {
+            return Err(ResumptionError::DamagedEnd(name));
+        }
+        for Range { start: from, end: to } in list.draft.gaps() {
+            tracing::error!(partition = %request.partition, %from, %to, "no object in the store has these offsets");
+        }
+        if let Some(object) = list.unlisted.first() {
+            tracing::error!(partition = %request.partition, %object, "an object with later offsets continues no list");
         }
         let _turn = match list.draft.needs_objects() {
             true => Some(self.tiering.upload_turns.acquire(1).await),

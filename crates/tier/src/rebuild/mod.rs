@@ -53,7 +53,9 @@ impl ListBuilder<'_> {
         let (own, shared) = root.own_and_shared();
         let is_later = |row: &&TierRow| match row.object().is_shared() {
             true => row.end > root.end(),
-            false => row.end > root.own_end() && refoundings.contains(&row.object().refoundings()),
+            false if row.object().refoundings() == *refoundings.start() => row.end > root.own_end(),
+            // An object within the list may be the cut of a restore that was interrupted.
+            false => row.end > root.end() && refoundings.contains(&row.object().refoundings()),
         };
         let mut candidates = Vec::new();
         // The uploads for a tentative list may come from replicas with different records.

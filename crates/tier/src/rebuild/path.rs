@@ -7,7 +7,6 @@
 use std::ops::Range;
 
 use ailurus_model::Offset;
-use ailurus_rt as rt;
 
 use super::candidate::ListCandidate;
 
@@ -89,12 +88,7 @@ fn add(mut cost: PathCost, step: &ListStep, candidates: &[ListCandidate]) -> Pat
         None => cost.records += 3 * span,
         Some(source) if source.is_damaged() => cost.records += span + 1,
         Some(source) if step.is_whole => {
-            let records = u128::from(source.records()).min(span);
-            cost.records += if rt::planted!("rebuild a list from objects before their compaction") {
-                span - records
-            } else {
-                records
-            };
+            cost.records += u128::from(source.records()).min(span);
             cost.shared_offsets += if source.is_shared() { span } else { 0 };
         }
         Some(_) => (cost.records, cost.copied_offsets) = (cost.records + span, cost.copied_offsets + span),

@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use ailurus_client::ClientError;
+use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::metadata::deleted::DeletedTopicChange;
 use ailurus_cluster::tiering::manifests::format::ManifestName;
+use ailurus_cluster::tiering::restore::{RestoreRequest, RestoreStep, run};
 use ailurus_security::acl::{Acl, AclAlteration, Operation, ResourceType};
 use ailurus_security::{SecurityCommand, users};
 use ailurus_wire::restore_store::{RestoreStoreRequest, RestoreStoreResponse};
@@ -301,6 +303,72 @@ fn an_abandoned_restore_binds_no_later_one() {
         assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
         check_readable(broker, 30..400).await;
         assert_eq!(committed(&client).await, [300]);
+    });
+}
+
+#[test]
+fn the_names_and_settings_of_an_abandoned_restore_do_not_count() {
+    let ((), abandoned) = live(2, &[], &lost_cluster(), async |broker| {
+        let (configs, new_name) = (vec!["max.message.bytes=6000".into()], Some("copy".into()));
+        restore(&client(), RestoreStoreRequest { configs, new_name, ..only("t", -1) }).await;
+        broker.create("u", 1, TIERED).await;
+        broker.produce("u", 0, &[(None, b"a"), (None, b"b")]).await;
+        rt::sleep(Duration::from_secs(10)).await;
+    });
+    live(3, &[], &abandoned, async |broker| {
+        let topics = restore(&client(), all()).await.topics;
+        let tiered = topics.iter().filter(|it| it.is_tiered).map(|it| (it.name.split('-').next().unwrap(), it.records));
+        assert_eq!(Vec::from_iter(tiered), [("restored", 2), ("t", 370), ("u", 1)]);
+        assert_eq!(broker.cluster.local().state().topic("t").unwrap().configs["max.message.bytes"], "5000");
+    });
+}
+
+#[test]
+fn a_deleted_topic_is_cut_only_by_force_and_an_interrupted_cut_does_not_count() {
+    live(1, NO_SWEEPS, &Bucket::new(), async |broker| {
+        let client = client();
+        broker.create("t", 1, TIERED).await;
+        client.produce("t", 0, batch(&[1000, 1001, 1002]).build(), Acks::All).await.unwrap();
+        until_only_remote(broker, 3).await;
+        until_saved(broker).await;
+        client.delete_topics(&["t".into()]).await.unwrap();
+        let unforced = step(&client, RestoreStoreRequest { is_forced: false, ..only("t", 1000) }, "topics").await;
+        assert!(unforced.unwrap().topics[0].failure.as_ref().unwrap().contains("gives up its 2 later records"));
+
+        let request = RestoreRequest {
+            step: RestoreStep::Topics,
+            topics: Some(vec!["t".to_owned()]),
+            until_ms: Some(1000),
+            is_forced: true,
+            configs: BTreeMap::new(),
+            new_name: None,
+            discards_unfinished: false,
+        };
+        let (before, cluster) = (objects().len(), broker.cluster.local());
+        assert!(run(&cluster, &request, &|_| Box::pin(async { Err(Unavailable) })).await.is_err());
+        assert_eq!(objects().len(), before + 1, "the cut object was written");
+        assert_eq!(restore(&client, only("t", -1)).await.topics[0].records, 3);
+        assert!(cluster.until_led("t", Duration::from_secs(9)).await);
+        assert_eq!(read_all(&client).await.len(), 3);
+    });
+}
+
+#[test]
+fn a_drill_catches_up_with_many_manifests_that_are_replaced_every_second() {
+    live(2, READ_ONLY, &lost_cluster(), async |_| {
+        let is_manifest = |(name, _): &(String, Bytes)| ManifestName::parse(name).is_some();
+        let (_, content) = with_store(|store| store.objects().clone()).into_iter().find(is_manifest).unwrap();
+        let _owner = rt::spawn(rt::TaskClass::Admin, async move {
+            let name = |id: u128| ManifestName { generation: 0, id }.to_string();
+            for id in 50.. {
+                with_store(|store| {
+                    (store.objects().insert(name(id), content.clone()), store.objects().remove(&name(id - 50)))
+                });
+                rt::sleep(Duration::from_millis(20)).await;
+            }
+        });
+        rt::sleep(Duration::from_secs(2)).await;
+        assert_eq!(step(&client(), only("t", -1), "plan").await.unwrap().topics[0].records, 370);
     });
 }
 

@@ -61,6 +61,26 @@ fn many_partitions_share_their_searches_and_need_no_manifest() {
 }
 
 #[test]
+fn a_partition_waits_while_the_object_with_its_last_offsets_is_damaged() {
+    super::restore::live(1, super::restore::NO_SWEEPS, &Default::default(), async |broker| {
+        super::damage::fill_remote(broker).await;
+        until_saved(broker).await;
+        let name = objects().pop().unwrap();
+        with_store(|store| store.objects().retain(|name, _| !name.starts_with("manifests/")));
+        let sound = with_store(|store| store.objects().insert(name.clone(), Bytes::from_static(b"cut"))).unwrap();
+        lose_replicas(broker, "t").await;
+        until("health names the object", async || {
+            let findings = client().describe_health(None).await.unwrap().unwrap().findings;
+            findings.iter().any(|it| it.why.contains(&format!("{name} has its last records")))
+        })
+        .await;
+        with_store(|store| store.objects().insert(name, sound));
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(60)).await);
+        check_readable(broker, 0..200).await;
+    });
+}
+
+#[test]
 fn a_survivor_that_is_behind_gets_the_records_that_the_others_have_uploaded() {
     on_three(STORE, async |trio| {
         let client = |brokers: &[i32]| {

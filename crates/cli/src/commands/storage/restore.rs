@@ -45,7 +45,8 @@ pub(crate) struct RestoreArgs {
     /// finished, and restore those of the cluster before it.
     #[arg(long)]
     discard_unfinished: bool,
-    /// Take the store over although its owner has written to it a moment ago.
+    /// Take the store over although its owner has written to it a moment ago. With --to, give up
+    /// the later records of a deleted topic.
     #[arg(long)]
     force: bool,
     /// Restore nothing more, and let the cluster delete the objects that it has not restored.

@@ -9,13 +9,16 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_tier::TierRoot;
 
 use super::format::{
-    EntryVersion, FORMAT_VERSION, MANIFESTS_FOLDER, Manifest, ManifestEntry, ManifestError, ManifestName, NUMBER_MAX,
-    SavedCluster, SavedContent, SavedTopic,
+    EntryVersion, FORMAT_VERSION, MANIFESTS_FOLDER, Manifest, ManifestEntry, ManifestError, ManifestName, SavedCluster,
+    SavedContent, SavedTopic,
 };
 use crate::metadata::change::CONTROLLER;
 
 /// Listings after which a reader gives up, if a running cluster keeps replacing its manifests.
 const LISTINGS_MAX: u32 = 20;
+/// Manifests that are read at the same time. A busy shard replaces its manifest every second, so a
+/// reader that takes longer for a listing never catches up.
+const READS_AT_ONCE: usize = 64;
 /// The pauses after which the read of a manifest is repeated. A restore reads many of them, so a
 /// store that throttles would otherwise refuse one in each attempt.
 pub(in crate::tiering) const RETRY_PAUSES: [Duration; 4] =
@@ -48,6 +51,8 @@ pub struct SavedRoot {
 pub struct ClusterSaving<'a> {
     /// The state.
     pub cluster: &'a SavedCluster,
+    /// The generation that has saved it.
+    pub generation: u32,
     /// When it was saved, in milliseconds since 1970.
     pub saved_ms: i64,
     /// The milliseconds after which a running cluster saves it again.
@@ -92,8 +97,12 @@ impl ManifestCatalog {
             names.retain(|name| !catalog.unreadable.contains_key(name));
             // A listing may miss both a manifest and its successor, so a restore looks again.
             is_complete &= below.is_none() || names.is_empty();
-            for name in names {
-                match read_patiently(store, name).await {
+            let begin = |&name: &ManifestName| {
+                let store = store.clone();
+                (name, rt::spawn(rt::TaskClass::Compaction, async move { read_patiently(&store, name).await }))
+            };
+            for (name, task) in names.chunks(READS_AT_ONCE).flat_map(|part| Vec::from_iter(part.iter().map(begin))) {
+                match task.await {
                     Ok(manifest) => catalog.add(name, manifest),
                     // The next listing has the manifest that has replaced it.
                     Err(ManifestError::Store(ObjectStoreError::NotFound)) => is_complete = false,
@@ -144,11 +153,16 @@ impl ManifestCatalog {
     /// restore is followed by that of its predecessor.
     pub fn clusters(&self) -> Vec<ClusterSaving<'_>> {
         let mut found: Vec<ClusterSaving<'_>> = Vec::new();
-        for (_, entry) in self.entries.values().rev() {
+        for (name, entry) in self.entries.values().rev() {
             if let SavedContent::Cluster(cluster, saved_ms, period_ms) = &entry.content
                 && found.last().is_none_or(|later| later.cluster.is_restoring)
             {
-                found.push(ClusterSaving { cluster, saved_ms: *saved_ms, period_ms: *period_ms });
+                found.push(ClusterSaving {
+                    cluster,
+                    generation: name.generation,
+                    saved_ms: *saved_ms,
+                    period_ms: *period_ms,
+                });
             }
         }
         found
@@ -172,14 +186,14 @@ impl ManifestCatalog {
     /// The entry has no valid root.
     pub fn root(&self, partition: TopicIdPartition) -> Result<Option<(TierRoot, EntryVersion)>, ManifestError> {
         let Some((name, entry)) = self.latest(partition) else { return Ok(None) };
-        Ok(Some((root_in(entry).ok_or(ManifestError::Damaged(*name))?, entry.version)))
+        Ok(Some((entry.root().ok_or(ManifestError::Damaged(*name))?, entry.version)))
     }
 
     /// Returns the valid root of a partition in each generation, the latest one first.
     pub fn saved_roots(&self, partition: TopicIdPartition) -> impl Iterator<Item = SavedRoot> {
         self.entries.range((partition, 0)..=(partition, u32::MAX)).rev().filter_map(|(_, (name, entry))| {
             let refoundings = refoundings_before(entry.version.term);
-            Some(SavedRoot { root: root_in(entry)?, refoundings, generation: name.generation })
+            Some(SavedRoot { root: entry.root()?, refoundings, generation: name.generation })
         })
     }
 
@@ -230,11 +244,6 @@ impl ManifestCatalog {
     fn latest(&self, partition: TopicIdPartition) -> Option<&(ManifestName, ManifestEntry)> {
         self.entries.range((partition, 0)..=(partition, u32::MAX)).next_back().map(|(_, latest)| latest)
     }
-}
-
-fn root_in(entry: &ManifestEntry) -> Option<TierRoot> {
-    let SavedContent::Root(bytes) = &entry.content else { return None };
-    TierRoot::decode(entry.partition, bytes).filter(|root| root.start().0 >= 0 && root.end().0 < NUMBER_MAX)
 }
 
 async fn read_patiently(store: &ObjectStore, name: ManifestName) -> Result<Manifest, ManifestError> {

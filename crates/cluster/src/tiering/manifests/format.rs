@@ -7,6 +7,7 @@ use ailurus_model::{Format, Term, TopicId, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_security::SecurityChange;
 use ailurus_settings::Texts;
+use ailurus_tier::TierRoot;
 use bytes::{BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +22,7 @@ const MAGIC: &[u8; 7] = b"AILSAVE";
 /// A larger object is not read, because no broker has written it.
 const MANIFEST_BYTES_MAX: u64 = 256 << 20;
 /// No cluster reaches this offset or producer id. Sums of lower ones cannot overflow.
-pub(super) const NUMBER_MAX: i64 = 1 << 61;
+const NUMBER_MAX: i64 = 1 << 61;
 /// No topic has more partitions.
 pub(in crate::tiering) const PARTITIONS_MAX: u32 = 1 << 18;
 /// Reads of a manifest with a wrong checksum, after which it counts as damaged.
@@ -49,6 +50,14 @@ pub struct ManifestEntry {
     pub version: EntryVersion,
     /// The state.
     pub content: SavedContent,
+}
+
+impl ManifestEntry {
+    /// Returns the entry's root, if it has a valid one.
+    pub(in crate::tiering) fn root(&self) -> Option<TierRoot> {
+        let SavedContent::Root(bytes) = &self.content else { return None };
+        TierRoot::decode(self.partition, bytes).filter(|root| root.start().0 >= 0 && root.end().0 < NUMBER_MAX)
+    }
 }
 
 /// Orders the entries that one cluster writes for a partition. No two of them are equal.

@@ -5,11 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_model::{Term, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
-use ailurus_tier::{ListPosition, ObjectName, TierRoot};
+use ailurus_tier::{ListPosition, ObjectName};
 
-use super::format::{
-    EntryVersion, MANIFESTS_FOLDER, Manifest, ManifestEntry, ManifestError, ManifestName, SavedContent,
-};
+use super::format::{EntryVersion, MANIFESTS_FOLDER, Manifest, ManifestEntry, ManifestError, ManifestName};
 
 /// Listings after which a reader is content, although it has missed a manifest that was replaced.
 const LISTINGS_MAX: u32 = 5;
@@ -95,7 +93,7 @@ impl ManifestIndex {
     }
 
     fn summarize(&mut self, entry: &ManifestEntry) -> EntrySummary {
-        let root = root_in(entry);
+        let root = entry.root();
         self.listed.extend(root.iter().flat_map(|root| root.own_and_shared().1).map(|row| row.object()));
         EntrySummary { partition: entry.partition, version: entry.version, position: root.map(|it| it.position()) }
     }
@@ -140,10 +138,4 @@ impl ManifestIndex {
         let all = self.readable.iter();
         all.filter(|(name, entries)| !entries.iter().any(|entry| counts(name, entry))).map(|(name, _)| *name).collect()
     }
-}
-
-/// Returns the root of an entry, if it has a valid one.
-pub(in crate::tiering) fn root_in(entry: &ManifestEntry) -> Option<TierRoot> {
-    let SavedContent::Root(bytes) = &entry.content else { return None };
-    TierRoot::decode(entry.partition, bytes)
 }

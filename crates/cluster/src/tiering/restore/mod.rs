@@ -109,7 +109,7 @@ impl ClusterRestorer<'_> {
             }
             RestoreStep::Topics => {
                 // Nothing is taken over for a request that is refused.
-                let named = catalog.topics();
+                let named = sources::named_topics(&catalog, request.discards_unfinished);
                 if named.is_empty() || request.topics.iter().flatten().any(|name| !named.contains_key(name.as_str())) {
                     RestoreSources::of_cluster(cluster, tiering, &catalog, request).await?;
                 }

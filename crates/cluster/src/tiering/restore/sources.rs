@@ -54,6 +54,38 @@ pub(super) fn no_such_topic(name: &str) -> RestoreError {
     RestoreError::refused(format_args!("the store has no topic `{}`", rt::log_excerpt(name)))
 }
 
+/// Returns the topics of a former cluster by name. A cluster with an open restore decides the name
+/// and the settings of a tiered topic only if the restore continues one of its lists.
+pub(super) fn named_topics(catalog: &ManifestCatalog, discards_unfinished: bool) -> BTreeMap<String, SavedTopic> {
+    let (mut tiered, mut others) = (Vec::<&SavedTopic>::new(), Vec::new());
+    let mut places = BTreeMap::<TopicId, usize>::new();
+    for saving in catalog.clusters().iter().rev() {
+        let is_continued = |id| {
+            catalog.restorable_root(id, discards_unfinished).is_some_and(|root| root.generation == saving.generation)
+        };
+        for topic in &saving.cluster.topics {
+            match places.get(&topic.id) {
+                _ if topic.retention.is_none() => others.push(topic),
+                Some(place) if partitions(topic).any(is_continued) => tiered[*place] = topic,
+                Some(_) => {}
+                None => {
+                    places.insert(topic.id, tiered.len());
+                    tiered.push(topic);
+                }
+            }
+        }
+    }
+    let mut named = BTreeMap::new();
+    for topic in tiered {
+        let name = if named.contains_key(&topic.name) { generated_name(topic.id) } else { topic.name.clone() };
+        named.insert(name.clone(), SavedTopic { name, ..topic.clone() });
+    }
+    for topic in others.into_iter().rev().filter(|topic| !places.contains_key(&topic.id)) {
+        named.entry(topic.name.clone()).or_insert_with(|| topic.clone());
+    }
+    named
+}
+
 impl RestoreSources {
     /// Returns the topics of a former cluster that `request` asks for. A topic that no manifest
     /// names may have been deleted, so it is included unasked only if no state can be read.
@@ -63,7 +95,7 @@ impl RestoreSources {
         catalog: &ManifestCatalog,
         request: &RestoreRequest,
     ) -> Result<RestoreSources, RestoreError> {
-        let (mut named, mut asked) = (catalog.topics(), BTreeSet::new());
+        let (mut named, mut asked) = (named_topics(catalog, request.discards_unfinished), BTreeSet::new());
         let known: BTreeSet<TopicId> = named.values().map(|topic| topic.id).collect();
         if let Some(names) = &request.topics {
             for name in names.iter().filter(|name| !named.contains_key(name.as_str())) {
@@ -73,7 +105,7 @@ impl RestoreSources {
         }
         let takes_all = request.topics.is_none() && catalog.clusters().is_empty();
         let is_unnamed = |id: TopicId| asked.contains(&id) || takes_all;
-        let topics = named.into_values().cloned().collect();
+        let topics = named.into_values().collect();
         let mut sources = RestoreSources::find(cluster, tiering, catalog, topics, &is_unnamed, request).await?;
         sources.found.others.retain(|id, _| !known.contains(id) && cluster.state().topic_by_id(*id).is_none());
         match asked.iter().find(|id| !sources.unnamed.contains(id)) {
@@ -104,7 +136,8 @@ impl RestoreSources {
         let roots = catalog.partitions().filter(|id| is_wanted(*id)).filter_map(root).collect();
         let found = ListSearch {
             topics: None,
-            roots, // The manifest with the root after a refounding may be lost, while an older one is left.
+            roots,
+            // The root after a refounding may be lost, while an older one is left.
             follows_refoundings: catalog.clusters().first().is_some_and(|latest| !latest.cluster.is_restoring),
             is_wanted: &is_wanted,
         }
@@ -147,7 +180,7 @@ impl RestoreSources {
         report.unlisted_objects = names.take(UNLISTED_MAX).map(ToString::to_string).collect();
         for (id, count) in &self.found.others {
             report.warnings.push(format!(
-                "no manifest names the topic of {count} remote segments, which was probably deleted; `ailurus storage \
+                "no manifest names the topic of {count} uploads, which was probably deleted; `ailurus storage \
                  restore {}` restores it",
                 generated_name(*id)
             ));

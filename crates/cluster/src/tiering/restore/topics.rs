@@ -121,6 +121,9 @@ impl TopicRestorer<'_> {
             self.forecast(partition, &config, report).await?;
             rt::yield_if_needed().await;
         }
+        if self.kind == RestoreKind::Undelete && self.request.until_ms.is_some() {
+            self.check_cut(saved, &config, report).await?;
+        }
         let Some(submit) = submit else { return Ok(()) };
         let (id, until_ms) = (saved.id, self.request.until_ms);
         let order = match self.kind {
@@ -132,6 +135,29 @@ impl TopicRestorer<'_> {
             }
         };
         outcome(submit(Command::Restore(order)).await)
+    }
+
+    /// Refuses to cut a deleted topic unless the request is forced. No restore stays open here, so
+    /// no later one can bring the other records back.
+    async fn check_cut(
+        &self,
+        saved: &SavedTopic,
+        config: &TopicConfig,
+        report: &mut RestoredTopic,
+    ) -> Result<(), RestoreError> {
+        let mut count = -report.records;
+        for list in partitions(saved).filter_map(|id| self.list(id)) {
+            count +=
+                RestoreForecast::of(&list.draft, &self.tiering.cache, None, config).await.map_err(unreadable)?.records;
+        }
+        if count > 0 {
+            let loss = format!("--to gives up its {count} later records for good");
+            if !self.request.is_forced {
+                return Err(RestoreError::Refused(format!("{loss}; add --force to accept that")));
+            }
+            report.notes.push(loss);
+        }
+        Ok(())
     }
 
     /// Returns the topic to create. It keeps its retention, whatever the defaults of this cluster.
@@ -221,7 +247,9 @@ impl TopicRestorer<'_> {
         let mut gaps = lists().flat_map(|(number, list)| list.draft.gaps().map(move |gap| (number, gap)));
         if let Some((number, gap)) = gaps.next() {
             let (first, last, count) = (gap.start, gap.end.plus(-1), 1 + gaps.count());
-            caution(format!("no object has the offsets {first} to {last} of partition {number}; gaps in all: {count}"));
+            caution(format!(
+                "no object has the offsets {first} to {last} of partition {number}; number of gaps: {count}"
+            ));
         }
         if let Some(name) = lists().find_map(|(_, list)| list.missing) {
             caution(format!("the object {name} is missing; `ailurus storage verify` finds all such objects"));

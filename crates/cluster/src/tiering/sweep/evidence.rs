@@ -20,7 +20,7 @@ use crate::metadata::deleted::permits_deletion;
 use crate::shard::ClusterShard;
 use crate::tiering::claim;
 use crate::tiering::manifests::format::{Manifest, ManifestError, ManifestName};
-use crate::tiering::manifests::index::{ManifestIndex, SavedList, root_in};
+use crate::tiering::manifests::index::{ManifestIndex, SavedList};
 use crate::tiering::shard::Tiering;
 
 /// Segments of a shared object whose batches are compared. One cluster has written all of them, so
@@ -240,7 +240,7 @@ impl<'a> Evidence<'a> {
                 Err(ManifestError::Store(error)) => return Err(error),
                 Err(_) => Vec::new(),
             };
-            let roots = entries.iter().filter_map(|entry| Some((entry.partition, root_in(entry)?)));
+            let roots = entries.iter().filter_map(|entry| Some((entry.partition, entry.root()?)));
             self.roots = Some((saved.manifest, roots.collect()));
         }
         match self.roots.as_ref().and_then(|(_, roots)| roots.get(&partition)) {

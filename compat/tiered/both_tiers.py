@@ -260,8 +260,8 @@ class Scenario:
         tools.output(self.program, *words, "--bootstrap", self.cluster.bootstrap)
 
     def _objects(self) -> set[str]:
-        """Returns the names of all objects but the manifests, the notices of retired objects and the owner."""
-        return {name for name in self.store.names() if not name.startswith(("manifests/", "retired/", "owner/"))}
+        """Returns the names of all objects but the manifests, the notices of retired objects, the marks and the owner."""
+        return {name for name in self.store.names() if not name.startswith(("manifests/", "retired/", "damaged/", "owner/"))}
 
     def _metric(self, name: str) -> float:
         """Returns the sum of a metric over all brokers."""

@@ -132,7 +132,24 @@ pub(crate) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
         ),
     ];
     families.extend(damage_families(by_topic, total));
+    families.extend(standing_families(&shards));
     families
+}
+
+/// Returns the metrics of a store that is ahead of the cluster's state, or foreign to it.
+fn standing_families(shards: &[ShardTierMetrics]) -> [Family; 2] {
+    let refused = Family::gauge(
+        "ailurus_remote_refused",
+        "1 if this broker leaves the object store alone, because it is another cluster's or newer than this one.",
+    );
+    let unknown = Family::gauge(
+        "ailurus_remote_unknown_objects",
+        "Objects that the cluster neither needs nor has retired. Only the controller counts them.",
+    );
+    [
+        refused.level(&[], f64::from(u8::from(shards.iter().any(|shard| shard.stats.is_refused)))),
+        unknown.level(&[], shards.iter().map(|shard| shard.stats.unknown_objects).sum::<u64>() as f64),
+    ]
 }
 
 /// Returns the metrics of damaged objects, and of their checks and repairs.

@@ -58,7 +58,7 @@ impl TieringOptions {
     }
 }
 
-/// The counters of a shard since its start.
+/// The counters of a shard since its start, and its standing with the store.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct TieringStats {
     /// Objects written.
@@ -77,6 +77,10 @@ pub struct TieringStats {
     pub repairs: u64,
     /// Uploads, sweeps and checks of the store's owner that have failed.
     pub failures: u64,
+    /// Whether the shard, or one of its leaders, must leave the store alone until an operator acts.
+    pub is_refused: bool,
+    /// Objects that the last sweep of this shard has left for lack of evidence.
+    pub unknown_objects: u64,
 }
 
 /// One shard's state of tiered storage.
@@ -145,7 +149,9 @@ impl Tiering {
     }
 
     pub(crate) fn stats(&self) -> TieringStats {
-        TieringStats { read_bytes: self.cache.read_bytes(), ..self.stats.get() }
+        let is_refused = self.standing.refusal.borrow().is_some() || !self.standing.behind.borrow().is_empty();
+        let (read_bytes, unknown_objects) = (self.cache.read_bytes(), self.standing.unknown.borrow().count);
+        TieringStats { read_bytes, is_refused, unknown_objects, ..self.stats.get() }
     }
 
     pub(super) fn count(&self, change: impl FnOnce(&mut TieringStats)) {

@@ -24,6 +24,7 @@ const GAINS: &[(FormatLevel, &str)] = &[
     (FormatLevel::THIRD, "remote.delete.delay.ms can be set while brokers run"),
     (FormatLevel::THIRD, "`ailurus storage restore` can bring deleted topics back, and works on a read-only store"),
     (FormatLevel::THIRD, "the delay of deletions in the object store continues when the controller changes"),
+    (FormatLevel::THIRD, "damage in the object store stays known when a leader changes"),
 ];
 
 /// The state of an upgrade.

@@ -116,6 +116,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} keeps failing to use the object store; its log says why"
+      - alert: AilurusObjectStoreRefused
+        expr: ailurus_remote_refused > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} does not write to the object store, which is foreign or newer; see ailurus cluster health"
+      - alert: AilurusUnknownObjects
+        expr: ailurus_remote_unknown_objects > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The object store has {{ $value }} objects that the cluster does not know; see ailurus storage verify"
       - alert: AilurusMirrorStopped
         expr: sum by (instance, mirror) (ailurus_mirror_stopped_partitions) > 0
         for: 5m

@@ -201,6 +201,7 @@ fn without_manifests_the_objects_of_a_lost_state_stay_and_are_reported() {
     let after = later.without("manifests/").with_disk_of(&backup).live(async |broker| {
         fill(150).await;
         until_problem("objects that the cluster does not know").await;
+        assert!(broker.cluster.local().tiering_stats().unwrap().unknown_objects > 0);
         until_saved(broker).await;
         rt::sleep(Duration::from_secs(20)).await;
         assert!(verify_all(&client()).await.problems.iter().any(|problem| problem.contains("does not know")));
@@ -216,8 +217,11 @@ fn a_cluster_gives_way_to_a_copy_of_itself_that_writes_to_the_store() {
     let copy = later.live(async |_| {}).live(async |_| {}).live(async |broker| settle(broker, 220).await);
     later.live(async move |broker| {
         settle(broker, 220).await;
+        let is_refused = || broker.cluster.local().tiering_stats().unwrap().is_refused;
+        assert!(!is_refused());
         with_store(|store| store.objects().extend(copy.bucket));
         until_problem("nothing is written to the object store").await;
+        assert!(is_refused());
     });
 }
 
@@ -303,15 +307,18 @@ fn a_short_delay_erases_no_shared_object_of_a_deleted_topic() {
 #[test]
 fn a_partition_that_begins_empty_in_an_old_cluster_does_not_replace_the_stored_one() {
     let (backup, later) = backup_and_later(FormatLevel::NEWEST, false);
-    later.with_disk_of(&backup).live(async |broker| {
-        until_problem("ailurus storage restore").await;
-        let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
-        let replica = cluster.state().partition(target).unwrap().replicas[0].id;
-        cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
-        rt::sleep(Duration::from_secs(5)).await;
-        let failed = restore_step("topics").await;
-        assert!(failed.len() == 1 && failed[0].starts_with("t: the cluster has an older state"), "{failed:?}");
-    });
+    for batches in [0, 150] {
+        later.with_disk_of(&backup).live(async move |broker| {
+            until_problem("ailurus storage restore").await;
+            let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
+            let replica = cluster.state().partition(target).unwrap().replicas[0].id;
+            cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
+            rt::sleep(Duration::from_secs(5)).await;
+            fill(batches).await;
+            let failed = restore_step("topics").await;
+            assert!(failed.len() == 1 && failed[0].starts_with("t: the cluster has an older state"), "{failed:?}");
+        });
+    }
 }
 
 #[test]
@@ -350,24 +357,56 @@ fn a_damaged_shared_object_stays_although_uploads_pass_it() {
 }
 
 #[test]
-fn the_list_of_a_former_owner_is_continued_if_the_later_one_is_lost() {
+fn known_damage_is_known_after_a_restart_and_its_marks_leave_with_it() {
+    let has_marks = || bucket_now().keys().any(|name| name.starts_with("damaged/"));
+    let site = Site::default().live(async move |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(100).await;
+        settle(broker, 200).await;
+        let name = objects().into_iter().find(|name| name.starts_with("topics/")).unwrap();
+        let mut bytes = bucket_now()[&name].to_vec();
+        bytes[100] ^= 1;
+        with_store(|store| store.objects().insert(name, bytes.into()));
+        assert!(!verify_all(&client()).await.problems.is_empty());
+        until_problem("are lost").await;
+        settle(broker, 200).await;
+    });
+    for is_deleted in [false, true] {
+        site.live(async move |_| {
+            until_problem("are lost").await;
+            match is_deleted {
+                true => drop(client().delete_topics(&["t".into()]).await.unwrap()),
+                false => assert_eq!(client().skip_damage("t", 0, None, false).await.unwrap().len(), 1),
+            }
+            until("nothing of the damage is left", async || !has_marks() && problems().await.is_empty()).await;
+        });
+    }
+}
+
+#[test]
+fn the_list_of_a_former_owner_is_continued_or_rebuilt_if_the_later_one_is_lost() {
     use ailurus_cluster::tiering::manifests::format::{Manifest, ManifestName, SavedContent};
     let (_, first) = backup_and_later(FormatLevel::NEWEST, false);
-    let mut second = Site { disk: None, ..first.clone() }.live(async |broker| {
-        assert_eq!(restore_step("topics").await, [""; 0]);
-        restore_step("finish").await;
-        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
-        fill(50).await;
-        settle(broker, 320).await;
-    });
-    second.bucket.retain(|text, bytes| {
-        let Some(name) = ManifestName::parse(text) else { return true };
-        !Manifest::decode(name, bytes).unwrap().0.iter().any(|entry| matches!(entry.content, SavedContent::Root(_)))
-    });
-    second.bucket.extend(first.bucket.into_iter().filter(|(name, _)| name.starts_with("manifests/")));
-    Site { disk: None, ..second }.live(async |broker| {
-        assert_eq!(restore_step("topics").await, [""; 0]);
-        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
-        check_readable(broker, 0..320).await;
-    });
+    for start in [0, 260] {
+        let mut second = Site { disk: None, ..first.clone() }.live(async move |broker| {
+            assert_eq!(restore_step("topics").await, [""; 0]);
+            restore_step("finish").await;
+            assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+            fill(50).await;
+            delete_before("t", start).await;
+            settle(broker, 320).await;
+        });
+        second.bucket.retain(|text, bytes| {
+            let Some(name) = ManifestName::parse(text) else { return true };
+            !Manifest::decode(name, bytes).unwrap().0.iter().any(|entry| matches!(entry.content, SavedContent::Root(_)))
+        });
+        second.bucket.extend(first.bucket.clone().into_iter().filter(|(name, _)| name.starts_with("manifests/")));
+        Site { disk: None, ..second }.live(async move |broker| {
+            let request = RestoreStoreRequest { step: "topics".into(), is_forced: true, ..Default::default() };
+            let done = client().restore_store(&request).await.unwrap();
+            assert_eq!(done.warnings.iter().any(|it| it.contains("rebuilt from the objects")), start > 0, "{done:?}");
+            assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+            check_readable(broker, start..320).await;
+        });
+    }
 }

@@ -36,7 +36,10 @@ impl LedList {
     /// Like [`LedList::is_behind`], for the list of a former owner. A partition that was refounded
     /// while its cluster did not own the store has not read that list.
     pub(crate) fn is_behind_former(&self, term: Term, saved: &ListPosition) -> bool {
-        self.is_behind(term, saved) || !self.has_reached(saved)
+        let is_empty = |position: &ListPosition| position.start == position.end || position.is_tentative;
+        let has_begun_empty =
+            refoundings_before(self.term) > refoundings_before(term) && is_empty(&self.position) && !is_empty(saved);
+        self.is_behind(term, saved) || !self.has_reached(saved) || has_begun_empty
     }
 
     fn has_reached(&self, saved: &ListPosition) -> bool {

@@ -2,8 +2,10 @@
 //!
 //! `scrub` checks all objects at a low rate, and `leaving` those whose records are about to leave
 //! the disks. [`repair`] replaces damaged objects, and [`report`] collects the rest for operators.
+//! `marks` passes the known damage on to the next leader.
 
 mod leaving;
+mod marks;
 pub mod repair;
 pub mod report;
 mod scrub;
@@ -17,10 +19,11 @@ use super::shard::Tiering;
 use crate::shard::ClusterShard;
 
 /// Starts the tasks of this shard.
-pub(super) fn start(cluster: &Rc<ClusterShard>, tiering: &Rc<Tiering>) -> [rt::Task<()>; 4] {
+pub(super) fn start(cluster: &Rc<ClusterShard>, tiering: &Rc<Tiering>) -> [rt::Task<()>; 5] {
     [
         rt::spawn(rt::TaskClass::Compaction, leaving::run(cluster.clone(), tiering.clone())),
         rt::spawn(rt::TaskClass::Compaction, repair::run(cluster.clone(), tiering.clone())),
+        rt::spawn(rt::TaskClass::Compaction, marks::run(cluster.clone(), tiering.clone())),
         rt::spawn(rt::TaskClass::Recovery, scrub::run(cluster.clone(), tiering.clone(), CheckDepth::Presence)),
         rt::spawn(rt::TaskClass::Recovery, scrub::run(cluster.clone(), tiering.clone(), CheckDepth::Content)),
     ]

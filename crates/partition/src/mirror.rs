@@ -108,8 +108,8 @@ impl Partition {
         Ok(())
     }
 
-    /// Returns what the log records about the present copy. A compacted copy for which release
-    /// `03f02289` has written the latest entry is unchecked.
+    /// Returns what the log records about the present copy. A compacted copy that
+    /// [is inherited](Partition::is_copy_inherited) is unchecked.
     pub fn copy_standing(&self) -> CopyStanding {
         let is_unchecked = self.is_copy_inherited() && self.config().cleanup_policy.compact;
         let exactness = if is_unchecked { CopyExactness::Unchecked } else { CopyExactness::Exact };
@@ -122,9 +122,14 @@ impl Partition {
         self.present_entry().is_some()
     }
 
-    /// Returns whether the present copy was made by a release that does not notice gaps.
+    /// Returns whether the present copy may have gaps that its log does not record: a release that
+    /// does not notice them has made it, or it continues from the store after the loss of its log.
     pub fn is_copy_inherited(&self) -> bool {
-        self.present_entry().is_some_and(|logged| logged.standing.is_none())
+        let is_resumed = self.replica().mirror_entry().is_none()
+            && self.mirror_role().is_some_and(|role| !role.is_promoted)
+            && self.replica().next_offset() > Offset::ZERO
+            && ailurus_replica::refoundings(self.replica().log()) > 0;
+        is_resumed || self.present_entry().is_some_and(|logged| logged.standing.is_none())
     }
 
     /// Records `standing` in the log. Must follow [`Partition::begin_copy`] in the same step.

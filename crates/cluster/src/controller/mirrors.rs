@@ -11,10 +11,12 @@ use serde::{Deserialize, Serialize};
 use crate::controller::membership;
 use crate::controller::topics::{self, Defaults, NewTopic, PARTITIONS_PER_REQUEST_MAX, TopicRefusal};
 use crate::metadata::change::Change;
+use crate::metadata::deleted::may_have_objects;
 use crate::metadata::mirrors::{
     Mirror, MirrorChange, MirrorDefinition, MirrorId, MirrorLink, MirrorNote, MirrorSelection, SourceAccess,
 };
 use crate::metadata::replica_ids::ReplicaIds;
+use crate::metadata::restore::{PartitionOrigin, RestoreChange};
 use crate::metadata::state::{ClusterState, Topic};
 use crate::shard::limits::security_capacity;
 use crate::tiering::rules;
@@ -169,6 +171,11 @@ pub(super) fn decide(
             let placed = state.partition(partition).ok_or(TopicRefusal::UnknownTopicId)?;
             let mut changes = vec![Change::Mirror(MirrorChange::Recopied(partition))];
             changes.extend(membership::empty(partition, placed, ids)?);
+            // Without an origin, the partition would continue from the store.
+            if state.topic_by_id(partition.topic).is_some_and(|topic| may_have_objects(&topic.configs)) {
+                let origin = PartitionOrigin::empty(placed.refoundings + 1);
+                changes.push(Change::Restore(RestoreChange::Partition(partition, origin)));
+            }
             Ok(changes)
         }
         MirrorOrder::Remove { id, deletes_topics, .. } => remove(state, id, deletes_topics),

@@ -6,7 +6,8 @@ use ailurus_model::TopicIdPartition;
 use serde::{Deserialize, Serialize};
 
 /// The restore of a cluster. The first owner of a store has one with generation 0 once it has
-/// brought a deleted topic back, and so has a read-only cluster.
+/// brought a deleted topic back or copied a tiered partition of a mirror again, and so has a
+/// read-only cluster.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Restore {
     /// The number of owners that the store has had before this cluster.
@@ -44,6 +45,12 @@ impl PartitionOrigin {
         PartitionOrigin { end, refoundings, ..PartitionOrigin::default() }
     }
 
+    /// Returns the origin of a partition that begins without its records in the store. Nobody reads
+    /// the root of an origin that ends at 0, so no object exists.
+    pub fn empty(refoundings: u16) -> PartitionOrigin {
+        PartitionOrigin { length: 1, refoundings, ..PartitionOrigin::default() }
+    }
+
     /// Returns whether the origin comes from [`PartitionOrigin::view`].
     pub fn is_view(&self) -> bool {
         self.length == 0
@@ -55,7 +62,7 @@ impl PartitionOrigin {
 pub enum RestoreChange {
     /// The restore is open, with this generation.
     Begun(u32),
-    /// A partition that the same delta has created is refounded by its first replica.
+    /// A partition that the same delta has created or emptied is refounded by its first replica.
     Partition(TopicIdPartition, PartitionOrigin),
     /// The restore is finished.
     Ended,

@@ -375,9 +375,7 @@ impl Reconciler {
         let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
         let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
         let refoundings = placed.refoundings;
-        // A mirror refounds a partition to empty it, and copies lost records again.
-        let is_mirrored = state.topic_by_id(partition.topic)?.is_mirrored();
-        let is_resumed = config.remote_storage_enable && !is_mirrored;
+        let is_resumed = config.remote_storage_enable;
         let origin = state.origin(partition).filter(|origin| origin.refoundings == refoundings || is_resumed);
         Some(DesiredReplica { replica, topic, founders, refoundings, origin, is_resumed, config, log_config })
     }

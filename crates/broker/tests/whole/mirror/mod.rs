@@ -13,6 +13,7 @@ mod records;
 mod scripted;
 mod side;
 mod stage;
+mod tiers;
 
 use std::fmt::Debug;
 use std::time::Duration;

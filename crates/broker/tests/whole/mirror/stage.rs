@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ailurus_cluster::Peering;
 use ailurus_cluster::metadata::brokers::Address;
-use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, World, WorldConfig};
+use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, SimDisk, World, WorldConfig};
 
 use super::{Settings, until};
 use crate::{Broker, trio};
@@ -65,6 +65,31 @@ impl MirrorStage {
             }));
         }
         until("the brokers start", async || started.get() == ids.len()).await;
+    }
+
+    /// Gives a machine without power an empty disk.
+    pub(super) fn replace_disk(&self, cluster: &'static str, id: i32) {
+        let host = format!("{cluster}{id}");
+        self.changes.borrow_mut().push(Box::new(move |world, machines| world.replace_disk(machines[&host])));
+    }
+
+    /// Returns what the disk of a machine would have after a loss of power.
+    pub(super) async fn back_up(&self, cluster: &'static str, id: i32) -> SimDisk {
+        let (host, found) = (format!("{cluster}{id}"), Rc::new(RefCell::new(None)));
+        let sent = found.clone();
+        let copy: WorldChange =
+            Box::new(move |world, machines| _ = sent.replace(Some(world.disk(machines[&host]).clone())));
+        self.changes.borrow_mut().push(copy);
+        until("the disk is copied", async || found.borrow().is_some()).await;
+        let mut disk = found.take().unwrap();
+        disk.crash();
+        disk
+    }
+
+    /// Gives a machine without power this disk.
+    pub(super) fn put_back(&self, cluster: &'static str, id: i32, disk: SimDisk) {
+        let host = format!("{cluster}{id}");
+        self.changes.borrow_mut().push(Box::new(move |world, machines| *world.disk(machines[&host]) = disk));
     }
 
     /// Cuts the power of a broker's machine.

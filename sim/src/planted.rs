@@ -39,9 +39,13 @@ pub const TIERING_BUGS: [(&str, u64); 5] = [
 ];
 
 /// Like [`TIERING_BUGS`], with an operator who makes one kind of [mistake](crate::mistakes).
-pub const MISTAKE_BUGS: [(&str, u64, Mistake); 2] = [
-    ("trust a state that is older than the store", 5, Mistake::OldDisks),
-    ("claim a store that has objects", 20, Mistake::SecondCluster),
+/// The last number is that of the brokers.
+pub const MISTAKE_BUGS: [(&str, u64, Mistake, u8); 5] = [
+    ("trust a state that is older than the store", 5, Mistake::OldDisks, 1),
+    ("claim a store that has objects", 20, Mistake::SecondCluster, 1),
+    ("rebuild a list from shared objects alone", 40, Mistake::DamagedManifest, 1),
+    ("refound a partition without its objects", 20, Mistake::LostDisk, 3),
+    ("forget damage with the leadership", 40, Mistake::DamagedObject, 1),
 ];
 
 /// Like [`TIERING_BUGS`], with processors.

@@ -45,8 +45,8 @@ fn every_planted_bug_of_tiered_storage_is_found() {
 
 #[test]
 fn every_planted_bug_that_needs_a_mistake_is_found() {
-    for (bug, seeds_max, mistake) in MISTAKE_BUGS {
-        find_with(&[(bug, seeds_max)], |seed, bug| mistakes::run_with(seed, bug, 1, &[mistake]));
+    for (bug, seeds_max, mistake, brokers) in MISTAKE_BUGS {
+        find_with(&[(bug, seeds_max)], |seed, bug| mistakes::run_with(seed, bug, brokers, &[mistake]));
     }
 }
 

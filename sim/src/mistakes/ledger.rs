@@ -1,6 +1,7 @@
 //! What the cluster has acknowledged and uploaded, and the comparison with what a cluster serves.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use ailurus_client::admin::TopicSpec;
@@ -48,6 +49,8 @@ struct PartitionLedger {
     start: i64,
     /// The records before this offset were in the store.
     uploaded: i64,
+    /// The offsets that the operator has given up, because their object was damaged.
+    skipped: Vec<Range<i64>>,
 }
 
 /// Returns the violation for an operation that should have succeeded.
@@ -97,6 +100,11 @@ impl Ledger {
     /// Forgets a topic that was deleted for good.
     pub(super) fn forget(&mut self, topic: &str) {
         self.partitions.retain(|(name, _), _| name != topic);
+    }
+
+    /// Records that the operator has given up these offsets.
+    pub(super) fn note_skip(&mut self, id: &TopicPartition, offsets: Range<i64>) {
+        self.partitions.entry(id.clone()).and_modify(|partition| partition.skipped.push(offsets));
     }
 
     /// Appends to each partition, in bursts and slowly, and deletes some records.
@@ -167,7 +175,9 @@ impl PartitionLedger {
             };
             return if values(found) == values(&self.records) { Ok(()) } else { Err("has other values".to_owned()) };
         }
-        let missing = self.records.range(self.start..).find(|(offset, _)| !found.contains_key(offset));
+        let is_skipped = |offset: &i64| self.skipped.iter().any(|skipped| skipped.contains(offset));
+        let is_missing = |offset: &i64| !found.contains_key(offset) && !is_skipped(offset);
+        let missing = self.records.range(self.start..).find(|(offset, _)| is_missing(offset));
         missing.map_or(Ok(()), |(offset, _)| Err(format!("lacks offset {offset}")))
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Between phases in which clients write records and tombstones and the store has faults, the
 //! operator puts old disks back, rescues the cluster, loses disks, deletes topics and the store's
-//! owner, starts second clusters on the store, and damages manifests. After each mistake the
-//! operator does what health says.
+//! owner, starts second clusters on the store, and damages manifests and other objects. After
+//! each mistake the operator does what health says.
 //!
 //! The properties:
 //! - A record that was uploaded, and that no trim, compaction or deletion has removed, is served
@@ -11,8 +11,10 @@
 //! - A cluster that is older than its store, or foreign to it, deletes no records there, and names
 //!   the way out.
 //!
-//! `site` has the machines, `ledger` the records, and `procedures` the ways out.
+//! `site` has the machines, `ledger` the records, `procedures` the ways out, and `damage` the
+//! properties of damaged objects.
 
+mod damage;
 mod ledger;
 mod procedures;
 mod site;
@@ -51,17 +53,20 @@ pub enum Mistake {
     DeletedTopic,
     /// All disks are lost, and a manifest is damaged or missing.
     DamagedManifest,
+    /// An object with records is damaged or missing, and is put back or skipped.
+    DamagedObject,
 }
 
 impl Mistake {
     /// All kinds.
-    pub const ALL: [Mistake; 6] = [
+    pub const ALL: [Mistake; 7] = [
         Mistake::OldDisks,
         Mistake::Rescue,
         Mistake::LostDisk,
         Mistake::SecondCluster,
         Mistake::DeletedTopic,
         Mistake::DamagedManifest,
+        Mistake::DamagedObject,
     ];
 }
 
@@ -177,6 +182,7 @@ impl Operator<'_> {
                 self.damage_manifest();
                 self.restore_on_empty_disks()
             }
+            Mistake::DamagedObject => self.damage_object(),
         }
     }
 
@@ -286,16 +292,37 @@ impl Operator<'_> {
     }
 
     fn damage_manifest(&mut self) {
-        let mut store = self.world.store();
-        let names = Vec::from_iter(store.objects().keys().filter(|name| name.starts_with("manifests/")).cloned());
+        let is_manifest = |name: &&String| name.starts_with("manifests/");
+        let names = Vec::from_iter(self.world.store().objects().keys().filter(is_manifest).cloned());
+        damage::spoil(self.world, &self.draw, &names[self.draw.below(names.len() as u64) as usize]);
+    }
+
+    fn damage_object(&mut self) -> Result<(), String> {
+        let names = Vec::from_iter(self.objects());
         let name = &names[self.draw.below(names.len() as u64) as usize];
-        let mut bytes = store.objects().remove(name).expect("the name was just listed").to_vec();
-        let position = self.draw.below(bytes.len() as u64) as usize;
-        match self.draw.below(3) {
-            0 => return,
-            1 => bytes.truncate(position),
-            _ => bytes[position] ^= 1 << self.draw.below(8),
+        let parsed = ObjectName::parse(name).expect("only objects with records were listed");
+        let offsets = self.site.operate(self.world, async move |client| damage::offsets_in(&client, parsed).await)?;
+        let Some(sound) = damage::spoil(self.world, &self.draw, name) else { return Ok(()) };
+        let checked = offsets.clone();
+        let is_lost = self.site.operate(self.world, async move |client| {
+            damage::verify(&client, &checked).await?;
+            damage::until_repaired_or_lost(&client).await
+        })?;
+        if is_lost && self.draw.chance(2) {
+            self.world.run_for(SWEEPS_TIME);
+            self.site.stop(self.world, self.draw.chance(2));
+            self.site.start(self.world)?;
+            self.site.operate(self.world, async |client| damage::until_lost(&client).await)?;
         }
-        store.objects().insert(name.clone(), bytes.into());
+        // After a skip, a key of a compacted topic may have any of its values.
+        let plain = self.ledger.topics(true);
+        if is_lost && offsets.keys().all(|(topic, _)| plain.contains(topic)) && self.draw.chance(2) {
+            return self.with_ledger(async move |client, ledger| damage::skip(client, ledger, &offsets).await);
+        }
+        // An object that a repair has replaced stays damaged.
+        if is_lost {
+            self.world.store().objects().insert(name.clone(), sound);
+        }
+        self.site.operate(self.world, async move |client| damage::verify(&client, &offsets).await)
     }
 }

@@ -28,7 +28,7 @@ fn names_restore(problems: &[String]) -> bool {
 }
 
 /// Waits until the problems of health `are_expected`, and returns them.
-async fn until_problems(
+pub(super) async fn until_problems(
     client: &Client,
     rule: &str,
     are_expected: fn(&[String]) -> bool,

@@ -66,15 +66,15 @@ pub(super) async fn verify(client: &Client, partitions: &ObjectOffsets) -> Resul
 }
 
 /// Waits until the repairs have ended, and returns whether health reports lost records.
-pub(super) async fn until_repaired_or_lost(client: &Client) -> Result<bool, String> {
+pub(super) async fn until_repaired_or_lost(client: &Client, spoiled: &[String]) -> Result<bool, String> {
     let has_ended = |found: &[String]| found.iter().all(|problem| problem.contains("are lost"));
-    Ok(!procedures::until_problems(client, "damage is repaired or reported", has_ended).await?.is_empty())
+    Ok(!procedures::until_problems(client, "damage is repaired or reported", spoiled, has_ended).await?.is_empty())
 }
 
 /// Waits until health reports lost records, without reading any.
 pub(super) async fn until_lost(client: &Client) -> Result<(), String> {
     let is_lost = |found: &[String]| found.iter().any(|problem| problem.contains("are lost"));
-    procedures::until_problems(client, "known damage stays known", is_lost).await.map(drop)
+    procedures::until_problems(client, "known damage stays known", &[], is_lost).await.map(drop)
 }
 
 /// Gives up the records without a good copy, which must be among the `offsets` of the object.

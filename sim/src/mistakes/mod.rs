@@ -83,7 +83,11 @@ pub fn run_with(seed: u64, bug: Option<&'static str>, brokers: u8, kinds: &[Mist
         let site = Site::new(&mut stage.world, 0, brokers, 1 + draw.below(2) as u16);
         let (world, ledger, backups) = (&mut stage.world, Ledger::default(), Vec::new());
         stage.faults = MISTAKES;
-        Operator { world, draw, site, ledger, backups, clusters: 1 }.perform(kinds).err().into_iter().collect()
+        Operator { world, draw, site, ledger, backups, spoiled: Vec::new(), clusters: 1 }
+            .perform(kinds)
+            .err()
+            .into_iter()
+            .collect()
     })
 }
 
@@ -94,6 +98,8 @@ struct Operator<'a> {
     ledger: Ledger,
     /// Each is older than the store's manifests.
     backups: Vec<Backup>,
+    /// The names of the objects with records that are left damaged.
+    spoiled: Vec<String>,
     /// Number of clusters so far.
     clusters: u8,
 }
@@ -188,8 +194,9 @@ impl Operator<'_> {
 
     /// Follows the advice of health, and compares the topics with the ledger.
     fn mend(&mut self) -> Result<(), String> {
-        self.with_ledger(async |client, ledger| {
-            procedures::mend(client).await?;
+        let spoiled = self.spoiled.clone();
+        self.with_ledger(async move |client, ledger| {
+            procedures::mend(client, &spoiled).await?;
             ledger.check(client).await
         })
     }
@@ -298,15 +305,16 @@ impl Operator<'_> {
     }
 
     fn damage_object(&mut self) -> Result<(), String> {
-        let names = Vec::from_iter(self.objects());
+        let names = Vec::from_iter(self.objects().into_iter().filter(|name| !self.spoiled.contains(name)));
         let name = &names[self.draw.below(names.len() as u64) as usize];
         let parsed = ObjectName::parse(name).expect("only objects with records were listed");
         let offsets = self.site.operate(self.world, async move |client| damage::offsets_in(&client, parsed).await)?;
         let Some(sound) = damage::spoil(self.world, &self.draw, name) else { return Ok(()) };
-        let checked = offsets.clone();
+        self.spoiled.push(name.clone());
+        let (checked, spoiled) = (offsets.clone(), self.spoiled.clone());
         let is_lost = self.site.operate(self.world, async move |client| {
             damage::verify(&client, &checked).await?;
-            damage::until_repaired_or_lost(&client).await
+            damage::until_repaired_or_lost(&client, &spoiled).await
         })?;
         if is_lost && self.draw.chance(2) {
             self.world.run_for(SWEEPS_TIME);
@@ -322,6 +330,7 @@ impl Operator<'_> {
         // An object that a repair has replaced stays damaged.
         if is_lost {
             self.world.store().objects().insert(name.clone(), sound);
+            self.spoiled.pop();
         }
         self.site.operate(self.world, async move |client| damage::verify(&client, &offsets).await)
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ailurus_client::Client;
 use ailurus_rt as rt;
+use ailurus_tier::SHARED_FOLDER;
 use ailurus_wire::restore_store::RestoreStoreRequest;
 
 use super::ledger::failed;
@@ -27,10 +28,12 @@ fn names_restore(problems: &[String]) -> bool {
     problems.iter().any(|problem| problem.contains("ailurus storage restore"))
 }
 
-/// Waits until the problems of health `are_expected`, and returns them.
+/// Waits until the problems of health `are_expected`, and returns them. A shared object that the
+/// operator has `spoiled` may not show whose records it has, and is moved out if health says so.
 pub(super) async fn until_problems(
     client: &Client,
     rule: &str,
+    spoiled: &[String],
     are_expected: fn(&[String]) -> bool,
 ) -> Result<Vec<String>, String> {
     let deadline = rt::now() + HEALTH_TIME_MAX;
@@ -38,6 +41,10 @@ pub(super) async fn until_problems(
         let found = problems(client).await?;
         if are_expected(&found) {
             return Ok(found);
+        }
+        let is_unknown = |name: &&String| found.iter().any(|it| it.contains("does not know") && it.contains(*name));
+        for name in spoiled.iter().filter(|name| name.starts_with(SHARED_FOLDER)).filter(is_unknown) {
+            rt::sim::with_store(|store| store.objects().remove(name));
         }
         if rt::now() > deadline {
             return Err(format!("violated: {rule}: the problems are {found:?}"));
@@ -48,17 +55,17 @@ pub(super) async fn until_problems(
 
 /// Waits until health says that the store is not the cluster's.
 pub(super) async fn until_refused(client: &Client) -> Result<(), String> {
-    until_problems(client, "an old or foreign cluster names the way out", names_restore).await.map(drop)
+    until_problems(client, "an old or foreign cluster names the way out", &[], names_restore).await.map(drop)
 }
 
 /// Does what health says until the cluster is healthy.
-pub(super) async fn mend(client: &Client) -> Result<(), String> {
+pub(super) async fn mend(client: &Client, spoiled: &[String]) -> Result<(), String> {
     rt::sleep(COMPARISON_TIME).await;
     let rule = "a cluster is healthy or names the way out";
-    if !until_problems(client, rule, |found| found.is_empty() || names_restore(found)).await?.is_empty() {
+    if !until_problems(client, rule, spoiled, |found| found.is_empty() || names_restore(found)).await?.is_empty() {
         restore(client, None).await?;
     }
-    until_problems(client, "a restore makes a cluster healthy", <[String]>::is_empty).await.map(drop)
+    until_problems(client, "a restore makes a cluster healthy", spoiled, <[String]>::is_empty).await.map(drop)
 }
 
 /// Restores one deleted topic, or else everything. Deletes the topics that are in the way.

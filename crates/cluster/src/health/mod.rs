@@ -228,7 +228,9 @@ impl Health {
         let unknown = concerns.unknown.names.first().map(|first| {
             let what =
                 format!("the object store has objects that the cluster does not know: {}", concerns.unknown.count);
-            let why = format!("another cluster or a lost state of this one has written them, for example {first}");
+            let why = format!(
+                "another cluster or a lost state of this one has written them, or they are damaged, for example {first}"
+            );
             let next = "they are never deleted; `ailurus storage verify` names them; move them out of the store";
             Diagnosis::problem(what, why, next).finding(None)
         });

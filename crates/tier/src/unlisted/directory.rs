@@ -5,7 +5,6 @@ use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_rt::{ObjectStore, ObjectStoreError};
 use bytes::{Buf, Bytes};
 
-use crate::cache::is_refused_alone;
 use crate::names::ObjectName;
 use crate::object::MAGIC;
 use crate::root::FORMAT_VERSION;
@@ -27,8 +26,7 @@ const OFFSET_MAX: i64 = 1 << 61;
 /// The remote segments of an object, each with its partition.
 pub type ObjectDirectory = Vec<(TopicIdPartition, TierRow)>;
 
-/// Returns the directory of the object `name`, or `None` if the end of the object is damaged, or
-/// the store refuses only this object.
+/// Returns the directory of the object `name`, or `None` if the end of the object is damaged.
 ///
 /// # Errors
 /// [`ObjectStoreError`].
@@ -39,11 +37,8 @@ pub async fn read_directory(
     let size = store.size(name.to_string()).await?;
     // The fault may have happened on the way.
     for _ in (0..ATTEMPTS_MAX).take_while(|_| size > TRAILER_BYTES as u64) {
-        match read_checked(store, name, size).await {
-            Ok(Some(bytes)) => return Ok(decode(name, &bytes)),
-            Ok(None) => {}
-            Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, name).await => return Ok(None),
-            Err(error) => return Err(error),
+        if let Some(bytes) = read_checked(store, name, size).await? {
+            return Ok(decode(name, &bytes));
         }
     }
     Ok(None)

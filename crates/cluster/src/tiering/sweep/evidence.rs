@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
 use ailurus_rt::ObjectStoreError;
-use ailurus_tier::{ObjectName, SegmentContainment, TierRoot, TierRow, containment, read_directory};
+use ailurus_tier::{ObjectName, SegmentContainment, TierRoot, TierRow, TierTree, containment, read_directory};
 
 use super::retired::Retired;
 use crate::metadata::deleted::permits_deletion;
@@ -169,7 +169,12 @@ impl<'a> Evidence<'a> {
         }
         let Some((_, segment)) = read_directory(self.tiering.store(), name).await?.and_then(|mut all| all.pop()) else {
             let may_be_repaired = saved.position.steps > 0 && base < saved.position.own_end;
-            return Ok(if may_be_repaired { retired } else { Judgement::Unknown });
+            return Ok(match may_be_repaired {
+                true => retired,
+                // The leader may have saved its repair after this sweep has read the manifests.
+                false if self.may_list(partition, saved, name).await? => Judgement::Undecided,
+                false => Judgement::Unknown,
+            });
         };
         Ok(match self.compare(partition, saved, segment).await? {
             SegmentContainment::Contained => retired,
@@ -234,6 +239,29 @@ impl<'a> Evidence<'a> {
         saved: SavedList,
         segment: TierRow,
     ) -> Result<SegmentContainment, ObjectStoreError> {
+        match self.root(partition, saved).await? {
+            Some(root) => containment(&root, segment, &self.tiering.cache).await,
+            None => Ok(SegmentContainment::Undecided),
+        }
+    }
+
+    /// Returns false if the `saved` list is known to lack the object `name`.
+    async fn may_list(
+        &mut self,
+        partition: TopicIdPartition,
+        saved: SavedList,
+        name: ObjectName,
+    ) -> Result<bool, ObjectStoreError> {
+        let Some(root) = self.root(partition, saved).await? else { return Ok(true) };
+        TierTree::new(&root, &self.tiering.cache).needs(name).await.or_else(|error| error.into_damage().map(|_| true))
+    }
+
+    /// Returns the root of a `saved` list, unless its manifest is damaged.
+    async fn root(
+        &mut self,
+        partition: TopicIdPartition,
+        saved: SavedList,
+    ) -> Result<Option<TierRoot>, ObjectStoreError> {
         if self.roots.as_ref().is_none_or(|(name, _)| *name != saved.manifest) {
             let entries = match Manifest::read(self.tiering.store(), saved.manifest).await {
                 Ok(Manifest(entries)) => entries,
@@ -243,9 +271,6 @@ impl<'a> Evidence<'a> {
             let roots = entries.iter().filter_map(|entry| Some((entry.partition, entry.root()?)));
             self.roots = Some((saved.manifest, roots.collect()));
         }
-        match self.roots.as_ref().and_then(|(_, roots)| roots.get(&partition)) {
-            Some(root) => containment(root, segment, &self.tiering.cache).await,
-            None => Ok(SegmentContainment::Undecided),
-        }
+        Ok(self.roots.as_ref().and_then(|(_, roots)| roots.get(&partition)).cloned())
     }
 }

@@ -6,7 +6,7 @@ use ailurus_model::{NodeId, Term, Voter};
 use ailurus_storage::{CopiedState, Log, LogEntry, LogPosition, StorageError, StoredHardState};
 
 use crate::consensus::stored;
-use crate::format::control::{ControlEntry, TierEntry};
+use crate::format::control::{ControlEntry, CopyExactness, MirrorEntry, TierEntry};
 use crate::membership::ReplicaSet;
 
 /// Terms between two refoundings of a log. A refounded log begins in a term that the lost replicas
@@ -64,11 +64,23 @@ pub async fn adopt_tier(log: &Rc<Log>, tier: TierEntry, term: Term) -> Result<()
     }
     let entry = log.frontiers().appended.next();
     let mut controls: Vec<_> =
-        stored::controls(log).iter().map(|(index, control)| (*index, control.encode())).collect();
+        stored::controls(log).into_iter().map(|(index, control)| (index, after_jump(control).encode())).collect();
     controls.push((entry, payload));
     let index = entry.next().plus(offset.since(log.end_offset()).max(0));
     let start = LogPosition { index, offset, term: term.max(log.last_term()) };
     log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
+}
+
+/// Returns what is still true of `control` in a log that continues after records that it never had.
+/// The lost leader of a copy may have found gaps among them.
+fn after_jump(control: ControlEntry) -> ControlEntry {
+    match control {
+        ControlEntry::Mirror(entry) if entry.seal.is_none() => {
+            let standing = entry.standing.filter(|standing| standing.exactness != CopyExactness::Exact);
+            ControlEntry::Mirror(MirrorEntry { standing, ..entry })
+        }
+        other => other,
+    }
 }
 
 /// Makes the replica of `log` on the broker `node` the only member, as refounding number `count`.
@@ -105,4 +117,24 @@ async fn continue_after_tier(log: &Rc<Log>) -> Result<(), StorageError> {
     let controls = controls.iter().map(|(index, control)| (*index, control.encode())).collect();
     let start = LogPosition { index, offset, term: log.last_term() };
     log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
+}
+
+#[cfg(test)]
+mod tests {
+    use ailurus_model::Offset;
+
+    use super::*;
+    use crate::format::control::CopyStanding;
+
+    #[test]
+    fn a_copy_that_jumps_ahead_forgets_that_it_was_exact() {
+        let entry = |exactness: Option<CopyExactness>| {
+            let standing =
+                exactness.map(|exactness| CopyStanding { exactness, source_end: Offset(7), copied_end: None });
+            ControlEntry::Mirror(MirrorEntry { epoch: 1, missed: 2, seal: None, standing })
+        };
+        let differs = Some(CopyExactness::MissedMarker(Offset(3)));
+        assert_eq!(after_jump(entry(Some(CopyExactness::Exact))).encode(), entry(None).encode());
+        assert_eq!(after_jump(entry(differs)).encode(), entry(differs).encode());
+    }
 }

@@ -9,6 +9,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use bytes::Bytes;
 
-use crate::error::TierError;
+use crate::error::{TierDamage, TierError};
 use crate::names::{OWNER_FOLDER, ObjectName};
 use crate::quota::ByteQuota;
 use crate::row::{BLOCK_HEIGHT, ObjectSection, TierRow};
@@ -220,8 +221,10 @@ impl SectionCache {
                 {
                     return Err(TierError::damaged(row, "is too short"));
                 }
-                Err(ObjectStoreError::Denied(_)) if is_refused_alone(&self.store, row.object()).await => {
-                    return Err(TierError::damaged(row, "is refused by the store"));
+                Err(ObjectStoreError::Denied(_))
+                    if is_refused_alone(&self.store, row.object(), range.clone()).await =>
+                {
+                    return Err(TierError::damaged(row, TierDamage::REFUSED));
                 }
                 bytes => bytes?,
             };
@@ -250,13 +253,13 @@ impl SectionCache {
     }
 }
 
-/// Returns whether the store denies the object `name` at a time at which it serves its owner. Wrong
-/// credentials say nothing about an object.
-pub(crate) async fn is_refused_alone(store: &ObjectStore, name: ObjectName) -> bool {
+/// Returns whether the store denies this `range` of the object `name` while it serves the object of
+/// its owner. Wrong credentials say nothing about an object.
+pub(crate) async fn is_refused_alone(store: &ObjectStore, name: ObjectName, range: Range<u64>) -> bool {
     let Ok(Some(owner)) = store.list(OWNER_FOLDER, None).await.map(|mut owners| owners.names.pop()) else {
         return false;
     };
     store.get(owner.clone(), 0..1).await.is_ok()
-        && matches!(store.get(name.to_string(), 0..1).await, Err(ObjectStoreError::Denied(_)))
+        && matches!(store.get(name.to_string(), range).await, Err(ObjectStoreError::Denied(_)))
         && store.get(owner, 0..1).await.is_ok()
 }

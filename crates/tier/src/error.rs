@@ -58,6 +58,9 @@ pub struct TierDamage {
 }
 
 impl TierDamage {
+    /// The [`TierDamage::what`] of an object whose bytes may be intact.
+    pub const REFUSED: &str = "is refused by the store";
+
     /// Returns the damage of a row whose section cannot be used.
     pub fn unreadable(row: &TierRow, what: &'static str) -> TierDamage {
         TierDamage { name: row.object().to_string(), what, offsets: row.base..row.end, is_readable: false }

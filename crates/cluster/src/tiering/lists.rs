@@ -143,7 +143,8 @@ impl PartitionObjects {
         let appended = draft.last_term().map_or(0, refoundings_before);
         let refoundings = saved.as_ref().map_or(appended, |saved| saved.refoundings.max(appended));
         let is_next = |name: &&ObjectName| {
-            matches!(name, ObjectName::Own { base, .. } if *base >= draft.end()) && name.refoundings() >= refoundings
+            matches!(name, ObjectName::Own { base, .. } if *base >= draft.own_end())
+                && name.refoundings() >= refoundings
         };
         let list = FoundList {
             saved_end: saved.filter(|_| !self.ignores_saved).map(|saved| saved.root.end()),

@@ -49,7 +49,9 @@ pub(crate) enum ResumptionError {
     NotOwned,
     #[error("the owner of the store has recovered or restored it since; delete the topic, and restore it again")]
     Outdated,
-    #[error("the object {0} has its last records, and is damaged; put it back, or move it out of the store")]
+    #[error(
+        "the object {0} may have the partition's last records, and is damaged; put it back, or move it out of the store"
+    )]
     DamagedEnd(ObjectName),
 }
 
@@ -174,7 +176,12 @@ impl Resumption {
             follows_refoundings: owner.is_some(),
             is_wanted: &|id| partitions.contains(&id),
         };
-        Ok(search.run(&self.tiering.cache).await?.lists)
+        let found = search.run(&self.tiering.cache).await?;
+        // Nothing says whose records a shared object has, so no partition waits for one.
+        for object in found.damaged.iter().filter(|name| name.is_shared()) {
+            tracing::error!(%object, "an object has a damaged end, so its records count only if a manifest lists them");
+        }
+        Ok(found.lists)
     }
 }
 

@@ -233,6 +233,7 @@ async fn objects(
             match task.await {
                 Ok(Some(_)) | Err(ObjectStoreError::NotFound) => {}
                 Ok(None) => problems.push(format!("the object {name} has a damaged end")),
+                Err(error @ ObjectStoreError::Denied(_)) => problems.push(format!("the object {name}: {error}")),
                 Err(error) => return Err(error.into()),
             }
         }

@@ -180,7 +180,7 @@ impl PartitionUpload {
         let row = tree.find_block(from, &|_| true).await?.expect("the list has each offset before its end");
         tree.read_ahead(row.end, self.partition.local_start());
         let block = match tree.block(&row).await {
-            Err(error @ TierError::Damaged { .. }) => {
+            Err(error @ TierError::Damaged { what, .. }) => {
                 self.partition.note_remote_error(&error);
                 let since = self.remote.damaged_since.get().unwrap_or_else(rt::now);
                 self.remote.damaged_since.set(Some(since));
@@ -188,7 +188,8 @@ impl PartitionUpload {
                 let awaits_repair = |(damage, is_beyond_repair): &(TierDamage, bool)| {
                     !is_beyond_repair && damage.offsets.start < row.end && damage.offsets.end > from
                 };
-                if since.elapsed() < DAMAGE_TIME || self.partition.remote_damage().iter().any(awaits_repair) {
+                let may_return = since.elapsed() < DAMAGE_TIME || what == TierDamage::REFUSED;
+                if may_return || self.partition.remote_damage().iter().any(awaits_repair) {
                     return Err(error.into());
                 }
                 tracing::error!(partition = %self.partition.id(), %error, "records in a shared object are lost");

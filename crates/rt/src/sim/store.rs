@@ -37,8 +37,8 @@ pub struct StoreFaults {
     pub flipped_ppm: u32,
     /// The objects whose deletion is refused. The other names of the request are deleted.
     pub held: Vec<String>,
-    /// The objects whose content is refused, like that of archived ones.
-    pub archived: Vec<String>,
+    /// The objects whose content and size are refused.
+    pub refused: Vec<String>,
 }
 
 /// The numbers of requests that have reached the simulated store.
@@ -133,8 +133,8 @@ impl SimStore {
                 assert_eq!(first, crc32c(&content), "the name {name} is used for a second content");
                 self.objects.insert(name, content);
             }
-            StoreRequest::Get { name, .. } if self.faults.archived.contains(&name) => {
-                return Err(ObjectStoreError::Denied(format!("{name} is archived")));
+            StoreRequest::Get { name, .. } | StoreRequest::Size { name } if self.faults.refused.contains(&name) => {
+                return Err(ObjectStoreError::Denied(format!("a policy forbids {name}")));
             }
             StoreRequest::Get { name, range } => {
                 let content = self.objects.get(&name).ok_or(ObjectStoreError::NotFound)?;

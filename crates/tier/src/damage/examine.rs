@@ -65,15 +65,15 @@ impl SegmentPlace {
     }
 }
 
-/// Returns whether the object of `row` exists, and is long enough for the row. This takes one
-/// request, and downloads nothing.
+/// Returns whether the object of `row` is known to exist, and to be long enough for the row. This
+/// takes one request, and downloads nothing.
 ///
 /// # Errors
 /// The store does not answer.
 pub async fn is_present(store: &ObjectStore, row: &TierRow) -> Result<bool, ObjectStoreError> {
     match store.size(row.object().to_string()).await {
         Ok(size) => Ok(!row.is_lost() && size > u64::from(row.section.position) + u64::from(row.section.length)),
-        Err(ObjectStoreError::NotFound) => Ok(false),
+        Err(ObjectStoreError::NotFound | ObjectStoreError::Denied(_)) => Ok(false),
         Err(error) => Err(error),
     }
 }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
+use crate::cache::is_refused_alone;
 use crate::error::TierError;
 use crate::names::ObjectName;
 use crate::root::TierRoot;
@@ -142,6 +143,9 @@ async fn segment_in(
     partition: TopicIdPartition,
     name: ObjectName,
 ) -> Result<Option<TierRow>, ObjectStoreError> {
-    let directory = read_directory(store, name).await?.unwrap_or_default();
+    let directory = match read_directory(store, name).await {
+        Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, name, 0..1).await => Vec::new(),
+        directory => directory?.unwrap_or_default(),
+    };
     Ok(directory.into_iter().find(|(of, _)| *of == partition).map(|(_, row)| row))
 }

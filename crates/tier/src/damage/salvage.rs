@@ -83,6 +83,7 @@ async fn read_damaged(store: &ObjectStore, row: &TierRow) -> Result<Bytes, Objec
     let (name, start) = (row.object().to_string(), u64::from(row.section.position));
     let size = match store.size(name.clone()).await {
         Err(ObjectStoreError::NotFound) => 0,
+        Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, row.object(), 0..1).await => 0,
         size => size?,
     };
     let range = match row.height {
@@ -98,7 +99,9 @@ async fn read_damaged(store: &ObjectStore, row: &TierRow) -> Result<Bytes, Objec
     let mut known = None;
     for _ in 0..READS_MAX {
         let bytes = match store.get(name.clone(), range.clone()).await {
-            Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, row.object()).await => return Ok(Bytes::new()),
+            Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, row.object(), range.clone()).await => {
+                return Ok(Bytes::new());
+            }
             bytes => bytes?,
         };
         if known.replace(crc32c(&bytes)) == known {

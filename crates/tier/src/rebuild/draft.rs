@@ -69,6 +69,12 @@ impl ListDraft {
         self.pieces.last().map_or(self.base.end(), ListPiece::end)
     }
 
+    /// Returns the offset from which only shared objects are listed.
+    pub fn own_end(&self) -> Offset {
+        let is_own = |piece: &&ListPiece| piece.whole().is_none_or(|row| !row.object().is_shared());
+        self.pieces.iter().rfind(is_own).map_or(self.base.own_end(), ListPiece::end)
+    }
+
     /// Returns the state of compaction. A rebuilt list has the default one.
     pub fn compaction(&self) -> TierCompaction {
         self.base.compaction()

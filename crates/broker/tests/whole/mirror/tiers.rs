@@ -1,5 +1,7 @@
 //! Tiered copies that lose their disks, or are copied again.
 
+use ailurus_wire::restore_store::RestoreStoreRequest;
+
 use super::side::MirrorSide;
 use super::stage::on_stage;
 use super::*;
@@ -64,5 +66,7 @@ fn a_recopy_leaves_out_the_records_in_the_store() {
         new.until_range("t", 0, 0..6).await;
         assert_eq!(new.values("t").await, old.values("t").await);
         new.until_healthy().await;
+        let undelete = RestoreStoreRequest { step: "topics".into(), topics: names(&["t"]), ..Default::default() };
+        assert!(new.client.restore_store(&undelete).await.unwrap_err().to_string().contains("is not a deleted"));
     });
 }

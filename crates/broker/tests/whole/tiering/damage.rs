@@ -206,18 +206,35 @@ fn records_that_leave_the_disk_before_they_expire_are_read_first() {
 fn an_object_that_the_store_refuses_is_repaired_or_reported() {
     with_settings(&[NO_SWEEPS], async |broker| {
         fill_own(broker, ON_BOTH).await;
-        let archive = |place: usize| {
-            set_faults(StoreFaults { archived: vec![own_objects()[place].0.clone()], ..Default::default() });
+        let refuse = |place: usize| {
+            set_faults(StoreFaults { refused: vec![own_objects()[place].0.clone()], ..Default::default() });
         };
-        archive(0);
+        refuse(0);
         leave_disk(broker, 200).await;
         assert_eq!(broker.cluster.local().tiering_stats().unwrap().repairs, 1);
-        archive(3);
+        refuse(3);
         assert!(verify_all(&client()).await.problems[0].contains("is refused by the store"));
         until_lost().await;
         set_faults(StoreFaults::default());
         until_sound().await;
         check_readable(broker, 0..200).await;
+    });
+}
+
+#[test]
+fn a_shared_object_that_the_store_refuses_is_not_given_up() {
+    with_one_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(2).await;
+        until_only_remote(broker, 4).await;
+        let shared = objects();
+        set_faults(StoreFaults { refused: shared.clone(), ..Default::default() });
+        fill(100).await;
+        rt::sleep(Duration::from_secs(90)).await;
+        assert!(own_objects().is_empty() && objects().contains(&shared[0]), "no rewrite passes the object");
+        set_faults(StoreFaults::default());
+        until_only_remote(broker, 204).await;
+        check_readable(broker, 0..204).await;
     });
 }
 

@@ -71,7 +71,7 @@ fn a_partition_waits_while_the_object_with_its_last_offsets_is_damaged() {
         lose_replicas(broker, "t").await;
         until("health names the object", async || {
             let findings = client().describe_health(None).await.unwrap().unwrap().findings;
-            findings.iter().any(|it| it.why.contains(&format!("{name} has its last records")))
+            findings.iter().any(|it| it.why.contains(&format!("{name} may have the partition's last records")))
         })
         .await;
         with_store(|store| store.objects().insert(name, sound));

@@ -8,6 +8,7 @@ use super::report::{RestoreError, RestoreRequest, RestoreStep};
 use super::sources::{generated_id, generated_name};
 use crate::controller::restore::OWNS_STORE;
 use crate::metadata::deleted::DeletedTopic;
+use crate::metadata::restore::PartitionOrigin;
 use crate::metadata::state::{ClusterState, is_set};
 use crate::tiering::manifests::format::SavedTopic;
 
@@ -50,7 +51,7 @@ fn saved(id: TopicId, topic: &DeletedTopic) -> SavedTopic {
 /// Returns the topic `name` if a restore has created it, so that a request can be repeated.
 fn restored(state: &ClusterState, name: &str) -> Option<SavedTopic> {
     let topic = state.topic(name).or_else(|| state.topic_by_id(generated_id(name)?))?;
-    state.origin(topic.iter().next()?.0)?;
+    state.origin(topic.iter().next()?.0).filter(|origin| *origin != PartitionOrigin::empty(origin.refoundings))?;
     Some(SavedTopic {
         id: topic.id,
         name: topic.name.to_string(),

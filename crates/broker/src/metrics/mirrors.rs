@@ -25,7 +25,7 @@ pub(crate) struct ShardMirrorMetrics {
 /// The name and the description of a gauge of each topic, and the function for its value.
 type TopicGauge = (&'static str, &'static str, fn(&CopyFigures) -> f64);
 
-const GAUGES: [TopicGauge; 6] = [
+const GAUGES: [TopicGauge; 7] = [
     (
         "ailurus_mirror_lag_records",
         "Offsets that only the source is known to have, of the mirrored partitions that this broker leads.",
@@ -49,6 +49,11 @@ const GAUGES: [TopicGauge; 6] = [
     ("ailurus_mirror_stopped_partitions", "The number of these partitions that a fault has stopped.", |it| {
         it.stopped_partitions.into()
     }),
+    (
+        "ailurus_mirror_unchecked_partitions",
+        "The number of these partitions that may differ from their source, and wait for a comparison with it.",
+        |it| it.unchecked_partitions.into(),
+    ),
     (
         "ailurus_mirror_missed_records",
         "Offsets that the source has deleted before they were copied to these partitions.",

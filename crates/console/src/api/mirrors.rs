@@ -76,6 +76,8 @@ struct ListedMirrorTopic {
 struct MirrorFigures {
     partitions: i32,
     stopped_partitions: i32,
+    /// The partitions that may differ from their source, and wait for a comparison with it.
+    unchecked_partitions: i32,
     /// The partitions whose lag is unknown, and missing from the sums.
     unknown_partitions: i32,
     copied_records: i64,
@@ -175,6 +177,7 @@ impl MirrorFigures {
         MirrorFigures {
             partitions: figures.partitions,
             stopped_partitions: figures.stopped_partitions,
+            unchecked_partitions: figures.unchecked_partitions,
             unknown_partitions: figures.unknown_partitions,
             copied_records: figures.copied_offsets,
             lag_records: figures.lag_offsets,

@@ -134,6 +134,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} stopped partitions in the mirror {{ $labels.mirror }}; see ailurus mirror status"
+      - alert: AilurusMirrorUnchecked
+        expr: sum by (instance, mirror) (ailurus_mirror_unchecked_partitions) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} partitions in the mirror {{ $labels.mirror }} that may differ from their source; see ailurus mirror status"
       - alert: AilurusMirrorIncomplete
         expr: max by (job, mirror) (ailurus_mirror_problems) > 0
         for: 10m

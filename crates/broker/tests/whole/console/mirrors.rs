@@ -59,6 +59,7 @@ fn topics_are_paged_and_a_stopped_one_comes_first() {
     assert_eq!((&mirror["state"], &mirror["limit_bytes_per_second"]), (&json!("copying"), &json!(1 << 20)));
     let figures = ["copied_records", "lag_records", "remaining_ms"].map(|name| mirror["figures"][name].as_i64());
     assert_eq!(figures, [Some(3), Some(0), Some(0)], "{mirror}");
+    assert_eq!(mirror["figures"]["unchecked_partitions"], 0);
     assert!(mirror["total"] == 3 && mirror["topics"][0]["name"] == "b" && mirror["topics"][1].is_null(), "{mirror}");
     assert_eq!(get(&mut machines, "/mirrors?name=old&search=C")["mirrors"][0]["total"], 1);
     assert_eq!(get(&mut machines, "/mirrors?name=other")["mirrors"], json!([]));

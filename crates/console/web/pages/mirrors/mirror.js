@@ -142,6 +142,7 @@ function stateCell({ promoted, fault, isPaused, figures: sums }) {
     const reason = h("div", { class: "mirrors-fault muted small" }, visible(fault));
     return [badge(`${format.count(sums.stopped_partitions)} stopped`, "bad"), reason];
   }
+  if (sums.unchecked_partitions > 0) return badge(`${format.count(sums.unchecked_partitions)} unchecked`, "warn");
   if (isPaused) return badge("paused", "warn");
   if (sums.unknown_partitions > 0) return badge("starting");
   return sums.lag_records > 0 ? badge("copying", "info") : badge("up to date", "good");

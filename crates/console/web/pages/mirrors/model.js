@@ -8,6 +8,7 @@ import { badge, format, h, meter } from "../../kit/index.js";
  * @typedef {object} CopyFigures
  * @property {number} partitions
  * @property {number} stopped_partitions
+ * @property {number} unchecked_partitions
  * @property {number} unknown_partitions
  * @property {number} copied_records
  * @property {number} lag_records
@@ -65,10 +66,11 @@ export const LAG_COLUMNS = [
  * @param {Mirror} mirror
  */
 export function mirrorBadges({ state, problems, figures }) {
-  const { stopped_partitions: stopped, missed_records: missed } = figures;
+  const { stopped_partitions: stopped, unchecked_partitions: unchecked, missed_records: missed } = figures;
   return [
     badge(state, TONES[state]),
     stopped > 0 && badge(`${format.plural(stopped, "partition")} stopped`, "bad"),
+    unchecked > 0 && badge(`${format.plural(unchecked, "partition")} unchecked`, "warn"),
     problems.length > 0 && badge(format.plural(problems.length, "problem"), "bad"),
     missed > 0 && badge(`${format.plural(missed, "record")} missed`, "warn"),
   ];

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::health::Finding;
 use ailurus_cluster::metadata::mirrors::{Mirror, MirrorId};
-use ailurus_coordinator::Groups;
+use ailurus_coordinator::{CommitRequest, Groups};
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, BorrowingFuture, Lane, LocalBoxFuture, Sharded};
 use ailurus_stm::routing::{self, LeaderService};
@@ -113,6 +113,19 @@ impl Mirrors {
             let owner = self.parts.local().cluster.shard_of(partition).ok_or_else(verify::not_leader)?;
             self.parts.on_async(owner, Lane::Kafka, compare).await
         })
+    }
+
+    /// Returns whether the group of a commit has members on a source, whose commits would undo it.
+    /// Returns `None` unless the commit is for mirrored topics, and comes from no member.
+    #[inline(never)]
+    pub fn undoes(self, commit: &CommitRequest) -> Option<LocalBoxFuture<bool>> {
+        let service = Some(self.parts.local()).filter(|_| commit.generation < 0)?;
+        let topics = commit.topics.iter().filter(|(_, partitions)| !partitions.is_empty());
+        let mirrors = Some(service.mirrors_of(topics.map(|(name, _)| &**name))).filter(|all| !all.is_empty())?;
+        let (owner, group) =
+            (service.cluster.shard_of(service.groups.partition_of(&commit.group_id)?)?, commit.group_id.clone());
+        let ask = async move |part: Rc<MirrorService>| mirrors.iter().any(|id| part.is_active_on_source(*id, &group));
+        Some(Box::pin(async move { self.parts.on_async(owner, Lane::Kafka, ask).await }))
     }
 
     /// Returns the sums for the partitions that this shard leads, by the names of mirror and topic.

@@ -18,7 +18,7 @@
 //!   calls between brokers.
 //! - `source`: the client of the other cluster, and its credentials.
 //! - `copy`: the records; `follow`: topics, settings, committed offsets and ACLs;
-//!   `copied_offsets`: which of these offsets may replace the commits of clients.
+//!   `copied_offsets`: which of these offsets are later than the commits of clients.
 //! - `status`: the lag and the faults; `verify`: the comparison of both sides; `check`: that of
 //!   a copy which may have missed a tombstone.
 //! - `actions`: the requests of operators.

@@ -22,6 +22,11 @@ pub(crate) enum MirrorCall {
     Charge(MirrorId, u64),
     /// Stores offsets in the partition of `__consumer_offsets` that has their group.
     Commit(GroupOffsets),
+    /// Like `Commit`, but a later offset of the source also replaces the commit of a client.
+    /// Release `03f02289` knows neither this call nor the next one.
+    Follow(SourceOffsets),
+    /// Compares the offsets of a group in promoted topics with those that it has here.
+    Compare(SourceOffsets),
 }
 
 /// The answer to a [`MirrorCall`].
@@ -37,6 +42,20 @@ pub(crate) enum MirrorAnswer {
     GroupIsActive,
     /// The offsets were not stored, for this reason.
     CommitRefused(String),
+    Compared(LateCommit),
+}
+
+/// What a group has committed on the source after a promotion. Later variants are more serious.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) enum LateCommit {
+    /// No such commit is known.
+    None,
+    /// An offset that the group has passed here.
+    Overtaken,
+    /// The source has a higher offset than a client has committed here, and its age is unknown.
+    MissingOrReset,
+    /// An offset that this cluster lacks.
+    Missing,
 }
 
 /// Committed offsets of one group of the source.
@@ -48,6 +67,16 @@ pub(crate) struct GroupOffsets {
     pub(crate) offsets: Vec<(String, i32, i64, String)>,
     /// Set for the last offsets of promoted topics: a revision of the state with the promotion.
     pub(crate) promoted_at: Option<Revision>,
+}
+
+/// Committed offsets of one group, before and after they were limited to the ends of the logs.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SourceOffsets {
+    pub(crate) limited: GroupOffsets,
+    /// The value that the source has of each offset in `limited`.
+    pub(crate) original: Vec<i64>,
+    /// Whether the group has members on the source.
+    pub(crate) is_active: bool,
 }
 
 /// A mirrored partition as its leader sees it.
@@ -99,6 +128,14 @@ pub(crate) enum FaultKind {
     Damaged,
     /// This cluster cannot store further records.
     Local,
+}
+
+impl SourceOffsets {
+    /// Iterates over the partitions, each with its limited and its original offset.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = ((String, i32), i64, i64)> {
+        let pairs = self.limited.offsets.iter().zip(&self.original);
+        pairs.map(|((topic, index, limited, _), original)| ((topic.clone(), *index), *limited, *original))
+    }
 }
 
 impl CopyStatus {
@@ -157,8 +194,8 @@ impl FaultKind {
             }
             FaultKind::Denied => "grant the right on the source, or give other credentials to `ailurus mirror alter`",
             FaultKind::Deleted => {
-                "delete the topic here, too, or keep its records with `ailurus mirror promote --now`; a new topic \
-                 with its name is copied after the deletion"
+                "`ailurus mirror promote --now` keeps the records here; to give them up, delete the topic here, or \
+                 let `ailurus mirror recopy` replace it if the source has a new topic with its name"
             }
             FaultKind::Diverged => {
                 "`ailurus mirror recopy` replaces the records here, and `ailurus mirror promote --now` keeps them"

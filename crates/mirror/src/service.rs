@@ -2,15 +2,16 @@
 //! seals promoted ones, and answers the calls of other shards and brokers.
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Semaphore};
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::mirrors::{MirrorDefinition, MirrorId, SourceAccess};
-use ailurus_coordinator::{CommitPartition, CommitRequest, CoordinatorError, Groups, MirroredCommit};
-use ailurus_model::{Offset, TopicIdPartition};
+use ailurus_coordinator::{CommitPartition, CommitRequest, CoordinatorError, FetchRequest, Groups, MirroredCommit};
+use ailurus_model::{Offset, Term, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
@@ -19,7 +20,7 @@ use ailurus_stm::routing::{self, LeaderService};
 use crate::copied_offsets::CopiedOffsets;
 use crate::copy::bandwidth::{self, BandwidthAccount, BandwidthGate};
 use crate::copy::{Copiers, LedPartition, SAMPLE_INTERVAL};
-use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall};
+use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall, SourceOffsets};
 use crate::source::SourceCluster;
 
 /// The number of parts that a shard verifies at a time, unless their batches may be large.
@@ -240,41 +241,53 @@ impl MirrorService {
         Some(accounts.entry(mirror).or_insert_with(BandwidthAccount::new).charge(bytes, limit, rt::now()))
     }
 
-    /// Stores the offsets of a group whose `coordinator` partition leads on this shard.
-    async fn commit(&self, coordinator: TopicIdPartition, copied: GroupOffsets) -> MirrorAnswer {
-        // From here on, this shard refuses the older offsets of comparisons that are under way.
-        let (cluster, mirror, promoted_at) = (&self.cluster, copied.mirror, copied.promoted_at);
-        cluster.changed().until(|| (Some(cluster.state().revision()) >= promoted_at).then_some(())).await;
-        let since_ms = cluster.state().mirrors().get(mirror).map(|it| it.definition.created_ms);
-        let Some((since_ms, term)) = since_ms.zip(cluster.partition(coordinator).map(|it| it.leader_epoch())) else {
-            return MirrorAnswer::Unavailable;
-        };
-        let rises = self.copied_offsets.borrow().rises(term, &copied);
-        let mut answer = MirrorAnswer::Committed;
-        for has_risen in [false, true] {
-            let offsets = copied.offsets.iter().zip(&rises).filter(|(_, rise)| **rise == has_risen).map(|(it, _)| it);
-            let Some(topics) = self.commit_topics(&copied, offsets) else { return MirrorAnswer::Unavailable };
-            if !topics.is_empty() && matches!(answer, MirrorAnswer::Committed) {
-                let (group_id, mirrored) = (copied.group.clone(), Some(MirroredCommit { since_ms, has_risen }));
-                let request = CommitRequest { group_id, generation: -1, topics, mirrored, ..Default::default() };
-                let results = self.groups.commit(request).await;
-                answer = commit_answer(results.into_iter().flat_map(|(_, all)| all).find_map(|it| it.1));
-            }
-        }
-        if matches!(answer, MirrorAnswer::Committed | MirrorAnswer::GroupIsActive) {
-            self.copied_offsets.borrow_mut().note(term, copied, rt::now());
-        }
-        answer
+    /// Returns the term of a `coordinator` partition on this shard.
+    fn term(&self, coordinator: TopicIdPartition) -> Option<Term> {
+        self.cluster.partition(coordinator).map(|it| it.leader_epoch())
     }
 
-    /// Returns some `offsets` of `copied` by topic, or `None` if this shard lacks a topic.
-    fn commit_topics<'a>(
-        &self,
-        copied: &GroupOffsets,
-        offsets: impl Iterator<Item = &'a (String, i32, i64, String)>,
-    ) -> Option<Vec<(String, Vec<CommitPartition>)>> {
+    /// Stores the offsets of a group whose `coordinator` partition leads on this shard.
+    async fn commit(&self, coordinator: TopicIdPartition, read: SourceOffsets) -> Option<MirrorAnswer> {
+        // From here on, this shard refuses the older offsets of comparisons that are under way.
+        let (cluster, copied) = (&self.cluster, &read.limited);
+        cluster.changed().until(|| (Some(cluster.state().revision()) >= copied.promoted_at).then_some(())).await;
+        let since_ms = cluster.state().mirrors().get(copied.mirror)?.definition.created_ms;
+        let (term, topics) = (self.term(coordinator)?, self.commit_topics(copied)?);
+        if topics.is_empty() {
+            return Some(MirrorAnswer::Committed);
+        }
+        let received_after_ms = self.copied_offsets.borrow_mut().note(term, &read, rt::unix_ms());
+        let (group_id, mirrored) = (read.limited.group, Some(MirroredCommit { since_ms, received_after_ms }));
+        let request = CommitRequest { group_id, generation: -1, topics, mirrored, ..Default::default() };
+        let results = self.groups.commit(request).await;
+        Some(commit_answer(results.into_iter().flat_map(|(_, all)| all).find_map(|it| it.1)))
+    }
+
+    /// Compares the offsets of a group whose `coordinator` partition leads on this shard.
+    async fn compare(&self, coordinator: TopicIdPartition, read: SourceOffsets) -> Option<MirrorAnswer> {
+        let topics = Some(read.iter().map(|((topic, index), ..)| (topic, vec![index])).collect());
+        let request =
+            FetchRequest { group_id: read.limited.group.clone(), member_epoch: -1, topics, ..Default::default() };
+        let own = self.groups.fetch(vec![request]).await.pop()?.ok()?.into_iter().flat_map(|(_, all)| all);
+        Some(MirrorAnswer::Compared(self.copied_offsets.borrow().compare(self.term(coordinator)?, &read, own)))
+    }
+
+    /// Returns the mirrors that still copy topics with these names.
+    pub(crate) fn mirrors_of<'a>(&self, topics: impl Iterator<Item = &'a str>) -> BTreeSet<MirrorId> {
+        let state = self.cluster.state();
+        let links = topics.filter_map(|name| state.topic(name)?.mirror);
+        links.filter(|link| !link.is_promoted).map(|link| link.mirror).collect()
+    }
+
+    /// Returns whether a group that this shard coordinates has members on the source of a mirror.
+    pub(crate) fn is_active_on_source(&self, mirror: MirrorId, group: &str) -> bool {
+        self.copied_offsets.borrow().is_active(mirror, group, rt::unix_ms())
+    }
+
+    /// Returns the offsets of `copied` by topic, or `None` if this shard lacks a topic.
+    fn commit_topics(&self, copied: &GroupOffsets) -> Option<Vec<(String, Vec<CommitPartition>)>> {
         let mut topics = Vec::<(String, Vec<CommitPartition>)>::new();
-        for (name, partition, offset, metadata) in offsets.cloned() {
+        for (name, partition, offset, metadata) in copied.offsets.iter().cloned() {
             let link = self.cluster.state().topic(&name)?.mirror.filter(|link| link.mirror == copied.mirror)?;
             let commit = CommitPartition { partition, offset, leader_epoch: -1, metadata };
             match topics.last_mut().filter(|(last, _)| *last == name) {
@@ -313,15 +326,22 @@ impl LeaderService for MirrorService {
     }
 
     fn serve(self: Rc<Self>, partition: TopicIdPartition, call: MirrorCall) -> LocalBoxFuture<MirrorAnswer> {
-        let answer = match call {
+        let answer: LocalBoxFuture<_> = match call {
             MirrorCall::Status => {
-                self.cluster.partition(partition).and_then(|it| self.status(&it)).map(MirrorAnswer::Status)
+                let status = self.cluster.partition(partition).and_then(|it| self.status(&it));
+                Box::pin(ready(status.map(MirrorAnswer::Status)))
             }
             MirrorCall::Charge(mirror, bytes) => {
-                self.charge(mirror, bytes).map(|wait| MirrorAnswer::Charged(wait.as_millis() as u64))
+                Box::pin(ready(self.charge(mirror, bytes).map(|wait| MirrorAnswer::Charged(wait.as_millis() as u64))))
             }
-            MirrorCall::Commit(offsets) => return Box::pin(async move { self.commit(partition, offsets).await }),
+            // Without the original offsets, none of them counts as later than a commit here.
+            MirrorCall::Commit(limited) => {
+                let read = SourceOffsets { limited, original: Vec::new(), is_active: false };
+                Box::pin(async move { self.commit(partition, read).await })
+            }
+            MirrorCall::Follow(read) => Box::pin(async move { self.commit(partition, read).await }),
+            MirrorCall::Compare(read) => Box::pin(async move { self.compare(partition, read).await }),
         };
-        Box::pin(std::future::ready(answer.unwrap_or(MirrorAnswer::Unavailable)))
+        Box::pin(async move { answer.await.unwrap_or(MirrorAnswer::Unavailable) })
     }
 }

@@ -75,7 +75,8 @@ impl SettlingCheck<'_> {
     /// Applies the remedy of the manual to a partition that differs, if the cluster has noticed it.
     async fn repair(&self, partition: &TopicPartition, is_stopped: bool) -> Result<(), String> {
         let is_recreated = self.copy.place == 1 && self.copy.plan.mishap == Some(SourceMishap::RecreatesTopic);
-        if is_stopped && partition.0 == FRAGILE && is_recreated {
+        // The manual has two remedies for a topic that the source has created again.
+        if is_stopped && partition.0 == FRAGILE && is_recreated && self.copy.plan.seed.is_multiple_of(2) {
             tracing::info!(topic = partition.0, "the operator deletes a copy");
             let deleted = self.copy.client.delete_topics(std::slice::from_ref(&partition.0)).await;
             deleted.map(drop).map_err(|error| error.to_string())

@@ -45,9 +45,13 @@ fn an_operator_mirrors_verifies_and_promotes_a_cluster() {
     create(&old, &new);
     verify(&new);
     pause_and_alter(&old, &new);
+    recreate(&old, &new);
     listed_json(&new, "mirror remove", "old --dry-run");
     promote(&new);
     assert_eq!(new.out(&words("consume t -g g --exit-at-end")), "c\nd\n");
+    says(&new, "mirror verify old", &["both sides are equal"]);
+    old.out(&words("group reset late -t t --to-latest --yes"));
+    fails(&new, "mirror verify old", 1, "group late: the source has committed offsets that this cluster lacks");
 
     assert_eq!(new.json(&words("mirror remove old --dry-run"))["topics"], json!([]));
     says(&new, "mirror remove old", &["removed mirror old"]);
@@ -79,6 +83,7 @@ fn verify(new: &Broker) {
         json!([2, 2])
     );
     assert!(new.get("/metrics").contains("ailurus_mirror_lag_seconds{"));
+    assert!(new.get("/metrics").contains("ailurus_mirror_unchecked_partitions{"));
     let refused = new.run(&words("produce t"), "x\n");
     assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains("mirror"), "{refused:?}");
 }
@@ -95,6 +100,16 @@ fn pause_and_alter(old: &Broker, new: &Broker) {
     says(new, "mirror alter old --limit none", &["changed mirror old"]);
     assert_eq!(listed_json(new, "mirror resume", "old")["state"], "copying");
     says(new, "mirror recopy old", &["no partition differs"]);
+}
+
+fn recreate(old: &Broker, new: &Broker) {
+    old.out(&words("topic delete u --yes"));
+    for command in ["mirror verify old", "mirror recopy old --yes"] {
+        fails(new, command, 1, "`ailurus mirror promote --now` keeps the records here");
+    }
+    old.out(&words("topic create u"));
+    says(new, "mirror recopy old --yes", &["the source has created the topic again", "copying 1 partition again"]);
+    says(new, "mirror verify old", &["both sides are equal in 2 topics"]);
 }
 
 fn promote(new: &Broker) {

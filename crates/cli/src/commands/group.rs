@@ -464,7 +464,12 @@ impl Reset {
             return session.output.show(&json, &preview);
         }
         self.consent.for_explicit_names().ask(&format!("move the offsets of group `{}`", self.group), &preview).await?;
-        session.client.commit(&self.group, &goals).await?;
+        session.client.commit(&self.group, &goals).await.map_err(|error| match error.code() {
+            Some(ErrorCode::UnknownMemberId) => {
+                CommandError::from(error).hint("the group has members, here or on the source of a mirror; stop them")
+            }
+            _ => error.into(),
+        })?;
         let (json, sections) = reset_report(&self.group, &committed, &goals, false);
         // If the user was asked for confirmation, the table has already been shown.
         session.output.show(&json, &sections[..if self.consent.asks() { 1 } else { sections.len() }])

@@ -1,5 +1,5 @@
-//! Carries out the requests of operators. `create` with `fitness`, `promote`, `recopy` and
-//! `leftovers` have modules of their own, and `context` has what all actions share.
+//! Carries out the requests of operators. `create` with `fitness`, `promote`, `recopy` with
+//! `recreated`, and `leftovers` have modules of their own. `context` has what all actions share.
 
 mod context;
 mod create;
@@ -8,6 +8,7 @@ mod fitness;
 mod leftovers;
 mod promote;
 mod recopy;
+mod recreated;
 
 use ailurus_cluster::controller::mirrors::{MirrorAlteration, MirrorOrder};
 use ailurus_cluster::metadata::mirrors::MirrorSelection;

@@ -11,9 +11,10 @@ use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorResponse};
 
 use super::context::{Action, ChosenTopic, listed};
 use super::error::MirrorActionError;
+use super::recreated;
 use crate::follow::groups;
 use crate::follow::notes::MirrorNotes;
-use crate::messages::{CopyFault, CopyStatus, FaultKind};
+use crate::messages::{CopyFault, CopyStatus};
 use crate::status::CopyStatuses;
 
 /// Time for which a recopy waits for the comparisons of unchecked copies that have caught up.
@@ -21,22 +22,24 @@ const CHECK_TIME: Duration = Duration::from_secs(10);
 /// The pause between two questions for their outcomes.
 const CHECK_PAUSE: Duration = Duration::from_millis(200);
 
-/// Empties the partitions that have diverged from their source.
+/// Empties the partitions that have diverged from their source, and replaces the topics that it has
+/// created again.
 pub(super) async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {
     let (mirror, mut response, mut emptied) = (action.mirror()?, AlterMirrorResponse::default(), BTreeMap::new());
-    let topics = action.chosen_topics(mirror)?;
+    let mut topics = action.chosen_topics(mirror)?;
     let (statuses, mut notes) = (checked_statuses(action, &topics).await, MirrorNotes::default());
-    let outside = outside_source(action, mirror, &topics, &statuses).await.unwrap_or_else(|fault| {
+    let mut recreated = Vec::new();
+    let outside = async {
+        recreated = recreated::extract(action, mirror, &mut topics, &statuses, &mut notes).await?;
+        outside_source(action, mirror, &topics, &statuses).await
+    };
+    let outside = outside.await.unwrap_or_else(|fault| {
         notes.difference(format_args!("the present offsets of the source are unknown: {}", fault.reason));
         BTreeSet::new()
     });
     for topic in topics {
-        for status in topic.partitions().filter_map(|id| statuses.get(&id)).filter(|it| !it.has_diverged()) {
-            if let Some(fault) = status.fault.as_ref().filter(|it| it.kind == FaultKind::Deleted) {
-                notes.about("topic", &topic.name, false, format_args!("{}; {}", fault.reason, fault.kind.remedy()));
-            } else if status.is_unchecked() {
-                notes.about("topic", &topic.name, false, "it has not been compared with the source yet");
-            }
+        if topic.partitions().filter_map(|id| statuses.get(&id)).any(|it| it.is_unchecked() && !it.has_diverged()) {
+            notes.about("topic", &topic.name, false, "it has not been compared with the source yet");
         }
         let has_diverged = |id: &_| outside.contains(id) || statuses.get(id).is_some_and(CopyStatus::has_diverged);
         let diverged: Vec<_> = topic.partitions().filter(has_diverged).collect();
@@ -56,6 +59,8 @@ pub(super) async fn recopy(action: Action<'_>) -> Result<AlterMirrorResponse, Mi
         rewind_groups(action, mirror, &emptied, &response, &mut notes).await?;
     }
     response.notes = listed(notes);
+    response.topics.extend(recreated.iter().map(|topic| topic.describe(&statuses)));
+    recreated::replace(action, mirror, recreated).await?;
     action.order(emptied.into_keys().map(|id| MirrorOrder::Recopy(mirror, id)).collect()).await.map(|()| response)
 }
 

@@ -59,8 +59,8 @@ enum Anchor {
     Unconfirmed(BatchHeader),
     /// The source continues it. `None` if the log ends without a batch.
     Confirmed(Option<BatchHeader>),
-    /// The source has another batch in its place. No later answer changes this.
-    Refuted,
+    /// The source has another batch at this offset. No later answer changes this.
+    Refuted(Offset),
 }
 
 /// One mirrored partition that this shard leads.
@@ -140,12 +140,14 @@ impl PartitionCopy {
         if now < self.retry_at.get() {
             return Err(self.retry_at.get() - now);
         }
-        match self.anchor.get() {
-            Anchor::Refuted => Err(RETRY_LATER),
-            _ if self.differs() => Err(RETRY_LATER),
-            _ if !self.leads() => Err(RETRY_AFTER),
-            _ if self.partition.replica().log().is_stalled() => Err(STALL_TIME_MAX / 10),
-            _ => self.position().ok_or(RETRY_AFTER),
+        if self.has_ended() {
+            Err(RETRY_LATER)
+        } else if !self.leads() {
+            Err(RETRY_AFTER)
+        } else if self.partition.replica().log().is_stalled() {
+            Err(STALL_TIME_MAX / 10)
+        } else {
+            self.position().ok_or(RETRY_AFTER)
         }
     }
 
@@ -153,7 +155,7 @@ impl PartitionCopy {
     fn position(&self) -> Option<Offset> {
         let source_start = self.progress.borrow().source.map_or(Offset::ZERO, |(start, _)| start);
         match self.anchor.get() {
-            Anchor::Refuted | Anchor::Unread => None,
+            Anchor::Refuted(_) | Anchor::Unread => None,
             _ if source_start >= self.end() => Some(source_start),
             Anchor::Unconfirmed(_) if !self.is_source_short.get() => Some(self.end().plus(-1)),
             Anchor::Unconfirmed(_) | Anchor::Confirmed(_) => Some(self.end()),
@@ -222,6 +224,19 @@ impl PartitionCopy {
         if self.leader.replace(leader) != leader {
             self.interrupt();
         }
+        // No fetch follows that would end the fault of a source which has not known the topic.
+        if leader.is_some() && self.has_ended() {
+            let refuted = if let Anchor::Refuted(at) = self.anchor.get() { Some(other_records(at)) } else { None };
+            let mut known = self.fault.borrow_mut();
+            if known.as_ref().map(|(fault, ..)| fault) != refuted.as_ref() {
+                *known = refuted.map(|fault| (fault, rt::now(), true));
+            }
+        }
+    }
+
+    /// Returns whether only a recopy lets the partition be fetched again.
+    fn has_ended(&self) -> bool {
+        matches!(self.anchor.get(), Anchor::Refuted(_)) || self.differs()
     }
 
     /// Updates the rates, and makes the entries that are due.
@@ -250,7 +265,7 @@ impl PartitionCopy {
 
     /// Returns whether no fetch reports the end of the source, although the source has no fault.
     pub(super) fn is_unheard(&self) -> bool {
-        let is_located = self.leader.get().is_some() && self.fault.borrow().is_none();
+        let is_located = self.leader.get().is_some() && (self.fault.borrow().is_none() || self.has_ended());
         is_located && self.progress.borrow().heard_at.elapsed() >= SILENCE
     }
 
@@ -279,7 +294,8 @@ impl PartitionCopy {
     fn record_source_end(&self) {
         let (known, source_end) = (self.partition.copy_standing(), self.source_end());
         let is_due = source_end > self.end().max(known.source_end) && rt::now() >= self.end_entry_at.get();
-        let is_copy = self.partition.has_begun_copy() || matches!(self.anchor.get(), Anchor::Confirmed(_));
+        let is_confirmed = self.end() == Offset::ZERO || matches!(self.anchor.get(), Anchor::Confirmed(_));
+        let is_copy = self.partition.has_begun_copy() || is_confirmed;
         if is_due && is_copy && self.record(CopyStanding { source_end, ..known }).is_ok() {
             self.end_entry_at.set(rt::now() + END_ENTRY_INTERVAL);
         }
@@ -287,7 +303,7 @@ impl PartitionCopy {
 
     /// Records a fault, and delays the next fetch.
     pub(super) fn fail(&self, fault: CopyFault) {
-        if matches!(self.anchor.get(), Anchor::Refuted) && fault.kind != FaultKind::Deleted {
+        if matches!(self.anchor.get(), Anchor::Refuted(_)) && fault.kind != FaultKind::Deleted {
             return;
         }
         self.interrupt();
@@ -405,7 +421,7 @@ impl PartitionCopy {
     fn check_anchor(&self, batches: &mut Vec<SourceBatch>, start: Offset, end: Offset) -> Result<bool, CopyFault> {
         let is_compacted = self.partition.config().cleanup_policy.compact;
         match (self.anchor.get(), batches.first().map(|first| first.header)) {
-            (Anchor::Unread | Anchor::Refuted, _) => return Ok(false),
+            (Anchor::Unread | Anchor::Refuted(_), _) => return Ok(false),
             // A new leader of the source may not know yet how much of its log is committed.
             (_, None) if end < self.end() => {
                 self.interrupt();
@@ -442,9 +458,9 @@ impl PartitionCopy {
     }
 
     fn refute(&self, offset: Offset) -> CopyFault {
-        let fault = messages::difference(CopyExactness::OtherRecords(offset)).expect("this is a difference");
+        let fault = other_records(offset);
         self.fail(fault.clone());
-        self.anchor.set(Anchor::Refuted);
+        self.anchor.set(Anchor::Refuted(offset));
         fault
     }
 
@@ -704,6 +720,10 @@ impl PartitionCopy {
             ..figures
         }
     }
+}
+
+fn other_records(offset: Offset) -> CopyFault {
+    messages::difference(CopyExactness::OtherRecords(offset)).expect("this is a difference")
 }
 
 /// Returns the fault that a refusal of the log stands for. A stalled log only delays the copy.

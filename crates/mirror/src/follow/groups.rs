@@ -1,4 +1,4 @@
-//! Copies the committed offsets of the source's groups.
+//! Copies the committed offsets of the source's groups, and compares them after a promotion.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,12 @@ use ailurus_client::{ClientError, TopicPartition};
 use ailurus_cluster::controller::command::Command;
 use ailurus_cluster::metadata::mirrors::MirrorId;
 use ailurus_cluster::{ClusterShard, OFFSETS_TOPIC};
-use ailurus_model::{PartitionId, Revision, TopicIdPartition};
+use ailurus_model::{FormatLevel, Offset, PartitionId, Revision, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 
 use super::notes::MirrorNotes;
-use crate::messages::{CopyFault, CopyStatus, GroupOffsets, MirrorAnswer, MirrorCall};
+use crate::messages::{CopyFault, CopyStatus, GroupOffsets, LateCommit, MirrorAnswer, MirrorCall, SourceOffsets};
 use crate::service::MirrorService;
 use crate::source::{self, SourceCluster};
 
@@ -112,46 +112,118 @@ pub(crate) async fn apply(
         _ = cluster.submit(Command::CreateTopics(vec![cluster.offsets_topic()])).await;
         cluster.until_led(OFFSETS_TOPIC, std::time::Duration::from_secs(5)).await;
     }
-    let (mut is_complete, mut calls, mut names) = (true, Vec::new(), Vec::new());
-    for (place, group) in groups.iter().enumerate() {
-        let Some(coordinator) = service.groups.partition_of(&group.id) else { return false };
-        for part in within_copies(cluster, group, statuses).chunks(COMMIT_OFFSETS_MAX) {
-            let offsets = GroupOffsets { mirror, group: group.id.clone(), offsets: part.to_vec(), promoted_at };
-            calls.push((coordinator, MirrorCall::Commit(offsets)));
-            names.push(&group.id);
+    let end_of = |(topic, index): &TopicPartition| {
+        let end = statuses.get(&cluster.state().topic(topic)?.partition(PartitionId(*index)))?.end;
+        Some(if rt::planted!("copy offsets beyond the end of a mirror") { Offset(i64::MAX) } else { end })
+    };
+    let call = |read: SourceOffsets| {
+        let limited = GroupOffsets { promoted_at, ..read.limited };
+        match takes_source_offsets(cluster) {
+            true => MirrorCall::Follow(SourceOffsets { limited, ..read }),
+            false => MirrorCall::Commit(limited),
         }
-        if calls.len() < COMMITS_MAX && place + 1 < groups.len() {
-            continue;
-        }
-        for (name, answer) in names.drain(..).zip(service.ask(std::mem::take(&mut calls)).await) {
-            match answer {
-                MirrorAnswer::Committed => {}
-                MirrorAnswer::GroupIsActive => {
-                    notes.about("group", name, false, "the offsets are not copied while it has members here");
-                }
-                MirrorAnswer::CommitRefused(why) => {
-                    notes.about("group", name, true, format_args!("the offsets are not copied: {why}"));
-                }
-                _ => is_complete = false,
+    };
+    let Some(answers) = ask_coordinators(service, mirror, groups, &end_of, &call).await else { return false };
+    let mut is_complete = true;
+    for (name, answer) in answers {
+        match answer {
+            MirrorAnswer::Committed => {}
+            MirrorAnswer::GroupIsActive => {
+                notes.about("group", name, false, "the offsets are not copied while it has members here");
             }
+            MirrorAnswer::CommitRefused(why) => {
+                notes.about("group", name, true, format_args!("the offsets are not copied: {why}"));
+            }
+            _ => is_complete = false,
         }
     }
     is_complete
 }
 
-/// Returns the offsets of a group, limited to the ends of the copies. A consumer beyond the end
-/// would skip the records that get these offsets after a forced promotion.
-fn within_copies(
-    cluster: &ClusterShard,
+/// Names the `groups` that have committed offsets on the source after the promotion. `ends` are the
+/// ends that the source has of the promoted partitions.
+pub(crate) async fn compare(
+    service: &MirrorService,
+    mirror: MirrorId,
+    groups: &[SourceGroup],
+    ends: &BTreeMap<TopicPartition, Offset>,
+    notes: &mut MirrorNotes,
+) {
+    if !groups.is_empty() && !takes_source_offsets(&service.cluster) {
+        return notes.difference("the offsets of groups are not compared until all brokers run this release");
+    }
+    let answers = ask_coordinators(service, mirror, groups, &|it| ends.get(it).copied(), &MirrorCall::Compare).await;
+    // Without coordinators, this cluster has no offsets.
+    let all_missing = || groups.iter().map(|it| (&*it.id, MirrorAnswer::Compared(LateCommit::Missing))).collect();
+    for (name, answer) in answers.unwrap_or_else(all_missing) {
+        let (is_problem, text) = match answer {
+            MirrorAnswer::Compared(LateCommit::None) => continue,
+            MirrorAnswer::Compared(LateCommit::Overtaken) => {
+                (false, "it has committed offsets on the source after the promotion, and higher ones here")
+            }
+            MirrorAnswer::Compared(LateCommit::MissingOrReset) => {
+                (false, "it has higher offsets on the source than here, after a later commit there or a reset here")
+            }
+            MirrorAnswer::Compared(LateCommit::Missing) => (
+                true,
+                "the source has committed offsets that this cluster lacks; stop the group there, and set them here \
+                 with `ailurus group reset`",
+            ),
+            _ => (true, "the offsets were not compared, because their coordinator here is not available"),
+        };
+        notes.about("group", name, is_problem, text);
+    }
+}
+
+/// Returns whether all brokers know the calls with [`SourceOffsets`].
+fn takes_source_offsets(cluster: &ClusterShard) -> bool {
+    cluster.state().brokers().all(|broker| *broker.levels().end() >= FormatLevel::THIRD)
+}
+
+/// The function that returns the highest offset that a group may have in a partition.
+type OffsetLimit<'a> = &'a dyn Fn(&TopicPartition) -> Option<Offset>;
+
+/// Sends the offsets of `groups` to their coordinators, in parts. Returns each answer with its
+/// group, or `None` if the cluster has no coordinators.
+async fn ask_coordinators<'a>(
+    service: &MirrorService,
+    mirror: MirrorId,
+    groups: &'a [SourceGroup],
+    end_of: OffsetLimit<'_>,
+    call: &dyn Fn(SourceOffsets) -> MirrorCall,
+) -> Option<Vec<(&'a str, MirrorAnswer)>> {
+    let (mut calls, mut names, mut answers) = (Vec::new(), Vec::new(), Vec::new());
+    for (place, group) in groups.iter().enumerate() {
+        let coordinator = service.groups.partition_of(&group.id)?;
+        for part in group.offsets.chunks(COMMIT_OFFSETS_MAX) {
+            let read = limited(mirror, group, part, end_of);
+            if !read.original.is_empty() {
+                calls.push((coordinator, call(read)));
+                names.push(&*group.id);
+            }
+        }
+        if calls.len() >= COMMITS_MAX || place + 1 == groups.len() {
+            answers.extend(names.drain(..).zip(service.ask(std::mem::take(&mut calls)).await));
+        }
+    }
+    Some(answers)
+}
+
+/// Limits some `offsets` of a group to the ends of their partitions. A consumer beyond the end of a
+/// copy would skip the records that get these offsets after a forced promotion.
+fn limited(
+    mirror: MirrorId,
     group: &SourceGroup,
-    statuses: &BTreeMap<TopicIdPartition, CopyStatus>,
-) -> Vec<(String, i32, i64, String)> {
-    let state = cluster.state();
-    let limited = |(topic, index, offset, text): &(String, i32, i64, String)| {
-        let end = statuses.get(&state.topic(topic)?.partition(PartitionId(*index)))?.end.0;
-        let end = if rt::planted!("copy offsets beyond the end of a mirror") { i64::MAX } else { end };
+    offsets: &[(String, i32, i64, String)],
+    end_of: OffsetLimit<'_>,
+) -> SourceOffsets {
+    let limit = |(topic, index, offset, text): &(String, i32, i64, String)| {
+        let Offset(end) = end_of(&(topic.clone(), *index))?;
         // The text describes the position of the source's offset, and no other one.
-        Some((topic.clone(), *index, end.min(*offset), if *offset <= end { text.clone() } else { String::new() }))
+        let text = if *offset <= end { text.clone() } else { String::new() };
+        Some(((topic.clone(), *index, end.min(*offset), text), *offset))
     };
-    group.offsets.iter().filter_map(limited).collect()
+    let (offsets, original) = offsets.iter().filter_map(limit).unzip();
+    let limited = GroupOffsets { mirror, group: group.id.clone(), offsets, promoted_at: None };
+    SourceOffsets { limited, original, is_active: group.is_active }
 }

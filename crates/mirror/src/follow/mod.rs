@@ -110,16 +110,28 @@ pub(crate) async fn follow_topics_and_acls(
 ) -> Result<(), CopyFault> {
     let (cluster, Some(definition)) = (&service.cluster, service.definition(mirror)) else { return Ok(()) };
     let wanted = topics::read(cluster, source, (Some(mirror), &definition), notes).await?;
-    let has_acls = match acls::read(cluster, source, &definition, notes).await {
-        Ok(Some(acls)) => acls::apply(cluster, submit, mirror, &acls, notes).await,
+    let has_acls = follow_acls(service, submit, source, (mirror, &definition), notes).await;
+    topics::apply(cluster, submit, mirror, wanted, has_acls, notes).await;
+    Ok(())
+}
+
+/// Makes the ACLs of a mirror like those of its source. Returns false if this cluster may still
+/// allow more than the source.
+pub(crate) async fn follow_acls(
+    service: &MirrorService,
+    submit: OrderSender<'_>,
+    source: &SourceCluster,
+    (mirror, definition): (MirrorId, &MirrorDefinition),
+    notes: &mut MirrorNotes,
+) -> bool {
+    match acls::read(&service.cluster, source, definition, notes).await {
+        Ok(Some(acls)) => acls::apply(&service.cluster, submit, mirror, &acls, notes).await,
         Ok(None) => true,
         Err(fault) => {
             notes.problem(format_args!("the ACLs and new topics do not follow the source: {}", fault.reason));
             false
         }
-    };
-    topics::apply(cluster, submit, mirror, wanted, has_acls, notes).await;
-    Ok(())
+    }
 }
 
 async fn store_notes(service: &MirrorService, submit: OrderSender<'_>, mirror: MirrorId, notes: Vec<MirrorNote>) {

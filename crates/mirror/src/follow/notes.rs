@@ -26,7 +26,7 @@ impl MirrorNotes {
         self.0.entry((false, shortened(text.to_string()), "")).or_default();
     }
 
-    /// Adds a sentence about the topic or group `name`. `noun` says which of the two it is.
+    /// Adds a sentence about the topic, group or ACL `name`. `noun` says which of them it is.
     pub(crate) fn about(&mut self, noun: &'static str, name: &str, is_problem: bool, text: impl ToString) {
         self.0.entry((is_problem, shortened(text.to_string()), noun)).or_default().push(shortened(name.to_owned()));
     }

@@ -76,6 +76,18 @@ pub(crate) async fn read(
             format_args!("not followed: {}", source::fault_of_code(topic.error).reason),
         );
     }
+    copies_of(cluster, source, definition, &topics, notes).await
+}
+
+/// Returns the copies of these topics of the source as they would be created, except for those
+/// whose settings cannot be read.
+pub(crate) async fn copies_of(
+    cluster: &ClusterShard,
+    source: &SourceCluster,
+    definition: &MirrorDefinition,
+    topics: &[TopicMetadata],
+    notes: &mut MirrorNotes,
+) -> Result<Vec<FollowedTopic>, CopyFault> {
     let (translator, mut followed) = (SettingsTranslator::new(&cluster.layers()), Vec::new());
     for part in topics.chunks(DESCRIBED_MAX) {
         let mut settings = read_settings(source, part, &translator, notes).await?;

@@ -105,9 +105,10 @@ pub(crate) async fn part(
     let (topic, link) = found.ok_or((ErrorCode::InvalidRequest, "the topic is not mirrored".to_owned()))?;
     let source = service.source(link.mirror).await.map_err(refusal)?;
     let count = source_partitions(&source, &topic, link).await?;
-    if link.is_promoted && id.partition.0 as usize >= count {
-        // The partition was added after the promotion.
-        return Ok(Comparison::new(false, true, false));
+    if id.partition.0 as usize >= count {
+        // A partition may be added here after the promotion.
+        let added = link.is_promoted.then(|| Comparison::new(false, true, false));
+        return added.ok_or_else(|| deleted("the source has no such partition", link));
     }
     let SourceTopicTraits { is_compacted, may_be_tiered } = source.traits(&topic).await.map_err(refusal)?;
     let is_compacted = is_compacted || partition.config().cleanup_policy.compact;
@@ -126,11 +127,20 @@ pub(crate) async fn part(
 async fn source_partitions(source: &SourceCluster, topic: &str, link: MirrorLink) -> Result<usize, VerifyRefusal> {
     let metadata = source.metadata(Some(&[topic.to_owned()])).await.map_err(refusal)?;
     let is_other = |id: TopicId| id != link.source_id && ![id, link.source_id].contains(&TopicId::NONE);
-    match metadata.topic(topic).filter(|it| it.error != ErrorCode::UnknownTopicOrPartition && !is_other(it.id)) {
-        None => Err(refusal(FaultKind::Deleted.because("the source has deleted the topic"))),
+    match metadata.topic(topic).filter(|it| it.error != ErrorCode::UnknownTopicOrPartition) {
+        None => Err(deleted("the source has deleted the topic", link)),
+        Some(found) if is_other(found.id) => {
+            Err(deleted("the source has deleted the topic, and has created it again", link))
+        }
         Some(found) if found.error.is_error() => Err(refusal(source::fault_of_code(found.error))),
         Some(found) => Ok(found.partitions.len()),
     }
+}
+
+/// Returns the refusal for a partition that the source has deleted, with the way out.
+fn deleted(why: &str, link: MirrorLink) -> VerifyRefusal {
+    let remedy = if link.is_promoted { String::new() } else { format!("; {}", FaultKind::Deleted.remedy()) };
+    (ErrorCode::InvalidRequest, format!("{why}{remedy}"))
 }
 
 impl Sides<'_> {

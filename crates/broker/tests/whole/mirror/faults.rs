@@ -333,3 +333,89 @@ fn a_source_without_fetch_sessions_is_named_by_the_dry_run_and_refused() {
         new.expect_refusal(ScriptedSource::creation(), "version 7 of Fetch").await;
     });
 }
+
+#[test]
+fn a_recopy_replaces_a_topic_only_if_the_source_has_created_it_again() {
+    const WAY_OUT: &str = "`ailurus mirror promote --now` keeps the records here";
+    with_two(async |old, new| {
+        old.create("t", 2, &[]).await;
+        old.write("t", &["a", "b"]).await;
+        old.commit("g", 2).await;
+        new.alter(old.as_source()).await;
+        until_equal("the offset follows", async || new.committed("g").await, 2).await;
+        new.set("t", "flush.ms", "1234").await.unwrap();
+        let expect_problem = async |text: &str| {
+            let done = new.alter(action("recopy")).await;
+            let is_named = done.notes.iter().any(|note| note.is_problem && note.text.contains(text));
+            assert!(done.topics.is_empty() && is_named, "{done:?}");
+        };
+        old.delete("t").await;
+        assert_refused(new.client.verify_mirror("t", 0).await, ErrorCode::InvalidRequest, WAY_OUT);
+        expect_problem(WAY_OUT).await;
+
+        old.create("t", 1, &[]).await;
+        old.write("t", &["x"]).await;
+        assert_refused(new.client.verify_mirror("t", 0).await, ErrorCode::InvalidRequest, "has created it again");
+        new.alter(AlterMirrorRequest { topics: names(&["other"]), ..action("alter") }).await;
+        expect_problem("does not select").await;
+        new.alter(AlterMirrorRequest { topics: names(&["t"]), ..action("alter") }).await;
+        let plan = new.alter(AlterMirrorRequest { validate_only: true, ..action("recopy") }).await;
+        assert_eq!((plan.topics[0].partitions, plan.topics[0].offsets), (2, 2));
+        assert_eq!(new.values("t").await, ["a", "b"]);
+
+        assert_eq!(new.alter(action("recopy")).await.topics, plan.topics);
+        assert_eq!(new.topics().await, ["t:1"]);
+        new.until_copied(&old, "t", 0).await;
+        assert_eq!(new.differences("t", 0).await, [""; 0]);
+        assert_eq!((&*new.setting("t", "flush.ms").await, new.committed("g").await), ("1234", -1));
+        new.until_healthy().await;
+        new.promote().await;
+    });
+}
+
+#[test]
+fn a_recopy_replaces_a_topic_without_an_id_that_has_fewer_partitions() {
+    with_scripted_source(1, async |old, new| {
+        old.hidden_partitions.set(1);
+        new.until_stopped(&["t:1"], "has no such partition").await;
+        assert_refused(new.client.verify_mirror("t", 1).await, ErrorCode::InvalidRequest, "has no such partition");
+        assert_eq!(new.alter(action("recopy")).await.topics.len(), 1);
+        assert_eq!(new.topics().await, ["t:1"]);
+        new.until_range("t", 0, 0..3).await;
+        new.promote().await;
+    });
+}
+
+/// Stops `t:0` because of its last batch, and `t:1` because of a batch that `verify` finds.
+async fn diverge_in_both_ways(old: &ScriptedSource, new: &MirrorSide) {
+    old.edit(0, |log| log[2] = batch_at(2, &["other"]));
+    old.edit(1, |log| log[1] = batch_at(1, &["other"]));
+    new.restart().await;
+    until("the copy runs", async || new.client.verify_mirror("t", 1).await.is_ok()).await;
+    until_equal("both are stopped", async || new.status().await.total.stopped_partitions, 2).await;
+}
+
+#[test]
+fn a_difference_is_repaired_after_the_source_has_not_known_its_topic_for_a_while() {
+    with_scripted_source(1, async |old, new| {
+        diverge_in_both_ways(&old, &new).await;
+        old.hides_topic.set(true);
+        new.until_stopped(&["t:0", "t:1"], "has deleted the topic").await;
+        old.hides_topic.set(false);
+        new.until_stopped(&["t:0", "t:1"], "other records than the copy").await;
+        assert_eq!(new.alter(action("recopy")).await.topics[0].partitions, 2);
+        new.promote().await;
+    });
+}
+
+#[test]
+fn a_copy_that_differs_keeps_learning_the_offsets_that_its_source_gives_out() {
+    with_scripted_source(1, async |old, new| {
+        diverge_in_both_ways(&old, &new).await;
+        (0..2).for_each(|index| old.push(index, batch_at(3, &["d", "e"])));
+        new.alter(forced_promotion()).await;
+        for index in 0..2 {
+            assert_eq!(new.send("t", index, batch(&["own"])).await.unwrap(), 5, "partition {index}");
+        }
+    });
+}

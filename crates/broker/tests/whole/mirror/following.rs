@@ -239,6 +239,98 @@ fn a_reset_here_lasts_until_the_group_advances_on_the_source() {
 }
 
 #[test]
+fn a_reset_lasts_while_the_copy_catches_up_with_an_older_commit() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.fill("t", 40).await;
+        old.commit("g", 35).await;
+        new.alter(AlterMirrorRequest { bytes_per_second: 2000, ..old.as_source() }).await;
+        until("the offset follows the copy", async || (2..20).contains(&new.committed("g").await)).await;
+        new.commit("g", 1).await;
+        new.until_copied(&old, "t", 0).await;
+        new.promote().await;
+        assert_eq!(new.committed("g").await, 1);
+    });
+}
+
+#[test]
+fn a_reset_lasts_if_the_mirror_learns_of_an_earlier_commit_afterwards() {
+    for is_paused in [false, true] {
+        with_two(async move |old, new| {
+            old.create("t", 1, &[]).await;
+            old.fill("t", 9).await;
+            old.commit("g", 6).await;
+            new.alter(old.as_source()).await;
+            until_equal("the offset follows", async || new.committed("g").await, 6).await;
+            rt::sleep(ROUNDS).await;
+            new.alter(action(if is_paused { "pause" } else { "resume" })).await;
+            old.commit("g", 8).await;
+            new.commit("g", 1).await;
+            rt::sleep(ROUNDS).await;
+            new.alter(action("resume")).await;
+            rt::sleep(ROUNDS).await;
+            assert_eq!(new.committed("g").await, 1);
+        });
+    }
+}
+
+#[test]
+fn a_later_commit_of_the_source_replaces_one_here_once_the_copy_has_passed_it() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.fill("t", 50).await;
+        old.commit("g", 1).await;
+        new.alter(AlterMirrorRequest { bytes_per_second: 2000, ..old.as_source() }).await;
+        new.commit("g", 40).await;
+        rt::sleep(ROUNDS).await;
+        old.commit("g", 45).await;
+        until_equal("the later commit follows", async || new.committed("g").await, 45).await;
+    });
+}
+
+#[test]
+fn a_reset_is_refused_while_the_group_has_members_on_the_source() {
+    with_two(async |old, new| {
+        let join = async || {
+            let (session_timeout, rebalance_timeout) = (Duration::from_secs(120), Duration::from_secs(10));
+            let (group, topics) = ("g".to_owned(), vec!["t".to_owned()]);
+            let config = MemberConfig { group, topics, instance_id: None, session_timeout, rebalance_timeout };
+            Member::start(old.client.clone(), config).await.unwrap()
+        };
+        let reset = async |offset| new.client.commit("g", &[(("t".into(), 0), offset)].into()).await;
+        old.create("t", 1, &[]).await;
+        old.fill("t", 9).await;
+        old.commit("g", 6).await;
+        let member = join().await;
+        new.alter(old.as_source()).await;
+        until_equal("the offset follows", async || new.committed("g").await, 6).await;
+        assert_eq!(reset(1).await.unwrap_err().code(), Some(ErrorCode::UnknownMemberId));
+
+        member.leave().await.unwrap();
+        until("the reset is accepted", async || reset(1).await.is_ok()).await;
+        let _member = join().await;
+        rt::sleep(ROUNDS).await;
+        new.promote().await;
+        assert_eq!(new.committed("g").await, 1);
+        reset(2).await.unwrap();
+    });
+}
+
+#[test]
+fn an_acl_that_the_source_gets_after_a_promotion_is_named() {
+    with_settings(AUTHORIZER, AUTHORIZER, async |old, new| {
+        let [copied, late] = ["copied", "late"].map(|user| [may_read(user, ResourceType::Topic, "t")]);
+        old.create("t", 1, &[]).await;
+        old.client.create_acls(&copied).await.unwrap();
+        new.alter(old.as_source()).await;
+        new.promote().await;
+        new.client.delete_acls(&copied).await.unwrap();
+        old.client.create_acls(&late).await.unwrap();
+        assert_eq!(new.leftovers(false).await, [format!("ACL {}: only on the source", late[0])]);
+    });
+}
+
+#[test]
 fn the_dry_run_names_rights_that_differ_and_leaves_out_the_topics_of_vendors() {
     const OPEN: Settings =
         &[AUTHORIZER[0], ("super.users", "User:ANONYMOUS;User:root"), ("allow.everyone.if.no.acl.found", "true")];

@@ -4,6 +4,7 @@ use ailurus_client::{Isolation, Target, When};
 use ailurus_model::Acks;
 use ailurus_wire::init_producer_id::InitProducerIdRequest;
 
+use super::scripted::{ScriptedSource, batch_at};
 use super::side::{MirrorSide, with_two};
 use super::stage::on_stage;
 use super::*;
@@ -286,10 +287,7 @@ fn a_forced_promotion_gives_out_no_offset_that_the_source_is_known_to_have() {
 #[test]
 fn topics_and_partitions_that_only_the_source_gets_after_a_promotion_are_found() {
     with_two(async |old, new| {
-        let problems = async || {
-            let notes = new.alter(action("leftovers")).await.notes.into_iter().filter(|note| note.is_problem);
-            notes.map(|note| note.text.to_string()).collect::<Vec<_>>()
-        };
+        let problems = async || new.leftovers(true).await;
         for topic in ["t", "u"] {
             old.create(topic, 1, &[]).await;
         }
@@ -304,5 +302,65 @@ fn topics_and_partitions_that_only_the_source_gets_after_a_promotion_are_found()
         old.send("t", 1, batch(&["a"])).await.unwrap();
         old.write("late", &["a"]).await;
         assert_eq!(problems().await, ["topics late, t: the source has records in partitions that the mirror lacks"]);
+    });
+}
+
+#[test]
+fn offsets_that_groups_commit_on_the_source_after_a_promotion_are_found() {
+    on_stage(async |stage| {
+        let old = MirrorSide::start(&stage, "old", 1, &[]).await;
+        let new = MirrorSide::start(&stage, "new", 3, &[]).await;
+        let named = async |are_problems| {
+            let names = |text: &String| text.split_once(':').unwrap().0.to_owned();
+            new.leftovers(are_problems).await.iter().map(names).collect::<Vec<_>>()
+        };
+        old.create("t", 1, &[]).await;
+        old.fill("t", 9).await;
+        for group in ["advanced", "behind", "deleted", "moved", "overtaken", "reset", "rewound"] {
+            old.commit(group, 4).await;
+        }
+        old.commit("beyond", 20).await;
+        new.alter(old.as_source()).await;
+        new.promote().await;
+        for (group, offset) in [("behind", 5), ("moved", 9), ("overtaken", 9), ("reset", 1)] {
+            new.commit(group, offset).await;
+        }
+        new.client.delete_groups(&["deleted".into()]).await.unwrap().remove(0).1.unwrap();
+        assert_eq!((named(true).await, named(false).await), (vec![], vec![]));
+
+        for (group, offset) in [("advanced", 7), ("behind", 7), ("late", 7), ("overtaken", 7), ("rewound", 2)] {
+            old.commit(group, offset).await;
+        }
+        assert_eq!(named(true).await, ["groups advanced, behind, late, rewound"]);
+        assert_eq!(named(false).await, ["group overtaken"]);
+
+        new.restart().await;
+        let expected = ["groups advanced, deleted, late, rewound"];
+        until_equal("new coordinators find the commits", async || named(true).await, expected).await;
+        assert_eq!(named(false).await, ["groups behind, reset"]);
+        for (group, offset) in [("advanced", 7), ("deleted", 4), ("late", 7), ("rewound", 2)] {
+            new.commit(group, offset).await;
+        }
+        assert_eq!(named(true).await, [""; 0]);
+    });
+}
+
+#[test]
+fn a_partition_that_a_paused_mirror_has_emptied_gives_out_no_offset_of_the_source() {
+    on_stage(async |stage| {
+        let (old, new) = (ScriptedSource::start(&[0]).await, MirrorSide::start(&stage, "new", 1, &[]).await);
+        (0..3).for_each(|offset| old.push(0, batch_at(offset, &["a"])));
+        new.alter(ScriptedSource::creation()).await;
+        new.until_range("t", 0, 0..3).await;
+        old.edit(0, |log| log[1] = batch_at(1, &["other"]));
+        assert!(!new.differences("t", 0).await.is_empty());
+        new.alter(action("pause")).await;
+        new.alter(action("recopy")).await;
+        until_equal("the lag is known", async || new.status().await.total.lag_offsets, 3).await;
+        rt::sleep(ROUNDS).await;
+        old.hides_topic.set(true);
+        new.restart().await;
+        new.alter(forced_promotion()).await;
+        assert_eq!(new.write("t", &["own"]).await, 3);
     });
 }

@@ -50,6 +50,10 @@ pub(super) struct ScriptedSource {
     pub(super) settings: Rc<Cell<Settings>>,
     /// Whether fetches are answered like those beyond a quota of Kafka.
     pub(super) is_throttled: Rc<Cell<bool>>,
+    /// Whether the metadata lacks the topic, like that of a broker which has just started.
+    pub(super) hides_topic: Rc<Cell<bool>>,
+    /// The number of last partitions that the metadata lacks.
+    pub(super) hidden_partitions: Rc<Cell<usize>>,
     /// The highest version of Fetch that new connections learn.
     pub(super) fetch_version: Rc<Cell<i16>>,
     /// The number of brokers, which lead the partitions in turn. They share one address.
@@ -77,12 +81,15 @@ impl ScriptedSource {
     pub(super) async fn start(starts: &[i64]) -> ScriptedSource {
         let logs = Rc::new(RefCell::new(starts.iter().map(|start| (*start, Vec::new())).collect()));
         let listener = Listener::bind((Ipv4Addr::UNSPECIFIED, PORT).into()).await.unwrap();
-        let (withheld_from, large_delay, large_responses, settings, is_throttled) = Default::default();
+        let (withheld_from, large_delay, large_responses, settings, is_throttled, hides_topic, hidden_partitions) =
+            Default::default();
         let source = ScriptedSource {
             logs,
             withheld_from,
             settings,
             is_throttled,
+            hides_topic,
+            hidden_partitions,
             fetch_version: Rc::new(Cell::new(12)),
             brokers: Rc::new(Cell::new(1)),
             large_delay,
@@ -189,11 +196,17 @@ impl ScriptedSource {
             isr_nodes: vec![leader(partition_index)],
             ..Default::default()
         };
-        let partitions = (0..self.logs.borrow().len() as i32).map(partition).collect();
+        let partitions = (0..(self.logs.borrow().len() - self.hidden_partitions.get()) as i32).map(partition).collect();
+        let error_code = if self.hides_topic.get() { ErrorCode::UnknownTopicOrPartition } else { ErrorCode::None };
         MetadataResponse {
             brokers: (1..=self.brokers.get()).map(broker).collect(),
             cluster_id: Some("scripted".into()),
-            topics: vec![MetadataResponseTopic { name: Some("t".into()), partitions, ..Default::default() }],
+            topics: vec![MetadataResponseTopic {
+                name: Some("t".into()),
+                error_code,
+                partitions,
+                ..Default::default()
+            }],
             ..Default::default()
         }
     }

@@ -242,6 +242,12 @@ impl MirrorSide {
         self.client.verify_mirror(topic, index).await.unwrap().differences
     }
 
+    /// Returns the problems, or else the other notes, about what a promotion has left behind.
+    pub(super) async fn leftovers(&self, are_problems: bool) -> Vec<String> {
+        let notes = self.alter(action("leftovers")).await.notes.into_iter();
+        notes.filter(|note| note.is_problem == are_problems).map(|note| note.text.to_string()).collect()
+    }
+
     /// Returns the findings of health about the mirror.
     pub(super) async fn findings(&self) -> Vec<Finding> {
         let mut findings = self.client.describe_health(None).await.unwrap().unwrap().findings;

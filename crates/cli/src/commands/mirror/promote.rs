@@ -48,8 +48,8 @@ pub(crate) struct PromoteArgs {
     consent: Consent,
 }
 
-/// Only partitions that `status` or `verify` shows as differing from the source are concerned. The
-/// records that only this cluster has are lost.
+/// Only partitions that `status` or `verify` shows as differing from the source are concerned, and
+/// topics that the source has created again. The records that only this cluster has are lost.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus mirror recopy old --dry-run\n  ailurus mirror recopy old --topics orders")]
 pub(crate) struct RecopyArgs {
@@ -157,13 +157,16 @@ impl RecopyArgs {
             self.consent.ask(&action, &report::sections(&response, "#RECORDS")).await?;
             response = report::send(session, &request).await?;
         }
+        let is_refused = response.topics.is_empty() && response.notes.iter().any(|note| note.is_problem);
         let mut sections = report::sections(&response, "#RECORDS");
         sections.push(Section::line(match self.consent.dry_run {
+            _ if is_refused => "nothing can be copied again".to_owned(),
             _ if response.topics.is_empty() => "no partition differs from the source".to_owned(),
             true => format!("would copy {} again", count(&response)),
             false => format!("copying {} again", count(&response)),
         }));
-        session.output.show(&report::value(&self.name, &response, "records"), &sections)
+        session.output.show(&report::value(&self.name, &response, "records"), &sections)?;
+        if is_refused { Err(CommandError::reported()) } else { Ok(()) }
     }
 }
 

@@ -173,11 +173,12 @@ impl CommittedOffsets {
                 let leader_epoch = if expire_timestamp.is_some() { -1 } else { leader_epoch };
                 let value =
                     CommittedOffset { offset, leader_epoch, metadata, commit_timestamp, expire_timestamp, topic_id };
-                let value = match request.mirrored {
+                let value = match &request.mirrored {
                     None => Some(value),
                     Some(origin) => Some(CommittedOffset { leader_epoch: MIRRORED_EPOCH, ..value }).filter(|copy| {
                         let retention_ms = cx.config.offsets_retention_ms;
-                        self.offset(&topic, partition).is_none_or(|own| replaces(copy, own, origin, retention_ms))
+                        let own = self.offset(&topic, partition);
+                        own.is_none_or(|own| replaces(copy, own, (origin, &topic, partition), retention_ms))
                     }),
                 };
                 if value.is_some() {
@@ -308,7 +309,12 @@ impl CommittedOffsets {
 }
 
 /// Returns whether the `copy` of an offset takes the place of the `stored` one.
-fn replaces(copy: &CommittedOffset, stored: &CommittedOffset, origin: MirroredCommit, retention_ms: i64) -> bool {
+fn replaces(
+    copy: &CommittedOffset,
+    stored: &CommittedOffset,
+    (origin, topic, partition): (&MirroredCommit, &str, i32),
+    retention_ms: i64,
+) -> bool {
     if stored.topic_id != copy.topic_id {
         return true;
     }
@@ -317,7 +323,11 @@ fn replaces(copy: &CommittedOffset, stored: &CommittedOffset, origin: MirroredCo
             let may_expire = copy.commit_timestamp.saturating_sub(stored.commit_timestamp) > retention_ms / 16;
             may_expire || (copy.offset, &copy.metadata) != (stored.offset, &stored.metadata)
         }
-        _ => stored.commit_timestamp < origin.since_ms || (origin.has_risen && stored.offset < copy.offset),
+        _ => {
+            let received_after_ms = origin.received_after_ms.get(&(topic.to_owned(), partition));
+            let is_later = received_after_ms.is_some_and(|time| stored.commit_timestamp < *time);
+            stored.commit_timestamp < origin.since_ms || (is_later && stored.offset < copy.offset)
+        }
     }
 }
 
@@ -328,5 +338,6 @@ fn fetched(partition: i32, stored: &CommittedOffset) -> FetchedPartition {
         leader_epoch: if stored.leader_epoch == MIRRORED_EPOCH { -1 } else { stored.leader_epoch },
         metadata: stored.metadata.clone(),
         is_unstable: false,
+        is_mirrored: stored.leader_epoch == MIRRORED_EPOCH,
     }
 }

@@ -248,13 +248,13 @@ pub struct CommitRequest {
 }
 
 /// The origin of offsets that a mirror copies. An offset that a client has committed since the
-/// creation of the mirror is only replaced by a higher one that has risen.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// creation of the mirror is only replaced by a higher one that the source has received later.
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MirroredCommit {
     /// The time of the mirror's creation, in milliseconds since 1970.
     pub since_ms: i64,
-    /// Whether the offsets are higher than all that the mirror has copied for their partitions.
-    pub has_risen: bool,
+    /// The time after which the source is known to have received an offset, by topic and partition.
+    pub received_after_ms: BTreeMap<(String, i32), i64>,
 }
 
 /// The result for each partition of a request, by topic and in the order of the request. `None`
@@ -305,12 +305,21 @@ pub struct FetchedPartition {
     pub metadata: String,
     /// Whether the offset is withheld, because an open transaction may replace it.
     pub is_unstable: bool,
+    /// Whether a mirror has copied the offset.
+    pub is_mirrored: bool,
 }
 
 impl FetchedPartition {
     /// Returns the reply for a partition without an offset.
     pub fn missing(partition: i32) -> Self {
-        FetchedPartition { partition, offset: -1, leader_epoch: -1, metadata: String::new(), is_unstable: false }
+        FetchedPartition {
+            partition,
+            offset: -1,
+            leader_epoch: -1,
+            metadata: String::new(),
+            is_unstable: false,
+            is_mirrored: false,
+        }
     }
 }
 

@@ -119,11 +119,7 @@ pub(crate) async fn offset_commit(
     // A commit may wait for the disk. Its copy of the offsets must not take memory that other
     // requests need to be decoded.
     request.let_go_of_decoded();
-    let groups = request.groups();
-    let results = match nothing_known {
-        true => Vec::new(),
-        false => enqueued(request, groups.commit(commit)).await,
-    };
+    let results = if nothing_known { Vec::new() } else { store_commit(request, commit).await };
     let too_large =
         |(_, error): &(i32, Option<CoordinatorError>)| *error == Some(CoordinatorError::InvalidCommitOffsetSize);
     if results.iter().flat_map(|(_, partitions)| partitions).any(too_large) {
@@ -140,6 +136,20 @@ pub(crate) async fn offset_commit(
         topics: answers.filled(results).into_iter().zip(ids).map(topic).collect(),
         ..Default::default()
     }
+}
+
+/// Stores the offsets, unless a mirror would replace them. The members that the group has on the
+/// source then count like members here.
+async fn store_commit(request: &mut RequestContext, commit: CommitRequest) -> PartitionErrors {
+    let (groups, is_undone) = (request.groups(), request.shard().mirrors().undoes(&commit));
+    if let Some(is_undone) = is_undone
+        && is_undone.await
+    {
+        request.log_refusal("cannot commit offsets: the group has members on the source of a mirror");
+        let refused = |commit: &CommitPartition| (commit.partition, Some(CoordinatorError::UnknownMemberId));
+        return commit.topics.into_iter().map(|(name, all)| (name, all.iter().map(refused).collect())).collect();
+    }
+    enqueued(request, groups.commit(commit)).await
 }
 
 fn exists(cluster: &ClusterShard, id: TopicId) -> bool {

@@ -197,6 +197,21 @@ fn verify_ignores_compaction_after_a_promotion_and_finds_an_open_transaction() {
     });
 }
 
+#[test]
+fn a_consumer_reaches_the_end_of_a_gap_that_a_forced_promotion_leaves_in_a_compacted_topic() {
+    with_compacted(EXPIRING, async |old, new| {
+        let replaced = old.write("t", &["other"]).await;
+        new.until_range("t", 0, 0..2).await;
+        pause(&new).await;
+        old.write("t", &["left behind"; 3]).await;
+        new.alter(forced_promotion()).await;
+        rt::sleep(ROUNDS).await;
+        let read = rt::timeout(ROUNDS, new.values("t")).await;
+        assert_eq!(read.expect("the consumer reaches the end"), ["a", "other"]);
+        until_replaced(&new, replaced).await;
+    });
+}
+
 /// Runs `test` with a mirror of a compacted topic with the keys `a` and `b`, of which the source
 /// returns only those before the offset `returned_end`.
 fn with_scripted(

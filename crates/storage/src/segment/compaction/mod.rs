@@ -7,7 +7,8 @@
 //! - Only closed segments are changed. They must be below the last stable offset, and the last
 //!   durable checkpoint must list them as closed.
 //! - The remaining entries keep their indexes and offsets. Control entries are not changed. The
-//!   last batch of an active producer is kept, if necessary without records.
+//!   last batch of an active producer is kept, if necessary without records. A batch that has no
+//!   records is kept while it is the last one of a pass, so that the log ends with a batch.
 //! - The records of aborted transactions are removed, and supersede no others. A transaction marker
 //!   is kept while its transaction has a batch, and then expires like a tombstone.
 //! - After a crash at any step, either the old files or the new file are complete. The commit is a

@@ -153,6 +153,10 @@ impl Sieve<'_> {
         match retain(batch, &Limits::STORED, &Background, horizon, self.batch_bytes_max, judge).await {
             Ok(Retained::Unchanged) => Sieved::Whole,
             Ok(Retained::Rewritten(part)) => Sieved::Part(part),
+            // A mirrored log may end with a batch without records. Consumers need it to get there.
+            Ok(Retained::Emptied(_)) if header.records_count == 0 && header.next_offset() == self.below => {
+                Sieved::Whole
+            }
             Ok(Retained::Emptied(_)) if !self.is_last_of_producer(header) => Sieved::Gone,
             Ok(Retained::Emptied(empty)) if empty == *batch => Sieved::Whole,
             Ok(Retained::Emptied(empty)) => Sieved::Part(empty),

@@ -84,7 +84,8 @@ impl DamageList {
     }
 
     /// Returns whether the list can take `damage`. Earlier damage without a good copy gives way,
-    /// because later damage may still have one. A shared object stays only while it is listed here.
+    /// because later damage may still have one. A shared object never does: without an entry here,
+    /// a sweep would take it for rewritten.
     fn make_room(&mut self, damage: &TierDamage) -> bool {
         let gives_way = |(_, known): &(&(Offset, Offset), &KnownDamage)| {
             known.is_beyond_repair && ObjectName::parse(&known.damage.name).is_some_and(|name| !name.is_shared())

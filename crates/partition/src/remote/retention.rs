@@ -113,10 +113,10 @@ impl Partition {
         }
         let roots: Vec<TierRoot> = tiers.iter().map(|tier| self.decode_root(tier)).collect();
         let shared = roots.iter().flat_map(|root| root.own_and_shared().1).map(TierRow::object);
-        // A damaged shared object may have the only copy of its intact batches.
+        // A damaged object may have the only copy of its intact batches, or was just put back.
         let damaged = self.remote_damage().into_iter().filter_map(|(damage, _)| ObjectName::parse(&damage.name));
-        let shared = shared.chain(damaged.filter(|name| name.is_shared()));
-        let mut needed: Vec<ObjectName> = shared.chain(writing).filter(|name| names.contains(name)).collect();
+        let mut needed: Vec<ObjectName> =
+            shared.chain(damaged).chain(writing).filter(|name| names.contains(name)).collect();
         let (refoundings, start) = (ailurus_replica::refoundings(self.replica().log()), self.log_start());
         let may_have_lost = refoundings > restored_as && self.config().remote_storage_enable;
         for name in names.range(ObjectName::all_of(self.id())) {

@@ -319,6 +319,23 @@ fn an_object_that_is_partly_on_the_disk_keeps_that_part_and_can_still_be_put_bac
 }
 
 #[test]
+fn no_sweep_deletes_an_object_that_a_partial_repair_still_lacks() {
+    with_one_broker(async |broker| {
+        fill_own(broker, ON_BOTH).await;
+        broker.at_owner("t", 0, |it| it.replica().truncate_prefix(Offset(4)).map(drop).unwrap()).await;
+        until("the first records have left the disk", async || offsets(broker).await[1] == 4).await;
+        let name = own_objects()[0].0.clone();
+        let sound = spoil(&name, |sound| Some(sound.slice(..100)));
+        verify_all(&client()).await;
+        until_lost().await;
+        rt::sleep(Duration::from_secs(10)).await;
+        assert!(with_store(|store| store.objects().insert(name, sound)).is_some(), "the damaged object has stayed");
+        until_sound().await;
+        check_readable(broker, 0..200).await;
+    });
+}
+
+#[test]
 fn a_damaged_index_page_or_end_is_rebuilt_without_any_copy() {
     with_one_broker(async |broker| {
         fill_remote(broker).await;

@@ -96,13 +96,13 @@ fn roots_of(cluster: &ClusterShard) -> Result<Vec<(TierRoot, u16)>, String> {
 fn no_garbage(roots: &BTreeMap<TopicIdPartition, TierRoot>, names: &[ObjectName]) -> Result<(), String> {
     let shared: BTreeSet<ObjectName> = roots.values().flat_map(TierRoot::rows).map(|row| row.object()).collect();
     let mut bases = BTreeSet::<(TopicIdPartition, Offset)>::new();
-    let is_needed = |name: &&ObjectName| match **name {
+    let mut is_needed = |name: &&ObjectName| match **name {
         ObjectName::Shared(_) => shared.contains(name),
         ObjectName::Own { partition, base, .. } => roots.get(&partition).is_some_and(|root| {
             let base = base.max(root.start());
             base < root.own_end() && bases.insert((partition, base))
         }),
     };
-    let needed = names.iter().filter(is_needed).count();
-    if needed < names.len() { Err(format!("{} objects are not needed", names.len() - needed)) } else { Ok(()) }
+    let unneeded: Vec<_> = names.iter().filter(|name| !is_needed(name)).map(ToString::to_string).collect();
+    if unneeded.is_empty() { Ok(()) } else { Err(format!("objects are not needed: {}", unneeded.join(", "))) }
 }

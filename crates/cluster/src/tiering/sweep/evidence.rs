@@ -93,6 +93,13 @@ impl<'a> Evidence<'a> {
         self.cluster.state().deleted_topics().contains_key(&topic) && !self.expired.contains(&topic)
     }
 
+    /// Returns the number of replacements in the saved list that a partition's own object is
+    /// compared with. A further one may explain the object.
+    pub(super) fn steps(&self, name: ObjectName) -> u64 {
+        let ObjectName::Own { partition, .. } = name else { return 0 };
+        self.index.list(partition).map_or(0, |saved| saved.position.steps)
+    }
+
     fn fate(&mut self, partition: TopicIdPartition) -> PartitionFate {
         let (state, saved) = (self.cluster.state(), self.index.list(partition));
         let topic = state.topic_by_id(partition.topic).filter(|_| state.partition(partition).is_some());

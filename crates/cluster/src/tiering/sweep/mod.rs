@@ -84,8 +84,18 @@ struct ObjectMemory {
     /// The shared objects that a saved list has named.
     listed: BTreeSet<ObjectName>,
     /// The objects that were read and are kept, so that not every sweep reads them. A judgement
-    /// is renewed when its deleted topic changes, and after [`ObjectMemory::JUDGEMENT_TIME`].
-    judged: BTreeMap<ObjectName, (Judgement, rt::Instant)>,
+    /// is renewed when its evidence changes, and after [`ObjectMemory::JUDGEMENT_TIME`].
+    judged: BTreeMap<ObjectName, KeptJudgement>,
+}
+
+/// The judgement of an object that was read.
+#[derive(Clone, Copy)]
+struct KeptJudgement {
+    /// [`Judgement::Undecided`] stands for an object that has seemed unknown once.
+    judgement: Judgement,
+    at: rt::Instant,
+    /// See [`Evidence::steps`].
+    steps: u64,
 }
 
 impl SweepMemory {
@@ -157,7 +167,7 @@ impl<'a> Sweep<'a> {
         objects.retired.end(rt::unix_ms(), self.is_complete && swept.is_ok());
         if self.is_complete {
             objects.listed.retain(|name| self.shared.contains(name));
-            objects.judged.retain(|_, (_, at)| at.elapsed() < ObjectMemory::JUDGEMENT_TIME);
+            objects.judged.retain(|_, kept| kept.at.elapsed() < ObjectMemory::JUDGEMENT_TIME);
             self.tiering.standing.unknown.replace(take(&mut self.unknown));
         }
         self.save(&mut objects.retired).await?;
@@ -267,19 +277,25 @@ impl<'a> Sweep<'a> {
         if let ObjectName::Own { partition, .. } = name {
             self.topics.insert(partition.topic);
         }
-        let known = memory.judged.get(&name).map(|(judgement, _)| *judgement).filter(|it| evidence.still_holds(*it));
+        let (kept, steps) = (memory.judged.get(&name).copied(), evidence.steps(name));
+        let known = kept.filter(|it| it.steps == steps && evidence.still_holds(it.judgement)).map(|it| it.judgement);
         let judgement = match (memory.retired.entry_of(name), known) {
             (Some(retired @ Retired::Object(..)), _) => Judgement::Retired(retired),
-            (_, Some(known)) => known,
-            (entry, None) => {
+            (_, Some(known)) if known != Judgement::Undecided => known,
+            (entry, _) => {
                 let is_known = entry.is_some() || memory.listed.contains(&name);
-                let judgement = evidence.judge(name, is_known, &mut |topic| self.delay_of(topic)).await?;
+                let mut judgement = evidence.judge(name, is_known, &mut |topic| self.delay_of(topic)).await?;
+                tracing::debug!(object = %name, ?judgement, "a sweep has judged an object");
                 let has_read = match name {
                     ObjectName::Own { partition, .. } => self.cluster.state().partition(partition).is_some(),
                     ObjectName::Shared(_) => true,
                 };
                 if has_read && matches!(judgement, Judgement::KeptFor(_) | Judgement::Unknown) {
-                    memory.judged.insert(name, (judgement, rt::now()));
+                    // The object may be younger than the manifests that this sweep has read.
+                    if judgement == Judgement::Unknown && kept.is_none() && !self.was_unknown(name) {
+                        judgement = Judgement::Undecided;
+                    }
+                    memory.judged.insert(name, KeptJudgement { judgement, at: rt::now(), steps });
                 }
                 judgement
             }
@@ -294,6 +310,11 @@ impl<'a> Sweep<'a> {
                 false
             }
         })
+    }
+
+    /// Returns whether the last sweep has reported an object.
+    fn was_unknown(&self, name: ObjectName) -> bool {
+        self.tiering.standing.unknown.borrow().names.contains(&name.to_string())
     }
 
     /// Retires objects, and returns whether their delay has passed. That is at least

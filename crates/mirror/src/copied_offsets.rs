@@ -12,7 +12,7 @@ use ailurus_cluster::metadata::mirrors::MirrorId;
 use ailurus_coordinator::FetchedPartition;
 use ailurus_model::Term;
 
-use crate::messages::{LateCommit, SourceOffsets};
+use crate::messages::{LateCommit, SourceCommits};
 
 /// Time after which a group that is no longer copied is forgotten, in milliseconds.
 const KEEP_MS: i64 = 24 * 3600 * 1000;
@@ -52,7 +52,7 @@ struct OffsetHistory {
 impl CopiedOffsets {
     /// Takes the next offsets of a group. Returns the times after which the source is known to have
     /// received them.
-    pub(crate) fn note(&mut self, term: Term, read: &SourceOffsets, now_ms: i64) -> BTreeMap<(String, i32), i64> {
+    pub(crate) fn note(&mut self, term: Term, read: &SourceCommits, now_ms: i64) -> BTreeMap<(String, i32), i64> {
         if now_ms - self.swept_ms >= KEEP_MS {
             self.groups.retain(|_, group| now_ms - group.noted_ms < KEEP_MS);
             self.swept_ms = now_ms;
@@ -86,7 +86,7 @@ impl CopiedOffsets {
     pub(crate) fn compare(
         &self,
         term: Term,
-        read: &SourceOffsets,
+        read: &SourceCommits,
         own: impl Iterator<Item = FetchedPartition>,
     ) -> LateCommit {
         let key = (read.limited.mirror, read.limited.group.clone());

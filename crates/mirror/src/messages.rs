@@ -24,9 +24,9 @@ pub(crate) enum MirrorCall {
     Commit(GroupOffsets),
     /// Like `Commit`, but a later offset of the source also replaces the commit of a client.
     /// Release `03f02289` knows neither this call nor the next one.
-    Follow(SourceOffsets),
+    Follow(SourceCommits),
     /// Compares the offsets of a group in promoted topics with those that it has here.
-    Compare(SourceOffsets),
+    Compare(SourceCommits),
 }
 
 /// The answer to a [`MirrorCall`].
@@ -71,7 +71,7 @@ pub(crate) struct GroupOffsets {
 
 /// Committed offsets of one group, before and after they were limited to the ends of the logs.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct SourceOffsets {
+pub(crate) struct SourceCommits {
     pub(crate) limited: GroupOffsets,
     /// The value that the source has of each offset in `limited`.
     pub(crate) original: Vec<i64>,
@@ -130,7 +130,7 @@ pub(crate) enum FaultKind {
     Local,
 }
 
-impl SourceOffsets {
+impl SourceCommits {
     /// Iterates over the partitions, each with its limited and its original offset.
     pub(crate) fn iter(&self) -> impl Iterator<Item = ((String, i32), i64, i64)> {
         let pairs = self.limited.offsets.iter().zip(&self.original);

@@ -20,7 +20,7 @@ use ailurus_stm::routing::{self, LeaderService};
 use crate::copied_offsets::CopiedOffsets;
 use crate::copy::bandwidth::{self, BandwidthAccount, BandwidthGate};
 use crate::copy::{Copiers, LedPartition, SAMPLE_INTERVAL};
-use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall, SourceOffsets};
+use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall, SourceCommits};
 use crate::source::SourceCluster;
 
 /// The number of parts that a shard verifies at a time, unless their batches may be large.
@@ -247,7 +247,7 @@ impl MirrorService {
     }
 
     /// Stores the offsets of a group whose `coordinator` partition leads on this shard.
-    async fn commit(&self, coordinator: TopicIdPartition, read: SourceOffsets) -> Option<MirrorAnswer> {
+    async fn commit(&self, coordinator: TopicIdPartition, read: SourceCommits) -> Option<MirrorAnswer> {
         // From here on, this shard refuses the older offsets of comparisons that are under way.
         let (cluster, copied) = (&self.cluster, &read.limited);
         cluster.changed().until(|| (Some(cluster.state().revision()) >= copied.promoted_at).then_some(())).await;
@@ -264,7 +264,7 @@ impl MirrorService {
     }
 
     /// Compares the offsets of a group whose `coordinator` partition leads on this shard.
-    async fn compare(&self, coordinator: TopicIdPartition, read: SourceOffsets) -> Option<MirrorAnswer> {
+    async fn compare(&self, coordinator: TopicIdPartition, read: SourceCommits) -> Option<MirrorAnswer> {
         let topics = Some(read.iter().map(|((topic, index), ..)| (topic, vec![index])).collect());
         let request =
             FetchRequest { group_id: read.limited.group.clone(), member_epoch: -1, topics, ..Default::default() };
@@ -336,7 +336,7 @@ impl LeaderService for MirrorService {
             }
             // Without the original offsets, none of them counts as later than a commit here.
             MirrorCall::Commit(limited) => {
-                let read = SourceOffsets { limited, original: Vec::new(), is_active: false };
+                let read = SourceCommits { limited, original: Vec::new(), is_active: false };
                 Box::pin(async move { self.commit(partition, read).await })
             }
             MirrorCall::Follow(read) => Box::pin(async move { self.commit(partition, read).await }),

@@ -12,7 +12,7 @@ use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 
 use super::notes::MirrorNotes;
-use crate::messages::{CopyFault, CopyStatus, GroupOffsets, LateCommit, MirrorAnswer, MirrorCall, SourceOffsets};
+use crate::messages::{CopyFault, CopyStatus, GroupOffsets, LateCommit, MirrorAnswer, MirrorCall, SourceCommits};
 use crate::service::MirrorService;
 use crate::source::{self, SourceCluster};
 
@@ -116,10 +116,10 @@ pub(crate) async fn apply(
         let end = statuses.get(&cluster.state().topic(topic)?.partition(PartitionId(*index)))?.end;
         Some(if rt::planted!("copy offsets beyond the end of a mirror") { Offset(i64::MAX) } else { end })
     };
-    let call = |read: SourceOffsets| {
+    let call = |read: SourceCommits| {
         let limited = GroupOffsets { promoted_at, ..read.limited };
         match takes_source_offsets(cluster) {
-            true => MirrorCall::Follow(SourceOffsets { limited, ..read }),
+            true => MirrorCall::Follow(SourceCommits { limited, ..read }),
             false => MirrorCall::Commit(limited),
         }
     };
@@ -175,7 +175,7 @@ pub(crate) async fn compare(
     }
 }
 
-/// Returns whether all brokers know the calls with [`SourceOffsets`].
+/// Returns whether all brokers know the calls with [`SourceCommits`].
 fn takes_source_offsets(cluster: &ClusterShard) -> bool {
     cluster.state().brokers().all(|broker| *broker.levels().end() >= FormatLevel::THIRD)
 }
@@ -190,7 +190,7 @@ async fn ask_coordinators<'a>(
     mirror: MirrorId,
     groups: &'a [SourceGroup],
     end_of: OffsetLimit<'_>,
-    call: &dyn Fn(SourceOffsets) -> MirrorCall,
+    call: &dyn Fn(SourceCommits) -> MirrorCall,
 ) -> Option<Vec<(&'a str, MirrorAnswer)>> {
     let (mut calls, mut names, mut answers) = (Vec::new(), Vec::new(), Vec::new());
     for (place, group) in groups.iter().enumerate() {
@@ -216,7 +216,7 @@ fn limited(
     group: &SourceGroup,
     offsets: &[(String, i32, i64, String)],
     end_of: OffsetLimit<'_>,
-) -> SourceOffsets {
+) -> SourceCommits {
     let limit = |(topic, index, offset, text): &(String, i32, i64, String)| {
         let Offset(end) = end_of(&(topic.clone(), *index))?;
         // The text describes the position of the source's offset, and no other one.
@@ -225,5 +225,5 @@ fn limited(
     };
     let (offsets, original) = offsets.iter().filter_map(limit).unzip();
     let limited = GroupOffsets { mirror, group: group.id.clone(), offsets, promoted_at: None };
-    SourceOffsets { limited, original, is_active: group.is_active }
+    SourceCommits { limited, original, is_active: group.is_active }
 }

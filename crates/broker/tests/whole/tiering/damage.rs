@@ -311,7 +311,6 @@ fn an_object_that_is_partly_on_the_disk_keeps_that_part_and_can_still_be_put_bac
         check_readable(broker, 10..200).await;
         assert_eq!(fetch_one(broker, &fetch(&[(0, 8)], 1)).await.error_code, ErrorCode::CorruptMessage);
         until_lost().await;
-        alter("t", &[("remote.delete.delay.ms", "60000")]).await.unwrap();
         with_store(|store| store.objects().insert(name, sound));
         until_sound().await;
         check_readable(broker, 0..200).await;

@@ -349,7 +349,8 @@ fn a_deleted_topic_is_cut_only_by_force_and_an_interrupted_cut_does_not_count() 
         assert_eq!(objects().len(), before + 1, "the cut object was written");
         assert_eq!(restore(&client, only("t", -1)).await.topics[0].records, 3);
         assert!(cluster.until_led("t", Duration::from_secs(9)).await);
-        assert_eq!(read_all(&client).await.len(), 3);
+        let records = fetch_one(broker, &fetch(&[(0, 0)], 1)).await.records.unwrap().to_bytes();
+        assert_eq!(Batches::new(&records).next().unwrap().unwrap().0.records_count, 3);
     });
 }
 

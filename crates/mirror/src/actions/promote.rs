@@ -89,7 +89,7 @@ impl Attempt<'_> {
         {
             mirror.notes.iter().filter(|note| note.is_problem).for_each(|note| self.notes.problem(&note.text));
         }
-        self.read_groups(&source, true).await?;
+        let has_all_groups = self.read_all_groups(&source).await?;
         let stable = source.offsets(&names, When::Latest, Isolation::ReadCommitted).await?;
         let ends = source.offsets(&names, When::Latest, Isolation::ReadUncommitted).await?;
         self.check_faults().await?;
@@ -103,6 +103,8 @@ impl Attempt<'_> {
             Some(format!("the source has an open transaction in {topic}:{index}"))
         } else if let Some(group) = self.groups.iter().find(|group| group.is_unstable) {
             Some(format!("the source has an open transaction with offsets of group {}", group.id))
+        } else if !has_all_groups {
+            Some("the coordinators of the source's groups have changed".to_owned())
         } else if let Some((name, lag)) = lag {
             Some(format!("{lag} offsets are not copied yet, the first of them in {name}"))
         } else {
@@ -226,6 +228,17 @@ impl Attempt<'_> {
 
     fn names(&self) -> Vec<TopicPartition> {
         self.topics.iter().flat_map(|topic| (0..topic.count as i32).map(|index| (topic.name.clone(), index))).collect()
+    }
+
+    /// Reads the groups, and returns whether none can be missing. The source silently leaves out a
+    /// group that has no coordinator at that moment.
+    async fn read_all_groups(&mut self, source: &SourceCluster) -> Result<bool, MirrorActionError> {
+        if !self.action.service.definition(self.mirror).is_some_and(|mirror| mirror.copies_groups) {
+            return Ok(true);
+        }
+        let coordinators = source.coordinators().await?;
+        self.read_groups(source, true).await?;
+        Ok(source.coordinators().await? == coordinators)
     }
 
     async fn read_groups(&mut self, source: &SourceCluster, is_stable: bool) -> Result<(), MirrorActionError> {

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ailurus_client::admin::Resource;
 use ailurus_client::{BrokerMetadata, Client, ClientConfig, ClientError, Isolation, Metadata, TopicPartition, When};
+use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::metadata::mirrors::SourceAccess;
 use ailurus_model::Offset;
 use ailurus_settings::BrokerConfig;
@@ -111,6 +112,23 @@ impl SourceCluster {
             is_compacted: has("cleanup.policy", "compact"),
             may_be_tiered: TIERING_SETTINGS.iter().any(|name| has(name, "true")),
         })
+    }
+
+    /// Returns the leader and its epoch for each partition with the offsets of groups, once all of
+    /// these leaders answer. The list is empty if the source hides that topic, or has none.
+    pub(crate) async fn coordinators(&self) -> Result<Vec<(i32, i32)>, CopyFault> {
+        let partitions = async || {
+            let topics = self.metadata(Some(&[OFFSETS_TOPIC.to_owned()])).await?.topics.into_iter();
+            Ok::<_, CopyFault>(Vec::from_iter(
+                topics.filter(|it| it.name == OFFSETS_TOPIC).flat_map(|it| it.partitions),
+            ))
+        };
+        let names = Vec::from_iter(partitions().await?.iter().map(|it| (OFFSETS_TOPIC.to_owned(), it.partition)));
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.offsets(&names, When::Latest, Isolation::ReadUncommitted).await?;
+        Ok(partitions().await?.iter().map(|it| (it.leader, it.leader_epoch)).collect())
     }
 
     /// Returns the start or the end of each of these partitions.

@@ -364,3 +364,28 @@ fn a_partition_that_a_paused_mirror_has_emptied_gives_out_no_offset_of_the_sourc
         assert_eq!(new.write("t", &["own"]).await, 3);
     });
 }
+
+#[test]
+fn a_planned_promotion_waits_for_a_group_whose_coordinator_is_down() {
+    on_stage(async |stage| {
+        let old = MirrorSide::start(&stage, "old", 3, &[("offsets.topic.replication.factor", "1")]).await;
+        let new = MirrorSide::start(&stage, "new", 1, &[]).await;
+        old.create("t", 1, &[]).await;
+        old.fill("t", 5).await;
+        old.commit("g", 1).await;
+        new.alter(old.as_source()).await;
+        until_equal("the offset is copied", async || new.committed("g").await, 1).await;
+        let coordinator = old.client.list_groups().await.unwrap()[0].coordinator;
+        old.commit("g", 5).await;
+        old.crash(coordinator);
+        for _ in 0..4 {
+            rt::sleep(ROUNDS).await;
+            let outcome = new.client.alter_mirror(&planned_promotion()).await;
+            assert!(!outcome.is_ok_and(|outcome| outcome.obstacle.is_none()), "the last commit is missing");
+        }
+        old.start_again(&[coordinator]).await;
+        new.until_healthy().await;
+        new.promote().await;
+        assert_eq!(new.committed("g").await, 5);
+    });
+}

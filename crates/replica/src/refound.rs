@@ -51,16 +51,19 @@ pub fn last_tier(log: &Log) -> Option<TierEntry> {
 
 /// Gives `log` a `tier` that lost replicas have listed, and whose last record has the epoch `term`.
 /// The log keeps its records if it has that one. Otherwise it begins again at the end of the tier.
-/// [`refound`] must follow.
+/// [`refound`] must follow, with the same `count`.
 ///
 /// # Errors
 /// The log is offline.
-pub async fn adopt_tier(log: &Rc<Log>, tier: TierEntry, term: Term) -> Result<(), StorageError> {
+pub async fn adopt_tier(log: &Rc<Log>, tier: TierEntry, term: Term, count: u16) -> Result<(), StorageError> {
     let (offset, payload) = (tier.end, ControlEntry::Tier(Some(tier)).encode());
     // Only committed records are uploaded, so only uncommitted ones can differ from them.
     let is_committed = offset <= log.offset_after(log.last_committed());
     if is_committed || (offset <= log.end_offset() && log.term_of(offset.plus(-1)) == term) {
-        return log.writer().append(log.last_term(), LogEntry::Control { payload }).map(drop);
+        // A lost replica may have another entry at this index in the log's last term. A term of the
+        // refounding itself would make it seem complete.
+        let unused = Term(i32::from(count) * TERMS_PER_FOUNDING - 1).max(log.last_term());
+        return log.writer().append(unused, LogEntry::Control { payload }).map(drop);
     }
     let entry = log.frontiers().appended.next();
     let mut controls: Vec<_> =

@@ -432,7 +432,7 @@ impl Reconciler {
     ) -> Result<Rc<Partition>, Box<dyn std::error::Error>> {
         if self.is_founder(desired) && ailurus_replica::refoundings(log) < desired.refoundings {
             if let Some(root) = stored {
-                resumption::adopt(log, *root).await?;
+                resumption::adopt(log, *root, desired.refoundings).await?;
             } else if let Some(origin) = desired.origin {
                 origin::begin_log(log, origin, self.sections.as_deref().map(SectionCache::store)).await?;
             }

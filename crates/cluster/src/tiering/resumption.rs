@@ -186,8 +186,8 @@ impl Resumption {
 }
 
 /// Gives `log` the `stored` root, unless its own list is at least as far. The log must be refounded
-/// afterwards.
-pub(crate) async fn adopt(log: &Rc<Log>, mut stored: TierRoot) -> Result<(), StorageError> {
+/// afterwards, with this number of `refoundings`.
+pub(crate) async fn adopt(log: &Rc<Log>, mut stored: TierRoot, refoundings: u16) -> Result<(), StorageError> {
     let progress = |root: &TierRoot| (root.end(), root.compaction().steps, root.own_end(), root.start());
     let own = ailurus_replica::last_tier(log).and_then(|tier| TierRoot::decode(log.id().topic, &tier.list));
     let is_ahead = own.as_ref().map_or(stored.end().0 > 0, |own| progress(&stored) > progress(own));
@@ -204,5 +204,5 @@ pub(crate) async fn adopt(log: &Rc<Log>, mut stored: TierRoot) -> Result<(), Sto
     rt::rare!("tiering: a refounded partition continues from the store");
     let (start, end, term) = (stored.start(), stored.end(), stored.term_of(stored.end()).unwrap_or(Term(0)));
     tracing::warn!(partition = %log.id().topic, %start, %end, "a partition continues with its records in the object store");
-    ailurus_replica::adopt_tier(log, TierEntry { start, end, list: stored.encode() }, term).await
+    ailurus_replica::adopt_tier(log, TierEntry { start, end, list: stored.encode() }, term, refoundings).await
 }

@@ -82,7 +82,7 @@ def object_given_up(stage: Stage) -> None:
 def _with_own_object(stage: Stage) -> tuple[Site, Ledger, str]:
     """Adds the topic `large`, whose records are only in one object each. Also returns the second object."""
     site, ledger = stage.filled(1, {"remote.storage.memory.bytes": str(4 << 20)})
-    site.create("large")
+    site.create("large", {"local.retention.bytes": "0"})  # a limit of one byte may keep the last segment
     for number in range(LARGE_RECORDS):
         site.ask("produce", "large", "--partition", 0, "--compression", "none", stdin=f"{number}" * LARGE_BYTES)
         site.upload()

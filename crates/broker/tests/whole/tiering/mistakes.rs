@@ -384,6 +384,18 @@ fn known_damage_is_known_after_a_restart_and_its_marks_leave_with_it() {
 }
 
 #[test]
+fn a_skip_works_right_after_a_start() {
+    let (_, mut site) = backup_and_later(FormatLevel::NEWEST, false);
+    site.bucket.remove(&site.bucket.keys().find(|name| name.starts_with("topics/")).unwrap().clone());
+    for pause_ms in [0, 300, 600] {
+        site.live(async move |_| {
+            rt::sleep(Duration::from_millis(pause_ms)).await;
+            assert_eq!(client().skip_damage("t", 0, Some(0), false).await.unwrap().len(), 1);
+        });
+    }
+}
+
+#[test]
 fn the_list_of_a_former_owner_is_continued_or_rebuilt_if_the_later_one_is_lost() {
     use ailurus_cluster::tiering::manifests::format::{Manifest, ManifestName, SavedContent};
     let (_, first) = backup_and_later(FormatLevel::NEWEST, false);

@@ -73,6 +73,10 @@ async fn repair(
     let Some(repair) = RemoteRepair::begin(partition, offset, mode != RepairMode::Repair, search).await? else {
         return Ok(Vec::new());
     };
+    // After a start, a shard writes nothing for longer than the attempts of a skip last.
+    if let Some(until) = tiering.standing.quiet_until.get().filter(|it| mode == RepairMode::Skip && *it > rt::now()) {
+        rt::sleep(until - rt::now()).await;
+    }
     let turn = match mode {
         // A backlog of uploads may last for ever, so the repair keeps its place in the queue.
         RepairMode::Repair => tiering.upload_turns.acquire(1).await,

@@ -31,6 +31,9 @@ UNREADABLE = re.compile(
     r"|(cannot|could not)( be)? (read|load|appl)|read failed|scrubber|refused a change|is offline|replica has stopped)",
     re.IGNORECASE,
 )
+#: Release `03f02289` logs this when a log leaves its shard during retention, although no write has
+#: failed. A real failure has a line of its own, "partition is offline".
+FALSE_ALARM = re.compile(r"a log could not be cleaned .* is offline after a failed write$")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -251,7 +254,7 @@ class Fleet:
 
 def unreadable(lines: Iterable[str]) -> list[str]:
     """Returns the lines of a broker's log that report something that it does not understand."""
-    return [line for line in lines if UNREADABLE.search(line)]
+    return [line for line in lines if UNREADABLE.search(line) and not FALSE_ALARM.search(line)]
 
 
 def say(text: str) -> None:

@@ -84,5 +84,13 @@ class Logs(unittest.TestCase):
         ]
         self.assertEqual(fleet.unreadable(lines), lines)
 
+    def test_only_the_false_alarm_of_the_previous_release_is_no_complaint(self) -> None:
+        cleaning = "WARN ailurus_storage::tasks::housekeeping: a log could not be cleaned replica=1 error=the log in /data is offline"
+        real = [
+            f"{cleaning}: it was closed, or a write has failed",
+            "ERROR ailurus_cluster::node::housekeeping: partition is offline until the next start; its journal is kept",
+        ]
+        self.assertEqual(fleet.unreadable([f"{cleaning} after a failed write", *real]), real)
+
     def test_the_absence_of_a_broker_is_no_complaint(self) -> None:
         self.assertEqual(fleet.unreadable(["WARN ailurus_cluster::events: broker is unreachable broker=2"]), [])

@@ -436,6 +436,14 @@ impl Log {
         self.state.borrow().status != LogStatus::Open
     }
 
+    /// Logs the `error` of background work, unless the log is offline. Such a log has left the
+    /// shard while the work waited, or its failure is in the list of offline logs.
+    pub(crate) fn warn(&self, what: &str, error: &dyn std::fmt::Display) {
+        if !self.failed() {
+            tracing::warn!(replica = %self.id.replica, topic = %self.id.topic, %error, "{what}");
+        }
+    }
+
     /// Returns whether the log was removed or released.
     pub(super) fn is_gone(&self) -> bool {
         matches!(self.state.borrow().status, LogStatus::Gone(_))

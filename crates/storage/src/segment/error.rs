@@ -59,9 +59,9 @@ pub enum SegmentError {
         /// The expected content.
         what: String,
     },
-    /// An earlier write or flush of this log failed. The contents of its files are unknown until
-    /// the log is opened again.
-    #[error("the log in {} is offline after a failed write", path.display())]
+    /// The files of this log were closed, or a write or flush failed. In that case their contents
+    /// are unknown until the log is opened again.
+    #[error("the log in {} is offline: it was closed, or a write has failed", path.display())]
     Offline {
         /// The directory of the log.
         path: PathBuf,

@@ -186,9 +186,5 @@ pub(crate) async fn compact_at_once(logs: Rc<ShardLogs>, loaded_whole: bool) {
 
 /// Logs the error of one log, so that the caller can continue with the other logs.
 fn or_warn<T>(log: &Log, result: Result<T, crate::SegmentError>) -> Option<T> {
-    result
-        .inspect_err(|error| {
-            tracing::warn!(replica = %log.id().replica, topic = %log.id().topic, %error, "a log could not be cleaned");
-        })
-        .ok()
+    result.inspect_err(|error| log.warn("a log could not be cleaned", error)).ok()
 }

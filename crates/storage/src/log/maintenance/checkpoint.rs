@@ -81,7 +81,7 @@ impl<'a> Checkpointer<'a> {
         Box::pin(async move {
             let _maintenance = self.log.maintenance().lock().await;
             if let Err(error) = self.checkpoint().await {
-                tracing::warn!(replica = %self.log.id().replica, topic = %self.log.id().topic, %error, "no checkpoint could be written");
+                self.log.warn("no checkpoint could be written", &error);
             }
         })
     }

@@ -62,7 +62,7 @@ impl LogEraser<'_> {
         self.log.erasure().update(|erasure| LogErasure { due: None, ..erasure });
         let start = self.log.state().durable_start();
         let dropped = self.log.retention().drop_before_start().await.inspect_err(|error| {
-            tracing::warn!(replica = %self.log.id().replica, topic = %self.log.id().topic, %error, "deleted records could not be dropped");
+            self.log.warn("deleted records could not be dropped", error);
         });
         if dropped.is_err() || start != self.log.log_start() {
             self.log.erasure().erase_at(rt::now() + self.log.erasure().erase_within() / RETRY_SHARE);
@@ -95,7 +95,7 @@ impl LogEraser<'_> {
             Ok(Some(later)) => schedule.erase_at(later),
             Err(_) if self.log.failed() => {}
             Err(error) => {
-                tracing::warn!(replica = %self.log.id().replica, topic = %self.log.id().topic, %error, "deleted records could not be erased from a segment");
+                self.log.warn("deleted records could not be erased from a segment", &error);
                 schedule.update(|erasure| LogErasure { is_overdue: false, ..erasure });
                 // The repair or the removal of damaged records requests the erasure again.
                 if !matches!(error, StorageError::Segment(SegmentError::Damaged(_))) {

@@ -125,6 +125,7 @@ impl<'a> SegmentRetention<'a> {
                 // forever.
                 Err(SegmentError::Corrupt { .. }) => self.made_behind(&closed[place..]).await,
                 Err(error) => {
+                    self.files.check_online()?;
                     tracing::warn!(replica = self.files.replica().0, %error, "cannot read the timestamps of a segment, so it is kept");
                     i64::MAX
                 }

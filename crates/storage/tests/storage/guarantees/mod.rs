@@ -36,6 +36,7 @@ mod set_aside;
 mod spill;
 mod stalled;
 mod time_search;
+mod warnings;
 
 const TERM: Term = Term(1);
 

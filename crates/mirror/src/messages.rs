@@ -45,7 +45,8 @@ pub(crate) enum MirrorAnswer {
     Compared(LateCommit),
 }
 
-/// What a group has committed on the source after a promotion. Later variants are more serious.
+/// The kind of offset that a group has committed on the source after a promotion. Later variants
+/// are more serious.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) enum LateCommit {
     /// No such commit is known.

@@ -37,6 +37,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         OBJECTS.pop(self.key, None)
         self._answer(204)
 
+    def do_HEAD(self) -> None:
+        body = OBJECTS.get(self.key)
+        self._answer(404 if body is None else 200, body or b"")
+
     def do_GET(self) -> None:
         if self.path == "/writes":
             self._answer(200, str(len(WRITTEN)).encode())
@@ -69,7 +73,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if content_range:
             self.send_header("Content-Range", content_range)
         self.end_headers()
-        self.wfile.write(body)
+        if self.command != "HEAD":
+            self.wfile.write(body)
 
 
 class Server(http.server.ThreadingHTTPServer):

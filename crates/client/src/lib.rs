@@ -19,7 +19,7 @@
 //!
 //! Start with [`error`], [`address`], `security`, `connection` (one socket with many concurrent
 //! requests), [`client`] (routing and retries) and `metadata`. The operations are in `producer`,
-//! [`consumer`] and [`admin`]. [`schemas`] is the client of a schema registry.
+//! [`consumer`] and [`admin`].
 
 pub mod address;
 pub mod admin;
@@ -30,7 +30,6 @@ pub mod error;
 mod exchange;
 mod metadata;
 mod producer;
-pub mod schemas;
 mod security;
 mod transport;
 

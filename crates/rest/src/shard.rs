@@ -7,12 +7,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_client::schemas::Registry;
 use ailurus_client::{Client, ClientConfig};
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::{Abortable, Relay, RelayedUser};
 use ailurus_model::ShardId;
+use ailurus_registry_client::Registry;
 use ailurus_rt::{self as rt, CallRefused, LocalBoxFuture, Outside, Sharded};
 use ailurus_security::Principal;
 use tokio::sync::Semaphore;

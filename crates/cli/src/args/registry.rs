@@ -10,7 +10,7 @@ use std::time::Duration;
 use ailurus_admin::HttpSession;
 use ailurus_client::ClientError;
 use ailurus_client::admin::registry::RegistryResponse;
-use ailurus_client::schemas::{Registry, RegistryFailure, RegistryTransport};
+use ailurus_registry_client::{Registry, RegistryFailure, RegistryTransport};
 use ailurus_rt as rt;
 use bytes::Bytes;
 use clap::{Args, ValueHint::FilePath};

@@ -1,7 +1,7 @@
 //! The arguments that name subjects, versions and the sides of records that have a schema.
 
-use ailurus_client::schemas::{SchemaSide, context_of_topic, context_prefix};
 use ailurus_client::{Client, ClientError};
+use ailurus_registry_client::{SchemaSide, context_of_topic, context_prefix};
 use ailurus_wire::ErrorCode;
 use clap::ValueEnum;
 

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use ailurus_base::text::escaped;
 use ailurus_client::ClientError;
-use ailurus_client::schemas::RegistryFailure;
+use ailurus_registry_client::RegistryFailure;
 use ailurus_wire::ErrorCode;
 
 /// What every command says if most of the brokers are missing.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::schemas::{DecodedRecord, key_text};
+use ailurus_registry_client::{DecodedRecord, key_text};
 use ailurus_schema::SchemaKey;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

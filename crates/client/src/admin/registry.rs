@@ -2,11 +2,15 @@
 
 use ailurus_rt::BorrowingFuture;
 use ailurus_wire::ErrorCode;
+use ailurus_wire::describe_configs::DescribeConfigsRequest;
 use ailurus_wire::schema_registry::SchemaRegistryRequest;
 use bytes::Bytes;
 
+use super::Resource;
 use crate::error::check;
 use crate::{Client, ClientError, Target};
+
+const CONTEXT_SETTING: &str = "confluent.schema.validation.context.name";
 
 /// A response of the registry's REST API.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -45,6 +49,20 @@ impl Client {
             })
             .await
         })
+    }
+
+    /// Returns the setting that names the context of a topic's schemas, or `None` if the topic or
+    /// the setting does not exist.
+    ///
+    /// # Errors
+    /// The brokers do not answer, or refuse to describe the topic.
+    pub async fn schema_context_setting(&self, topic: &str) -> Result<Option<String>, ClientError> {
+        let options = DescribeConfigsRequest { schema_context_only: true, ..Default::default() };
+        let settings = match Box::pin(self.ask_for_configs(&Resource::Topic(topic.to_owned()), options)).await {
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Vec::new(),
+            settings => settings?,
+        };
+        Ok(settings.into_iter().find(|setting| setting.name == CONTEXT_SETTING).and_then(|setting| setting.value))
     }
 
     fn send_to_registry(

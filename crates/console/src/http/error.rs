@@ -1,7 +1,7 @@
 //! The errors of the API, and the status for each of Kafka's error codes.
 
 use ailurus_client::ClientError;
-use ailurus_client::schemas::RegistryFailure;
+use ailurus_registry_client::RegistryFailure;
 use ailurus_rt::CallRefused;
 use ailurus_wire::ErrorCode;
 use axum::http::StatusCode;

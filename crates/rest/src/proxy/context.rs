@@ -4,9 +4,9 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use ailurus_base::sync::Semaphore;
-use ailurus_client::schemas::{RegistryFailure, context_of_setting};
 use ailurus_client::{Client, PartitionMetadata, TopicMetadata, no_partition};
 use ailurus_kafka::relay::RelayedUser;
+use ailurus_registry_client::{RegistryFailure, context_of_setting};
 use ailurus_rt as rt;
 
 use crate::error::RestError;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ailurus_client::TopicPartition;
-use ailurus_client::schemas::{DecodedRecord, Registry, SchemaSide};
 use ailurus_record::Record;
+use ailurus_registry_client::{DecodedRecord, Registry, SchemaSide};
 use ailurus_rt as rt;
 use clap::Args;
 

@@ -12,13 +12,13 @@ use std::time::Duration;
 
 use ailurus_base::text::escaped_json;
 use ailurus_client::error::plain;
-use ailurus_client::schemas::DecodedRecord;
 use ailurus_client::{
     ClientError, ConnectionChange, Fetched, Fetcher, FetcherConfig, Isolation, Member, MemberConfig, Sign,
     TopicPartition, When,
 };
 use ailurus_filter::Filter;
 use ailurus_record::Record;
+use ailurus_registry_client::DecodedRecord;
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 use clap::{Args, ValueEnum};

@@ -1,7 +1,7 @@
 //! Encodes keys and values that the input has as JSON with schemas of a registry.
 
 use ailurus_client::ProducerRecord;
-use ailurus_client::schemas::{FieldEncoder, Registry, SchemaChoice, SchemaSide, qualified};
+use ailurus_registry_client::{FieldEncoder, Registry, SchemaChoice, SchemaSide, qualified};
 use ailurus_rt as rt;
 use clap::Args;
 

@@ -1,6 +1,6 @@
 //! `ailurus schema register`, `check` and `delete`.
 
-use ailurus_client::schemas::{Registry, RegistryFailure, RegistrySetting, context_of};
+use ailurus_registry_client::{Registry, RegistryFailure, RegistrySetting, context_of};
 use clap::{Args, ValueHint::FilePath};
 use serde_json::json;
 

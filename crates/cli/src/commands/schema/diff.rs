@@ -1,7 +1,7 @@
 //! `ailurus schema diff`: shows the lines in which two schemas differ, and what that means for
 //! their readers.
 
-use ailurus_client::schemas::{DifferenceLine, LineChange, Registry, SchemaDifference, context_of};
+use ailurus_registry_client::{DifferenceLine, LineChange, Registry, SchemaDifference, context_of};
 use clap::{Args, ValueHint::FilePath};
 use serde_json::{Value, json};
 

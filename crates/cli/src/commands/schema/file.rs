@@ -1,6 +1,6 @@
 //! A schema in a file of the user, with the flags that say how to read it.
 
-use ailurus_client::schemas::{Registry, SchemaReference, SchemaSource, context_of, qualified};
+use ailurus_registry_client::{Registry, SchemaReference, SchemaSource, context_of, qualified};
 use ailurus_schema::SchemaFormat;
 use clap::{Args, ValueEnum};
 

@@ -1,7 +1,7 @@
 //! `ailurus schema list`, `versions` and `show`.
 
 use ailurus_base::text::escaped_except;
-use ailurus_client::schemas::{RegisteredVersion, RegistrySetting, SchemaReference, SoftDeleted, context_of};
+use ailurus_registry_client::{RegisteredVersion, RegistrySetting, SchemaReference, SoftDeleted, context_of};
 use ailurus_schema::SchemaKey;
 use clap::Args;
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! `ailurus schema compatibility`, `mode` and `take-over`.
 
 use ailurus_client::admin::{ConfigUpdate, Resource};
-use ailurus_client::schemas::RegistrySetting;
+use ailurus_registry_client::RegistrySetting;
 use clap::Args;
 use serde_json::json;
 

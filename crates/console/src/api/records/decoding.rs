@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ailurus_client::Client;
-use ailurus_client::schemas::{Registry, RegistryFailure, SchemaDecoder, SchemaSide, context_of_topic};
 use ailurus_filter::Filter;
 use ailurus_record::Record;
+use ailurus_registry_client::{Registry, RegistryFailure, SchemaDecoder, SchemaSide, context_of_topic};
 use ailurus_rt as rt;
 
 use super::pool::PoolThread;

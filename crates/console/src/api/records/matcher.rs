@@ -7,9 +7,9 @@
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
-use ailurus_client::schemas::RegistryFailure;
 use ailurus_filter::Filter;
 use ailurus_record::Record;
+use ailurus_registry_client::RegistryFailure;
 use ailurus_rt as rt;
 
 use super::decoding::{DecodedMatches, DecodedSelection, TopicSchemas};

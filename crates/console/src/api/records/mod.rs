@@ -28,7 +28,7 @@ mod source;
 mod write;
 
 use ailurus_client::Isolation;
-use ailurus_client::schemas::Registry;
+use ailurus_registry_client::Registry;
 use ailurus_rt as rt;
 use utoipa_axum::routes;
 

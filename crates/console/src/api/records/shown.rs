@@ -1,7 +1,7 @@
 //! A record as JSON. Keys and values are always strings, so that no JSON parser rounds a number.
 
-use ailurus_client::schemas::{DecodedField, DecodedRecord};
 use ailurus_record::Record;
+use ailurus_registry_client::{DecodedField, DecodedRecord};
 use ailurus_schema::SchemaKey;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

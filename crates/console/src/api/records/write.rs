@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::schemas::{Registry, SchemaChoice, SchemaSide};
 use ailurus_client::{Client, ClientError, Isolation, partition_of_key};
 use ailurus_model::Acks;
 use ailurus_record::{BatchBuilder, Codec};
+use ailurus_registry_client::{Registry, SchemaChoice, SchemaSide};
 use ailurus_rt as rt;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ailurus_client::Client;
-use ailurus_client::schemas::{
+use ailurus_registry_client::{
     Registry, RegistryFailure, RegistrySetting, SchemaSide, SoftDeleted, context_of_topic, context_prefix,
 };
 use ailurus_rt as rt;

@@ -1,6 +1,6 @@
 //! Shows a version of a subject, and compares two.
 
-use ailurus_client::schemas::{Registry, SchemaReference, context_of, qualified};
+use ailurus_registry_client::{Registry, SchemaReference, context_of, qualified};
 use ailurus_rt as rt;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};

@@ -1,6 +1,6 @@
 //! Turns fetched batches into the text of one response.
 
-use ailurus_client::schemas::SchemaSide;
+use ailurus_registry_client::SchemaSide;
 use ailurus_schema::SchemaKey;
 
 use super::decode::{PageRoom, PartitionBatches, PartitionRecords};

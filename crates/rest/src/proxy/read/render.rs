@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Write;
 
 use ailurus_client::TopicPartition;
-use ailurus_client::schemas::SchemaSide;
 use ailurus_record::Record;
+use ailurus_registry_client::SchemaSide;
 use ailurus_schema::{JsonStyle, Schema, SchemaKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -4,7 +4,7 @@
 
 use std::io::Write;
 
-use ailurus_client::schemas::{SchemaSide, context_of};
+use ailurus_registry_client::{SchemaSide, context_of};
 use ailurus_rt as rt;
 use ailurus_schema::SchemaKey;
 use bytes::Bytes;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ailurus_client::schemas::SchemaSide;
+use ailurus_registry_client::SchemaSide;
 use ailurus_rt as rt;
 use bytes::Bytes;
 use serde::Deserialize;

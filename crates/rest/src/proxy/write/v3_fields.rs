@@ -1,6 +1,6 @@
 //! The ways in which a key or a value of the v3 API names its format, its subject and its schema.
 
-use ailurus_client::schemas::{SchemaSide, SchemaSource, context_of, qualified};
+use ailurus_registry_client::{SchemaSide, SchemaSource, context_of, qualified};
 use ailurus_schema::{Schema, SchemaKey};
 use bytes::Bytes;
 use serde::Deserialize;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::schemas::{
+use ailurus_registry_client::{
     RegisteredVersion, Registry, RegistryFailure, RegistrySetting, SoftDeleted, context_of, qualified,
 };
 use indicatif::ProgressBar;

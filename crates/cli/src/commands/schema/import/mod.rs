@@ -10,7 +10,7 @@ mod plan;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_base::sync::race;
-use ailurus_client::schemas::{
+use ailurus_registry_client::{
     RegisteredVersion, Registry, RegistryFailure, RegistrySetting, SchemaSource, context_of,
 };
 use ailurus_rt as rt;

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ailurus_client::schemas::{RegisteredVersion, context_of, qualified};
+use ailurus_registry_client::{RegisteredVersion, context_of, qualified};
 
 use super::contents::{ListedVersion, RegistryContents, VersionPlace};
 
@@ -185,7 +185,7 @@ fn shown((subject, version): &VersionPlace) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ailurus_client::schemas::{SchemaReference, SchemaSource};
+    use ailurus_registry_client::{SchemaReference, SchemaSource};
     use ailurus_schema::SchemaFormat;
 
     use super::*;

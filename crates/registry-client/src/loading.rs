@@ -3,9 +3,9 @@
 use ailurus_rt::{self as rt, BorrowingFuture};
 use ailurus_schema::{ReferencedText, Schema, SchemaKey, limits};
 
-use super::documents::{SchemaReference, SchemaSource, context_of, qualified};
-use super::failure::RegistryFailure;
-use super::registry::RegistryClient;
+use crate::documents::{SchemaReference, SchemaSource, context_of, qualified};
+use crate::failure::RegistryFailure;
+use crate::registry::RegistryClient;
 
 /// A schema whose references are being loaded.
 struct OpenReferrer {
@@ -131,12 +131,12 @@ fn check_next(open: &[OpenReferrer], next: &SchemaReference, done: usize, text_b
 mod tests {
     use std::rc::Rc;
 
+    use ailurus_client::RegistryResponse;
     use bytes::Bytes;
     use serde_json::json;
 
     use super::*;
-    use crate::admin::registry::RegistryResponse;
-    use crate::schemas::RegistryTransport;
+    use crate::RegistryTransport;
 
     /// A registry in which each version refers to the one that a function of its number gives.
     struct Chain(fn(i32) -> i32);

@@ -5,7 +5,7 @@
 //!
 //! - Schemas are parsed on the pool for blocking work, because this client also runs in brokers.
 //! - No answer of a registry is trusted: references that are cyclic or endless end with an error.
-//! - A [`RegistryClient`] remembers a bounded number of schemas. It belongs to one user, because
+//! - A [`Registry`] remembers a bounded number of schemas. It belongs to one user, because
 //!   the registry checks the right to read a schema only when it is fetched.
 //!
 //! # Reading order

@@ -4,16 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use ailurus_client::Client;
 use ailurus_rt::{self as rt, BorrowingFuture};
 use ailurus_schema::{SchemaFormat, SchemaKey};
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use super::cache::ParsedSchemas;
-use super::documents::{self, RegisteredVersion, SchemaReference, SchemaSource};
-use super::failure::{RegistryFailure, if_found};
-use super::transport::{RegistryOfBrokers, RegistryTransport};
-use crate::client::Client;
+use crate::cache::ParsedSchemas;
+use crate::documents::{self, RegisteredVersion, SchemaReference, SchemaSource};
+use crate::failure::{RegistryFailure, if_found};
+use crate::transport::{RegistryOfBrokers, RegistryTransport};
 
 /// The size of a response from which it is parsed on the pool for blocking work.
 const LARGE_RESPONSE_BYTES: usize = 32 << 10;
@@ -28,7 +28,7 @@ const CUT_LIST_SUBJECTS_MIN: usize = 100;
 #[derive(Clone)]
 pub struct RegistryClient {
     transport: Rc<dyn RegistryTransport>,
-    pub(super) parsed: Rc<RefCell<ParsedSchemas>>,
+    pub(crate) parsed: Rc<RefCell<ParsedSchemas>>,
 }
 
 /// Whether an answer includes the subjects and versions that are soft-deleted.

@@ -9,9 +9,9 @@ use ailurus_record::Record;
 use ailurus_schema::{JsonStyle, Schema, SchemaFormat, SchemaKey, framing};
 use bytes::Bytes;
 
-use super::documents::key_text;
-use super::failure::RegistryFailure;
-use super::registry::RegistryClient;
+use crate::documents::key_text;
+use crate::failure::RegistryFailure;
+use crate::registry::RegistryClient;
 
 /// The number of schemas that are loaded for one decoder. Other data may look like many ids.
 const DECODER_SCHEMAS_MAX: usize = 16;

@@ -1,11 +1,10 @@
 //! The way to a schema registry.
 
+use ailurus_client::{Client, RegistryResponse};
 use ailurus_rt::BorrowingFuture;
 use bytes::Bytes;
 
-use super::failure::RegistryFailure;
-use crate::admin::registry::RegistryResponse;
-use crate::client::Client;
+use crate::failure::RegistryFailure;
 
 /// Carries the requests of the REST API to a registry.
 pub trait RegistryTransport {
@@ -20,7 +19,7 @@ pub trait RegistryTransport {
 }
 
 /// The registry of the brokers, which a client reaches with its own credentials.
-pub(super) struct RegistryOfBrokers(pub(super) Client);
+pub(crate) struct RegistryOfBrokers(pub(crate) Client);
 
 impl RegistryTransport for RegistryOfBrokers {
     fn call<'a>(

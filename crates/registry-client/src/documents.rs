@@ -3,7 +3,7 @@
 use ailurus_schema::{SchemaFormat, SchemaKey};
 use serde_json::{Map, Value, json};
 
-use super::failure::RegistryFailure;
+use crate::failure::RegistryFailure;
 
 /// The members of a schema's document that belong to Confluent's data contracts.
 const CONTRACT_MEMBERS: [&str; 2] = ["metadata", "ruleSet"];
@@ -53,7 +53,7 @@ impl SchemaSource {
         SchemaSource { format, text, references, contract: Map::new() }
     }
 
-    pub(super) fn from_json(json: &Value) -> Result<SchemaSource, RegistryFailure> {
+    pub(crate) fn from_json(json: &Value) -> Result<SchemaSource, RegistryFailure> {
         let name = json["schemaType"].as_str().unwrap_or("AVRO");
         let format = SchemaFormat::named(name)
             .ok_or_else(|| RegistryFailure::Unusable(format!("the format {name} is not supported")))?;
@@ -71,7 +71,7 @@ impl SchemaSource {
         })
     }
 
-    pub(super) fn to_json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         let mut json = Value::Object(self.contract.clone());
         json["schemaType"] = self.format.name().into();
         json["schema"] = self.text.as_str().into();
@@ -88,7 +88,7 @@ impl SchemaReference {
 }
 
 impl RegisteredVersion {
-    pub(super) fn from_json(subject: &str, json: &Value) -> Result<RegisteredVersion, RegistryFailure> {
+    pub(crate) fn from_json(subject: &str, json: &Value) -> Result<RegisteredVersion, RegistryFailure> {
         let (version, id) = (number(json, "version")?, number(json, "id")?);
         let guid = json["guid"].as_str().map(str::to_owned);
         Ok(RegisteredVersion { subject: subject.to_owned(), version, id, guid, source: SchemaSource::from_json(json)? })
@@ -130,24 +130,24 @@ pub fn key_text(key: SchemaKey) -> String {
     [&guid[..8], &guid[8..12], &guid[12..16], &guid[16..20], &guid[20..]].join("-")
 }
 
-pub(super) fn text(json: &Value, member: &str) -> Result<String, RegistryFailure> {
+pub(crate) fn text(json: &Value, member: &str) -> Result<String, RegistryFailure> {
     json[member].as_str().map(str::to_owned).ok_or_else(|| lacks(member))
 }
 
-pub(super) fn number(json: &Value, member: &str) -> Result<i32, RegistryFailure> {
+pub(crate) fn number(json: &Value, member: &str) -> Result<i32, RegistryFailure> {
     as_number(&json[member]).ok_or_else(|| lacks(member))
 }
 
-pub(super) fn lacks(member: &str) -> RegistryFailure {
+pub(crate) fn lacks(member: &str) -> RegistryFailure {
     RegistryFailure::Malformed(format!("has no valid `{member}`"))
 }
 
-pub(super) fn texts(json: &Value) -> Result<Vec<String>, RegistryFailure> {
+pub(crate) fn texts(json: &Value) -> Result<Vec<String>, RegistryFailure> {
     let all = json.as_array().and_then(|list| list.iter().map(|it| it.as_str().map(str::to_owned)).collect());
     all.ok_or_else(|| RegistryFailure::Malformed("is not a list of names".to_owned()))
 }
 
-pub(super) fn numbers(json: &Value) -> Result<Vec<i32>, RegistryFailure> {
+pub(crate) fn numbers(json: &Value) -> Result<Vec<i32>, RegistryFailure> {
     let all = json.as_array().and_then(|list| list.iter().map(as_number).collect());
     all.ok_or_else(|| RegistryFailure::Malformed("is not a list of numbers".to_owned()))
 }

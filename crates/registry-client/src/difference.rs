@@ -2,9 +2,9 @@
 
 use ailurus_rt as rt;
 
-use super::documents::SchemaSource;
-use super::failure::RegistryFailure;
-use super::registry::RegistryClient;
+use crate::documents::SchemaSource;
+use crate::failure::RegistryFailure;
+use crate::registry::RegistryClient;
 
 /// The size of the table with which the changed part of two texts is aligned: 2,000 lines of each.
 /// A larger part is shown as replaced, which is longer but still true.

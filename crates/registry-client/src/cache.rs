@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_rt::Instant;
 use ailurus_schema::{Schema, SchemaKey};
 
-use super::failure::RegistryFailure;
+use crate::failure::RegistryFailure;
 
 /// The number of outcomes that are kept. Beyond it, the oldest are forgotten.
 const ENTRIES_MAX: usize = 1000;
@@ -16,13 +16,13 @@ const TEXT_BYTES_MAX: usize = 2 << 20;
 const FAILURE_TIME: Duration = Duration::from_secs(10);
 
 /// A context, and the id or the GUID of a schema in it.
-pub(super) type SchemaPlace = (String, SchemaKey);
+pub(crate) type SchemaPlace = (String, SchemaKey);
 
 /// The outcomes of loading schemas.
 ///
 /// Invariant: `order` has the keys of `entries`, and `text_bytes` is the sum of their sizes.
 #[derive(Default)]
-pub(super) struct ParsedSchemas {
+pub(crate) struct ParsedSchemas {
     entries: BTreeMap<SchemaPlace, LoadOutcome>,
     order: VecDeque<SchemaPlace>,
     text_bytes: usize,
@@ -35,13 +35,13 @@ struct LoadOutcome {
 }
 
 impl ParsedSchemas {
-    pub(super) fn get(&self, place: &SchemaPlace, now: Instant) -> Option<Result<Schema, RegistryFailure>> {
+    pub(crate) fn get(&self, place: &SchemaPlace, now: Instant) -> Option<Result<Schema, RegistryFailure>> {
         let known = self.entries.get(place)?;
         (known.schema.is_ok() || now < known.at + FAILURE_TIME).then(|| known.schema.clone())
     }
 
     /// Stores an outcome. `text_bytes` is the size of the schema's text with its references.
-    pub(super) fn insert(
+    pub(crate) fn insert(
         &mut self,
         place: SchemaPlace,
         schema: Result<Schema, RegistryFailure>,

@@ -1,9 +1,8 @@
 //! The failure of a request to a schema registry.
 
+use ailurus_client::ClientError;
 use bytes::Bytes;
 use serde_json::Value;
-
-use crate::error::ClientError;
 
 /// Characters that a message quotes from a response that is not an error of the API.
 const QUOTED_CHARS_MAX: usize = 200;
@@ -37,7 +36,7 @@ pub enum RegistryFailure {
 
 impl RegistryFailure {
     /// Returns the failure that a response with this status and body means.
-    pub(super) fn of_response(status: u16, body: &Bytes) -> RegistryFailure {
+    pub(crate) fn of_response(status: u16, body: &Bytes) -> RegistryFailure {
         let json: Value = serde_json::from_slice(body).unwrap_or_default();
         let code = json["error_code"].as_i64().and_then(|code| i32::try_from(code).ok());
         let message = json["message"].as_str().map(|message| message.trim_end_matches('.').to_owned());
@@ -90,7 +89,7 @@ impl RegistryFailure {
 }
 
 /// Turns the answer "not found" into `None`.
-pub(super) fn if_found<T>(outcome: Result<T, RegistryFailure>) -> Result<Option<T>, RegistryFailure> {
+pub(crate) fn if_found<T>(outcome: Result<T, RegistryFailure>) -> Result<Option<T>, RegistryFailure> {
     match outcome {
         Err(failure) if failure.status() == 404 => Ok(None),
         outcome => outcome.map(Some),

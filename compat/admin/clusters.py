@@ -3,11 +3,13 @@
 import dataclasses
 import socket
 import struct
-import time
 import typing
 
-import codec
-from codec import Message
+from driver import checks
+from driver.tools import Failed
+
+from . import codec
+from .codec import Message
 
 DEADLINE_SECONDS = 60
 TOPIC, BROKER, LOGGER, SUBSCRIPTION, GROUP = 2, 4, 8, 16, 32
@@ -17,10 +19,6 @@ NO_COORDINATOR = {14, 15, 16}
 MARKER = "marker"
 
 T = typing.TypeVar("T")
-
-
-class Failed(Exception):
-    """The clusters differ, or one of them does not answer."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,13 +41,7 @@ class Request:
 
 def until(what: str, attempt: typing.Callable[[], T | None]) -> T:
     """Repeats `attempt` until it returns a true value, and returns this value."""
-    deadline, pause = time.monotonic() + DEADLINE_SECONDS, 0.002
-    while not (result := attempt()):
-        if time.monotonic() > deadline:
-            raise Failed(f"not within {DEADLINE_SECONDS} s: {what}")
-        time.sleep(pause)
-        pause = min(1.5 * pause, 0.2)
-    return result
+    return checks.until(what, attempt, DEADLINE_SECONDS, 0.2)
 
 
 def error_codes(value: object) -> set[int]:

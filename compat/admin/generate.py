@@ -3,9 +3,9 @@
 import random
 import typing
 
-import values
-from clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, IdOf, Request
-from codec import Message
+from . import values
+from .clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, IdOf, Request
+from .codec import Message
 
 T = typing.TypeVar("T")
 

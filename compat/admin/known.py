@@ -5,8 +5,8 @@ import pathlib
 import re
 import typing
 
-from clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, Request
-from codec import Message
+from .clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, Request
+from .codec import Message
 
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "protocol.md"
 DELETE, APPEND, SUBTRACT = 1, 2, 3

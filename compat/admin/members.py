@@ -2,8 +2,8 @@
 
 import struct
 
-import clusters
-from clusters import Target
+from . import clusters
+from .clusters import Target
 
 MEMBER = "member-of-the-admin-suite"
 

@@ -6,9 +6,9 @@ import random
 import signal
 import typing
 
-import clusters
-from clusters import Request, Target
-from pair import Pair
+from . import clusters
+from .clusters import Request, Target
+from .pair import Pair
 
 PARTITIONS = 3
 

@@ -1,14 +1,14 @@
 """Sends each request to both clusters, and compares the responses."""
 
 import concurrent.futures
-import time
 import typing
 
-import clusters
-import codec
-import known
-from clusters import BROKER, Failed, Request, Target
-from codec import Message
+from driver import checks
+from driver.tools import Failed
+
+from . import clusters, codec, known
+from .clusters import BROKER, Request, Target
+from .codec import Message
 
 #: Fields that are free texts, or that each cluster chooses for itself.
 UNCOMPARED = {
@@ -62,14 +62,14 @@ class Pair:
 
     def agree(self, request: Request) -> Message:
         """Repeats a request that changes nothing until the responses are equal. Returns Kafka's."""
-        deadline = time.monotonic() + AGREE_SECONDS
-        while True:
+
+        def check() -> Message:
             theirs, ours = self._responses(request)
-            if not (found := self._differences(request, theirs, ours)):
-                return theirs
-            if time.monotonic() > deadline:
-                raise Failed(_report(request, found))
-            time.sleep(0.05)
+            if found := self._differences(request, theirs, ours):
+                raise checks.NotYet(_report(request, found))
+            return theirs
+
+        return checks.eventually(check, AGREE_SECONDS)
 
     def _responses(self, request: Request) -> tuple[Message, Message]:
         theirs, ours = self.threads.map(lambda each: self._response(each, request), self.both)

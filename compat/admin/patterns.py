@@ -6,10 +6,11 @@ names are also topics, to which consumer groups subscribe with some of the expre
 
 import random
 
-import clusters
-import members
-from clusters import Failed, Request, Target
-from pair import Pair
+from driver.tools import Failed
+
+from . import clusters, members
+from .clusters import Request, Target
+from .pair import Pair
 
 TOPICS = ["a", "b", "A", "k", "1", "-", "_", "aa", "ab", "aB", "ba", "a1", "a.", "a-b", "11", "aaa", "abab", "Ks"]
 #: Transactional ids may have any characters. Unicode classes and `(?i)` apply only to ASCII.

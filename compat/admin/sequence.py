@@ -1,13 +1,10 @@
 """One seeded sequence of requests. After each change, the descriptions are compared, too."""
 
-import clusters
-import generate
-import known
-import members
-import pair
-import values
-from clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, Failed, Request, Target
-from codec import Message
+from driver.tools import Failed
+
+from . import clusters, generate, known, members, pair, values
+from .clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, Request, Target
+from .codec import Message
 
 GROUP_CHANGES = ("OffsetCommit", "OffsetDelete", "DeleteGroups")
 ALTERATIONS = ("AlterConfigs", "IncrementalAlterConfigs")

@@ -2,8 +2,8 @@
 
 import random
 
-from clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC
-from codec import Message
+from .clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC
+from .codec import Message
 
 BOOLEAN, STRING, INT, SHORT, LONG, DOUBLE, LIST = range(1, 8)
 NUMBERS = [-3, -2, -1, 0, 1, 2, 9, 10, 17, 18, 23, 99, 100, 1000, 5000, 15000, 15001, 45000, 60001, 600000, 2**20, 2**31 - 1, 2**31, 2**63 - 1, 2**63]

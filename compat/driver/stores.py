@@ -20,7 +20,7 @@ import time
 import typing
 from collections.abc import Iterator
 
-from . import brokers, tools
+from . import brokers, checks, tools
 
 PROGRAMS = ["minio-server=2025.01.20", "seaweedfs=4.18"]
 SERVERS, MODULES = tools.CACHE / "stores", tools.CACHE / "azurite"
@@ -111,14 +111,15 @@ class Server(Store):
     def start(self) -> None:
         with self.log.open("wb") as log:
             self.child = subprocess.Popen(self.command(), cwd=self.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        deadline = time.monotonic() + brokers.READY_SECONDS
-        while True:
+
+        def create_bucket() -> None:
             try:
-                return self.create_bucket()
+                self.create_bucket()
             except (OSError, tools.Failed) as failure:
-                if self.child.poll() is not None or time.monotonic() > deadline:
-                    raise tools.Failed(f"the store did not start: {failure}; see {self.log}") from None
-                time.sleep(0.1)
+                kind = checks.NotYet if self.child.poll() is None else tools.Failed
+                raise kind(f"the store did not start: {failure}; see {self.log}") from None
+
+        checks.eventually(create_bucket, brokers.READY_SECONDS, 0.1)
 
     def stop(self) -> None:
         self.child.kill()

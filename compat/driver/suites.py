@@ -9,7 +9,7 @@ import sys
 import typing
 import urllib.request
 
-from . import admin, brokers, console, embedded, helm, images, installations, kafka_python, kgo, librdkafka, mirrors, releases, sarama, schemas, small, stores, tools
+from . import brokers, embedded, kafka_python, kgo, librdkafka, small, tools
 from .brokers import Broker
 
 SUITE_SECONDS = 240
@@ -172,108 +172,6 @@ class PackageSuite(Suite):
         tools.run(out, sys.executable, "-u", tools.COMPAT / "package" / "releasing.py", tools.TARGET / "debug" / "xtask")
 
 
-class ImagesSuite(Suite):
-    """The container images and the Compose files: compat/images."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        images.prepare(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        images.run(broker.program, options.only, out)
-        if options.full:
-            images.run_containerfile(broker.program, out)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class Aarch64Suite(Suite):
-    """The program for aarch64, built from this tree, under qemu-user."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        images.prepare_aarch64(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        images.run_aarch64(broker, out)
-
-
-class HelmSuite(Suite):
-    """The Helm chart with a real API server: compat/helm/chart.py."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        helm.prepare(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        helm.run(out, "chart.py", timeout=SUITE_SECONDS)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class HelmPodsSuite(HelmSuite):
-    """The chart's pods on a stand-in for the kubelet: compat/helm/pods.py."""
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        words = (["--full"] if options.full else []) + (["--only", options.only] if options.only else [])
-        helm.run(out, "pods.py", broker.program, *words, timeout=SUITE_SECONDS * (5 if options.full else 2))
-
-
-class ConsoleSuite(Suite):
-    """The console and its API: compat/console."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        console.prepare(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        console.run(broker.program, options.only, out)
-
-
-class WheelSuite(Suite):
-    """The wheel and its fixtures: compat/wheel. It has the release build of this tree, whatever --bin says."""
-
-    owns_broker = True
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        installations.wheel(out)
-
-
-class InstallSuite(Suite):
-    """`cargo install --git`: compat/install. It builds the last commit, with --full as a release build."""
-
-    owns_broker = True
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        installations.cargo(not options.full, out)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class EnvironmentsSuite(Suite):
-    """The variables of Kafka's images: compat/environments."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        tools.need_program(out, "ip", "iproute2")
-        tools.need_program(out, "openssl", "openssl")
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        words = ["--bin", broker.program, *(["--only", options.only] if options.only else [])]
-        tools.run(out, tools.python(out), "-u", tools.COMPAT / "environments" / "all_environments.py", *words)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
 class MetricsSuite(Suite):
     """Checks the broker's metrics and the alert rules with promtool."""
 
@@ -308,157 +206,6 @@ class TelemetrySuite(Suite):
         program, url = tools.COMPAT / "telemetry" / "suite.py", f"http://127.0.0.1:{broker.admin_port}/metrics"
         with brokers.started(broker):
             tools.run(out, tools.python(out), "-u", program, broker.address, url, timeout=SUITE_SECONDS)
-
-
-class AdminSuite(Suite):
-    """The same administrative requests for Apache Kafka and Ailurus: compat/admin."""
-
-    owns_broker = True
-    seeds, seeds_full = 2, 100
-
-    def prepare(self, out: typing.TextIO) -> None:
-        tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        seeds = range(self.seeds_full if options.full else self.seeds) if options.seed is None else [options.seed]
-        words = ["--seeds", *seeds, *(["--only", *options.only.split(",")] if options.only else [])]
-        admin.run(brokers.binary(options, out), options.shards, words, SUITE_SECONDS + 60 * len(seeds), out)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class FeaturesSuite(Suite):
-    """The same changes of features for Apache Kafka and Ailurus: compat/features."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        tools.python(out)
-        tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
-        tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
-        lints = ["-Xlint:all,-path,-processing,-classfile", "-Werror"]
-        tools.javac(out, [tools.COMPAT / "features" / "Clients.java"], tools.CACHE / "java", tools.CACHE / "features-classes", *lints)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        words = ["--bin", brokers.binary(options, out), "--shards", options.shards]
-        tools.run(out, tools.python(out), "-u", tools.COMPAT / "features" / "features.py", *words, timeout=SUITE_SECONDS)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class TieredSuite(Suite):
-    """A tiered topic in a cluster: compat/tiered."""
-
-    owns_broker = True
-    script, has_seed = "both_tiers.py", True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        tools.python(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        names = options.only.split(",") if options.only else ["file", *(["minio", "seaweedfs", "azurite"] if options.full else [])]
-        if names != ["file"]:
-            stores.install(out)
-        words = [*names, "--bin", broker.program, "--shards", options.shards]
-        words += ["--seed", options.seed] if options.seed is not None and self.has_seed else []
-        tools.run(out, tools.python(out), "-u", tools.COMPAT / "tiered" / self.script, *words, timeout=SUITE_SECONDS * len(names))
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class TieredRestoreSuite(TieredSuite):
-    """A lost cluster is restored from its object store: compat/tiered/restore.py."""
-
-    script, has_seed = "restore.py", False
-
-
-class ProceduresSuite(Suite):
-    """The procedures of the manual with tiered topics in MinIO: compat/procedures."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        tools.python(out)
-        stores.install_programs(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        words = ["--bin", broker.program, *(["--only", *options.only.split(",")] if options.only else [])]
-        tools.run(out, tools.python(out), "-u", tools.COMPAT / "procedures" / "procedures.py", *words, timeout=2 * SUITE_SECONDS)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class TieredOracleSuite(Suite):
-    """The same steps with tiered topics in Apache Kafka and Ailurus: compat/tiered/beside_kafka.py."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        tools.maven(out, tools.COMPAT / "oracle", tools.CACHE / "oracle")
-        tools.maven(out, tools.COMPAT / "tiered" / "oracle", tools.CACHE / "tiered-oracle")
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        words = ["--bin", brokers.binary(options, out), "--shards", options.shards]
-        words += ["--only", *options.only.split(",")] if options.only else []
-        tools.run(out, sys.executable, "-u", tools.COMPAT / "tiered" / "beside_kafka.py", *words, timeout=2 * SUITE_SECONDS)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class SchemasSuite(Suite):
-    """The schema registry with four clients, and with faults: compat/schemas."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        schemas.prepare(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        schemas.run(broker.program, options, out)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class SchemasAvroSuite(Suite):
-    """The registry's verdicts on pairs of Avro schemas, and those of Apache Avro: compat/schemas/avro."""
-
-    owns_broker = True
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        schemas.compare_avro(broker, options, out)
-
-
-class MirrorSuite(Suite):
-    """A mirror of Apache Kafka: compat/mirror."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        mirrors.prepare(self.name, out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        mirrors.run(self.name, broker.program, options, out)
-
-    def remark(self) -> str:
-        return _results(self.name)
-
-
-class SaramaSuite(Suite):
-    """sarama's own test of UpdateFeatures."""
-
-    owns_broker = True
-
-    def prepare(self, out: typing.TextIO) -> None:
-        sarama.build(out)
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        sarama.run(None if options.oracle else broker.program, options.shards, out)
 
 
 class CrashSuite(Suite):
@@ -509,17 +256,6 @@ class FaultsSuite(Suite):
         tools.run(out, "unshare", "--net", "--mount", tools.python(out), "-u", folder / "faults.py", *words, timeout=30 * rounds)
 
 
-class TieredFaultsSuite(FaultsSuite):
-    """The faults of `FaultsSuite` with a topic whose records are in MinIO."""
-
-    rounds, rounds_full = 12, 120
-    flags = ("--tiered",)
-
-    def prepare(self, out: typing.TextIO) -> None:
-        super().prepare(out)
-        stores.install(out)
-
-
 class TornSuite(Suite):
     """The checker for torn transactions: compat/torn."""
 
@@ -545,27 +281,6 @@ class TornSuite(Suite):
 
     def remark(self) -> str:
         return f": {self.summary.read_text()}"
-
-
-class UpgradeSuite(TornSuite):
-    """The previous release is upgraded under the load of `TornSuite`: compat/upgrade."""
-
-    #: The number of passes with kills.
-    rounds, rounds_full = 1, 10
-
-    def run(self, broker: Broker, options: argparse.Namespace, out: typing.TextIO) -> None:
-        if options.oracle:
-            raise tools.Failed("this suite tests releases of Ailurus, so it has no oracle")
-        folder, rounds = tools.COMPAT / "upgrade", options.rounds or (self.rounds_full if options.full else self.rounds)
-        tools.run(out, sys.executable, "-m", "unittest", "discover", folder)
-        previous = options.previous or releases.build(tools.ROOT, releases.previous(tools.ROOT), tools.CACHE, out)
-        words = ["--bin", broker.program, "--previous", previous.resolve(), "--shards", options.shards, "--rounds", rounds]
-        words += ["--seed", options.seed] if options.seed is not None else []
-        words += ["--only", options.only] if options.only else []
-        tools.run(out, tools.python(out), "-u", folder / "upgrade.py", *words, timeout=3 * SUITE_SECONDS * (rounds + 1))
-
-    def remark(self) -> str:
-        return _results(self.name)
 
 
 class BalanceSuite(Suite):
@@ -735,19 +450,8 @@ def _all() -> list[Suite]:
         RustSuite("rdkafka", "the Rust crate rdkafka (librdkafka)"),
         JavaSuite("java", "the Java client 4.x, its Admin and its console producer and consumer", FOUR_PARTITIONS | SHORT_HEARTBEATS),
         PackageSuite("package", "the Debian package: installed, started, upgraded, removed"),
-        ImagesSuite("images", "both images with podman in 256 MiB, Testcontainers and the Compose files (Linux, as root)"),
-        Aarch64Suite("aarch64", "the program and the images are built for aarch64; a broker restarts under qemu-user"),
-        HelmSuite("helm", "the Helm chart: rendered, installed, upgraded and scaled with a real API server (Linux, as root)"),
-        HelmPodsSuite("helm-pods", "the chart's pods are rolled and scaled under a client; --full: mistakes too (Linux, as root)"),
-        WheelSuite("wheel", "the wheel: built, installed outside the checkout, and used by pytest, which is also killed"),
-        InstallSuite("install", "cargo install --git of the last commit, and a broker from there (--full: a release build)"),
-        EnvironmentsSuite("environments", "the variables of Compose files for Kafka's images, with a client (Linux, as root)"),
-        ConsoleSuite("console", "the console in Chromium with axe-core, and its API with Schemathesis"),
         MetricsSuite("metrics", "promtool on /metrics and on the alert rules"),
         TelemetrySuite("telemetry", "kafka-client-metrics, and the metrics of two clients in /metrics", {"telemetry.enable": "true"}),
-        AdminSuite("admin", "seeded administrative requests and regular expressions get the same answers as from Apache Kafka"),
-        FeaturesSuite("features", "UpdateFeatures, ApiVersions and kafka-features get the same answers as from Apache Kafka"),
-        SaramaSuite("sarama", "sarama's own test of UpdateFeatures"),
         SecurityClientsSuite("security", "five clients with TLS, SASL, ACLs and quotas; kafka-acls and kafka-configs; the audit", script="suite.py"),
         SecurityTestsSuite("security-tests", "the security tests of librdkafka, kafka-python and franz-go", script="published.py"),
         SecuritySuite("secure-rollout", "security is turned on for a new cluster, and for one under load", script="rollout.py"),
@@ -755,17 +459,7 @@ def _all() -> list[Suite]:
         CrashShardsSuite("crash-shards", "the same, with another number of shards after each kill"),
         FaultsSuite("faults", "a cluster is killed, paused, cut and emptied under three clients (Linux, as root)"),
         TornSuite("torn", "transactions stay whole while brokers and clients are killed and requests arrive late"),
-        UpgradeSuite("upgrade", "the previous release is upgraded, restored and finalized under transactions, also with kill -9"),
         BalanceSuite("balance", "brokers and shards come and go under three clients (Linux, as root)"),
-        TieredSuite("tiered", "a tiered topic while leaders are killed and replicas move; --full: MinIO, SeaweedFS and Azurite too"),
-        TieredRestoreSuite("tiered-restore", "a lost cluster is restored from its object store; --full: MinIO, SeaweedFS and Azurite too"),
-        ProceduresSuite("procedures", "the procedures of the manual keep each record of a tiered topic in MinIO"),
-        TieredOracleSuite("tiered-oracle", "tiered topics have the same offsets and error codes as in Apache Kafka"),
-        TieredFaultsSuite("tiered-faults", "the suite `faults` with a tiered topic in MinIO (Linux, as root)"),
-        SchemasSuite("schemas", "the schema registry with four clients, validation, rights and faults; --full: cuts too (Linux, as root)"),
-        SchemasAvroSuite("schemas-avro", "the registry and Apache Avro's Java library agree on the compatibility of random schemas"),
-        MirrorSuite("mirror", "topics, groups and Kafka Streams move from Apache Kafka while brokers of both sides are killed"),
-        MirrorSuite("mirror-old", "a mirror of Kafka 2.8 with TLS, SCRAM and ACLs follows changes and faults, and loses its source"),
         ScenarioSuite("streams", "the smoke test of Kafka Streams while brokers are killed", script="streams/smoke.py", project="streams"),
         ScenarioSuite("streams-eos", "EosTestDriver of Kafka Streams while brokers are killed", script="streams/eos/eos.py", project="streams/eos"),
         ScenarioSuite("copier", "TransactionalMessageCopier while copiers and brokers are killed", script="transactions/copier.py", project="java"),

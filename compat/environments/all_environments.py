@@ -1,12 +1,14 @@
 """Checks the environments in cases/, each in namespaces of its own. It needs root."""
 
-import argparse
 import concurrent.futures
 import pathlib
 import subprocess
 import sys
 import tempfile
 import time
+
+from driver.checks import require
+from driver.options import Options
 
 HERE = pathlib.Path(__file__).resolve().parent
 ISOLATED = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
@@ -15,20 +17,16 @@ PARALLEL = 6
 SECONDS = 150
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, required=True, help="the ailurus binary")
-    parser.add_argument("--only", metavar="NAME,...", help="only these environments")
-    options = parser.parse_args()
-    names = options.only.split(",") if options.only else sorted(file.stem for file in HERE.glob("cases/*.toml"))
+def main(options: Options) -> None:
+    names = options.select(sorted(file.stem for file in HERE.glob("cases/*.toml")))
     with tempfile.TemporaryDirectory(prefix="compat-environments-") as folder:
         credentials = pathlib.Path(folder)
         write_credentials(credentials)
         with concurrent.futures.ThreadPoolExecutor(PARALLEL) as pool:
             passed = list(pool.map(lambda name: check(options.bin, name, credentials), names))
     failed = [name for name, has_passed in zip(names, passed, strict=True) if not has_passed]
-    print(f"failed: {', '.join(failed)}" if failed else f"result: {len(names)} environments")
-    return 1 if failed else 0
+    require(not failed, f"failed: {', '.join(failed)}")
+    print(f"result: {len(names)} environments")
 
 
 def write_credentials(folder: pathlib.Path) -> None:
@@ -51,13 +49,9 @@ def write_credentials(folder: pathlib.Path) -> None:
 
 def check(program: pathlib.Path, name: str, credentials: pathlib.Path) -> bool:
     began = time.monotonic()
-    script = [sys.executable, HERE / "one_environment.py", program, HERE / "cases" / f"{name}.toml", credentials]
+    script = [sys.executable, "-P", "-m", "environments.one_environment", program, HERE / "cases" / f"{name}.toml", credentials]
     words = ["timeout", "--foreground", "--signal=KILL", str(SECONDS), *ISOLATED, *map(str, script)]
     done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     result = f"{name}, {time.monotonic() - began:.1f} s\n"
     sys.stdout.write(f"ok    {result}" if done.returncode == 0 else f"{done.stdout}FAIL  {result}")
     return done.returncode == 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

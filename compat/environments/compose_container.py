@@ -7,8 +7,8 @@ import secrets
 import string
 import subprocess
 
-from compose_network import HOSTS, Network, shell
-from environment_file import Service
+from .compose_network import HOSTS, Network, shell
+from .environment_file import Service
 
 CONTAINERFILE = pathlib.Path(__file__).resolve().parents[2] / "packaging" / "Containerfile"
 USER = 10001

@@ -1,6 +1,6 @@
 """Starts the containers of one environment, and checks it.
 
-    unshare --net --mount --pid --fork --mount-proc one_environment.py PROGRAM FILE CREDENTIALS
+    unshare --net --mount --pid --fork --mount-proc python3 -m environments.one_environment PROGRAM FILE CREDENTIALS
 """
 
 import json
@@ -13,9 +13,9 @@ import sys
 import time
 import typing
 
-from compose_container import Container
-from compose_network import HOSTS, Network
-from environment_file import Environment, load
+from .compose_container import Container
+from .compose_network import HOSTS, Network
+from .environment_file import Environment, load
 
 CLIENT = pathlib.Path(__file__).resolve().with_name("round_trip.py")
 SECONDS = 30

@@ -1,9 +1,10 @@
 """The requests and commands that both clusters get. Each part leaves the levels as it found them."""
 
-from clusters import GROUP as GROUP_RESOURCE
-from clusters import Target, error_codes
-from codec import Message
-from transcript import (
+from admin.clusters import GROUP as GROUP_RESOURCE
+from admin.clusters import Target, error_codes
+from admin.codec import Message
+
+from .transcript import (
     OWN_FEATURE,
     SAFE_DOWNGRADE,
     SOFTWARE,

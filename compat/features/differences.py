@@ -2,8 +2,8 @@
 
 import dataclasses
 
-from conversation import ABSENT, GROUP, METADATA, SHARE, TRANSACTION
-from transcript import OWN_FEATURE, SAFE_DOWNGRADE, UPGRADE
+from .conversation import ABSENT, GROUP, METADATA, SHARE, TRANSACTION
+from .transcript import OWN_FEATURE, SAFE_DOWNGRADE, UPGRADE
 
 INVALID_UPDATE_VERSION = 95
 

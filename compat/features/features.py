@@ -2,20 +2,18 @@
 the answers. The output has all answers, and then all differences that differences.py does not have.
 """
 
-import argparse
 import concurrent.futures
-import pathlib
 import sys
 import typing
 
-COMPAT = pathlib.Path(__file__).resolve().parents[1]
-sys.path[1:1] = [str(COMPAT), str(COMPAT / "admin")]
+from admin import servers
+from admin.clusters import Target
+from driver import cluster, secure, tools
+from driver.options import Options
+from driver.tools import Failed
 
-import conversation
-import differences
-from clusters import Failed, Target
-from driver import admin, cluster, secure, tools
-from transcript import Java, Transcript, started_java
+from . import conversation, differences
+from .transcript import Java, Transcript, started_java
 
 #: Settings of both clusters. Only the plaintext listener has rights, and groups form without delays.
 COMMON = {
@@ -27,29 +25,25 @@ COMMON = {
     "offsets.topic.num.partitions": "1",
     "transaction.state.log.num.partitions": "1",
 }
-KAFKA = admin.KAFKA | {"group.share.assignment.interval.ms": "0", "share.coordinator.state.topic.num.partitions": "1"}
+KAFKA = servers.KAFKA | {"group.share.assignment.interval.ms": "0", "share.coordinator.state.topic.num.partitions": "1"}
 USERS = f'{secure.JAAS_PACKAGE}.plain.PlainLoginModule required user_{conversation.GUEST}="{conversation.PASSWORD}";'
 SASL = secure.Listener("SASL", "SASL_PLAINTEXT", {"sasl.enabled.mechanisms": "PLAIN", "plain.sasl.jaas.config": USERS})
 
 
-class KafkaWithOurLevels(admin.SmallKafka):
+class KafkaWithOurLevels(servers.SmallKafka):
     """Apache Kafka with the levels of a new cluster of Ailurus."""
 
     features: typing.ClassVar[list[str]] = ["metadata.version=25", "share.version=1"]
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, required=True, help="the ailurus binary")
-    parser.add_argument("--shards", type=int, required=True)
-    options = parser.parse_args()
+def main(options: Options) -> None:
     page = (tools.ROOT / "docs" / "protocol.md").read_text()
     if missing := [it.subject for it in differences.ALL if f"\n| {it.subject} |" not in page]:
         raise Failed(f"docs/protocol.md has no row for: {missing}")
     with started_java() as java, concurrent.futures.ThreadPoolExecutor(1) as thread:
         wish = cluster.Wish("features-kafka", COMMON | KAFKA)
         theirs = thread.submit(lambda: converse("Kafka", cluster.of_kafka(wish, 1, sys.stdout, KafkaWithOurLevels), java))
-        ours = converse("Ailurus", cluster.of_ailurus(options.bin, cluster.Wish("features", COMMON), ["127.0.0.1"] * 3, options.shards, sys.stdout), java)
+        ours = converse("Ailurus", options.cluster("features", COMMON), java)
     intended = {case: answer for it in differences.ALL for case, answer in it.answers.items()}
     if faults := list(compare(theirs.result(), ours, intended)):
         raise Failed("\n".join([*faults, f"{len(faults)} of {len(ours)} answers are wrong"]))
@@ -74,10 +68,3 @@ def compare(theirs: dict[str, object], ours: dict[str, object], intended: dict[s
             yield f"{case}: differences.py has this case, but Kafka does not differ in it"
         elif ours[case] != intended.get(case, theirs[case]):
             yield f"{case}\n  Kafka:    {theirs[case]}\n  Ailurus:  {ours[case]}" + (f"\n  intended: {intended[case]}" if case in intended else "")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except (Failed, tools.Failed) as failure:
-        sys.exit(str(failure))

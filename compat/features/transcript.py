@@ -7,9 +7,10 @@ import subprocess
 import threading
 import typing
 
-from clusters import Failed, Target, until
-from codec import Message
+from admin.clusters import Target, until
+from admin.codec import Message
 from driver import tools
+from driver.tools import Failed
 
 #: The feature that only Ailurus has.
 OWN_FEATURE = "ailurus.version"

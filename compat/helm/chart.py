@@ -1,9 +1,6 @@
 """Checks what the chart renders, and what a real API server and its controllers make of it.
 
-    unshare --net --mount --pid --fork --mount-proc chart.py PROGRAMS
-
-PROGRAMS is the folder with Helm, etcd and the servers of Kubernetes. There are no nodes, so pods
-are created and admitted, but do not run.
+There are no nodes, so pods are created and admitted, but do not run.
 """
 
 import base64
@@ -11,12 +8,13 @@ import concurrent.futures
 import functools
 import pathlib
 import shutil
-import sys
 import tomllib
 
 import kubernetes_validate  # type: ignore[import-not-found]
 import yaml  # type: ignore[import-untyped]
-from control_plane import (
+from driver.options import Options
+
+from .control_plane import (
     CHART,
     ApiError,
     ControlPlane,
@@ -26,9 +24,9 @@ from control_plane import (
     scratch,
     until,
 )
-from pod_inputs import expand
-
-from examples import ACCEPTED, ADMIN, AWKWARD, ISSUER, REFUSED
+from .examples import ACCEPTED, ADMIN, AWKWARD, ISSUER, REFUSED
+from .pod_inputs import expand
+from .suites import KUBERNETES
 
 REPOSITORY = CHART.parents[2]
 #: The oldest version of Kubernetes that kubernetes-validate and the chart both know.
@@ -233,11 +231,11 @@ def check_repair(plane: ControlPlane) -> None:
         upgrade({"rollout": {"strategy": strategy}})
 
 
-def main(programs: pathlib.Path) -> None:
+def main(_: Options) -> None:
     check_copies()
     with scratch() as folder:
         run("ip", "link", "set", "lo", "up")
-        plane = ControlPlane(programs, folder, "127.0.0.1")
+        plane = ControlPlane(KUBERNETES / "bin", folder, "127.0.0.1")
         define_custom_kinds(plane)
         plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "node"}, "spec": {"unschedulable": True}})
         single = [check_upgrades, check_repair, check_texts, check_addresses, check_aliases]
@@ -249,7 +247,3 @@ def main(programs: pathlib.Path) -> None:
             for check in [pool.submit(check) for check in checks]:
                 check.result()
     print(f"result: {len(ACCEPTED)} sets of values were installed, scaled and upgraded; {len(REFUSED)} were refused")
-
-
-if __name__ == "__main__":
-    main(pathlib.Path(sys.argv[1]))

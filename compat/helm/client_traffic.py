@@ -6,8 +6,9 @@ import time
 import typing
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # type: ignore[import-not-found]
-from control_plane import until
 from faults.history import Seen, violations
+
+from .control_plane import until
 
 TOPIC, PARTITIONS = "orders", 10
 

@@ -13,8 +13,9 @@ import secrets
 import ssl
 import subprocess
 import tempfile
-import time
 import typing
+
+from driver import checks
 
 #: An object of the API, or a part of one.
 Json = typing.Any
@@ -32,11 +33,7 @@ T = typing.TypeVar("T")
 
 def until(what: str, condition: typing.Callable[[], T | None], seconds: float = WAIT_SECONDS) -> T:
     """Returns the first true result of `condition`."""
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"waited {seconds} s until {what}"
-        time.sleep(0.1)
-    return result
+    return checks.until(what, condition, seconds, 0.1)
 
 
 def run(*command: object, text: str = "") -> str:

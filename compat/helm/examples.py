@@ -1,6 +1,6 @@
 """Values for the chart: sets that it must accept, and sets that it must refuse."""
 
-from control_plane import Json
+from .control_plane import Json
 
 #: A text that would end a string of YAML or TOML, or be expanded by Helm or by the kubelet.
 AWKWARD = 'a: "b" \\ #c\n---\n{{ .Release.Name }} $(POD_NAME) <é😀\t>'

@@ -7,10 +7,12 @@ import subprocess
 import time
 import typing
 
-from client_traffic import PARTITIONS, TOPIC, Traffic
-from control_plane import CHART, Json, finish, until
-from nodes import Nodes
-from pod_worker import PodWorker
+from driver import checks
+
+from .client_traffic import PARTITIONS, TOPIC, Traffic
+from .control_plane import CHART, Json, finish, until
+from .nodes import Nodes
+from .pod_worker import PodWorker
 
 ADMIN_PORT = 9644
 SMALL: Json = {
@@ -54,11 +56,13 @@ class Installation:
 
     def query(self, *words: str) -> Json:
         """Returns the result of a command. It is repeated, because its broker may just stop."""
-        deadline = time.monotonic() + 60
-        while (ended := self.command(*words)).returncode != 0:
-            assert time.monotonic() < deadline, f"{words}: {ended.stdout}{ended.stderr}"
-            time.sleep(0.3)
-        return json.loads(ended.stdout)
+
+        def attempt() -> str:
+            if (ended := self.command(*words)).returncode != 0:
+                raise checks.NotYet(f"{words}: {ended.stdout}{ended.stderr}")
+            return ended.stdout
+
+        return json.loads(checks.eventually(attempt, 60, 0.3))
 
     def history(self, id: int) -> list[PodWorker]:
         """Returns all pods that a broker has had, the oldest first."""

@@ -8,10 +8,10 @@ import pathlib
 import threading
 import time
 
-from control_plane import ControlPlane, Json
-from pod_network import PodNetwork
-from pod_runtime import Runtime
-from pod_worker import PodWorker
+from .control_plane import ControlPlane, Json
+from .pod_network import PodNetwork
+from .pod_runtime import Runtime
+from .pod_worker import PodWorker
 
 ZONES = {f"node-{number}": f"zone-{'abc'[number % 3]}" for number in range(6)}
 

@@ -5,7 +5,7 @@ import os
 import pathlib
 import re
 
-from control_plane import PORT, ControlPlane, Json, until
+from .control_plane import PORT, ControlPlane, Json, until
 
 
 def expand(text: str, variables: dict[str, str]) -> str:

@@ -11,7 +11,7 @@ import socket
 import struct
 import threading
 
-from control_plane import Json, run
+from .control_plane import Json, run
 
 GATEWAY = "10.99.0.1"
 HOST_ANNOTATION = "external-dns.alpha.kubernetes.io/hostname"

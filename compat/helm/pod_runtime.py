@@ -9,8 +9,8 @@ import string
 import subprocess
 import time
 
-from control_plane import CHART, Json, run
-from pod_inputs import PodInputs, expand
+from .control_plane import CHART, Json, run
+from .pod_inputs import PodInputs, expand
 
 #: The stand-in refuses a container with other fields, so that it never ignores one.
 KNOWN_FIELDS = {

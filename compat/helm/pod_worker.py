@@ -7,10 +7,10 @@ import subprocess
 import threading
 import time
 
-from control_plane import ApiError, ControlPlane, Json
-from pod_inputs import PodInputs
-from pod_network import GATEWAY, PodNetwork
-from pod_runtime import Container, Runtime
+from .control_plane import ApiError, ControlPlane, Json
+from .pod_inputs import PodInputs
+from .pod_network import GATEWAY, PodNetwork
+from .pod_runtime import Container, Runtime
 
 RESTART_SECONDS = 2
 #: A container gets no hook before it is this old. If it ends while `runc exec` enters it, as a

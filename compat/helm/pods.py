@@ -1,11 +1,8 @@
 """Runs the chart's pods under the load of a real client, while Helm upgrades and scales them.
 
-    unshare --net --mount --pid --fork --mount-proc pods.py PROGRAMS AILURUS [--full] [--only NAME,...]
-
-PROGRAMS is the folder with Helm, etcd and the servers of Kubernetes. Two scenarios run at a time.
+Two scenarios run at a time.
 """
 
-import argparse
 import base64
 import os
 import pathlib
@@ -15,15 +12,16 @@ import threading
 import traceback
 import typing
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent))
+from driver.options import Options
 
-from client_traffic import Traffic
-from control_plane import CHART, ApiError, ControlPlane, finish, issue, scratch, until
-from installation import ADMIN_PORT, Installation
-from nodes import ZONES, Nodes
-from pod_network import GATEWAY, HOST_ANNOTATION, PodNetwork
-from pod_runtime import Runtime
-from pod_worker import PodWorker
+from .client_traffic import Traffic
+from .control_plane import CHART, ApiError, ControlPlane, finish, issue, scratch, until
+from .installation import ADMIN_PORT, Installation
+from .nodes import ZONES, Nodes
+from .pod_network import GATEWAY, HOST_ANNOTATION, PodNetwork
+from .pod_runtime import Runtime
+from .pod_worker import PodWorker
+from .suites import KUBERNETES
 
 
 def roll(it: Installation, traffic: Traffic) -> None:
@@ -314,27 +312,17 @@ def play(nodes: Nodes, program: pathlib.Path, scenarios: list[Scenario]) -> bool
     return failure is None
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", type=pathlib.Path)
-    parser.add_argument("program", type=pathlib.Path)
-    parser.add_argument("--full", action="store_true")
-    parser.add_argument("--only")
-    options = parser.parse_args()
+def main(options: Options) -> None:
     by_name = {scenario.__name__: scenario for scenario in RELEASES}
-    names = options.only.split(",") if options.only else list(by_name)[: None if options.full else 2]
+    names = options.select(by_name) if options.only else list(by_name)[: None if options.full else 2]
     with scratch() as folder:
         network = PodNetwork(folder)
-        runtime = Runtime(options.program, folder, network.resolver)
-        nodes = Nodes(ControlPlane(options.programs, folder, GATEWAY), network, runtime, folder)
+        runtime = Runtime(options.bin, folder, network.resolver)
+        nodes = Nodes(ControlPlane(KUBERNETES / "bin", folder, GATEWAY), network, runtime, folder)
         try:
-            has_passed = play(nodes, options.program, [by_name[name] for name in names])
+            has_passed = play(nodes, options.bin, [by_name[name] for name in names])
         finally:
             runtime.remove_all()
     sys.stdout.flush()
     # The clients of a failed scenario would delay an orderly exit.
     os._exit(0 if has_passed else 1)
-
-
-if __name__ == "__main__":
-    main()

@@ -12,7 +12,7 @@ import typing
 import urllib.parse
 import urllib.request
 
-from podman import COMPATIBLE, Container, expect, produce, run, until, variables
+from .podman import COMPATIBLE, Container, expect, produce, run, until, variables
 
 FOLDER = pathlib.Path(__file__).resolve().parents[2] / "packaging" / "compose"
 

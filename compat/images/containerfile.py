@@ -1,14 +1,16 @@
-"""Builds the default image of the Containerfile without pulling: containerfile.py PROGRAM ARCHIVE
+"""Builds the default image of the Containerfile without pulling.
 
 A minimal Debian stands in for both bases. The stand-in for Rust's image has this machine's cargo,
-except that `cargo build` copies PROGRAM. Needs root and a mount namespace of its own.
+except that `cargo build` copies the tested program. Needs root and a mount namespace of its own.
 """
 
 import os
 import pathlib
-import sys
 
-from podman import run
+from driver.options import Options
+
+from .podman import run
+from .suites import DEBIAN_ARCHIVE
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = pathlib.Path("/mnt")
@@ -34,18 +36,14 @@ def make_bases(program: str) -> None:
     run(*BUILDAH, "commit", base, "docker.io/library/rust:1.95-bookworm")
 
 
-def main(program: str, archive: str) -> None:
+def main(options: Options) -> None:
     os.chdir(ROOT)
     run("mount", "-t", "tmpfs", "work", WORK)
-    make_bases(program)
+    make_bases(str(options.bin))
     registry = pathlib.Path(os.environ.get("CARGO_HOME", pathlib.Path.home() / ".cargo")) / "registry"
     toolchain = run("rustc", "--print", "sysroot").strip()
     mounts = [f"--volume={toolchain}:/toolchain:ro", f"--volume={registry}:/root/.cargo/registry:O"]
     tag = "localhost/ailurus-debian:latest"
     flags = ["--isolation=chroot", "--pull-never", "--file=packaging/Containerfile", f"--tag={tag}"]
     run(*BUILDAH, "bud", *flags, *mounts, ".")
-    run(*BUILDAH, "push", tag, f"docker-archive:{archive}:{tag}")
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])
+    run(*BUILDAH, "push", tag, f"docker-archive:{DEBIAN_ARCHIVE}:{tag}")

@@ -1,18 +1,12 @@
-"""Tests the images: image_suite.py ARCHIVE... [--only PART,...]
+"""Tests the images. Needs root, and network and mount namespaces of its own."""
 
-Needs root, and network and mount namespaces of its own.
-"""
-
-import argparse
 import pathlib
-import time
+from collections.abc import Callable
 
-import compose
-import lifecycle
-import modules
-import podman
-import scripts
-import secured
+from driver import checks, tools
+from driver.options import Options
+
+from . import compose, lifecycle, modules, podman, scripts, secured, suites
 
 PARTS = {
     "contents": lifecycle.contents,
@@ -23,27 +17,23 @@ PARTS = {
     "library": modules.library,
     "compose": compose.compose,
 }
-#: Parts that need a further archive, from containerfile.py.
-FURTHER_PARTS = {"debian": lifecycle.debian}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("archives", nargs="+", type=pathlib.Path)
-    parser.add_argument("--only", default=",".join(PARTS))
-    options = parser.parse_args()
-    parts = PARTS | FURTHER_PARTS
-    if unknown := set(options.only.split(",")) - set(parts):
-        parser.error(f"no part {', '.join(unknown)}; there are {', '.join(parts)}")
-    podman.set_up(options.archives)
+def main(options: Options) -> None:
+    """Tests the minimal and the compatible image."""
+    parts = {name: PARTS[name] for name in options.select(PARTS)}
+    run_parts(suites.archives(tools.output("dpkg", "--print-architecture").strip()), parts)
+
+
+def debian(_: Options) -> None:
+    """Tests the image from containerfile.py."""
+    run_parts([suites.DEBIAN_ARCHIVE], {"debian": lifecycle.debian})
+
+
+def run_parts(archives: list[pathlib.Path], parts: dict[str, Callable[[], None]]) -> None:
+    podman.set_up(archives)
     try:
-        for name in options.only.split(","):
-            began = time.monotonic()
-            parts[name]()
-            print(f"ok    {name}, {time.monotonic() - began:.0f} s", flush=True)
+        for name, part in parts.items():
+            checks.run_step(name, part)
     finally:
         podman.run("podman", "rm", "--all", "--force", "--time=0")
-
-
-if __name__ == "__main__":
-    main()

@@ -2,8 +2,9 @@
 
 import sys
 
-from podman import expect, produce
 from testcontainers.community.kafka import KafkaContainer  # type: ignore[import-not-found, unused-ignore]
+
+from .podman import expect, produce
 
 for container in (KafkaContainer(sys.argv[1]), KafkaContainer(sys.argv[1]).with_kraft()):
     with container as broker:

@@ -3,7 +3,7 @@
 import json
 import urllib.request
 
-from podman import COMPATIBLE, MINIMAL, Container, attempt, expect, produce, run
+from .podman import COMPATIBLE, MINIMAL, Container, attempt, expect, produce, run
 
 ADDRESS = "127.0.0.1:9092"
 PUBLISH = f"--publish={ADDRESS}:9092"

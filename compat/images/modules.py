@@ -13,7 +13,7 @@ import pathlib
 import re
 import sys
 
-from podman import COMPATIBLE, Container, api, expect, produce, run, variables
+from .podman import COMPATIBLE, Container, api, expect, produce, run, variables
 
 ADDRESS = "127.0.0.1:29092"
 CONFLUENT = "/etc/confluent/docker"
@@ -117,4 +117,4 @@ def library() -> None:
     with api() as address:
         os.environ.update(DOCKER_HOST=address, TESTCONTAINERS_RYUK_DISABLED="true")
         os.environ.update(TESTCONTAINERS_HOST_OVERRIDE="127.0.0.1", TESTCONTAINERS_CONNECTION_MODE="docker_host")
-        print(run(sys.executable, pathlib.Path(__file__).with_name("library.py"), image))
+        print(run(sys.executable, "-P", "-m", "images.library", image))

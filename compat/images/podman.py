@@ -10,9 +10,10 @@ import os
 import pathlib
 import shlex
 import subprocess
-import time
 import typing
 import uuid
+
+from driver import checks
 
 MINIMAL, COMPATIBLE = "localhost/ailurus:latest", "localhost/ailurus-compatible:latest"
 NETWORK = "test"
@@ -46,10 +47,7 @@ def run(*command: object, input: str = "") -> str:
 
 
 def until(what: str, condition: typing.Callable[[], object]) -> None:
-    deadline = time.monotonic() + SECONDS_MAX
-    while not condition():
-        assert time.monotonic() < deadline, f"not within {SECONDS_MAX} s: {what}"
-        time.sleep(0.1)
+    checks.until(what, condition, SECONDS_MAX, 0.1)
 
 
 def set_up(archives: list[pathlib.Path]) -> None:

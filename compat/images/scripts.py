@@ -1,6 +1,6 @@
 """The health checks and first commands of Compose files for Kafka work in the compatible image."""
 
-from podman import COMPATIBLE, Container, attempt, expect, produce
+from .podman import COMPATIBLE, Container, attempt, expect, produce
 
 B = "--bootstrap-server localhost:9092"
 PRODUCE, CONSUME = f"2>&1 kafka-console-producer {B}", f"kafka-console-consumer {B}"

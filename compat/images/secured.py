@@ -2,8 +2,8 @@
 
 import pathlib
 
-from modules import ADDRESS, CONFLUENT, KRAFT
-from podman import COMPATIBLE, Container, attempt, expect, produce, run, variables
+from .modules import ADDRESS, CONFLUENT, KRAFT
+from .podman import COMPATIBLE, Container, attempt, expect, produce, run, variables
 
 FOLDER, SECRETS = pathlib.Path("/run/stores"), "/etc/kafka/secrets"
 MOUNT = f"--volume={FOLDER}:{SECRETS}:ro"

@@ -3,7 +3,6 @@
 The command takes the last commit of this repository. Everything happens in a temporary folder.
 """
 
-import argparse
 import json
 import os
 import pathlib
@@ -12,6 +11,8 @@ import subprocess
 import sys
 import tempfile
 
+from driver.options import Options
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "operations" / "install.md"
 #: The address of the clone in the page's command.
@@ -19,14 +20,11 @@ PLACEHOLDER = "file:///path/to/ailurus"
 CLIENT = ROOT / "compat" / "environments" / "round_trip.py"
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--debug", action="store_true", help="build without optimization")
-    options = parser.parse_args()
+def main(options: Options) -> None:
     commit = subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=ROOT, text=True)[:8]
     with tempfile.TemporaryDirectory(prefix="compat-install-") as name:
         place = pathlib.Path(name)
-        program = install(place, ["--debug"] if options.debug else [])
+        program = install(place, [] if options.full else ["--debug"])
         version = subprocess.check_output([program, "--version"], cwd=place, text=True).strip()
         assert version.endswith(f" ({commit})"), f"`{version}` does not name the commit {commit}"
         serve(program, place)
@@ -61,7 +59,3 @@ def serve(program: pathlib.Path, place: pathlib.Path) -> None:
         finally:
             broker.terminate()
     assert broker.returncode == 0, f"the broker ended with {broker.returncode}"
-
-
-if __name__ == "__main__":
-    main()

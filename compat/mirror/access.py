@@ -16,8 +16,8 @@ from confluent_kafka.admin import (  # type: ignore[import-not-found]
     UserScramCredentialUpsertion,
 )
 from driver import secure
+from driver.checks import require
 
-from .checks import require
 from .old_source import MECHANISM
 from .side import Side
 

@@ -6,9 +6,10 @@ import subprocess
 import time
 import typing
 
+from driver.checks import require
 from driver.cluster import Cluster
 
-from .checks import DEADLINE_SECONDS, eventually, require
+from .checks import DEADLINE_SECONDS, eventually
 
 Json = typing.Any
 

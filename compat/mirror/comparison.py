@@ -4,7 +4,9 @@ import concurrent.futures
 import dataclasses
 import functools
 
-from .checks import eventually, require, require_equal, require_same_items
+from driver.checks import require, require_equal
+
+from .checks import eventually, require_same_items
 from .logs import Batch
 from .side import Partition, Record, Side
 

@@ -5,8 +5,9 @@ import time
 import typing
 
 from confluent_kafka import Consumer, TopicPartition  # type: ignore[import-not-found]
+from driver.checks import require, require_equal
 
-from .checks import DEADLINE_SECONDS, eventually, require, require_equal
+from .checks import DEADLINE_SECONDS, eventually
 from .side import CONSUMER, Partition, Record, Side, record_of
 
 

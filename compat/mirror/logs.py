@@ -5,8 +5,7 @@ import itertools
 import struct
 
 from driver import wire
-
-from .checks import require, require_equal
+from driver.checks import require, require_equal
 
 #: The newest versions without tagged fields. Kafka 2.8 has them too.
 FETCH, LIST_OFFSETS = (1, 11), (2, 5)

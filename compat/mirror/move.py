@@ -1,6 +1,5 @@
 """The suite `mirror`: a move from three brokers of Apache Kafka to three of Ailurus, with kills."""
 
-import argparse
 import concurrent.futures
 import contextlib
 import functools
@@ -11,16 +10,11 @@ import typing
 
 from driver import brokers, tools
 from driver import cluster as clusters
+from driver.checks import require, require_equal
+from driver.options import Options
 
 from . import comparison, totals
-from .checks import (
-    DEADLINE_SECONDS,
-    eventually,
-    eventually_equal,
-    require,
-    require_equal,
-    run_steps,
-)
+from .checks import DEADLINE_SECONDS, eventually, eventually_equal, run_steps
 from .commands import Operator
 from .groups import Group
 from .logs import CODECS
@@ -84,10 +78,10 @@ def _format_kafka() -> clusters.Cluster:
         return clusters.Cluster(list(pool.map(format_one, controllers)))
 
 
-def run(options: argparse.Namespace) -> None:
+def run(options: Options) -> None:
     """Starts both clusters, and runs all steps."""
     with contextlib.ExitStack() as stack:
-        ours = clusters.of_ailurus(options.bin, clusters.Wish("mirror", COMMON), ["127.0.0.1"] * 3, options.shards, sys.stdout)
+        ours = options.cluster("mirror", COMMON)
         kafka = _format_kafka()
         for member in kafka.members.values():
             stack.enter_context(running(member))

@@ -1,12 +1,10 @@
 """The suite `mirror-old`: three brokers of Ailurus follow a secured broker of Apache Kafka 2.8."""
 
-import argparse
 import contextlib
 import functools
 import itertools
 import pathlib
 import secrets
-import sys
 import tarfile
 import tempfile
 import time
@@ -15,17 +13,12 @@ import urllib.request
 from confluent_kafka.admin import NewPartitions  # type: ignore[import-not-found]
 from driver import brokers, secure, wire
 from driver import cluster as clusters
+from driver.checks import require, require_equal
+from driver.options import Options
 
 from . import access, comparison
 from .access import Acl
-from .checks import (
-    eventually,
-    eventually_equal,
-    require,
-    require_equal,
-    require_same_items,
-    run_steps,
-)
+from .checks import eventually, eventually_equal, require_same_items, run_steps
 from .commands import Operator
 from .groups import Group
 from .logs import CODECS
@@ -52,14 +45,13 @@ AILURUS = {
 }
 
 
-def run(options: argparse.Namespace) -> None:
+def run(options: Options) -> None:
     """Starts both sides, and runs all steps."""
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="compat-mirror-old-")))
         authority, zookeeper = secure.Authority(options.bin, folder / "ca"), ZooKeeper()
         kafka = OldKafka(zookeeper, authority)
-        wish = clusters.Wish("mirror-old", AILURUS | {"mirror.secret.key": secrets.token_hex(32)})
-        ours = clusters.of_ailurus(options.bin, wish, ["127.0.0.1"] * 3, options.shards, sys.stdout)
+        ours = options.cluster("mirror-old", AILURUS | {"mirror.secret.key": secrets.token_hex(32)})
         for server in (zookeeper, kafka):
             stack.enter_context(running(server))
             server.wait_ready()

@@ -5,8 +5,9 @@ import time
 
 import kafka  # type: ignore[import-untyped]
 from driver import tools
+from driver.checks import require
 
-from .checks import DEADLINE_SECONDS, require
+from .checks import DEADLINE_SECONDS
 from .side import Partition, Record, Side
 
 

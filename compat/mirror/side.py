@@ -19,9 +19,10 @@ from confluent_kafka.admin import (  # type: ignore[import-not-found]
     NewTopic,
 )
 from driver import wire
+from driver.checks import require
 from driver.cluster import Cluster
 
-from .checks import DEADLINE_SECONDS, eventually, require
+from .checks import DEADLINE_SECONDS, eventually
 from .logs import Batch, Bounds, Leader, has_gaps
 
 #: Clients notice new leaders quickly.

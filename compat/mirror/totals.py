@@ -5,8 +5,9 @@ import pathlib
 
 from confluent_kafka import Producer  # type: ignore[import-not-found]
 from driver import scenarios
+from driver.checks import require
 
-from .checks import DEADLINE_SECONDS, eventually, require, require_same_items
+from .checks import DEADLINE_SECONDS, eventually, require_same_items
 from .side import Side
 
 GROUP, INPUT, OUTPUT, CHANGELOG = "totals", "amounts", "sums", "totals-sums-changelog"

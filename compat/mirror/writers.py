@@ -9,8 +9,9 @@ import typing
 from collections.abc import Callable, Iterator, Sequence
 
 from confluent_kafka import KafkaException, Producer  # type: ignore[import-not-found]
+from driver.checks import require
 
-from .checks import DEADLINE_SECONDS, require
+from .checks import DEADLINE_SECONDS
 from .logs import CODECS
 from .side import Partition, Record, Side, record_of
 

@@ -5,8 +5,10 @@ import pathlib
 import shutil
 
 from driver import tools
-from ledger import PARTITIONS, TOPIC
-from sites import Site, Stage, require, require_kept, require_says, typed
+from driver.checks import require
+from tiered.ledger import PARTITIONS, TOPIC
+
+from .sites import Site, Stage, require_kept, require_says, typed
 
 BACKUP, TIERED_STORAGE = "backup.md", "tiered-storage.md"
 

@@ -4,8 +4,10 @@ import shutil
 import subprocess
 
 from driver import tools
-from ledger import DEADLINE_SECONDS, TOPIC
-from sites import Stage, require, require_says
+from driver.checks import require
+from tiered.ledger import DEADLINE_SECONDS, TOPIC
+
+from .sites import Stage, require_says
 
 LOST_DATA = "lost-data.md"
 DECOMMISSIONED = 72

@@ -4,8 +4,10 @@ import pathlib
 import time
 
 from driver import observe
-from ledger import TOPIC, Ledger
-from sites import SWEEPS_SECONDS, Site, Stage, require, require_says
+from driver.checks import require
+from tiered.ledger import TOPIC, Ledger
+
+from .sites import SWEEPS_SECONDS, Site, Stage, require_says
 
 DAMAGE, ERASURE, RESTORE = "damage.md", "erasure.md", "restore.md"
 #: With the least memory, a record of this size fills a block, and so gets an object of its own.

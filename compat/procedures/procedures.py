@@ -1,26 +1,20 @@
 """Follows the procedures of docs/operations with tiered topics in MinIO, and compares with a ledger.
 
-Each procedure has its own bucket and clusters. compat/README.md lists them.
+Each procedure has its own bucket and clusters. README.md lists them.
 """
 
-import argparse
 import concurrent.futures
 import contextlib
 import pathlib
-import sys
 import time
 import traceback
 from collections.abc import Callable
 
-COMPAT = pathlib.Path(__file__).resolve().parent.parent
-sys.path[1:1] = [str(COMPAT / "tiered"), str(COMPAT)]
-
-import backups
-import brokers_and_disks
-import deletions
-import restores
 from driver import stores, tools
-from sites import Stage
+from driver.options import Options
+
+from . import backups, brokers_and_disks, deletions, restores
+from .sites import Stage
 
 Procedure = Callable[[Stage], None]
 PROCEDURES: dict[str, Procedure] = {
@@ -45,22 +39,12 @@ def follow(name: str, program: pathlib.Path, server: stores.Minio) -> bool:
     return True
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, required=True)
-    parser.add_argument("--only", nargs="+", choices=PROCEDURES, default=list(PROCEDURES))
-    options = parser.parse_args()
+def main(options: Options) -> None:
+    names = options.select(PROCEDURES)
     stores.use_test_credentials()
     server = stores.Minio()
     with stores.started(server), concurrent.futures.ThreadPoolExecutor(PARALLEL) as pool:
-        outcomes = {name: pool.submit(follow, name, options.bin, server) for name in options.only}
+        outcomes = {name: pool.submit(follow, name, options.bin, server) for name in names}
         if failed := [name for name, outcome in outcomes.items() if not outcome.result()]:
             raise tools.Failed(f"{len(failed)} of {len(outcomes)} procedures failed: {', '.join(failed)}")
     print(f"result: {len(outcomes)} procedures kept each record")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except tools.Failed as failure:
-        sys.exit(str(failure))

@@ -5,8 +5,10 @@ import datetime
 import json
 import time
 
-from ledger import TOPIC
-from sites import Stage, require, require_kept, require_says
+from driver.checks import require
+from tiered.ledger import TOPIC
+
+from .sites import Stage, require_kept, require_says
 
 RESTORE, TIERED_STORAGE = "restore.md", "tiered-storage.md"
 

@@ -12,10 +12,12 @@ import typing
 import urllib.request
 from collections.abc import Iterable, Iterator
 
-from buckets import Bucket
 from driver import brokers, observe, stores, tiering, tools, wire
 from driver import cluster as clusters
-from ledger import DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
+from driver.checks import NotYet, eventually, require
+from tiered.ledger import DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
+
+from .buckets import Bucket
 
 #: The manual's name for the topic of the ledger.
 EXAMPLE = "orders"
@@ -176,11 +178,13 @@ class Site(contextlib.AbstractContextManager["Site"]):
 
     def until_ends_with(self, code: int, *words: str, saying: str = "") -> None:
         """Repeats a command until it ends with this exit code, and has printed `saying`."""
-        deadline = time.monotonic() + DEADLINE_SECONDS
-        while (ended := self.run(*words)).returncode != code or saying not in ended.stdout + ended.stderr:
-            self.cluster.check_running()
-            require(time.monotonic() < deadline, f"`{' '.join(words)}` still ends with {ended.returncode}: {ended.stderr}{ended.stdout}")
-            time.sleep(0.2)
+
+        def check() -> None:
+            if (ended := self.run(*words)).returncode != code or saying not in ended.stdout + ended.stderr:
+                self.cluster.check_running()
+                raise NotYet(f"`{' '.join(words)}` still ends with {ended.returncode}: {ended.stderr}{ended.stdout}")
+
+        eventually(check, DEADLINE_SECONDS, 0.2)
 
     def until_probe(self, id: int, path: str) -> None:
         """Waits until a broker's admin port answers with the status 200."""
@@ -236,8 +240,3 @@ def require_kept(bucket: Bucket, names: Iterable[str]) -> None:
     time.sleep(SWEEPS_SECONDS)
     missing = set(names) - bucket.names()
     require(not missing, f"objects were deleted: {sorted(missing)}")
-
-
-def require(condition: object, failure: str) -> None:
-    if not condition:
-        raise tools.Failed(failure)

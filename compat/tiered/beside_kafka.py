@@ -1,28 +1,27 @@
 """Takes the same steps with tiered topics in Apache Kafka and in Ailurus, and compares the answers.
 
 Each broker plays all steps on its own, and notes what it answers. The run fails with a list of all
-notes that differ, except those that intended.py accepts. compat/README.md describes the steps.
+notes that differ, except those that intended.py accepts. README.md describes the steps.
 """
 
-import argparse
 import concurrent.futures
 import itertools
-import pathlib
 import struct
 import sys
 import time
 import typing
 from collections.abc import Callable, Iterator
 
-COMPAT = pathlib.Path(__file__).resolve().parent.parent
-sys.path[:0] = [str(COMPAT), str(COMPAT / "admin")]
-
-import intended
-from clusters import TOPIC, Failed, Target, until
-from codec import Message
-from driver import admin, brokers, stores, tools, wire
+from admin import servers
+from admin.clusters import TOPIC, Target, until
+from admin.codec import Message
+from driver import brokers, stores, tools, wire
 from driver.cluster import Wish
-from intended import INVALID_CONFIG, Difference, Offset
+from driver.options import Options
+from driver.tools import Failed
+
+from . import intended
+from .intended import INVALID_CONFIG, Difference, Offset
 
 COMMON = {"auto.create.topics.enable": "false", "log.retention.check.interval.ms": "100"}
 KAFKA = {
@@ -58,7 +57,7 @@ RECORDS = len(RECORD_TIMES) * len(BATCH_TIMES)
 ORIGIN_MS = int(time.time() - 3600) * 1000
 
 
-class TieredKafka(admin.SmallKafka):
+class TieredKafka(servers.SmallKafka):
     """Apache Kafka with `LocalTieredStorage`, which keeps its objects in a folder."""
 
     def __init__(self, out: typing.TextIO) -> None:
@@ -315,12 +314,8 @@ def differences(name: str, kafka: object, ours: object) -> Iterator[Difference]:
         yield Difference(name, kafka, ours)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, required=True)
-    parser.add_argument("--shards", type=int, default=2)
-    parser.add_argument("--only", nargs="+", choices=STEPS, default=list(STEPS))
-    options = parser.parse_args()
+def main(options: Options) -> None:
+    steps = options.select(STEPS)
     stores.use_test_credentials()
     store = stores.Folder()
     wish = Wish("tiered-oracle", COMMON | AILURUS | {"remote.storage.url": store.url})
@@ -331,16 +326,9 @@ def main() -> None:
         concurrent.futures.ThreadPoolExecutor(2) as pool,
     ):
         players = [Player("Kafka", kafka.address), Player("Ailurus", ailurus.address)]
-        theirs, ours = pool.map(lambda player: play(player, options.only), players)
+        theirs, ours = pool.map(lambda player: play(player, steps), players)
     found = [it for name in theirs for it in differences(name, theirs[name], ours[name])]
     if lines := [line for it in found if (line := intended.objection(it, theirs))]:
         raise Failed("\n".join([*lines, f"{len(lines)} answers differ"]))
     refused = sum(answer == INVALID_CONFIG for answer in theirs.values())
     print(f"result: {len(theirs)} answers, of which {refused} refuse settings; {len(found)} documented differences, and no other")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except (Failed, tools.Failed) as failure:
-        sys.exit(str(failure))

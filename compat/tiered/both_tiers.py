@@ -1,6 +1,5 @@
-"""Tests a tiered topic in a cluster with real clients. compat/README.md describes the steps."""
+"""Tests a tiered topic in a cluster with real clients. README.md describes the steps."""
 
-import argparse
 import contextlib
 import pathlib
 import random
@@ -12,8 +11,6 @@ import typing
 import urllib.request
 from collections.abc import Callable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
-
 from confluent_kafka import (  # type: ignore[import-not-found]
     OFFSET_END,
     Consumer,
@@ -21,7 +18,10 @@ from confluent_kafka import (  # type: ignore[import-not-found]
 )
 from driver import brokers, observe, stores, tiering, tools, wire
 from driver import cluster as clusters
-from ledger import COMMITTED, DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
+from driver.checks import require
+from driver.options import Options
+
+from .ledger import COMMITTED, DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
 
 BROKER_SETTINGS = {
     "remote.storage.upload.interval.ms": "300",
@@ -101,7 +101,7 @@ class Scenario:
                     first = next((record.offset for record in records[found.partition] if record.timestamp >= timestamp), OFFSET_END)
                     is_marker = found.offset >= self.starts[found.partition] and found.offset not in offsets[found.partition]
                     is_right = found.offset == first or (is_marker and (found.offset < first or first == OFFSET_END))
-                    _require(is_right and not found.error, f"the search for {timestamp} found {found} instead of offset {first}")
+                    require(is_right and not found.error, f"the search for {timestamp} found {found} instead of offset {first}")
 
     def delete_records(self) -> None:
         """Moves the log start into an aborted transaction in the store, behind at least one object."""
@@ -136,7 +136,7 @@ class Scenario:
         observe.until("retention moves the start", lambda: all(start > self.starts[it] for it, start in self._offsets(wire.EARLIEST).items()))
         self._configure("retention.bytes=-1")
         self.starts = self._offsets(wire.EARLIEST)
-        _require(all(self.ledger.records(*start) for start in self.starts.items()), f"retention.bytes={size} has deleted all records")
+        require(all(self.ledger.records(*start) for start in self.starts.items()), f"retention.bytes={size} has deleted all records")
         self._check()
 
         self._configure("retention.ms=1")
@@ -166,15 +166,15 @@ class Scenario:
         wrong = ["env", f"AWS_SECRET_ACCESS_KEY={WRONG_SECRET}"]
         doctor = [*wrong, str(self.program), "doctor", "--no-disk", "--set", f"remote.storage.url={self.store.url}"]
         findings = subprocess.run(doctor, check=False, capture_output=True, text=True, timeout=DEADLINE_SECONDS).stdout
-        _require("SignatureDoesNotMatch" in findings, f"the doctor does not name the wrong secret:\n{findings}")
+        require("SignatureDoesNotMatch" in findings, f"the doctor does not name the wrong secret:\n{findings}")
         self._restart(wrong)
         with self.ledger.writing():
             observe.until("failures are counted", lambda: self._metric("ailurus_remote_failures_total"))
         self._check_not_uploaded()
-        _require(self._metric("ailurus_remote_pending_offsets") > 0, "the metrics show no records that await their upload")
+        require(self._metric("ailurus_remote_pending_offsets") > 0, "the metrics show no records that await their upload")
         logs = "".join(member.log.read_text() for member in self.cluster.members.values())
-        _require("SignatureDoesNotMatch" in logs, "no broker logs why its uploads fail")
-        _require(WRONG_SECRET not in logs + findings and stores.SECRET not in logs, "a secret is in the output")
+        require("SignatureDoesNotMatch" in logs, "no broker logs why its uploads fail")
+        require(WRONG_SECRET not in logs + findings and stores.SECRET not in logs, "a secret is in the output")
         self._restart([])
         self._check_uploaded()
 
@@ -184,7 +184,7 @@ class Scenario:
 
     def delete_topic(self) -> None:
         """Deletes the topic, which must remove all its objects."""
-        _require(bool(self._objects()), "the store has no objects before the topic is deleted")
+        require(bool(self._objects()), "the store has no objects before the topic is deleted")
         self.ledger.writers.clear()
         self.admin.delete_topics([TOPIC])[TOPIC].result(DEADLINE_SECONDS)
         observe.until("the store is empty", lambda: not self._objects())
@@ -192,7 +192,7 @@ class Scenario:
     def _check(self) -> None:
         """Checks the log start, and all records after it."""
         found = self._offsets(wire.EARLIEST)
-        _require(found == self.starts, f"the logs start at {found} instead of {self.starts}")
+        require(found == self.starts, f"the logs start at {found} instead of {self.starts}")
         self.ledger.check(self.starts)
 
     def _check_uploaded(self) -> None:
@@ -202,7 +202,7 @@ class Scenario:
     def _check_not_uploaded(self) -> None:
         """Checks that some records await their upload, and that all of them are read from the disk."""
         local, pending, ends = (self._offsets(it) for it in (wire.EARLIEST_LOCAL, wire.EARLIEST_PENDING, wire.LATEST))
-        _require(all(local[it] <= pending[it] < ends[it] for it in PARTITIONS), f"local from {local}, pending from {pending}, ends at {ends}")
+        require(all(local[it] <= pending[it] < ends[it] for it in PARTITIONS), f"local from {local}, pending from {pending}, ends at {ends}")
         self.ledger.check(pending)
 
     def _wait_until_uploaded(self) -> None:
@@ -285,19 +285,13 @@ ROUNDS: dict[str, tuple[type[stores.Store], list[Step]]] = {
 }
 
 
-def _require(condition: bool, failure: str) -> None:
-    if not condition:
-        raise tools.Failed(failure)
-
-
-def run_round(name: str, options: argparse.Namespace) -> None:
+def run_round(name: str, options: Options, seed: int) -> None:
     """Runs the steps for one store with a new cluster."""
     kind, steps = ROUNDS[name]
     store = kind()
-    wish = clusters.Wish("tiered", BROKER_SETTINGS | {"remote.storage.url": store.url})
-    cluster = clusters.of_ailurus(options.bin, wish, ["127.0.0.1"] * 3, options.shards, sys.stdout)
+    cluster = options.cluster("tiered", BROKER_SETTINGS | {"remote.storage.url": store.url})
     with stores.started(store), clusters.started(cluster):
-        scenario = Scenario(cluster, store, options.bin, random.Random(options.seed))
+        scenario = Scenario(cluster, store, options.bin, random.Random(seed))
         for step in [*steps, Scenario.verify, Scenario.delete_topic]:
             begun = time.monotonic()
             step(scenario)
@@ -307,21 +301,9 @@ def run_round(name: str, options: argparse.Namespace) -> None:
     print(f"result: {name}: {records} records, {len(scenario.ledger.aborted)} of them aborted")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("stores", nargs="+", choices=ROUNDS)
-    parser.add_argument("--bin", type=pathlib.Path, required=True)
-    parser.add_argument("--shards", type=int, default=2)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options = parser.parse_args()
-    print(f"seed {options.seed}")
+def main(options: Options) -> None:
+    names, seed = options.select(ROUNDS), options.draw_seed()
+    print(f"seed {seed}")
     stores.use_test_credentials()
-    for name in options.stores:
-        run_round(name, options)
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except tools.Failed as failure:
-        sys.exit(str(failure))
+    for name in names:
+        run_round(name, options, seed)

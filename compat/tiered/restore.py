@@ -1,6 +1,5 @@
-"""Restores a lost cluster from its object store, with real clients. compat/README.md describes the steps."""
+"""Restores a lost cluster from its object store, with real clients. README.md describes the steps."""
 
-import argparse
 import base64
 import contextlib
 import itertools
@@ -9,12 +8,9 @@ import os
 import pathlib
 import shutil
 import subprocess
-import sys
 import time
 import typing
 from collections.abc import Callable
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 
 from confluent_kafka import (  # type: ignore[import-not-found]
     OFFSET_BEGINNING,
@@ -25,7 +21,10 @@ from confluent_kafka import (  # type: ignore[import-not-found]
 )
 from driver import cluster as clusters
 from driver import observe, secure, stores, tools
-from ledger import CLIENT, DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
+from driver.checks import require, require_equal
+from driver.options import Options
+
+from .ledger import CLIENT, DEADLINE_SECONDS, PARTITIONS, TOPIC, Ledger
 
 ADMIN, READER, GROUP = "admin", "reader", "readers"
 PASSWORDS = {ADMIN: "admin-secret", READER: "reader-secret"}
@@ -71,17 +70,16 @@ class Entry(typing.NamedTuple):
     @classmethod
     def of(cls, message: typing.Any) -> "Entry":
         """Returns the entry for a message that was delivered or consumed."""
-        _require(not message.error(), f"a client of {COMPACTED} got {message.error()}")
+        require(not message.error(), f"a client of {COMPACTED} got {message.error()}")
         return cls(message.partition(), message.offset(), message.timestamp()[1], message.key(), message.value())
 
 
 class Site:
     """Three brokers whose clients need SCRAM and rights."""
 
-    def __init__(self, name: str, store: stores.Store, options: argparse.Namespace) -> None:
-        wish = clusters.Wish(f"tiered-restore-{name}", BROKER_SETTINGS | {"remote.storage.url": store.url})
+    def __init__(self, name: str, store: stores.Store, options: Options) -> None:
         self.program = options.bin
-        self.cluster = clusters.of_ailurus(options.bin, wish, ["127.0.0.1"] * 3, options.shards, sys.stdout)
+        self.cluster = options.cluster(f"tiered-restore-{name}", BROKER_SETTINGS | {"remote.storage.url": store.url})
         for member in self.cluster.members.values():
             member.configure("listeners", f"SASL_PLAINTEXT://{member.address}")
 
@@ -94,8 +92,8 @@ class Site:
     def ask(self, *words: object, code: int = 0) -> typing.Any:
         """Returns the parsed output of a command, which must end with this exit code."""
         ended = self.run(*words)
-        _require(ended.returncode == code, f"{words} ended with {ended.returncode} instead of {code}: {ended.stderr}{ended.stdout}")
-        _require(bool(ended.stdout), f"{words} printed no report: {ended.stderr}")
+        require(ended.returncode == code, f"{words} ended with {ended.returncode} instead of {code}: {ended.stderr}{ended.stdout}")
+        require(bool(ended.stdout), f"{words} printed no report: {ended.stderr}")
         return json.loads(ended.stdout)
 
     def wait_healthy(self) -> None:
@@ -179,7 +177,7 @@ class Scenario:
 
         observe.until("the manifests have all records, the group, the user and the ACLs", is_saved)
         refusal = self.new.run("storage", "restore", "--yes")
-        _require(refusal.returncode == 1 and "--force" in refusal.stderr, f"a restore beside the running owner: {refusal}")
+        require(refusal.returncode == 1 and "--force" in refusal.stderr, f"a restore beside the running owner: {refusal}")
         self.ledger.writers.clear()
         self.former.lose()
 
@@ -191,21 +189,21 @@ class Scenario:
 
         before = state()
         plan = self.new.ask("storage", "restore", "--dry-run", "--force")
-        _require(not plan["problems"] and not any(it["present"] or it["error"] for it in plan["topics"]), f"the plan is {plan}")
-        _require_equal("the state after a dry run", state(), before)
-        _require(self.new.run("topic", "list", user=READER).returncode == 1, f"{READER} can sign in before the restore")
+        require(not plan["problems"] and not any(it["present"] or it["error"] for it in plan["topics"]), f"the plan is {plan}")
+        require_equal("the state after a dry run", state(), before)
+        require(self.new.run("topic", "list", user=READER).returncode == 1, f"{READER} can sign in before the restore")
 
     def restore(self) -> None:
         """Restores everything, and compares the topics and each record."""
         outcome = self.new.ask("storage", "restore", "--yes", "--force")
-        _require(outcome["finished"] and not outcome["problems"], f"the outcome is {outcome}")
+        require(outcome["finished"] and not outcome["problems"], f"the outcome is {outcome}")
         self.new.wait_healthy()
         topics = self.new.topics()
-        _require_equal("the tiered topics", {it: topics[it] for it in TIERED}, {it: self.topics[it] for it in TIERED})
-        _require_equal(f"the settings of {PLAIN}", topics[PLAIN]["configs"], TOPIC_SETTINGS[PLAIN])
+        require_equal("the tiered topics", {it: topics[it] for it in TIERED}, {it: self.topics[it] for it in TIERED})
+        require_equal(f"the settings of {PLAIN}", topics[PLAIN]["configs"], TOPIC_SETTINGS[PLAIN])
         self.ledger.settings = self.new.client()
         self.ledger.check(dict.fromkeys(PARTITIONS, 0))
-        _require_equal(f"the records of {COMPACTED}", _read_keys(self.new), sorted(self.latest.values()))
+        require_equal(f"the records of {COMPACTED}", _read_keys(self.new), sorted(self.latest.values()))
 
     def resume_group(self) -> None:
         """Lets the restored user join the group, which must continue at its committed offsets."""
@@ -216,16 +214,16 @@ class Scenario:
 
             def has_all() -> bool:
                 for message in consumer.consume(1000, 0.02):
-                    _require(not message.error(), f"the group got {message.error()}")
+                    require(not message.error(), f"the group got {message.error()}")
                     found[message.partition()].append(message.offset())
                 return all(found[it][-1:] == expected[it][-1:] for it in PARTITIONS)
 
             observe.until("the group reads to the end", has_all)
-            _require_equal("the offsets that the group has read", found, expected)
+            require_equal("the offsets that the group has read", found, expected)
             refusal = consumer.list_topics(COMPACTED, DEADLINE_SECONDS).topics[COMPACTED].error
-            _require(refusal == KafkaError.TOPIC_AUTHORIZATION_FAILED, f"{READER} has no right for {COMPACTED}, but got {refusal}")
+            require(refusal == KafkaError.TOPIC_AUTHORIZATION_FAILED, f"{READER} has no right for {COMPACTED}, but got {refusal}")
         refused = self.new.run("storage", "verify", user=READER)
-        _require(refused.returncode == 1 and not refused.stdout, f"{READER} has no right on the cluster, but got {refused}")
+        require(refused.returncode == 1 and not refused.stdout, f"{READER} has no right on the cluster, but got {refused}")
 
     def write_again(self) -> None:
         """Continues with new producers. Their records must replace restored ones in the compacted topic."""
@@ -254,19 +252,19 @@ class Scenario:
             content = victim.read_bytes()
             damage(victim)
             self._check_problem(victim)
-            _require(self.new.ask("storage", "verify", TOPIC)["sound"], f"{TOPIC} is not sound without an object of {COMPACTED}")
+            require(self.new.ask("storage", "verify", TOPIC)["sound"], f"{TOPIC} is not sound without an object of {COMPACTED}")
             victim.write_bytes(content)
             self._check_sound()
 
     def _check_sound(self) -> None:
         report = self.new.ask("storage", "verify")
         is_complete = report["partitions"] == len(TIERED) * len(PARTITIONS) and report["bytes"] > 0
-        _require(report["sound"] and not report["problems"] and is_complete, f"the report for a sound store is {report}")
+        require(report["sound"] and not report["problems"] and is_complete, f"the report for a sound store is {report}")
 
     def _check_problem(self, file: pathlib.Path) -> None:
         report = self.new.ask("storage", "verify", code=1)
         is_named = [file.name in json.dumps(problem) for problem in report["problems"]] == [True]
-        _require(not report["sound"] and is_named, f"expected one problem with {file}, but the report is {report}")
+        require(not report["sound"] and is_named, f"expected one problem with {file}, but the report is {report}")
 
     def _visible(self, partition: int, start: int) -> list[int]:
         """Returns the offsets from `start` on that a consumer with `read_committed` gets."""
@@ -280,7 +278,7 @@ class Scenario:
         for generation, number in itertools.product(generations, range(count)):
             value = f"value {generation} of key {number}" if (number + generation) % DELETED_STRIDE else None
             producer.produce(COMPACTED, value, f"key-{number}", number % len(PARTITIONS), on_delivery=lambda _, message: delivered.append(message))
-        _require(producer.flush(DEADLINE_SECONDS) == 0, f"records for {COMPACTED} were not delivered")
+        require(producer.flush(DEADLINE_SECONDS) == 0, f"records for {COMPACTED} were not delivered")
         self.latest |= {entry.key: entry for entry in map(Entry.of, delivered)}
 
     def _wait_until_compacted(self, site: Site) -> None:
@@ -316,7 +314,7 @@ def _check_reports(site: Site) -> None:
     def agree() -> bool:
         status, described, health = last[:] = site.ask("storage", "status"), site.ask("topic", "describe", *TOPIC_SETTINGS), site.ask("cluster", "health")
         tiers = {it["topic"]: [each["tiers"] for each in it["partitions"] if "tiers" in each] for it in described}
-        _require({it["topic"] for it in status} == {topic for topic in tiers if tiers[topic]} == TIERED, f"other topics than {TIERED} have tiers: {last}")
+        require({it["topic"] for it in status} == {topic for topic in tiers if tiers[topic]} == TIERED, f"other topics than {TIERED} have tiers: {last}")
         are_topics_equal = all(it["remote_bytes"] > 0 and total([it]) == total(tiers[it["topic"]]) == (it["remote_bytes"], 0) for it in status)
         return are_topics_equal and total(status) == total([health["tiers"]])
 
@@ -327,11 +325,6 @@ def _check_reports(site: Site) -> None:
         raise
 
 
-def _require(condition: bool, failure: str) -> None:
-    if not condition:
-        raise tools.Failed(failure)
-
-
 def _flip_a_bit(file: pathlib.Path) -> None:
     content = bytearray(file.read_bytes())
     content[len(content) // 2] ^= 1
@@ -340,10 +333,6 @@ def _flip_a_bit(file: pathlib.Path) -> None:
 
 def _cut_in_half(file: pathlib.Path) -> None:
     os.truncate(file, file.stat().st_size // 2)
-
-
-def _require_equal(what: str, found: object, expected: object) -> None:
-    _require(found == expected, f"{what}: expected {expected}, but found {found}")
 
 
 STEPS: list[Callable[[Scenario], None]] = [
@@ -358,7 +347,7 @@ STEPS: list[Callable[[Scenario], None]] = [
 ]
 
 
-def run_round(name: str, options: argparse.Namespace) -> None:
+def run_round(name: str, options: Options) -> None:
     """Runs the steps for one store with new clusters."""
     store = STORES[name]()
     former, new = Site("former", store, options), Site("new", store, options)
@@ -373,19 +362,7 @@ def run_round(name: str, options: argparse.Namespace) -> None:
     print(f"result: {name}: {offsets} offsets restored")
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("stores", nargs="+", choices=STORES)
-    parser.add_argument("--bin", type=pathlib.Path, required=True)
-    parser.add_argument("--shards", type=int, default=2)
-    options = parser.parse_args()
+def main(options: Options) -> None:
     stores.use_test_credentials()
-    for name in options.stores:
+    for name in options.select(STORES):
         run_round(name, options)
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except tools.Failed as failure:
-        sys.exit(str(failure))

@@ -4,7 +4,7 @@ import dataclasses
 import functools
 import random
 
-from fleet import Fleet
+from .fleet import Fleet
 
 #: The changes of this many rounds exist at a time. Each round deletes those of an earlier one.
 ROUNDS_KEPT = 3

@@ -20,7 +20,7 @@ import typing
 import urllib.request
 from collections.abc import Callable, Iterable
 
-from driver import brokers, tools
+from driver import brokers, checks, tools
 from driver import cluster as clusters
 
 #: The time in which progress is expected. It allows for an overloaded machine.
@@ -163,18 +163,15 @@ class Fleet:
 
     def until_equal(self, what: str, observe: Callable[[], object], expected: object) -> None:
         """Waits until `observe` returns the expected value."""
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while (found := observe()) != expected:
-            if time.monotonic() > deadline:
-                raise tools.Failed(f"{what}: expected {expected}, found {found}")
-            self._sleep(0.2)
+
+        def check() -> None:
+            if (found := observe()) != expected:
+                raise checks.NotYet(f"{what}: expected {expected}, found {found}")
+
+        checks.eventually(check, PATIENCE_SECONDS, 0.2, sleep=self._sleep)
 
     def until(self, what: str, condition: Callable[[], bool], interval: float = 0.05) -> None:
-        deadline = time.monotonic() + PATIENCE_SECONDS
-        while not condition():
-            if time.monotonic() > deadline:
-                raise tools.Failed(f"not within {PATIENCE_SECONDS} s: {what}")
-            self._sleep(interval)
+        checks.until(what, condition, PATIENCE_SECONDS, interval, sleep=self._sleep)
 
     def tend(self) -> None:
         """Kills and starts brokers when that is due. Fails if a broker has ended by itself."""

@@ -7,7 +7,8 @@ import pathlib
 import shutil
 
 from driver import tools
-from fleet import Fleet, Program, say
+
+from .fleet import Fleet, Program, say
 
 STATUS = ("cluster", "upgrade", "status")
 FINALIZE = ("cluster", "upgrade", "finalize", "--yes")

@@ -3,15 +3,13 @@
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import unittest
 import unittest.mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
+from driver import tools
 
-import fleet
-from driver import releases, tools
+from . import fleet, releases
 
 #: Stands in for cargo. Its "program" is the file `code` of the source.
 CARGO = '#!/bin/sh\nmkdir -p "$CARGO_TARGET_DIR/debug" && cp code "$CARGO_TARGET_DIR/debug/ailurus"\n'

@@ -13,10 +13,11 @@ from collections.abc import Iterator
 import confluent_kafka as kafka  # type: ignore[import-not-found]
 import outcome
 from driver import observe, tiering, tools
-from fleet import Fleet
 from history import Outcome, violations
 from torn import Rounds
 from workers import JOBS, PARTITIONS, Workers
+
+from .fleet import Fleet
 
 #: All copiers use franz-go. In librdkafka, `send_offsets_to_transaction` can block for ever when
 #: the group's coordinator restarts (its issue 5511).

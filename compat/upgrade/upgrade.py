@@ -4,7 +4,6 @@ The pass `orderly` allows no client error. The pass `kills` has the same steps, 
 each of them. Started by `compat/run upgrade`.
 """
 
-import argparse
 import contextlib
 import pathlib
 import random
@@ -12,16 +11,15 @@ import statistics
 import sys
 import time
 
-COMPAT = pathlib.Path(__file__).resolve().parent.parent
-sys.path[1:1] = [str(COMPAT / "torn"), str(COMPAT)]
-
-import levels
 import torn
-from changes import Changes
-from driver import brokers, releases, secure, stores, tiering, tools
+from driver import brokers, secure, stores, tiering, tools
 from driver import cluster as clusters
-from fleet import Fleet, Kill, Program, say
-from traffic import PROBE_TOPIC, SESSION_MS, Traffic
+from driver.options import Options
+
+from . import levels, releases
+from .changes import Changes
+from .fleet import Fleet, Kill, Program, say
+from .traffic import PROBE_TOPIC, SESSION_MS, Traffic
 
 PASSES = ["orderly", "kills"]
 SETTINGS = torn.SETTINGS | secure.AUTHORIZER
@@ -203,23 +201,17 @@ def _milliseconds(seconds: float) -> str:
     return f"{1000 * seconds:.0f}"
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=pathlib.Path, required=True, help="the new program")
-    parser.add_argument("--previous", type=pathlib.Path, required=True, help="the program of the previous release")
-    parser.add_argument("--shards", type=int, required=True)
-    parser.add_argument("--rounds", type=int, required=True, help="the number of passes with kills, each with the next seed")
-    parser.add_argument("--only", choices=PASSES)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options = parser.parse_args()
+def main(options: Options) -> None:
+    assert options.previous, "suites.py builds the previous release"
+    selected, first_seed = options.select(PASSES), options.draw_seed()
     release = releases.previous(tools.ROOT)
     old, new = Program("old", options.previous, release.level, release.directory), inspect(options.bin)
     print(f"result: from release {release.name} at level {old.level} to level {new.level}")
     if (old.level == new.level) != (old.directory == new.directory):
         raise tools.Failed(f"the level and the version of the directory must rise together: {old}, {new}")
-    passes = [("orderly", options.seed), *(("kills", options.seed + number) for number in range(options.rounds))]
+    passes = [("orderly", first_seed), *(("kills", first_seed + number) for number in range(options.rounds))]
     for name, seed in passes:
-        if options.only not in (None, name):
+        if name not in selected:
             continue
         again = f"compat/run --bin {new.path} --previous {old.path} --shards {options.shards} --only {name} --seed {seed} upgrade"
         say(f"PASS {name}: {again}")
@@ -230,7 +222,3 @@ def main() -> None:
         except tools.Failed as failure:
             sys.exit(f"{failure}\nrepeat this pass: {again}")
         print(f"result: {name}, seed {seed}, {time.monotonic() - started:.0f} s: {summary}")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,11 +1,10 @@
 """Names for tests that share a cluster, and waiting for a value."""
 
 import itertools
-import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from driver import tools
+from driver import checks, tools
 
 T = TypeVar("T")
 
@@ -24,13 +23,10 @@ def unique(prefix: str) -> str:
 
 def eventually(condition: Callable[[], T], seconds: float = 20) -> T:
     """Returns the first true value of `condition`. A failed assertion counts as false until the deadline."""
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            value = condition()
-            assert value, f"the condition gave {value!r} for {seconds} s"
-            return value
-        except AssertionError:
-            if time.monotonic() > deadline:
-                raise
-        time.sleep(0.05)
+
+    def check() -> T:
+        value = condition()
+        assert value, f"the condition gave {value!r}"
+        return value
+
+    return checks.eventually(check, seconds, tolerated=(AssertionError,))

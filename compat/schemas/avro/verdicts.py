@@ -4,7 +4,6 @@ For each seeded random pair of schemas, the writer's schema is registered under 
 the reader's is tested against it. The registry's compatibility level must be BACKWARD, its default.
 """
 
-import argparse
 import json
 import pathlib
 import sys
@@ -14,12 +13,13 @@ import urllib.error
 import urllib.request
 import uuid
 
+from driver import brokers, cluster, tools
+from driver.options import Options
+
+from .pairs import Generator
+
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent.parent), str(HERE)]
-
-from driver import tools
-from pairs import Generator
-
+PAIRS, PAIRS_FULL = 500, 10_000
 #: The differences that a failed run prints.
 SHOWN_MAX = 5
 
@@ -61,7 +61,7 @@ def registry_can_read(url: str, subject: str, reader: str, writer: str) -> bool:
     return bool(post(f"{url}/compatibility/subjects/{subject}/versions/latest", reader)["is_compatible"])
 
 
-def main(url: str, count: int = 500, seed: int = 1, out: typing.TextIO = sys.stdout) -> None:
+def compare(url: str, count: int, seed: int, out: typing.TextIO) -> None:
     """Compares `count` pairs with the registry at `url`, and raises `tools.Failed` if one differs."""
     generator = Generator(seed)
     pairs = [generator.pair() for _ in range(count)]
@@ -71,7 +71,7 @@ def main(url: str, count: int = 500, seed: int = 1, out: typing.TextIO = sys.std
         f"pair {index}: Java says {verdict.can_read}\n  reader: {reader}\n  writer: {writer}"
         for index, ((reader, writer), verdict) in enumerate(zip(pairs, verdicts, strict=True))
         if verdict.can_read is not None
-        and registry_can_read(url.rstrip("/"), f"{prefix}-{index}", reader, writer) != verdict.can_read
+        and registry_can_read(url, f"{prefix}-{index}", reader, writer) != verdict.can_read
     ]
     if differences:
         print(*differences[:SHOWN_MAX], sep="\n", file=out)
@@ -81,13 +81,8 @@ def main(url: str, count: int = 500, seed: int = 1, out: typing.TextIO = sys.std
     print(f"all verdicts equal Java's with seed {seed}: {summary}", file=out)
 
 
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("url", help="the address of a running registry, such as http://localhost:8081")
-    parser.add_argument("--pairs", type=int, default=500)
-    parser.add_argument("--seed", type=int, default=1)
-    options = parser.parse_args()
-    try:
-        main(options.url, options.pairs, options.seed)
-    except tools.Failed as failure:
-        sys.exit(str(failure))
+def main(options: Options) -> None:
+    registry, proxy = (f"127.0.0.1:{brokers.free_port()}" for _ in range(2))
+    settings = options.settings | {"registry.listener": registry, "registry.memory.bytes": str(64 << 20), "proxy.listener": proxy}
+    with brokers.started(brokers.Ailurus(options.bin, cluster.Wish("schemas-avro", settings), options.shards, sys.stdout)):
+        compare(f"http://{registry}", PAIRS_FULL if options.full else PAIRS, 1 if options.seed is None else options.seed, sys.stdout)

@@ -1,1 +1,1 @@
-"""The steps of the suite `schemas`. compat/README.md describes them."""
+"""The steps of the suite `schemas`. ../README.md describes them."""

@@ -16,11 +16,11 @@ from collections.abc import Iterator
 
 from confluent_kafka import schema_registry, serialization  # type: ignore[import-not-found]
 from confluent_kafka.schema_registry import avro, json_schema, protobuf  # type: ignore[import-not-found]
-from driver import schemas
+from driver.checks import require
 
+from .. import suites
 from . import payloads
 from .catalog import AVRO, JSON, PROTOBUF, Reference, Sample
-from .checks import require
 from .site import Endpoint
 
 #: The header that has the GUID of a value's schema.
@@ -189,6 +189,6 @@ def _record_of(fields: dict[str, str]) -> Record:
 @contextlib.contextmanager
 def running() -> Iterator[list[Client]]:
     """Yields all clients. The first one is `ConfluentPython`."""
-    script, modules = pathlib.Path(__file__).with_name("clients.js"), str(schemas.MODULES / "node_modules")
-    with contextlib.closing(Program("node", script, schemas.CONFLUENT_MODULE, NODE_PATH=modules)) as node, contextlib.closing(Program(schemas.FRANZ)) as go:
+    script, modules = pathlib.Path(__file__).with_name("clients.js"), str(suites.MODULES / "node_modules")
+    with contextlib.closing(Program("node", script, suites.CONFLUENT_MODULE, NODE_PATH=modules)) as node, contextlib.closing(Program(suites.FRANZ)) as go:
         yield [ConfluentPython(), ConfluentNode(node), KafkaJs(node), Franz(go)]

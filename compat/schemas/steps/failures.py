@@ -1,6 +1,5 @@
 """The step in which threads register and delete schemas at all brokers while the leader of `_schemas` fails."""
 
-import argparse
 import concurrent.futures
 import contextlib
 import http.client
@@ -14,11 +13,13 @@ from collections.abc import Callable, Iterator
 
 from driver import cluster as clusters
 from driver import observe, wire
+from driver.checks import require, require_equal
+from driver.options import LOOPBACK, Options
 from faults import machines
 
-from .checks import DEADLINE_SECONDS, require, require_equal
+from ..suites import DEADLINE_SECONDS
 from .history import History, Registration, label_of, schema_of
-from .site import LOOPBACK, Answer, Site
+from .site import Answer, Site
 
 TOPIC = "_schemas"
 SETTINGS = {"registry.memory.bytes": str(64 << 20)}
@@ -226,12 +227,12 @@ class Rounds:
         return max(0, leaders.pop()) if len(leaders) == 1 else 0
 
 
-def check(options: argparse.Namespace) -> str:
+def check(options: Options) -> str:
     """Plays the rounds with a new cluster. At the end, all brokers are killed, and must still have everything."""
-    site = Site("schemas-faults", SETTINGS, options, [machines.host(id) for id in (1, 2, 3)] if options.machines else LOOPBACK)
+    site = Site("schemas-faults", SETTINGS, options, [machines.host(id) for id in (1, 2, 3)] if options.full else LOOPBACK)
     load, members = Load(site), site.cluster.members
     with contextlib.ExitStack() as stack:
-        hosts = {id: machines.Machine(id, member) for id, member in members.items() if options.machines}
+        hosts = {id: machines.Machine(id, member) for id, member in members.items() if options.full}
         for machine in hosts.values():
             stack.callback(machine.remove)
         stack.enter_context(clusters.started(site.cluster))

@@ -5,7 +5,7 @@ import json
 import threading
 import typing
 
-from .checks import require, require_equal
+from driver.checks import require, require_equal
 
 
 def schema_of(label: str) -> dict[str, str]:

@@ -17,10 +17,11 @@ from confluent_kafka import (  # type: ignore[import-not-found]
 )
 from confluent_kafka.admin import NewTopic  # type: ignore[import-not-found]
 from driver import observe
+from driver.checks import require, require_equal
 
+from ..suites import DEADLINE_SECONDS
 from . import catalog
 from .catalog import AVRO, FORMATS, JSON, PROTOBUF, Revision, Sample
-from .checks import DEADLINE_SECONDS, require, require_equal
 from .clients import HEADER, Client, Record, Refused
 from .site import Endpoint, Site
 

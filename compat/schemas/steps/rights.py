@@ -1,6 +1,5 @@
 """The step with Basic authentication and ACLs on subjects."""
 
-import argparse
 import dataclasses
 import itertools
 import os
@@ -8,9 +7,11 @@ import subprocess
 
 from driver import cluster as clusters
 from driver import observe, secure
+from driver.checks import require, require_equal
+from driver.options import Options
 
+from ..suites import DEADLINE_SECONDS
 from . import catalog
-from .checks import DEADLINE_SECONDS, require, require_equal
 from .clients import Client
 from .records import status_of
 from .site import Endpoint, Site
@@ -31,7 +32,7 @@ RIGHTS = {WRITER: ("read", "write", "alter-configs"), READER: ("read",)}
 SECRET = "/subjects/payroll-value/versions"
 
 
-def check(options: argparse.Namespace, clients: list[Client]) -> str:
+def check(options: Options, clients: list[Client]) -> str:
     """Starts a cluster that needs credentials, and uses it as several users."""
     site = Site("schemas-rights", SETTINGS, options)
     for member in site.cluster.members.values():
@@ -111,7 +112,7 @@ def _until_status(site: Site, user: str, path: str, status: int) -> None:
 
 
 def _command(site: Site, *words: str) -> subprocess.CompletedProcess[str]:
-    command = [site.program, *words, "--bootstrap", site.cluster.bootstrap, "--sasl-user", ADMIN, "--profile", "none"]
+    command = [str(site.program), *words, "--bootstrap", site.cluster.bootstrap, "--sasl-user", ADMIN, "--profile", "none"]
     variables = os.environ | {"AILURUS_SASL_PASSWORD": PASSWORD, "AILURUS_NEW_PASSWORD": PASSWORD}
     return subprocess.run(command, check=False, env=variables, input="", capture_output=True, text=True, timeout=DEADLINE_SECONDS)
 

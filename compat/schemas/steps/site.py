@@ -1,21 +1,20 @@
 """A cluster whose brokers serve the registry, and plain HTTP requests to one of them."""
 
-import argparse
 import base64
 import contextlib
 import dataclasses
 import http.client
 import json
 import select
-import sys
 import typing
+from collections.abc import Sequence
 
 from driver import brokers
-from driver import cluster as clusters
+from driver.checks import require
+from driver.options import LOOPBACK, Options
 
-from .checks import DEADLINE_SECONDS, require
+from ..suites import DEADLINE_SECONDS
 
-LOOPBACK = ["127.0.0.1"] * 3
 MEDIA_TYPE = "application/vnd.schemaregistry.v1+json"
 
 
@@ -78,9 +77,9 @@ class Pending:
 class Site:
     """Three brokers with a registry each. They are not started yet."""
 
-    def __init__(self, name: str, settings: dict[str, str], options: argparse.Namespace, hosts: list[str] = LOOPBACK) -> None:
+    def __init__(self, name: str, settings: dict[str, str], options: Options, hosts: Sequence[str] = LOOPBACK) -> None:
         self.program = options.bin
-        self.cluster = clusters.of_ailurus(options.bin, clusters.Wish(name, settings), hosts, options.shards, sys.stdout)
+        self.cluster = options.cluster(name, settings, hosts)
         self.registries: dict[int, Endpoint] = {}
         for id, member in self.cluster.members.items():
             self.registries[id] = Endpoint(f"{member.host}:{brokers.free_port()}")

@@ -4,7 +4,7 @@ import unittest
 
 from driver import tools
 
-from steps.history import History, Registration, schema_of
+from .history import History, Registration, schema_of
 
 KEPT, DELETED = Registration("s", "kept", 1), Registration("s", "deleted", 2)
 

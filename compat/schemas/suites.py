@@ -1,12 +1,12 @@
-"""The suites `schemas` and `schemas-avro`: the schema registry with the programs in compat/schemas."""
+"""The schema registry with four clients, with faults, and beside Apache Avro."""
 
-import argparse
 import concurrent.futures
-import pathlib
 import sys
 import typing
 
-from . import brokers, tools
+from driver import tools
+from driver.folders import suite
+from driver.options import Options
 
 SOURCES = tools.COMPAT / "schemas"
 VENV = tools.CACHE / "schemas-venv"
@@ -19,8 +19,9 @@ FRANZ = tools.CACHE / "franz-schemas"
 #: The extra `avro` would add two packages that the serializers do not import.
 PACKAGES = ["confluent-kafka[json,protobuf]==2.16.1", "fastavro<2"]
 ROUNDS, ROUNDS_FULL = 2, 100
-PAIRS, PAIRS_FULL = 500, 10_000
 SECONDS, SECONDS_PER_ROUND = 240, 30
+#: The longest wait for anything that must happen.
+DEADLINE_SECONDS = 60
 
 
 def prepare(out: typing.TextIO) -> None:
@@ -45,29 +46,18 @@ def _unpack_confluent(out: typing.TextIO) -> None:
     tools.run(out, "tar", "--extract", "--strip-components=1", "--file", archive, cwd=CONFLUENT_MODULE)
 
 
-def run(program: pathlib.Path, options: argparse.Namespace, out: typing.TextIO) -> None:
-    """Runs the steps in `options.only`, or all of them."""
-    rounds = options.rounds or (ROUNDS_FULL if options.full else ROUNDS)
-    words = ["--bin", program, "--shards", options.shards, "--rounds", rounds]
-    words += ["--only", *options.only.split(",")] if options.only else []
-    words += ["--seed", options.seed] if options.seed is not None else []
-    namespaces = []
+@suite("schemas", "the schema registry with four clients, validation, rights and faults; --full: cuts too (Linux, as root)", prepare)
+def schemas(options: Options, out: typing.TextIO) -> None:
+    options = options.with_rounds(ROUNDS, ROUNDS_FULL)
     if options.full:
         for needed, package in [("ip", "iproute2"), ("nft", "nftables"), ("faketime", "faketime")]:
             tools.need_program(out, needed, package)
-        namespaces = ["unshare", "--net", "--mount"]
-        words.append("--machines")
-    tools.run(out, sys.executable, "-m", "unittest", "steps.test_history", cwd=SOURCES, PYTHONPATH=str(tools.COMPAT))
-    command = [*namespaces, VENV / "bin" / "python", "-u", "-m", "steps", *words]
-    tools.run(out, *command, cwd=SOURCES, timeout=SECONDS + SECONDS_PER_ROUND * rounds, PYTHONPATH=str(tools.COMPAT))
+    tools.run(out, sys.executable, "-m", "unittest", "schemas.steps.test_history", cwd=tools.COMPAT)
+    prefix = ["unshare", "--net", "--mount"] if options.full else []
+    seconds = SECONDS + SECONDS_PER_ROUND * options.rounds
+    options.call(out, "schemas.steps.all_steps:main", python=VENV / "bin" / "python", prefix=prefix, timeout=seconds)
 
 
-def compare_avro(broker: brokers.Process, options: argparse.Namespace, out: typing.TextIO) -> None:
-    """Starts the broker with a registry, and runs avro/verdicts.py with it."""
-    address = f"127.0.0.1:{brokers.free_port()}"
-    broker.configure("registry.listener", address)
-    broker.configure("registry.memory.bytes", str(64 << 20))
-    broker.configure("proxy.listener", f"127.0.0.1:{brokers.free_port()}")
-    words = ["--pairs", PAIRS_FULL if options.full else PAIRS, *(["--seed", options.seed] if options.seed is not None else [])]
-    with brokers.started(broker):
-        tools.run(out, sys.executable, "-u", SOURCES / "avro" / "verdicts.py", f"http://{address}", *words)
+@suite("schemas-avro", "the registry and Apache Avro's Java library agree on the compatibility of random schemas")
+def schemas_avro(options: Options, out: typing.TextIO) -> None:
+    options.call(out, "schemas.avro.verdicts:main", timeout=600 + SECONDS)

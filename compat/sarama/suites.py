@@ -1,6 +1,7 @@
 """Runs sarama's own test of UpdateFeatures, from the published module, against three brokers.
 
-sarama's functional tests reach the brokers through Toxiproxy, on five fixed ports.
+sarama's functional tests reach the brokers through Toxiproxy, which is built from its Go module and
+needs the ports 29091 to 29095 of 127.0.0.1.
 """
 
 import contextlib
@@ -10,7 +11,10 @@ import socket
 import typing
 import urllib.request
 
-from . import admin, brokers, cluster, tools
+from admin import servers
+from driver import brokers, cluster, tools
+from driver.folders import suite
+from driver.options import Options
 
 MODULE = tools.COMPAT / "sarama"
 PROGRAM, TOXIPROXY = tools.CACHE / "sarama.test", tools.CACHE / "toxiproxy"
@@ -29,11 +33,12 @@ def build(out: typing.TextIO) -> None:
     tools.run(out, "go", "build", "-o", TOXIPROXY, "github.com/Shopify/toxiproxy/v2/cmd/server", cwd=MODULE)
 
 
-def run(program: pathlib.Path | None, shards: int, out: typing.TextIO) -> None:
-    """Runs the test with this program of Ailurus, or with Apache Kafka if there is none."""
+@suite("sarama", "sarama's own test of UpdateFeatures", build, runs_kafka=True)
+def sarama(options: Options, out: typing.TextIO) -> None:
+    """Runs the test with Ailurus, or with Apache Kafka as the oracle."""
     with _reserved(PROXIES.values()):
         wish, port = cluster.Wish("sarama", {}), brokers.free_port()
-        tested = cluster.of_ailurus(program, wish, ["127.0.0.1"] * 3, shards, out) if program else cluster.of_kafka(wish, 3, out, admin.SmallKafka)
+        tested = cluster.of_kafka(wish, 3, out, servers.SmallKafka) if options.oracle else options.cluster(wish.name, {})
     with _toxiproxy(port, [member.address for member in tested.members.values()]) as url, cluster.started(tested):
         tested.wait_formed()
         tools.run(out, *tools.kafka_tool("FeatureCommand"), "--bootstrap-server", tested.address, "disable", *(f"--feature={name}" for name in DISABLED))

@@ -1,60 +1,66 @@
 """Sends the same seeded administrative requests to three brokers of Apache Kafka and of Ailurus.
 
-Both clusters need the settings of driver/admin.py. The suite ends at the first difference that
-known.py does not have. Its output has the requests up to there.
+The suite ends at the first difference that known.py does not have. Its output has the requests up
+to there.
 """
 
-import argparse
 import random
 import sys
 import typing
 
-import known
-import moves
-import patterns
-import sequence
-import values
-from clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, Failed, Request, Target
-from codec import Message
-from pair import Pair
+from driver import cluster
+from driver.options import Options
+from driver.tools import Failed
+
+from . import known, moves, patterns, sequence, servers, suites, values
+from .clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, Request, Target
+from .codec import Message
+from .pair import Pair
 
 STEPS = 150
 MOVES = 8
 EXPRESSIONS = 700
 SUBSCRIPTIONS = 8
 SINGLE_VALUES = 150
+#: The beginning of the names that the suite creates.
+PREFIX = "s"
 PARTS = ["values", "sequences", "patterns", "moves"]
 #: A resource of each type. It has no settings of its own.
 SAMPLES = {TOPIC: "sample", BROKER: "1", GROUP: "sample", SUBSCRIPTION: "sample"}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    for flag in ("--kafka", "--ailurus"):
-        parser.add_argument(flag, nargs=3, required=True, metavar="HOST:PORT=PID", help="the brokers 1, 2 and 3")
-    parser.add_argument("--seeds", type=int, nargs="+", required=True)
-    parser.add_argument("--only", nargs="+", choices=PARTS, default=PARTS)
-    parser.add_argument("--prefix", default="s", help="the beginning of new names; change it to use the clusters again")
-    options = parser.parse_args()
+def main(options: Options) -> None:
+    parts = options.select(PARTS)
     if missing := known.undocumented():
         raise Failed(f"docs/protocol.md has no row for: {missing}")
-    clusters = {"Kafka": options.kafka, "Ailurus": options.ailurus}
-    pair = Pair(*(Target(name, [it.partition("=")[0] for it in brokers]) for name, brokers in clusters.items()))
+    wish = cluster.Wish("admin-kafka", servers.COMMON | servers.KAFKA)
+    with (
+        cluster.started(cluster.of_kafka(wish, 3, sys.stdout, servers.SmallKafka)) as kafka,
+        cluster.started(options.cluster("admin", servers.COMMON | servers.AILURUS)) as ours,
+    ):
+        kafka.wait_formed()
+        ours.wait_formed()
+        compare({"Kafka": kafka, "Ailurus": ours}, parts, suites.seeds(options))
+
+
+def compare(clusters: dict[str, cluster.Cluster], parts: list[str], all_seeds: list[int]) -> None:
+    """Runs some parts with two running clusters."""
+    pair = Pair(*(Target(name, [member.address for member in each.members.values()]) for name, each in clusters.items()))
     settings = common_settings(pair)
-    seeds: dict[str, list[int]] = {part: options.seeds if part in options.only else [] for part in PARTS}
+    seeds = {part: all_seeds if part in parts else [] for part in PARTS}
 
     for_seeds("values", seeds, lambda seed: compare_values(pair, settings, seed))
-    for_seeds("sequences", seeds, lambda seed: sequence.Sequence(pair, settings, seed, f"{options.prefix}{seed}-").run(STEPS))
-    pair.prefix = options.prefix
+    for_seeds("sequences", seeds, lambda seed: sequence.Sequence(pair, settings, seed, f"{PREFIX}{seed}-").run(STEPS))
+    pair.prefix = PREFIX
     if seeds["patterns"]:
         patterns.prepare(pair)
         refused, matched = map(sum, zip(*for_seeds("patterns", seeds, lambda seed: patterns.compare(pair, seed, EXPRESSIONS, SUBSCRIPTIONS))))
-        print(f"result: {EXPRESSIONS * len(options.seeds)} regular expressions; {refused} are refused, and {matched} match a name")
+        print(f"result: {EXPRESSIONS * len(all_seeds)} regular expressions; {refused} are refused, and {matched} match a name")
     if seeds["moves"]:
-        with moves.paused(pair, [[int(it.partition("=")[2]) for it in brokers] for brokers in clusters.values()]) as absent:
+        with moves.paused(pair, [[member.child.pid for member in each.members.values() if member.child] for each in clusters.values()]) as absent:
             for_seeds("moves", seeds, lambda seed: moves.compare(pair, absent, seed, MOVES))
     apis, codes = (set(column) for column in zip(*pair.seen))
-    print(f"result: {len(options.seeds)} seeds, {pair.sent} requests of {len(apis)} APIs, {len(codes - {0})} error codes, no unknown difference")
+    print(f"result: {len(all_seeds)} seeds, {pair.sent} requests of {len(apis)} APIs, {len(codes - {0})} error codes, no unknown difference")
 
 
 T = typing.TypeVar("T")
@@ -94,10 +100,3 @@ def compare_values(pair: Pair, settings: values.Values, seed: int) -> None:
         resource = {"resource_type": kind, "resource_name": SAMPLES[kind], "configs": [{"name": name, "value": value}]}
         if not known.avoids(request := Request("IncrementalAlterConfigs", 1, {"resources": [resource], "validate_only": True}, 1)):
             pair.send(request)
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Failed as failure:
-        sys.exit(str(failure))

@@ -7,7 +7,7 @@ import subprocess
 import tomllib
 import typing
 
-from . import tools
+from driver import tools
 
 BUILD_SECONDS = 3600
 

@@ -1,9 +1,10 @@
-"""The suite `console`: the tests in compat/console, with pytest, Playwright and Debian's Chromium."""
+"""The tests of the console and its API, with pytest, Playwright and Debian's Chromium."""
 
-import pathlib
 import typing
 
-from . import tools
+from driver import tools
+from driver.folders import suite
+from driver.options import Options
 
 TESTS = tools.COMPAT / "console"
 VENV = tools.CACHE / "console-venv"
@@ -26,16 +27,17 @@ def prepare(out: typing.TextIO) -> None:
     tools.once(out, VENV, "\n".join(PACKAGES), lambda: tools.make_light_venv(out, VENV, PACKAGES))
 
 
-def run(program: pathlib.Path, only: str | None, out: typing.TextIO) -> None:
-    """Runs the files `test_AREA.py` for the areas in `only`, or all of them."""
-    files = [TESTS / f"test_{area}.py" for area in only.split(",")] if only else [TESTS]
-    options = ["-p", "no:cacheprovider", "--rootdir", TESTS, "--tb=short", "--durations=5", "--quiet"]
+@suite("console", "the console in Chromium with axe-core, and its API with Schemathesis", prepare)
+def console(options: Options, out: typing.TextIO) -> None:
+    """Runs the files `test_AREA.py` for the areas in `--only`, or all of them."""
+    files = [TESTS / f"test_{area}.py" for area in options.only] if options.only else [TESTS]
+    flags = ["-p", "no:cacheprovider", "--rootdir", TESTS, "--tb=short", "--durations=5", "--quiet"]
     tools.run(
         out,
-        *(VENV / "bin" / "python", "-u", "-m", "pytest", *options, *files),
+        *(VENV / "bin" / "python", "-u", "-m", "pytest", *flags, *files),
         timeout=SECONDS,
         PYTHONPATH=str(tools.COMPAT),
         PYTEST_DISABLE_PLUGIN_AUTOLOAD="1",
-        CONSOLE_BIN=str(program),
+        CONSOLE_BIN=str(options.bin),
         CONSOLE_AXE=str(MODULES / "node_modules" / "axe-core" / "axe.min.js"),
     )

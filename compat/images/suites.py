@@ -1,13 +1,13 @@
-"""Builds and tests the container images (compat/images), and the program for aarch64."""
-
-from __future__ import annotations
+"""Builds and tests the container images, and the program for aarch64."""
 
 import os
 import pathlib
-import sys
+import shutil
 import typing
 
-from . import brokers, tools
+from driver import brokers, cluster, tools
+from driver.folders import suite
+from driver.options import Options
 
 PACKAGES = ["buildah", "podman", "runc", "netavark", "aardvark-dns", "iptables", "iproute2", "kcat", "prometheus"]
 CROSS_PACKAGES = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user", "buildah", "kcat"]
@@ -16,6 +16,10 @@ PYTHON_PACKAGES = ["testcontainers==4.15.0", "packaging"]
 COMPOSE = "docker-compose=5.5.1"
 VENV, COMPOSE_PREFIX = tools.CACHE / "testcontainers", tools.CACHE / "docker-compose"
 XTASK = ["cargo", "run", "--locked", "--package", "xtask", "--", "image"]
+#: The default image of the Containerfile, which containerfile.py builds.
+DEBIAN_ARCHIVE = tools.CACHE / "ailurus-debian.tar"
+ISOLATED = ["unshare", "--net", "--mount"]
+SECONDS = 600
 
 
 def _install(out: typing.TextIO, packages: list[str]) -> None:
@@ -26,7 +30,7 @@ def _install(out: typing.TextIO, packages: list[str]) -> None:
         tools.run(out, *install, *missing, DEBIAN_FRONTEND="noninteractive")
 
 
-def _archives(architecture: str) -> list[pathlib.Path]:
+def archives(architecture: str) -> list[pathlib.Path]:
     """Returns the newest archives of the minimal and the compatible image."""
     names = ("ailurus", "ailurus-compatible")
     found = [(tools.TARGET / "image").glob(f"{name}_*_{architecture}.tar") for name in names]
@@ -40,22 +44,16 @@ def prepare(out: typing.TextIO) -> None:
     tools.once(out, COMPOSE_PREFIX, COMPOSE, lambda: tools.run(out, *create, COMPOSE))
 
 
-def run(program: pathlib.Path, only: str | None, out: typing.TextIO) -> None:
-    tools.run(out, *XTASK, "--bin", program, cwd=tools.ROOT)
-    archives = _archives(tools.output("dpkg", "--print-architecture").strip())
-    suite = [VENV / "bin" / "python", "-u", tools.COMPAT / "images" / "image_suite.py", *archives]
+@suite("images", "both images with podman in 256 MiB, Testcontainers and the Compose files (Linux, as root)", prepare)
+def images(options: Options, out: typing.TextIO) -> None:
+    tools.run(out, *XTASK, "--bin", options.bin, cwd=tools.ROOT)
     path = f"{COMPOSE_PREFIX / 'bin'}:{os.environ['PATH']}"
-    tools.run(out, "unshare", "--net", "--mount", *suite, *(["--only", only] if only else []), PATH=path)
-
-
-def run_containerfile(program: pathlib.Path, out: typing.TextIO) -> None:
-    """Builds the default image of the Containerfile on stand-ins for its bases, and runs it."""
-    _install(out, ["mmdebstrap"])
-    archive, folder = tools.CACHE / "ailurus-debian.tar", tools.COMPAT / "images"
-    archive.unlink(missing_ok=True)
-    tools.run(out, "unshare", "--mount", sys.executable, "-u", folder / "containerfile.py", program, archive)
-    suite = [sys.executable, "-u", folder / "image_suite.py", archive, "--only=debian"]
-    tools.run(out, "unshare", "--net", "--mount", *suite)
+    options.call(out, "images.image_suite:main", python=VENV / "bin" / "python", prefix=ISOLATED, timeout=SECONDS, PATH=path)
+    if options.full:
+        _install(out, ["mmdebstrap"])
+        DEBIAN_ARCHIVE.unlink(missing_ok=True)
+        options.call(out, "images.containerfile:main", prefix=["unshare", "--mount"], timeout=SECONDS)
+        options.call(out, "images.image_suite:debian", prefix=ISOLATED, timeout=SECONDS)
 
 
 def prepare_aarch64(out: typing.TextIO) -> None:
@@ -64,16 +62,17 @@ def prepare_aarch64(out: typing.TextIO) -> None:
     tools.run(out, *XTASK, "--arch", "arm64", cwd=tools.ROOT, timeout=3600)
 
 
-def run_aarch64(broker: brokers.Ailurus, out: typing.TextIO) -> None:
+@suite("aarch64", "the program and the images are built for aarch64; a broker restarts under qemu-user", prepare_aarch64)
+def aarch64(options: Options, out: typing.TextIO) -> None:
     """Runs the program and the libraries of the image for arm64 under qemu-user.
 
     A start is ended by SIGKILL or SIGTERM, and each later start must have all records.
     """
     layers = tools.TARGET / "image" / "arm64" / "layers"
-    broker.prefix, broker.program = ["qemu-aarch64"], layers / "broker/usr/bin/ailurus"
+    broker = brokers.Ailurus(layers / "broker/usr/bin/ailurus", cluster.Wish("aarch64", options.settings), options.shards, out)
     # qemu resolves absolute links on this machine, so the loader is named by its real path.
     libraries = layers / "system/usr/lib/aarch64-linux-gnu"
-    broker.prefix += [str(libraries / "ld-linux-aarch64.so.1"), "--library-path", str(libraries)]
+    broker.prefix = ["qemu-aarch64", str(libraries / "ld-linux-aarch64.so.1"), "--library-path", str(libraries)]
     kcat, file = ["kcat", "-b", broker.address, "-t", "smoke", "-p", "0"], broker.folder / "records"
     written: list[str] = []
     for codec, end in (("zstd", broker.kill), ("lz4", broker.stop), ("gzip", broker.stop)):
@@ -92,3 +91,4 @@ def run_aarch64(broker: brokers.Ailurus, out: typing.TextIO) -> None:
             broker.kill()
             raise
         end()
+    shutil.rmtree(broker.folder)

@@ -1,10 +1,8 @@
-"""Starts three brokers of Apache Kafka and three of Ailurus for compat/admin."""
+"""The settings of the compared clusters, and an Apache Kafka that starts quickly."""
 
-import pathlib
-import sys
 import typing
 
-from . import brokers, cluster, tools
+from driver import brokers
 
 #: Settings of both clusters. Nothing expires during a run, and only requests create topics.
 COMMON = {
@@ -43,15 +41,3 @@ class SmallKafka(brokers.Kafka):
 
     jvm: typing.ClassVar[list[str]] = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
     features: typing.ClassVar[list[str]] = ["eligible.leader.replicas.version=0"]
-
-
-def run(program: pathlib.Path, shards: int, words: list[object], seconds: float, out: typing.TextIO) -> None:
-    """Runs compat/admin/suite.py with the arguments `words` and with both clusters."""
-    with (
-        cluster.started(cluster.of_kafka(cluster.Wish("admin-kafka", COMMON | KAFKA), 3, out, SmallKafka)) as kafka,
-        cluster.started(cluster.of_ailurus(program, cluster.Wish("admin", COMMON | AILURUS), ["127.0.0.1"] * 3, shards, out)) as ours,
-    ):
-        for flag, each in (("--kafka", kafka), ("--ailurus", ours)):
-            each.wait_formed()
-            words = [*words, flag, *(f"{it.address}={it.child.pid}" for it in each.members.values() if it.child)]
-        tools.run(out, sys.executable, "-u", tools.COMPAT / "admin" / "suite.py", *words, timeout=seconds)

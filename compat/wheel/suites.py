@@ -1,4 +1,4 @@
-"""Installs the program in the ways that docs/operations/install.md describes, outside the checkout."""
+"""The wheel and its fixtures for pytest. It has the release build of this tree, whatever --bin says."""
 
 import pathlib
 import shutil
@@ -6,7 +6,9 @@ import sys
 import tempfile
 import typing
 
-from . import tools
+from driver import tools
+from driver.folders import suite
+from driver.options import Options
 
 #: The packages beside the wheel. The client has the version of the other suites.
 TEST_PACKAGES = ["pytest>=8", "pytest-xdist>=3", *(it for it in tools.PYTHON_PACKAGES if it.startswith("confluent-"))]
@@ -15,7 +17,8 @@ BUILD_SECONDS = 3600
 PIP = ["-m", "pip", "--disable-pip-version-check"]
 
 
-def wheel(out: typing.TextIO) -> None:
+@suite("wheel", "the wheel: built, installed outside the checkout, and used by pytest, which is also killed")
+def wheel(_: Options, out: typing.TextIO) -> None:
     """Builds the wheel of this tree, installs it in a new virtual environment, and tests it there."""
     with tempfile.TemporaryDirectory(prefix="compat-wheel-") as name:
         place = pathlib.Path(name)
@@ -31,9 +34,3 @@ def wheel(out: typing.TextIO) -> None:
         # The tests mostly wait, so there are more workers than cores.
         flags = ["-n", 4, "-W", "error", "--basetemp", place / "tmp"]
         tools.run(out, python, "-m", "pytest", *flags, "tests", cwd=place)
-
-
-def cargo(is_debug: bool, out: typing.TextIO) -> None:
-    """Installs the last commit with `cargo install --git`, and runs a broker from there."""
-    words = [tools.COMPAT / "install" / "cargo_install.py", *(["--debug"] if is_debug else [])]
-    tools.run(out, tools.python(out), "-u", *words, timeout=BUILD_SECONDS)

@@ -11,9 +11,10 @@ import json
 import pathlib
 import typing
 
+import folders
 import parts
 
-BENCHMARKS = ("cluster", "transactions", "security", "console", "tiered", "registry", "proxy", "mirror")
+BENCHMARKS = ("cluster", "transactions", "security", *(each.name for each in folders.ALL if each.has_table))
 #: Figures that the text of the page describes. The page says so if one has no recorded run.
 DESCRIBED = {"cluster": ["wide-failover"], "console": ["pages", "search", "idle"], "tiered": ["producers", "cold", "writes", "join"]}
 

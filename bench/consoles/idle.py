@@ -11,8 +11,9 @@ import subjects
 import summaries
 from driver import cluster as clusters
 from driver import tools
+from samples import MEBIBYTE, middle, row
 
-from .plan import MEBIBYTE, Plan, middle, row
+from .plan import Plan
 from .population import populate
 
 MEBIBYTES_MAX = 2

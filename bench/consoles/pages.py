@@ -9,9 +9,10 @@ import subjects
 import summaries
 from driver import brokers, observe, tools
 from driver import cluster as clusters
+from samples import row
 
 from . import api
-from .plan import Plan, row
+from .plan import Plan
 from .population import populate
 
 SECONDS_MAX = 0.3

@@ -17,9 +17,10 @@ from clusters.load import p99
 from confluent_kafka import Producer  # type: ignore[import-not-found]
 from driver import brokers, observe, tools
 from driver import cluster as clusters
+from samples import MEBIBYTE, middle, row, take_turns
 
 from . import api
-from .plan import MEBIBYTE, Plan, Sizes, middle, row, take_turns
+from .plan import Plan, Sizes
 
 CLIENT = tools.CACHE / "franz-security"
 SETUP = subjects.ONE_AND_ONE

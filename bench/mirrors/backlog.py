@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 import subjects
 import summaries
-from consoles.plan import middle
 from driver import tools
+from samples import middle
 
 from .copiers import Copier, Mirror, MirrorMaker, both
 from .plan import RECORD_BYTES, Plan, connected, ends, franz, memory_row, peak_bytes

@@ -15,9 +15,9 @@ from collections.abc import Iterator
 
 import probe
 import subjects
-from consoles.plan import AILURUS
 from driver import cluster as clusters
 from driver import observe, tools
+from samples import AILURUS
 
 from .plan import (
     PARTITIONS,

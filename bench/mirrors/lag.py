@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import subjects
 import summaries
 from clusters.load import p99
-from consoles.plan import middle, take_turns
+from samples import middle, take_turns
 
 from .copiers import Copier, Mirror, both
 from .plan import Plan, franz, memory_row, peak_bytes

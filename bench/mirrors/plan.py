@@ -10,9 +10,9 @@ from collections.abc import Iterator
 import probe
 import subjects
 import summaries
-from consoles.plan import AILURUS, MEBIBYTE
 from driver import brokers, tools, wire
 from driver import cluster as clusters
+from samples import AILURUS, MEBIBYTE
 
 CLIENT = tools.CACHE / "franz-mirror"
 MEMORY_BYTES = 256 * MEBIBYTE

@@ -8,9 +8,9 @@ from collections.abc import Iterator
 import subjects
 import summaries
 from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition  # type: ignore[import-not-found]
-from consoles.plan import AILURUS, middle, row
 from driver import cluster as clusters
 from driver import observe, tools, wire
+from samples import AILURUS, middle, row
 
 from .plan import (
     RECORD_BYTES,

@@ -1,1 +1,1 @@
-"""The figure of bench/proxy."""
+"""The figure of `cargo xtask bench proxy`."""

@@ -15,9 +15,9 @@ from collections.abc import Iterator
 
 import subjects
 import summaries
-from consoles.plan import MEBIBYTE, middle, row, take_turns
 from driver import brokers, tools, wire
 from driver import cluster as clusters
+from samples import MEBIBYTE, middle, row, take_turns
 from tiers.plan import RECORD_BYTES, SETUP, create, franz, offset_sum
 
 TOPIC, PARTITIONS = "posted", 4

@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 import probe
 import summaries
 from clusters.load import p99
-from consoles.plan import MEBIBYTE, middle, row, take_turns
 from driver import tools
+from samples import MEBIBYTE, middle, row, take_turns
 
 from .plan import Connection, Plan, Server, one_broker
 

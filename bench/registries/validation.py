@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 import lz4.frame  # type: ignore[import-not-found]
 import probe
 import summaries
-from consoles.plan import middle, row, take_turns
 from driver import cluster as clusters
 from driver import observe, tools, wire
+from samples import middle, row, take_turns
 
 from .plan import Plan, Server, one_broker
 

@@ -1,1 +1,1 @@
-"""The figures of bench/tiered."""
+"""The figures of `cargo xtask bench tiered`."""

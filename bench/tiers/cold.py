@@ -12,8 +12,8 @@ import probe
 import subjects
 import summaries
 from clusters.load import p99
-from consoles.plan import MEBIBYTE, middle, row, take_turns
 from driver import brokers, stores, tools
+from samples import MEBIBYTE, middle, row, take_turns
 
 from .plan import (
     CLIENT,

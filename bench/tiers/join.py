@@ -5,9 +5,9 @@ from collections.abc import Iterator
 
 import subjects
 import summaries
-from consoles.plan import row
 from driver import cluster as clusters
 from driver import observe, stores, tools
+from samples import row
 
 from .plan import (
     NOT_LOCAL,

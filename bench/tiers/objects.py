@@ -9,8 +9,8 @@ from collections.abc import Iterator
 import probe
 import subjects
 import summaries
-from consoles.plan import MEBIBYTE, middle, row, take_turns
 from driver import observe, stores, tools, wire
+from samples import MEBIBYTE, middle, row, take_turns
 
 from .plan import PROMPT, TIERED, Plan, create, one_broker
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import subjects
 import summaries
 from clusters.load import p99
-from consoles.plan import middle, row, take_turns
 from driver import brokers, stores, wire
+from samples import middle, row, take_turns
 
 from .plan import (
     PROMPT,

@@ -6,8 +6,8 @@ import time
 from collections.abc import Iterator
 
 import summaries
-from consoles.plan import row
 from driver import stores, tools, wire
+from samples import row
 
 from .plan import RECORD_BYTES, TIERED, Plan, SlowStore, create, one_broker
 

@@ -1,8 +1,9 @@
 //! `cargo xtask bench NAME`: the entry point of all benchmarks.
 //!
 //! This module only finds the program for a name. Each program builds what it needs and describes
-//! its own arguments. Arguments that do not begin with a name from [`BENCHMARKS`] go to the
-//! comparison with other brokers, which knows the names of its workloads.
+//! its own arguments. Arguments that do not begin with a name from [`BENCHMARKS`] go to
+//! `bench/measure`, which finds the benchmarks with a `benchmark.toml` and the workloads of the
+//! comparison with other brokers.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -33,11 +34,11 @@ enum Program {
     Example { folder: &'static str, name: &'static str },
 }
 
-/// The comparison with Apache Kafka, Krabka and the null broker.
-const COMPARISON: Program = Program::Script("bench/compare/run");
+/// The program for all names that [`BENCHMARKS`] does not have.
+const OTHERS: Program = Program::Script("bench/measure");
 
-/// All benchmarks except the workloads of the comparison.
-const BENCHMARKS: [Benchmark; 20] = [
+/// The benchmarks that `bench/measure` does not find.
+const BENCHMARKS: [Benchmark; 14] = [
     Benchmark {
         name: "broker",
         minutes: 10,
@@ -61,42 +62,6 @@ const BENCHMARKS: [Benchmark; 20] = [
         minutes: 4,
         about: "TLS and storms of SCRAM connections, beside Apache Kafka",
         program: Program::Script("bench/security"),
-    },
-    Benchmark {
-        name: "console",
-        minutes: 4,
-        about: "the console: pages with 10,000 topics and groups, searches, its cost while idle",
-        program: Program::Script("bench/console"),
-    },
-    Benchmark {
-        name: "tiered",
-        minutes: 4,
-        about: "tiered storage: producers, reads from a slow store, writes to it, a new broker",
-        program: Program::Script("bench/tiered"),
-    },
-    Benchmark {
-        name: "registry",
-        minutes: 3,
-        about: "the schema registry: lookups and a start with 100,000 schemas, and the cost of checking records",
-        program: Program::Script("bench/registry"),
-    },
-    Benchmark {
-        name: "proxy",
-        minutes: 1,
-        about: "the HTTP proxy: binary batches against a Kafka client, and the broker's memory",
-        program: Program::Script("bench/proxy"),
-    },
-    Benchmark {
-        name: "mirror",
-        minutes: 4,
-        about: "mirrors beside MirrorMaker 2: throughput, CPU, lag, and the promotion of 1,000 partitions",
-        program: Program::Script("bench/mirroring"),
-    },
-    Benchmark {
-        name: "startup",
-        minutes: 1,
-        about: "the time until the brokers of a Python test are ready",
-        program: Program::Script("bench/startup"),
     },
     Benchmark {
         name: "instructions",
@@ -179,7 +144,7 @@ pub fn bench(arguments: &[String]) -> Result<(), String> {
 /// Returns the command that runs the benchmark.
 fn command(arguments: &[String]) -> Command {
     let named = BENCHMARKS.iter().find(|benchmark| arguments.first().is_some_and(|first| first == benchmark.name));
-    let mut command = match named.map_or(COMPARISON, |benchmark| benchmark.program) {
+    let mut command = match named.map_or(OTHERS, |benchmark| benchmark.program) {
         Program::Script(path) => process::command(repository().join(path)),
         Program::Example { folder, name } => {
             let mut cargo = process::command("cargo");
@@ -204,7 +169,7 @@ mod tests {
 
     #[test]
     fn each_benchmark_has_its_program() {
-        for program in BENCHMARKS.iter().map(|benchmark| benchmark.program).chain([COMPARISON]) {
+        for program in BENCHMARKS.iter().map(|benchmark| benchmark.program).chain([OTHERS]) {
             match program {
                 Program::Script(path) => {
                     let found = repository().join(path).metadata().expect("the script is part of the repository");
@@ -221,9 +186,9 @@ mod tests {
     #[test]
     fn the_first_argument_selects_the_program() {
         let cases = [
-            ("", "bench/compare/run"),
-            ("cpu memory --quick", "bench/compare/run cpu memory --quick"),
-            ("--out cluster W8", "bench/compare/run --out cluster W8"),
+            ("", "bench/measure"),
+            ("cpu memory --quick", "bench/measure cpu memory --quick"),
+            ("--out cluster W8", "bench/measure --out cluster W8"),
             ("broker --smoke", "bench/run --smoke"),
             ("cluster failover --ours", "bench/cluster failover --ours"),
             ("consensus", "cargo run --locked --release --package ailurus-raft --example cost --"),

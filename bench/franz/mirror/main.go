@@ -1,6 +1,6 @@
 // usage: mirror write|read|lag [FLAGS]
 //
-// The client of bench/mirroring. It takes one step, and prints the result as JSON.
+// The client of bench/mirrors. It takes one step, and prints the result as JSON.
 package main
 
 import (

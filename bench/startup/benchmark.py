@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures how long a Python test waits for its brokers, and prints a table.
 
     cargo xtask bench startup                  one broker and three, with a release build of this tree
@@ -8,27 +7,21 @@ A start lasts from the call of `ailurus.start` until it returns, and a stop unti
 The data is in TMPDIR. The exit code is 1 if the median of a start misses the goal.
 """
 
-import argparse
 import pathlib
 import statistics
-import sys
 import time
 
-ROOT = pathlib.Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT / "compat"), str(ROOT / "packaging" / "python")]
-
 import ailurus
-from driver import brokers
+from command import Command
+from driver.checks import require
 
 GOAL_MS = 200
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--bin", type=pathlib.Path, help="the ailurus binary")
-    parser.add_argument("--repeats", type=int, default=30, help="starts of each size (default 30)")
-    options = parser.parse_args()
-    program = brokers.binary(options, sys.stderr)
+def main(command: Command) -> None:
+    command.parser.add_argument("--repeats", type=int, default=30, help="starts of each size (default 30)")
+    options = command.parse()
+    program = command.broker()
     print(f"| brokers | start, median | slowest start | goal of {GOAL_MS} ms | stop, median |\n|---|---|---|---|---|")
     medians = []
     for count in (1, 3):
@@ -37,7 +30,7 @@ def main() -> int:
         result = "met" if start <= GOAL_MS else "missed"
         print(f"| {count} | {start:.0f} ms | {max(starts):.0f} ms | {result} | {stop:.0f} ms |", flush=True)
         medians.append(start)
-    return int(max(medians) > GOAL_MS)
+    require(max(medians) <= GOAL_MS, "the median of a start has missed the goal")
 
 
 def measure(program: pathlib.Path, count: int) -> tuple[float, float]:
@@ -46,7 +39,3 @@ def measure(program: pathlib.Path, count: int) -> tuple[float, float]:
     with ailurus.start(count, program=program):
         ready = time.perf_counter()
     return (ready - began) * 1000, (time.perf_counter() - ready) * 1000
-
-
-if __name__ == "__main__":
-    sys.exit(main())

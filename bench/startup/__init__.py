@@ -1,0 +1,1 @@
+"""The benchmark `cargo xtask bench startup`."""

@@ -1,7 +1,7 @@
 //! The broker's process on a simulated machine: the [`Broker`] of production, with tiny limits and
 //! without the HTTP server for operators.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
@@ -14,6 +14,7 @@ use ailurus_record::{Batches, Limits, records};
 use ailurus_rt::{self as rt, Lane, ObjectStore, Sharded};
 use ailurus_settings::{BrokerSettings, Layer};
 use ailurus_storage::{Log, StorageConfig};
+use sim_server::{ServerControl, SimServer};
 
 use crate::history::{Content, History, RecordId, TopicPartition};
 use crate::monitor;
@@ -38,17 +39,12 @@ const STORE_SETTINGS: [(&str, &str); 4] = [
     ("log.retention.check.interval.ms", "500"),
 ];
 
-/// The state of a broker's process, as the run sees it.
-#[derive(Default)]
-pub struct Control {
-    /// Set by the run: the process is to shut down in an orderly way.
-    pub stop: Cell<bool>,
-    /// Set by the process while clients are served.
-    pub serving: Cell<Option<Sharded<ClusterShard>>>,
-    /// Set by the run: the process is to add the content of its replicas to this history. The
-    /// process clears the value afterwards.
-    pub audit: RefCell<Option<History>>,
-}
+/// A broker's process. It offers its cluster service while it serves clients.
+pub type BrokerProcess = SimServer<Sharded<ClusterShard>, Result<(), StartError>>;
+
+/// Set by the run: the process is to add the content of its replicas to this history. The process
+/// clears the value afterwards.
+pub type AuditRequest = Rc<RefCell<Option<History>>>;
 
 /// The command line of a broker.
 #[derive(Clone, Debug)]
@@ -67,25 +63,29 @@ pub struct Arguments {
     pub is_monitored: bool,
 }
 
-/// Runs a broker until [`Control::stop`] is set.
+/// Runs a broker until it is told to stop.
 ///
 /// # Errors
 /// Returns the reason if the broker cannot start.
-pub async fn run(arguments: Arguments, control: Rc<Control>) -> Result<(), StartError> {
+pub async fn run(
+    arguments: Arguments,
+    audit: AuditRequest,
+    control: Rc<ServerControl<Sharded<ClusterShard>>>,
+) -> Result<(), StartError> {
     let broker = Broker::start(options(&arguments)).await?;
     let cluster = broker.cluster();
-    control.serving.set(Some(cluster));
-    while !control.stop.get() {
+    control.offer(cluster);
+    while !control.must_stop() {
         rt::sleep(STOP_INTERVAL).await;
-        let audit = control.audit.borrow().clone();
-        if let Some(history) = audit {
+        let requested = audit.borrow().clone();
+        if let Some(history) = requested {
             for (partition, content, local_start) in cluster.map_async(Lane::Admin, read_replicas).await.concat() {
                 history.replica(partition, cluster.local().node().0, content, local_start);
             }
-            control.audit.take();
+            audit.take();
         }
     }
-    control.serving.set(None);
+    control.withdraw();
     broker.stop().await;
     Ok(())
 }

@@ -6,14 +6,13 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_broker::StartError;
 use ailurus_client::Isolation;
 use ailurus_model::{Acks, FormatLevel, ShardId};
 use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, ProcessHandle, World};
 use ailurus_rt::{Fatal, Instant, Sharded};
 
 use crate::actor::{Context, admin, member, operator, processor, producer, reader, registrar, tierer, trimmer};
-use crate::broker::{self, Arguments, Control};
+use crate::broker::{self, Arguments, AuditRequest, BrokerProcess};
 use crate::history::History;
 use crate::monitor::Monitor;
 use crate::scenario::{BrokerPlan, ClusterPlan, TopicKind};
@@ -37,8 +36,8 @@ pub struct Broker {
     /// The name of the machine.
     pub name: String,
     arguments: Arguments,
-    control: Rc<Control>,
-    process: Option<ProcessHandle<Result<(), StartError>>>,
+    audit: AuditRequest,
+    process: Option<BrokerProcess>,
     /// When the broker starts again, while no process runs.
     start_at: Instant,
     has_disk_errors: bool,
@@ -95,15 +94,12 @@ pub struct Cluster {
 impl Broker {
     /// Returns the cluster service of the process, while it serves clients.
     pub fn service(&self) -> Option<Sharded<ailurus_cluster::ClusterShard>> {
-        self.control
-            .serving
-            .get()
-            .filter(|_| !self.control.stop.get() && self.process.as_ref().is_some_and(ProcessHandle::is_running))
+        *self.process.as_ref().filter(|process| !process.must_stop() && process.is_running())?.service()
     }
 
     /// Lets the process shut down in an orderly way, and start again after `pause`.
     pub fn restart(&mut self, pause: Duration, now: Instant) {
-        self.control.stop.set(true);
+        self.process.iter().for_each(BrokerProcess::stop);
         self.start_at = now + pause;
     }
 
@@ -131,10 +127,10 @@ impl Broker {
     /// Starts the broker if its pause is over. Returns a sentence if the last process ended for a
     /// reason that the run has not caused.
     fn look_after(&mut self, world: &mut World, finalizing: &Finalizing) -> Result<(), String> {
-        if let Some(outcome) = self.process.as_ref().and_then(ProcessHandle::outcome) {
+        if let Some(process) = self.process.take_if(|process| !process.is_running()) {
+            let outcome = process.outcome().expect("the process has ended");
             timeline::set_time(world.now());
             tracing::info!(broker = self.name, ?outcome, "a process has ended");
-            self.process = None;
             self.crashed |= !matches!(outcome, Outcome::Finished(Ok(())));
             let is_too_old = match &outcome {
                 Outcome::Finished(Err(error)) => self.installation.on_failed_start(error, finalizing)?,
@@ -142,7 +138,7 @@ impl Broker {
             };
             match outcome {
                 _ if is_too_old => {}
-                Outcome::Finished(Ok(())) if self.control.stop.get() => {}
+                Outcome::Finished(Ok(())) if process.must_stop() => {}
                 Outcome::Crashed | Outcome::Killed => {}
                 Outcome::Fatal(Fatal::Decommissioned) => self.is_removed = true,
                 Outcome::Finished(Err(error))
@@ -157,7 +153,7 @@ impl Broker {
                 // A full disk can prevent a start and an orderly stop. It never ends a broker that
                 // serves clients.
                 Outcome::Finished(Err(_)) | Outcome::Fatal(_)
-                    if self.was_disk_full && (self.control.stop.get() || self.control.serving.get().is_none()) =>
+                    if self.was_disk_full && (process.must_stop() || process.service().is_none()) =>
                 {
                     self.start_at = world.now() + RESTART_PAUSE;
                 }
@@ -169,11 +165,12 @@ impl Broker {
             }
         }
         if self.process.is_none() && !self.is_removed && world.now() >= self.start_at {
-            let control = Rc::<Control>::default();
+            let audit = AuditRequest::default();
             self.installation.running = self.installation.installed;
             let arguments = Arguments { level_max: self.installation.running, ..self.arguments.clone() };
-            self.control = control.clone();
-            self.process = Some(world.start(self.machine, move || broker::run(arguments, control)));
+            self.audit = audit.clone();
+            let main = move |control| broker::run(arguments, audit, control);
+            self.process = Some(BrokerProcess::start(world, self.machine, main));
         }
         Ok(())
     }
@@ -248,12 +245,12 @@ impl Cluster {
 
     /// Lets each broker add the content of its replicas to the history.
     pub fn audit_replicas(&self) {
-        self.brokers.iter().for_each(|broker| *broker.control.audit.borrow_mut() = Some(self.history.clone()));
+        self.brokers.iter().for_each(|broker| *broker.audit.borrow_mut() = Some(self.history.clone()));
     }
 
     /// Returns whether a broker still reads its replicas.
     pub fn is_auditing(&self) -> bool {
-        self.brokers.iter().any(|broker| broker.control.audit.borrow().is_some())
+        self.brokers.iter().any(|broker| broker.audit.borrow().is_some())
     }
 
     fn add_broker(&mut self, world: &mut World, number: usize, plan: BrokerPlan) {
@@ -272,7 +269,7 @@ impl Cluster {
                 has_store: self.plan.store.is_some(),
                 is_monitored: true,
             },
-            control: Rc::default(),
+            audit: Rc::default(),
             process: None,
             has_disk_errors: plan.has_disk_errors(),
             was_disk_full: false,
@@ -364,7 +361,7 @@ impl Cluster {
 
     /// Returns whether the process of a broker runs.
     pub fn is_running(&self) -> bool {
-        self.brokers.iter().any(|broker| broker.process.as_ref().is_some_and(ProcessHandle::is_running))
+        self.brokers.iter().any(|broker| broker.process.as_ref().is_some_and(BrokerProcess::is_running))
     }
 
     /// Lets all brokers shut down for good.

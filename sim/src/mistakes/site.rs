@@ -2,15 +2,14 @@
 //! backup that is put back breaks the rules of consensus on purpose.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_broker::StartError;
 use ailurus_client::{Client, ClientConfig};
 use ailurus_model::FormatLevel;
-use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, ProcessHandle, SimDisk, World};
+use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, SimDisk, World};
+use sim_server::{run_task, stop_all, until_serving};
 
-use crate::broker::{self, Arguments, Control};
+use crate::broker::{self, Arguments, AuditRequest, BrokerProcess};
 
 /// The Kafka port of each broker.
 const PORT: u16 = 9092;
@@ -19,9 +18,6 @@ const STEP_MAX: Duration = Duration::from_secs(600);
 
 /// The disks of all brokers at one moment.
 pub(super) type Backup = Vec<SimDisk>;
-
-/// A running broker, with the means to stop it.
-type BrokerProcess = (Rc<Control>, ProcessHandle<Result<(), StartError>>);
 
 /// A cluster, and the machine from which its operator works.
 pub(super) struct Site {
@@ -74,25 +70,23 @@ impl Site {
         for number in numbers {
             let SiteBroker { machine, arguments, process } = &mut self.brokers[*number];
             process.get_or_insert_with(|| {
-                let (arguments, control) = (arguments.clone(), Rc::<Control>::default());
-                (control.clone(), world.start(*machine, move || broker::run(arguments, control)))
+                let arguments = arguments.clone();
+                let main = move |control| broker::run(arguments, AuditRequest::default(), control);
+                BrokerProcess::start(world, *machine, main)
             });
         }
-        let processes = || self.brokers.iter().filter_map(|broker| broker.process.as_ref());
-        let serve = || processes().all(|(control, _)| control.serving.get().is_some());
-        world.run_until(world.now() + STEP_MAX, || serve() || processes().any(|(_, process)| !process.is_running()));
-        match processes().find_map(|(_, process)| process.outcome()) {
-            None if serve() => Ok(()),
-            outcome => Err(format!("violated: progress: the brokers start: {outcome:?}")),
-        }
+        until_serving(world, &self.processes(), STEP_MAX)
+            .map_err(|outcome| format!("violated: progress: the brokers start: {outcome:?}"))
+    }
+
+    fn processes(&self) -> Vec<&BrokerProcess> {
+        self.brokers.iter().filter_map(|broker| broker.process.as_ref()).collect()
     }
 
     /// Ends all brokers, in an orderly way or by cutting their power.
     pub(super) fn stop(&mut self, world: &mut World, is_orderly: bool) {
-        let processes = || self.brokers.iter().filter_map(|broker| broker.process.as_ref());
         if is_orderly {
-            processes().for_each(|(control, _)| control.stop.set(true));
-            world.run_until(world.now() + STEP_MAX, || !processes().any(|(_, process)| process.is_running()));
+            stop_all(world, &self.processes(), STEP_MAX);
         }
         (0..self.size()).for_each(|number| self.cut_power(world, number));
     }
@@ -124,9 +118,7 @@ impl Site {
     pub(super) fn rescue(&mut self, world: &mut World, survivor: usize) -> Result<(), String> {
         (0..self.size()).filter(|number| *number != survivor).for_each(|number| self.lose_disk(world, number));
         let arguments = self.brokers[survivor].arguments.clone();
-        let rescue = world.start(self.brokers[survivor].machine, move || broker::rescue(arguments));
-        world.run_until(world.now() + STEP_MAX, || !rescue.is_running());
-        match rescue.outcome() {
+        match run_task(world, self.brokers[survivor].machine, STEP_MAX, broker::rescue(arguments)) {
             Some(Outcome::Finished(Ok(()))) => {}
             outcome => return Err(format!("violated: progress: a rescue ends: {outcome:?}")),
         }
@@ -142,9 +134,7 @@ impl Site {
     ) -> Result<T, String> {
         let bootstrap = self.brokers.iter().map(|broker| broker.arguments.addr.to_string()).collect();
         let config = ClientConfig { bootstrap, timeout: Duration::from_secs(60), ..ClientConfig::default() };
-        let process = world.start(self.desk, async move || task(Client::new(config)).await);
-        world.run_until(world.now() + STEP_MAX, || !process.is_running());
-        match process.outcome() {
+        match run_task(world, self.desk, STEP_MAX, async move { task(Client::new(config)).await }) {
             Some(Outcome::Finished(result)) => result,
             _ => Err("violated: progress: a task of the operator ends".to_owned()),
         }

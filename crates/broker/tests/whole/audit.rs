@@ -1,7 +1,6 @@
 //! The audit log: its records, the protection of its topic, and what it guarantees through faults.
 
 use std::collections::BTreeSet;
-use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig, Target};
@@ -404,7 +403,7 @@ fn in_lossless_mode_every_effect_has_its_record_after_crashes_during_a_failover(
 
 /// Creates the topic `t`, and kills the only replica of the audit topic. Returns its broker, and
 /// the host of the broker that leads `t`.
-async fn stall(trio: &Rc<Trio>) -> (i32, String) {
+async fn stall(trio: &Trio) -> (i32, String) {
     ask("b1", "admin", 5, &create("t", 3)).await.unwrap();
     pause(1).await;
     let victim = leader("b1", TOPIC).await.unwrap();

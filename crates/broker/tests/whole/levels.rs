@@ -1,23 +1,22 @@
 //! The format level: what it prevents, and how it is raised. An earlier release is this code with
 //! a lower level as its highest.
 
-use std::cell::RefCell;
-
 use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_client::{Client, ClientConfig};
 use ailurus_record::Codec;
-use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, World, WorldConfig};
+use ailurus_rt::sim::{DiskFaults, MachineConfig};
 use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 
 use super::compression::send_all;
 use super::features::{DOWNGRADE, UPGRADE, level, update};
+use super::harness::{CLIENT, Harness, host};
 use super::*;
 
 const FIRST: FormatLevel = FormatLevel::FIRST;
 const SECOND: FormatLevel = FormatLevel::SECOND;
 /// The highest level of each earlier release, with the version of its data directory.
-const EARLIER: [(FormatLevel, u8); 2] = [(FIRST, 5), (SECOND, 6)];
+const EARLIER: [(FormatLevel, u32); 2] = [(FIRST, 5), (SECOND, 6)];
 const NEW: FormatLevel = FormatLevel::NEWEST;
 const COMMAND: &str = "`ailurus cluster upgrade finalize`";
 
@@ -128,70 +127,49 @@ fn the_third_level_is_refused_with_the_command_until_it_is_finalized() {
     .finished();
 }
 
-/// Three brokers whose releases a test changes.
-struct Fleet {
-    world: World,
-    machines: [MachineId; 3],
-    client: MachineId,
-}
+/// Three brokers whose releases a test changes. A broker ends only if its start fails.
+type Fleet = Harness<(), StartError>;
 
 impl Fleet {
     /// Founds a cluster with these releases.
     fn found(levels: [FormatLevel; 3]) -> Fleet {
-        let mut world = World::new(1, WorldConfig::default());
-        let mut machine =
-            |name: &str| world.add_machine(MachineConfig { name: name.into(), shards: 1, ..Default::default() });
-        let (machines, client) = (["b1", "b2", "b3"].map(&mut machine), machine("client"));
-        let mut fleet = Fleet { world, machines, client };
-        let starts: Vec<_> = (1..).zip(levels).map(|(id, level)| fleet.begin(id, level)).collect();
-        starts.into_iter().for_each(|start| fleet.until_started(&start).unwrap());
+        let mut fleet = Fleet::with_machines(1, 3, &MachineConfig { shards: 1, ..Default::default() });
+        (1..).zip(levels).for_each(|(id, level)| fleet.begin(id, level));
+        (1..=3).for_each(|id| fleet.until_started(id).unwrap());
         fleet
     }
 
-    fn machine(&self, id: i32) -> MachineId {
-        self.machines[id as usize - 1]
+    fn begin(&mut self, id: i32, level: FormatLevel) {
+        self.start_server(&host(id), async move |control| {
+            let peering = Some(trio::peering(id, &[1, 2, 3]));
+            if let Err(error) = Broker::try_start(&host(id), &[("node.id", &id.to_string())], peering, level).await {
+                return error;
+            }
+            control.offer(());
+            std::future::pending().await
+        });
     }
 
-    fn begin(&mut self, id: i32, level: FormatLevel) -> Rc<RefCell<Option<Result<(), StartError>>>> {
-        let started = Rc::new(RefCell::new(None));
-        let (result, machine) = (started.clone(), self.machine(id));
-        self.world.start(machine, async move || {
-            let peering = Some(trio::peering(id, &[1, 2, 3]));
-            let start = Broker::try_start(&format!("b{id}"), &[("node.id", &id.to_string())], peering, level).await;
-            let is_running = start.is_ok();
-            result.replace(Some(start.map(drop)));
-            if is_running {
-                std::future::pending::<()>().await;
-            }
-        });
+    fn until_started(&mut self, id: i32) -> Result<(), StartError> {
+        let started = self.until_serving(&[id], Duration::from_secs(60));
+        self.world.run_for(Duration::from_secs(1));
         started
     }
 
-    fn until_started(&mut self, start: &RefCell<Option<Result<(), StartError>>>) -> Result<(), StartError> {
-        let deadline = self.world.now() + Duration::from_secs(60);
-        assert!(self.world.run_until(deadline, || start.borrow().is_some()), "the start ends");
-        self.world.run_for(Duration::from_secs(1));
-        start.take().unwrap()
-    }
-
     fn kill(&mut self, id: i32) {
-        self.world.kill(self.machine(id));
+        self.world.kill(self.machine(&host(id)));
         self.world.run_for(Duration::from_secs(4));
     }
 
     fn restart(&mut self, id: i32, level: FormatLevel) -> Result<(), StartError> {
-        self.world.kill(self.machine(id));
-        let start = self.begin(id, level);
-        self.until_started(&start)
+        self.world.kill(self.machine(&host(id)));
+        self.begin(id, level);
+        self.until_started(id)
     }
 
     /// Runs `ask` with a client of broker 1.
     fn ask<T: 'static>(&mut self, ask: impl AsyncFnOnce(Client) -> T + 'static) -> T {
-        let run = self.world.start(self.client, async move || ask(client("b1")).await);
-        let deadline = self.world.now() + Duration::from_secs(90);
-        assert!(self.world.run_until(deadline, || !run.is_running()), "the client ends");
-        let Some(Outcome::Finished(answer)) = run.outcome() else { panic!("the client has failed") };
-        answer
+        self.run(CLIENT, Duration::from_secs(90), async move { ask(client("b1")).await })
     }
 
     fn finalize(&mut self) -> Result<(), String> {
@@ -205,14 +183,8 @@ impl Fleet {
     }
 
     /// Returns the version of each data directory.
-    fn versions(&mut self) -> [u8; 3] {
-        self.machines.map(|machine| {
-            let (mut disk, mut digit) = (self.world.disk(machine), [0]);
-            let file = disk.open("/data/ailurus.version", Default::default()).unwrap();
-            disk.read_at(file, 0, &mut digit).unwrap();
-            disk.close(file);
-            digit[0] - b'0'
-        })
+    fn versions(&mut self) -> [u32; 3] {
+        [1, 2, 3].map(|id| self.directory_version(id))
     }
 }
 
@@ -261,8 +233,8 @@ fn the_previous_release_is_refused_after_finalizing() {
         fleet.restart(3, NEW).unwrap();
         assert_eq!(fleet.versions(), [7; 3]);
         assert_eq!(fleet.restart(3, old).unwrap_err().reason(), rt::Fatal::DataDirVersion);
-        fleet.world.crash(fleet.machine(3));
-        fleet.world.replace_disk(fleet.machine(3));
+        fleet.world.crash(fleet.machine("b3"));
+        fleet.world.replace_disk(fleet.machine("b3"));
         assert!(fleet.restart(3, old).unwrap_err().message().contains("the cluster is at format level 3"));
         assert_eq!(fleet.levels(), (3, vec![3, 3, 3]), "the empty directory was not admitted");
     }
@@ -275,11 +247,14 @@ fn the_previous_release_does_not_help_a_starting_broker_to_a_majority() {
         fleet.kill(3);
         fleet.finalize().unwrap();
         (1..=2).for_each(|id| fleet.kill(id));
-        let starts = [fleet.begin(3, old), fleet.begin(1, NEW)];
+        fleet.begin(3, old);
+        fleet.begin(1, NEW);
         fleet.world.run_for(Duration::from_secs(20));
-        assert!(starts.iter().all(|start| start.borrow().is_none()), "both wait for a controller");
+        for server in [&fleet.servers["b3"], &fleet.servers["b1"]] {
+            assert!(server.is_running() && server.service().is_none(), "both wait for a controller");
+        }
         fleet.restart(2, NEW).unwrap();
-        assert_eq!(starts.map(|start| fleet.until_started(&start).is_ok()), [false, true]);
+        assert_eq!([3, 1].map(|id| fleet.until_started(id).is_ok()), [false, true]);
     }
 }
 
@@ -289,7 +264,7 @@ fn the_way_back_opens_again_after_finalizing_has_failed() {
         let mut fleet = upgraded_from(old);
         let controller = fleet.ask(async |client| client.describe_health(None).await.unwrap().unwrap().controller_id);
         // The controller prepares its own directory last.
-        let machine = fleet.machine(controller);
+        let machine = fleet.machine(&host(controller));
         fleet.world.disk(machine).set_faults(DiskFaults { space: Some(0), ..DiskFaults::default() });
         assert!(fleet.finalize().unwrap_err().contains("has not prepared its data directory"));
         assert_eq!(fleet.versions(), [1, 2, 3].map(|id| if id == controller { version } else { 7 }));

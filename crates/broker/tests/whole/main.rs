@@ -23,6 +23,7 @@ mod failures;
 mod features;
 mod fetch;
 mod groups;
+mod harness;
 mod health;
 mod lasting;
 mod levels;

@@ -20,7 +20,7 @@ use ailurus_rt::sim::{Dice, World, seeds};
 use ailurus_wire::ErrorCode;
 use serde_json::{Value, json};
 
-use self::machines::Machines;
+use self::machines::Consoles;
 use self::visits::{KINDS, activity, lag_history, numbers, visit};
 use crate::cluster::{NEWS, try_create};
 
@@ -31,64 +31,64 @@ const LAG_INTERVAL: Duration = Duration::from_secs(30);
 /// Time within which a cluster recovers, and each broker samples a whole interval of its activity.
 const RECOVERY: Duration = Duration::from_secs(25);
 
-fn three_with_topics(seed: u64) -> Machines {
-    let mut machines = Machines::start(seed, 3);
-    machines.with_client(async |client| visits::create_topics(client, [1, 2, 3]).await);
-    machines
+fn three_with_topics(seed: u64) -> Consoles {
+    let mut consoles = Consoles::start(seed, 3);
+    consoles.with_client(async |client| visits::create_topics(client, [1, 2, 3]).await);
+    consoles
 }
 
 #[test]
 fn answers_are_right_or_say_what_is_missing_under_random_faults() {
     for seed in seeds(3) {
-        let (mut machines, mut dice) = (three_with_topics(seed), Dice::new(seed));
-        machines.ledger.has_faults.set(true);
-        machines.visit(1, visits::create_onlooker);
-        machines.run_for(Duration::from_secs(1));
+        let (mut consoles, mut dice) = (three_with_topics(seed), Dice::new(seed));
+        consoles.ledger.has_faults.set(true);
+        consoles.visit(1, visits::create_onlooker);
+        consoles.run_for(Duration::from_secs(1));
         for _ in 0..300 {
             let (broker, kind, choice) = (1 + dice.below(3) as i32, dice.below(KINDS), dice.below(6));
-            machines.begin(broker, move |api| async move { visit(&api, kind, choice).await });
+            consoles.begin(broker, move |api| async move { visit(&api, kind, choice).await });
             // Most requests take a few milliseconds, and faults must meet them.
-            machines.run_for(Duration::from_micros(dice.below(4000)));
+            consoles.run_for(Duration::from_micros(dice.below(4000)));
             if dice.chance(120_000) {
-                machines.cause_fault(&mut dice);
+                consoles.cause_fault(&mut dice);
             }
-            machines.run_for(TICK);
+            consoles.run_for(TICK);
         }
-        recover(&mut machines);
+        recover(&mut consoles);
         // Each broker reaches each leader, and then finds the records of all brokers.
         for (kind, broker) in (1..KINDS).flat_map(|kind| (1..=3).map(move |broker| (kind, broker))) {
-            (0..3).for_each(|choice| machines.visit(broker, async move |api| visit(api, kind, choice).await));
+            (0..3).for_each(|choice| consoles.visit(broker, async move |api| visit(api, kind, choice).await));
         }
-        let stored = machines.with_client(visits::consume);
-        visits::check_stored(&machines.ledger, &stored);
+        let stored = consoles.with_client(visits::consume);
+        visits::check_stored(&consoles.ledger, &stored);
     }
 }
 
 /// Ends all faults. From then on, answers must be complete.
-fn recover(machines: &mut Machines) {
-    machines.heal();
-    machines.ledger.brokers().for_each(|broker| machines.set_clock(broker, 0));
-    machines.start_all();
-    machines.run_for(RECOVERY);
-    machines.finish_visits();
-    machines.ledger.has_faults.set(false);
+fn recover(consoles: &mut Consoles) {
+    consoles.heal();
+    consoles.ledger.brokers().for_each(|broker| consoles.set_clock(broker, 0));
+    consoles.start_all();
+    consoles.run_for(RECOVERY);
+    consoles.finish_visits();
+    consoles.ledger.has_faults.set(false);
 }
 
 /// The requests wait for brokers that are cut off, and for each other's large responses.
 #[test]
 fn a_stop_ends_the_requests_that_run() {
     for seed in seeds(2) {
-        let (mut machines, mut dice) = (three_with_topics(seed), Dice::new(seed));
-        machines.ledger.has_faults.set(true);
-        machines.cut(1, 3);
+        let (mut consoles, mut dice) = (three_with_topics(seed), Dice::new(seed));
+        consoles.ledger.has_faults.set(true);
+        consoles.cut(1, 3);
         for broker in 1..=3 {
-            machines.stop(broker);
+            consoles.stop(broker);
         }
-        while machines.ledger.brokers().any(|broker| machines.ledger.broker(broker).down_since.is_none()) {
+        while consoles.ledger.brokers().any(|broker| consoles.ledger.broker(broker).down_since.is_none()) {
             // The last kind needs a user.
             let (broker, kind, choice) = (1 + dice.below(3) as i32, dice.below(KINDS - 1), dice.below(6));
-            machines.begin(broker, move |api| async move { visit(&api, kind, choice).await });
-            machines.run_for(TICK / 5);
+            consoles.begin(broker, move |api| async move { visit(&api, kind, choice).await });
+            consoles.run_for(TICK / 5);
         }
     }
 }
@@ -98,11 +98,11 @@ fn the_samples_add_up_to_the_produced_bytes_although_a_link_fails() {
     const RECORDS: i64 = 30;
     const RECORD_BYTES: i64 = 10_000;
     for seed in seeds(1) {
-        let mut machines = three_with_topics(seed);
+        let mut consoles = three_with_topics(seed);
         // A broker's first interval is shorter than the others.
-        machines.run_for(Duration::from_secs(11));
-        machines.cut(1, 2);
-        let begun_ms = machines.with_client(async |client| {
+        consoles.run_for(Duration::from_secs(11));
+        consoles.cut(1, 2);
+        let begun_ms = consoles.with_client(async |client| {
             let begun_ms = rt::unix_ms();
             for number in 0..RECORDS {
                 let mut batch = BatchBuilder::new();
@@ -112,10 +112,10 @@ fn the_samples_add_up_to_the_produced_bytes_although_a_link_fails() {
             }
             begun_ms
         });
-        machines.heal();
-        machines.run_for(Duration::from_secs(15));
+        consoles.heal();
+        consoles.run_for(Duration::from_secs(15));
         for broker in 1..=3 {
-            let points = machines.visit(broker, activity).unwrap();
+            let points = consoles.visit(broker, activity).unwrap();
             let first = numbers(&points, "timestamp_ms").partition_point(|start_ms| start_ms + 10_000 <= begun_ms);
             let sum = |field| numbers(&points, field)[first..].iter().sum::<i64>();
             assert_eq!(sum("produce_requests"), RECORDS, "{points}");
@@ -129,19 +129,19 @@ fn the_samples_add_up_to_the_produced_bytes_although_a_link_fails() {
 #[test]
 fn the_lag_is_unknown_while_a_partition_has_no_leader() {
     for seed in seeds(1) {
-        let mut machines = Machines::start(seed, 3);
-        let coordinator = machines.with_client(async |client| client.find_coordinator("g").await.unwrap());
+        let mut consoles = Consoles::start(seed, 3);
+        let coordinator = consoles.with_client(async |client| client.find_coordinator("g").await.unwrap());
         let other = coordinator % 3 + 1;
-        machines.with_client(async move |client| {
+        consoles.with_client(async move |client| {
             visits::create_topics(client, [coordinator, coordinator, other]).await;
         });
-        machines.run_for(LAG_INTERVAL);
-        machines.ledger.has_faults.set(true);
-        machines.end(other, World::crash);
-        machines.run_for(LAG_INTERVAL);
-        recover(&mut machines);
-        machines.run_for(LAG_INTERVAL - RECOVERY);
-        assert_eq!(machines.visit(other, lag_history).unwrap(), [Some(3), None, Some(3)]);
+        consoles.run_for(LAG_INTERVAL);
+        consoles.ledger.has_faults.set(true);
+        consoles.end(other, World::crash);
+        consoles.run_for(LAG_INTERVAL);
+        recover(&mut consoles);
+        consoles.run_for(LAG_INTERVAL - RECOVERY);
+        assert_eq!(consoles.visit(other, lag_history).unwrap(), [Some(3), None, Some(3)]);
     }
 }
 
@@ -149,17 +149,17 @@ fn the_lag_is_unknown_while_a_partition_has_no_leader() {
 #[test]
 fn a_group_with_a_partition_without_a_leader_has_a_note() {
     for seed in seeds(1) {
-        let mut machines = Machines::start(seed, 3);
-        machines.with_client(async |client| {
+        let mut consoles = Consoles::start(seed, 3);
+        consoles.with_client(async |client| {
             assert_eq!(try_create(1, "pair", &[&[1, 2], &[2, 3]]).await, ErrorCode::None);
             rt::sleep(NEWS).await;
             client.commit("g", &(0..2).map(|partition| (("pair".to_owned(), partition), 0)).collect()).await.unwrap();
         });
-        machines.ledger.has_faults.set(true);
-        machines.cut(2, 3);
-        machines.run_for(RECOVERY);
+        consoles.ledger.has_faults.set(true);
+        consoles.cut(2, 3);
+        consoles.run_for(RECOVERY);
         for path in ["/groups?topic=pair", "/groups/details?id=g", "/topics"] {
-            let answer = machines.visit(1, async move |api| api.ask(path, &Value::Null).await).unwrap();
+            let answer = consoles.visit(1, async move |api| api.ask(path, &Value::Null).await).unwrap();
             assert_eq!(answer["notes"], json!(["Figures may be incomplete (partitions without a leader: 1)."]));
         }
     }
@@ -168,27 +168,27 @@ fn a_group_with_a_partition_without_a_leader_has_a_note() {
 #[test]
 fn a_broker_whose_clock_differs_is_named() {
     for seed in seeds(1) {
-        let mut machines = Machines::start(seed, 3);
-        machines.ledger.has_faults.set(true);
-        machines.set_clock(2, 7_200_000);
-        machines.run_for(Duration::from_secs(12));
-        (1..=3).for_each(|broker| assert!(machines.visit(broker, activity).is_some()));
+        let mut consoles = Consoles::start(seed, 3);
+        consoles.ledger.has_faults.set(true);
+        consoles.set_clock(2, 7_200_000);
+        consoles.run_for(Duration::from_secs(12));
+        (1..=3).for_each(|broker| assert!(consoles.visit(broker, activity).is_some()));
     }
 }
 
 #[test]
 fn one_hour_of_samples_is_kept_in_order_although_the_clock_is_set_back() {
     for seed in seeds(1) {
-        let mut machines = Machines::start(seed, 1);
-        machines.with_client(async |client| visits::create_topics(client, [1; 3]).await);
-        machines.run_for(5 * LAG_INTERVAL);
-        machines.set_clock(1, -70_000);
-        machines.run_for(LAG_INTERVAL);
-        assert_eq!(machines.visit(1, lag_history).unwrap(), [Some(3); 4]);
-        machines.visit(1, activity);
-        machines.run_for(121 * LAG_INTERVAL);
-        assert_eq!(machines.visit(1, lag_history).unwrap(), [Some(3); 120]);
-        assert_eq!(numbers(&machines.visit(1, activity).unwrap(), "brokers"), [1; 360]);
+        let mut consoles = Consoles::start(seed, 1);
+        consoles.with_client(async |client| visits::create_topics(client, [1; 3]).await);
+        consoles.run_for(5 * LAG_INTERVAL);
+        consoles.set_clock(1, -70_000);
+        consoles.run_for(LAG_INTERVAL);
+        assert_eq!(consoles.visit(1, lag_history).unwrap(), [Some(3); 4]);
+        consoles.visit(1, activity);
+        consoles.run_for(121 * LAG_INTERVAL);
+        assert_eq!(consoles.visit(1, lag_history).unwrap(), [Some(3); 120]);
+        assert_eq!(numbers(&consoles.visit(1, activity).unwrap(), "brokers"), [1; 360]);
     }
 }
 
@@ -196,8 +196,8 @@ fn one_hour_of_samples_is_kept_in_order_although_the_clock_is_set_back() {
 fn a_backward_search_on_a_slow_disk_reads_few_records_twice() {
     const RECORDS: u64 = 400;
     for seed in seeds(1) {
-        let mut machines = Machines::start(seed, 1);
-        machines.with_client(async |client| {
+        let mut consoles = Consoles::start(seed, 1);
+        consoles.with_client(async |client| {
             visits::create_topics(client.clone(), [1; 3]).await;
             for _ in 0..RECORDS {
                 let mut batch = BatchBuilder::new();
@@ -205,11 +205,11 @@ fn a_backward_search_on_a_slow_disk_reads_few_records_twice() {
                 client.produce("t", 0, batch.build(), Acks::All).await.unwrap();
             }
         });
-        machines.slow_disk(1, Duration::from_millis(150));
+        consoles.slow_disk(1, Duration::from_millis(150));
         let (mut request, mut scanned) = (json!({ "start": "newest", "partitions": [0], "filter": "\"absent\"" }), 0);
         loop {
             let asked = request.clone();
-            let page = machines.visit(1, async move |api| api.ask("/topics/t/records/search", &asked).await).unwrap();
+            let page = consoles.visit(1, async move |api| api.ask("/topics/t/records/search", &asked).await).unwrap();
             scanned += page["progress"]["scanned_records"].as_u64().unwrap();
             assert!(scanned < RECORDS * 5 / 4, "{scanned} records were scanned: {page}");
             if page["outcome"] == "end" {
@@ -224,21 +224,21 @@ fn a_backward_search_on_a_slow_disk_reads_few_records_twice() {
 #[test]
 fn a_broker_without_a_majority_lists_its_topics_and_names_the_cause_of_a_refusal() {
     for seed in seeds(1) {
-        let mut machines = three_with_topics(seed);
-        machines.ledger.has_faults.set(true);
-        [2, 3].into_iter().for_each(|other| machines.cut(1, other));
-        machines.run_for(RECOVERY);
-        let topics = machines.visit(1, async |api| api.ask("/topics", &Value::Null).await).expect("an answer");
+        let mut consoles = three_with_topics(seed);
+        consoles.ledger.has_faults.set(true);
+        [2, 3].into_iter().for_each(|other| consoles.cut(1, other));
+        consoles.run_for(RECOVERY);
+        let topics = consoles.visit(1, async |api| api.ask("/topics", &Value::Null).await).expect("an answer");
         assert!(topics.to_string().contains("large") && topics["notes"] != json!([]), "{topics}");
-        let (status, refusal) = machines.visit(1, async |api| api.send(None, "/topics/unknown", &Value::Null).await);
+        let (status, refusal) = consoles.visit(1, async |api| api.send(None, "/topics/unknown", &Value::Null).await);
         assert!(status == 503 && refusal.to_string().contains("no majority"), "{refusal}");
     }
 }
 
 #[test]
 fn refusals_come_before_the_change_and_in_plain_words() {
-    let mut machines = Machines::start(1, 1);
-    machines.with_client(async |client| {
+    let mut consoles = Consoles::start(1, 1);
+    consoles.with_client(async |client| {
         visits::create_topics(client.clone(), [1; 3]).await;
         let compact = ConfigUpdate::Set("cleanup.policy".into(), "compact".into());
         client.alter_configs(&Resource::Topic("t".into()), &[compact], false).await.unwrap();
@@ -249,15 +249,15 @@ fn refusals_come_before_the_change_and_in_plain_words() {
         ("/topics/__consumer_offsets/trim/preview", json!({ "before": { "kind": "latest" } }), 409, "an internal"),
         ("/security/users", long_password, 400, "password: "),
     ] {
-        let (status, refusal) = machines.visit(1, async move |api| api.send(None, path, &body).await);
+        let (status, refusal) = consoles.visit(1, async move |api| api.send(None, path, &body).await);
         assert!(status == expected && refusal["error"]["message"].as_str().unwrap().starts_with(start), "{refusal}");
     }
 }
 
 #[test]
 fn a_search_continues_after_a_record_that_decompresses_too_far() {
-    let mut machines = three_with_topics(1);
-    machines.with_client(async |client| {
+    let mut consoles = three_with_topics(1);
+    consoles.with_client(async |client| {
         let mut batch = BatchBuilder::new().codec(Codec::Lz4);
         for value in [&b"before"[..], &vec![0; (8 << 20) + 1], b"after"] {
             batch.push(rt::unix_ms(), None, Some(value), &[]);
@@ -265,7 +265,7 @@ fn a_search_continues_after_a_record_that_decompresses_too_far() {
         client.produce("t", 0, batch.build(), Acks::All).await.unwrap();
     });
     let request = json!({ "start": "oldest", "partitions": [0] });
-    let (_, page) = machines.visit(1, async move |api| api.send(None, "/topics/t/records/search", &request).await);
+    let (_, page) = consoles.visit(1, async move |api| api.send(None, "/topics/t/records/search", &request).await);
     assert_eq!(numbers(&page["records"], "offset"), [0, 2]);
     assert!(page["notes"].to_string().contains("Offsets 1 to 1 of partition 0 were skipped"), "{page}");
 }

@@ -23,9 +23,9 @@ use ailurus_wire::{ApiKey, Message, RequestHeader, encode_response};
 use bytes::Bytes;
 
 use super::side::{ComparedBatch, compared};
-use super::stage::TEST_HOST;
 use super::*;
 use crate::PORT;
+use crate::harness::CLIENT;
 
 /// The requests beside Fetch that the source answers, each with its highest version.
 const APIS: [(ApiKey, i16); 4] =
@@ -103,7 +103,7 @@ impl ScriptedSource {
 
     /// Returns the request that creates a mirror of the source.
     pub(super) fn creation() -> AlterMirrorRequest {
-        let addresses = names(&[&format!("{TEST_HOST}:{PORT}")]);
+        let addresses = names(&[&format!("{CLIENT}:{PORT}")]);
         AlterMirrorRequest { addresses, skips_groups: true, skips_acls: true, ..action("create") }
     }
 
@@ -186,8 +186,7 @@ impl ScriptedSource {
 
     fn metadata(&self) -> MetadataResponse {
         let leader = |index: i32| 1 + index % self.brokers.get();
-        let broker =
-            |node_id| MetadataResponseBroker { node_id, host: TEST_HOST.into(), port: PORT.into(), rack: None };
+        let broker = |node_id| MetadataResponseBroker { node_id, host: CLIENT.into(), port: PORT.into(), rack: None };
         let partition = |partition_index| MetadataResponsePartition {
             partition_index,
             leader_id: leader(partition_index),

@@ -2,19 +2,16 @@
 //! clusters.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::Peering;
 use ailurus_cluster::metadata::brokers::Address;
-use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, SimDisk, World, WorldConfig};
+use ailurus_rt::sim::{MachineConfig, SimDisk, World};
 
 use super::{Settings, until};
+use crate::harness::{CLIENT, Harness, Remote};
 use crate::{Broker, trio};
-
-/// The host name of the machine on which the test runs.
-pub(super) const TEST_HOST: &str = "client";
 
 /// The settings of all brokers.
 const COMMON: Settings = &[
@@ -23,27 +20,15 @@ const COMMON: Settings = &[
     ("log.retention.check.interval.ms", "500"),
 ];
 
-type WorldChange = Box<dyn FnOnce(&mut World, &mut BTreeMap<String, MachineId>)>;
-
 /// The machines of one test.
-#[derive(Clone, Default)]
-pub(super) struct MirrorStage {
-    /// Made before the next step, because the world can only be changed from outside.
-    changes: Rc<RefCell<Vec<WorldChange>>>,
-}
+pub(super) type MirrorStage = Remote<()>;
 
 /// Runs `test` in a world without brokers.
 pub(super) fn on_stage(test: impl AsyncFnOnce(MirrorStage) + 'static) {
-    let (mut world, stage) = (World::new(1, WorldConfig::default()), MirrorStage::default());
-    let client = world.add_machine(MachineConfig { name: TEST_HOST.into(), shards: 1, ..MachineConfig::default() });
-    let (changes, mut machines) = (stage.changes.clone(), BTreeMap::new());
-    let (run, deadline) = (world.start(client, move || test(stage)), world.now() + Duration::from_secs(300));
-    while run.is_running() {
-        let needs_attention = || !run.is_running() || !changes.borrow().is_empty();
-        assert!(world.run_until(deadline, needs_attention), "the test ends in time");
-        changes.take().into_iter().for_each(|change| change(&mut world, &mut machines));
-    }
-    assert_eq!(run.outcome(), Some(Outcome::Finished(())));
+    let mut harness = Harness::<()>::new(1);
+    harness.add_machine(CLIENT, MachineConfig { shards: 1, ..MachineConfig::default() });
+    let deadline = harness.world.now() + Duration::from_secs(300);
+    harness.run_remote(deadline, test);
 }
 
 impl MirrorStage {
@@ -53,33 +38,29 @@ impl MirrorStage {
         let started = Rc::new(Cell::new(0));
         for &id in ids {
             let (host, started) = (format!("{cluster}{id}"), started.clone());
-            let main = async move || {
-                serve(cluster, size, id, settings).await;
-                started.update(|count| count + 1);
-                std::future::pending::<()>().await;
-            };
-            self.changes.borrow_mut().push(Box::new(move |world, machines| {
-                let add = |name: &String| world.add_machine(MachineConfig { name: name.clone(), ..Default::default() });
-                let machine = *machines.entry(host).or_insert_with_key(add);
-                world.start(machine, main);
-            }));
+            self.change(move |harness| {
+                harness.start_server(&host, async move |control| {
+                    serve(cluster, size, id, settings).await;
+                    started.update(|count| count + 1);
+                    control.until_stop().await;
+                });
+            });
         }
         until("the brokers start", async || started.get() == ids.len()).await;
     }
 
     /// Gives a machine without power an empty disk.
     pub(super) fn replace_disk(&self, cluster: &'static str, id: i32) {
-        let host = format!("{cluster}{id}");
-        self.changes.borrow_mut().push(Box::new(move |world, machines| world.replace_disk(machines[&host])));
+        self.change_machine(format!("{cluster}{id}"), World::replace_disk);
     }
 
     /// Returns what the disk of a machine would have after a loss of power.
     pub(super) async fn back_up(&self, cluster: &'static str, id: i32) -> SimDisk {
-        let (host, found) = (format!("{cluster}{id}"), Rc::new(RefCell::new(None)));
+        let found = Rc::new(RefCell::new(None));
         let sent = found.clone();
-        let copy: WorldChange =
-            Box::new(move |world, machines| _ = sent.replace(Some(world.disk(machines[&host]).clone())));
-        self.changes.borrow_mut().push(copy);
+        self.change_machine(format!("{cluster}{id}"), move |world, machine| {
+            _ = sent.replace(Some(world.disk(machine).clone()))
+        });
         until("the disk is copied", async || found.borrow().is_some()).await;
         let mut disk = found.take().unwrap();
         disk.crash();
@@ -88,14 +69,12 @@ impl MirrorStage {
 
     /// Gives a machine without power this disk.
     pub(super) fn put_back(&self, cluster: &'static str, id: i32, disk: SimDisk) {
-        let host = format!("{cluster}{id}");
-        self.changes.borrow_mut().push(Box::new(move |world, machines| *world.disk(machines[&host]) = disk));
+        self.change_machine(format!("{cluster}{id}"), move |world, machine| *world.disk(machine) = disk);
     }
 
     /// Cuts the power of a broker's machine.
     pub(super) fn crash(&self, cluster: &'static str, id: i32) {
-        let crash: WorldChange = Box::new(move |world, machines| world.crash(machines[&format!("{cluster}{id}")]));
-        self.changes.borrow_mut().push(crash);
+        self.change_machine(format!("{cluster}{id}"), World::crash);
     }
 }
 

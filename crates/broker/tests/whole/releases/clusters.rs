@@ -33,8 +33,10 @@ const COPIED: &str = "copied";
 const TIERED: [&str; 5] = ["inherited", "paged", "compacted", "ledger", COPIED];
 
 fn fixtures() -> impl Iterator<Item = Fixture> {
-    let releases = fixture::releases().into_iter().filter(|release| !WITHOUT_STORE.contains(&&**release));
-    releases.inspect(|release| eprintln!("{release}")).map(|release| Fixture::read(&release, "cluster"))
+    let mut releases = fixture::releases();
+    releases.retain(|release| !WITHOUT_STORE.contains(&&**release));
+    assert!(!releases.is_empty(), "no release has a cluster among its fixtures");
+    releases.into_iter().inspect(|release| eprintln!("{release}")).map(|release| Fixture::read(&release, "cluster"))
 }
 
 #[test]
@@ -42,13 +44,13 @@ fn a_cluster_keeps_its_store_before_and_after_finalizing() {
     for fixture in fixtures() {
         let mut machines = start_in_place(&fixture);
         check_whole(&mut machines, &fixture, "before finalizing");
-        let saved_before = machines.store().objects().clone();
+        let saved_before = machines.world.store().objects().clone();
         finalize(&mut machines);
         check_whole(&mut machines, &fixture, "after finalizing");
         machines.stop();
         machines.start(&BROKERS, Company::Tiered(FormatLevel::NEWEST));
         check_whole(&mut machines, &fixture, "after a restart");
-        let saved_after = machines.store().objects().clone();
+        let saved_after = machines.world.store().objects().clone();
         drop(machines);
         restore(&fixture, saved_before, FormatLevel::SECOND);
         restore(&fixture, saved_after, FormatLevel::NEWEST);
@@ -108,7 +110,7 @@ fn unpack(machines: &mut Machines, fixture: &Fixture, name: &str, broker: usize)
 /// Starts this program on the directories and the store of the fixture.
 fn start_in_place(fixture: &Fixture) -> Machines {
     let mut machines = Machines::at(fixture.ended_ms + DOWNTIME_MS);
-    machines.store().objects().extend(fixture.objects());
+    machines.world.store().objects().extend(fixture.objects());
     BROKERS.into_iter().for_each(|id| unpack(&mut machines, fixture, &format!("b{id}"), id));
     let versions = BROKERS.map(|id| machines.directory_version(id));
     machines.start(&BROKERS, Company::Tiered(FormatLevel::NEWEST));
@@ -123,7 +125,7 @@ fn finalize(machines: &mut Machines) {
 
 /// Checks after some sweeps that the cluster serves all facts, and that its store is sound.
 fn check_whole(machines: &mut Machines, fixture: &Fixture, moment: &'static str) {
-    machines.run_for(SWEEPS);
+    machines.world.run_for(SWEEPS);
     let expected = fixture.facts.clone();
     machines.as_client(async move {
         facts::compare(1, &expected, moment).await;
@@ -135,7 +137,7 @@ fn check_whole(machines: &mut Machines, fixture: &Fixture, moment: &'static str)
 fn restore(fixture: &Fixture, objects: BTreeMap<String, Bytes>, level: FormatLevel) -> Machines {
     // The former cluster has been silent for long enough, so the restore needs no force.
     let mut machines = Machines::at(fixture.ended_ms + 3_600_000);
-    machines.store().objects().extend(objects);
+    machines.world.store().objects().extend(objects);
     machines.start(&BROKERS, Company::Tiered(level));
     machines.as_client(async {
         let client = client_of(1);
@@ -155,7 +157,7 @@ fn restore(fixture: &Fixture, objects: BTreeMap<String, Bytes>, level: FormatLev
 
 /// Like [`check_whole`], for the facts that a restore brings back.
 fn check_restored(machines: &mut Machines, fixture: &Fixture, moment: &'static str) {
-    machines.run_for(SWEEPS);
+    machines.world.run_for(SWEEPS);
     let is_restored = |subject: &str| match subject.split(' ').collect::<Vec<_>>()[..] {
         ["topic" | "partition" | "record", topic, ..] => TIERED.contains(&topic),
         [kind, ..] => ["offset", "acl", "user", "role"].contains(&kind),

@@ -1,19 +1,16 @@
 //! Simulated machines for up to four brokers and their clients. Broker N is on the machine `bN`.
 
-use std::cell::RefMut;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ailurus_base::sync::oneshot;
 use ailurus_broker::{Broker, BrokerOptions};
 use ailurus_cluster::tiering::TieringOptions;
 use ailurus_model::FormatLevel;
 use ailurus_rt as rt;
-use ailurus_rt::sim::disk::OpenMode;
-use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, ProcessHandle, SimDisk, SimStore, World, WorldConfig};
+use ailurus_rt::sim::{MachineConfig, SimDisk};
 use ailurus_settings::{BrokerSettings, Layer};
 
 use super::requests::SASL_PORT;
+use crate::harness::{CLIENT, Harness, host};
 use crate::{DATA_DIR, PORT};
 
 /// The limit of virtual time for each step of a test.
@@ -51,103 +48,54 @@ pub(super) enum Company {
     Tiered(FormatLevel),
 }
 
-pub(super) struct Machines {
-    world: World,
-    brokers: [MachineId; 4],
-    client: MachineId,
-    /// The running brokers, each with the sender that stops it.
-    running: BTreeMap<usize, (oneshot::Sender<()>, ProcessHandle<()>)>,
-}
+pub(super) type Machines = Harness<()>;
 
 impl Machines {
     /// Creates machines whose clocks show `unix_ms`.
     pub(super) fn at(unix_ms: i64) -> Machines {
-        let mut world = World::new(1, WorldConfig::default());
-        let [one, two, three, four, client] = ["b1", "b2", "b3", "b4", "client"]
-            .map(|name| world.add_machine(MachineConfig { name: name.into(), ..MachineConfig::default() }));
-        let mut machines = Machines { world, brokers: [one, two, three, four], client, running: BTreeMap::new() };
+        let mut machines = Machines::with_machines(1, 4, &MachineConfig::default());
         let now_ms = machines.as_client(async { rt::unix_ms() });
         machines.shift_clocks(unix_ms - now_ms);
         machines
     }
 
-    pub(super) fn shift_clocks(&mut self, ms: i64) {
-        for machine in self.brokers.into_iter().chain([self.client]) {
-            self.world.shift_clock(machine, ms);
-        }
-    }
-
-    pub(super) fn store(&mut self) -> RefMut<'_, SimStore> {
-        self.world.store()
-    }
-
-    pub(super) fn run_for(&mut self, time: Duration) {
-        self.world.run_for(time);
-    }
-
     /// Runs `task` on the machine of the clients.
     pub(super) fn as_client<T: 'static>(&mut self, task: impl Future<Output = T> + 'static) -> T {
-        let process = self.world.start(self.client, || task);
-        self.finish(process)
+        self.run(CLIENT, STEP_TIME_MAX, task)
     }
 
     /// Runs `task` on the machine of a stopped broker.
     pub(super) fn on_disk_of<T: 'static>(&mut self, broker: usize, task: impl Future<Output = T> + 'static) -> T {
-        let process = self.world.start(self.brokers[broker - 1], || task);
-        self.finish(process)
+        self.run(&host(broker), STEP_TIME_MAX, task)
     }
 
     /// Waits until `condition` is true of the disk of a broker.
     pub(super) fn until_disk_of(&mut self, broker: usize, what: &str, condition: impl Fn(&SimDisk) -> bool) {
-        let deadline = self.world.now() + STEP_TIME_MAX;
-        while !condition(&self.world.disk(self.brokers[broker - 1])) {
+        let (machine, deadline) = (self.machine(&host(broker)), self.world.now() + STEP_TIME_MAX);
+        while !condition(&self.world.disk(machine)) {
             assert!(self.world.now() < deadline, "{what}");
             self.world.run_for(Duration::from_millis(100));
         }
     }
 
-    /// Returns the version of a broker's data directory.
-    pub(super) fn directory_version(&mut self, broker: usize) -> u32 {
-        let (mut disk, mut text) = (self.world.disk(self.brokers[broker - 1]), [0; 16]);
-        let file = disk.open(format!("{DATA_DIR}/ailurus.version"), OpenMode::default()).unwrap();
-        let length = disk.read_at(file, 0, &mut text).unwrap();
-        disk.close(file);
-        str::from_utf8(&text[..length]).unwrap().trim().parse().unwrap()
-    }
-
     /// Starts brokers at the same time, and waits until they serve.
     pub(super) fn start(&mut self, brokers: &[usize], company: Company) {
-        let mut starting = Vec::new();
         for &id in brokers {
-            let ((started, has_started), (stop, must_stop)) = (oneshot::channel(), oneshot::channel());
-            let process = self.world.start(self.brokers[id - 1], move || async move {
+            self.start_server(&host(id), async move |control| {
                 let broker = Broker::start(options(id, company)).await.unwrap();
-                _ = started.send(());
-                _ = must_stop.await;
+                control.offer(());
+                control.until_stop().await;
                 broker.stop().await;
             });
-            self.running.insert(id, (stop, process));
-            starting.push((id, has_started));
         }
-        self.as_client(async move {
-            for (id, has_started) in starting {
-                assert!(has_started.await.is_ok(), "broker {id} has ended during its start");
-            }
-        });
+        self.until_serving(brokers, STEP_TIME_MAX).unwrap();
     }
 
     /// Stops all brokers in an orderly way.
     pub(super) fn stop(&mut self) {
-        let (stops, processes): (Vec<_>, Vec<_>) = std::mem::take(&mut self.running).into_values().unzip();
-        drop(stops);
-        processes.into_iter().for_each(|process| self.finish(process));
-    }
-
-    fn finish<T>(&mut self, process: ProcessHandle<T>) -> T {
-        let deadline = self.world.now() + STEP_TIME_MAX;
-        assert!(self.world.run_until(deadline, || !process.is_running()), "the step ends in time");
-        let Some(Outcome::Finished(value)) = process.outcome() else { panic!("the process has failed") };
-        value
+        let servers = std::mem::take(&mut self.servers);
+        sim_server::stop_all(&mut self.world, &Vec::from_iter(servers.values()), STEP_TIME_MAX);
+        servers.values().for_each(|server| server.outcome().expect("the stop ends in time").finished());
     }
 }
 

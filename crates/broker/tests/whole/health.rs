@@ -99,7 +99,7 @@ fn a_broker_that_has_not_returned_from_a_power_cut_is_not_offered() {
                 break metadata.brokers;
             }
         };
-        assert!(brokers.iter().all(|broker| broker.id != 3), "{brokers:?}");
+        assert!(!brokers.is_empty() && brokers.iter().all(|broker| broker.id != 3), "{brokers:?}");
     });
 }
 

@@ -298,6 +298,13 @@ fn any_record() -> impl Strategy<Value = GroupRecord> {
     prop_oneof![offset, group]
 }
 
+/// Checks that the bytes of an offset or a group are an error, or a record that survives encoding.
+fn assert_refused_or_written_again(key: &[u8], value: &[u8]) {
+    let Ok(record) = GroupRecord::decode(key, Some(value)) else { return };
+    let (key, value) = record.as_ref().expect("the key is of an offset or a group").encode();
+    assert_eq!(GroupRecord::decode(&key, value.as_deref()), Ok(record));
+}
+
 proptest! {
     #[test]
     fn encoded_records_are_decoded_unchanged(record in any_record()) {
@@ -306,7 +313,7 @@ proptest! {
     }
 
     #[test]
-    fn random_bytes_never_cause_a_panic(
+    fn random_bytes_are_refused_or_can_be_written_again(
         kind in 0u8..3,
         key in vec(any::<u8>(), 0..40),
         version in 0u8..6,
@@ -314,15 +321,15 @@ proptest! {
     ) {
         let key = [vec![0, kind], key].concat();
         let value = [vec![0, version], value].concat();
-        let _ = GroupRecord::decode(&key, Some(&value));
+        assert_refused_or_written_again(&key, &value);
     }
 
     #[test]
-    fn a_changed_byte_never_causes_a_panic(at in any::<prop::sample::Index>(), with: u8, flexible: bool) {
+    fn a_changed_byte_is_refused_or_can_be_written_again(at in any::<prop::sample::Index>(), with: u8, flexible: bool) {
         let (key, value) = golden(if flexible { "group-value-4" } else { "group-value-3" });
         let mut value = value.unwrap();
         let at = at.index(value.len());
         value[at] = with;
-        let _ = GroupRecord::decode(&key, Some(&value));
+        assert_refused_or_written_again(&key, &value);
     }
 }

@@ -74,6 +74,7 @@ fn writes_succeed_while_deletions_remove_their_directory() {
                 for round in 0..25 {
                     let name = format!("a/b/{id}-{round}");
                     store.put(name.clone(), vec!["x".into()]).await.unwrap();
+                    assert_eq!(store.get(name.clone(), 0..1).await.unwrap(), "x");
                     store.delete(vec![name]).await.unwrap();
                 }
             }

@@ -74,23 +74,34 @@ fn read_every_way(bytes: &Bytes) {
     }
 }
 
+/// Checks that a batch with a correct CRC is refused. Random bytes are almost never valid records.
+fn assert_records_are_refused(bytes: &Bytes) {
+    assert!(crc_ok(bytes));
+    assert_eq!(verify(bytes.clone(), &TINY).ok(), None);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
     #[test]
     fn noise_is_refused(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-        read_every_way(&bytes.into());
+        let bytes = Bytes::from(bytes);
+        prop_assert!(verify(bytes.clone(), &TINY).is_err());
+        prop_assert!(!crc_ok(&bytes));
+        read_every_way(&bytes);
     }
 
     #[test]
     fn random_bytes_after_a_header_are_an_error(codec in codec(), body in prop::collection::vec(any::<u8>(), 0..200), count in 0..20i32) {
         let bytes = forged(codec, &body, |h| { h.records_count = count; h.last_offset_delta = (count - 1).max(0) });
+        assert_records_are_refused(&bytes);
         read_every_way(&bytes);
     }
 
     #[test]
     fn noise_inside_compressed_records_is_refused(codec in codec(), body in prop::collection::vec(any::<u8>(), 0..200), count in 1..20i32) {
         let bytes = forged(codec, &codec.compress(&body), |h| { h.records_count = count; h.last_offset_delta = count - 1 });
+        assert_records_are_refused(&bytes);
         read_every_way(&bytes);
     }
 

@@ -126,10 +126,14 @@ fn each_flipped_bit_of_a_batch_is_detected() {
 
 #[test]
 fn damaged_heads_cause_no_panic_and_short_ones_are_refused() {
-    for Received { head, payload } in [arrived(&encode(&append(frames()))), arrived(&piece())] {
+    let is_row: fn(&Received) -> bool = |received| MessageRow::read(&mut FieldReader::new(received)).is_ok();
+    let is_piece: fn(&Received) -> bool = |received| PieceResponse::decode(received).is_ok();
+    for (whole, is_read) in [(arrived(&encode(&append(frames()))), is_row), (arrived(&piece()), is_piece)] {
+        assert!(is_read(&whole));
+        let Received { head, payload } = whole;
         for at in 0..head.len() {
             let short = Received { head: head.slice(..at), payload: payload.clone() };
-            assert!(MessageRow::read(&mut FieldReader::new(&short)).is_err() || PieceResponse::decode(&short).is_err());
+            assert!(!is_read(&short), "{at} of {} bytes", head.len());
             for byte in [0, 1, 0x7f, 0xff] {
                 let damaged = [&head[..at], &[byte], &head[at + 1..]].concat();
                 let damaged = Received { head: damaged.into(), payload: payload.clone() };

@@ -101,6 +101,7 @@ fn every_setting_means_the_same_in_every_form() {
 fn every_setting_of_a_listener_means_the_same_in_every_form() {
     let mut base = BrokerSettings::default();
     base.set_pair("listeners=SASL_SSL://:1,my-lan_2://:2").unwrap();
+    let mut compared = 0;
     for row in broker_settings().filter(|row| row.name.starts_with("ssl.") || row.name.starts_with("sasl.")) {
         let value = row.example;
         let of_mechanism = row.name.starts_with("sasl.").then_some("my-lan_2.scram-sha-256");
@@ -112,9 +113,11 @@ fn every_setting_of_a_listener_means_the_same_in_every_form() {
                 settings.respell_overrides();
                 assert_eq!(settings.chosen(&name), Some(value), "{written:?}");
                 assert_eq!(describe_broker(&settings, Some(&[&name])).len(), 1, "{written:?}");
+                compared += 1;
             }
         }
     }
+    assert!(compared > 100, "only {compared} forms were compared");
 }
 
 #[test]

@@ -49,6 +49,9 @@ fn a_misspelt_setting_of_security_is_refused_with_a_suggestion() {
 #[test]
 fn a_setting_of_security_without_one_of_its_letters_is_refused() {
     let prefixes = ["authorizer.", "super.", "allow.", "ssl.client.", "cluster.ssl.mode", "listener", "admin.tls."];
+    for prefix in prefixes {
+        assert!(broker_settings().any(|row| row.name.starts_with(prefix)), "no setting begins with {prefix}");
+    }
     for row in broker_settings().filter(|row| prefixes.iter().any(|prefix| row.name.starts_with(prefix))) {
         for place in 0..row.name.len() {
             let typo = format!("{}{}", &row.name[..place], &row.name[place + 1..]);

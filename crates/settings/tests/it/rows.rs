@@ -99,11 +99,10 @@ fn any_row() -> impl Strategy<Value = &'static Setting> {
 proptest! {
     #[test]
     fn a_normalized_value_stays_the_same(row in any_row(), text in "\\PC{0,20}|-?[0-9]{1,20}|[a-z,]{0,20}|true|FALSE") {
-        if let Ok(kept) = row.check(&text) {
+        for kept in [row.check(&text), row.check_human(&text)].into_iter().flatten() {
             prop_assert_eq!(row.check(&kept), Ok(kept.clone()));
             let numeric = matches!(row.kind, ConfigType::Int | ConfigType::Long | ConfigType::Short);
             prop_assert!(!numeric || kept.parse::<i64>().is_ok());
         }
-        let _ = row.check_human(&text);
     }
 }

@@ -202,10 +202,15 @@ fn an_older_name_applies_if_the_newer_one_is_not_set() {
 
 proptest! {
     #[test]
-    fn random_files_never_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..80), text in "[a-z.\"=0-9\\[\\]\n{} ]{0,60}") {
-        let _ = BrokerSettings::default().load_file("f", &bytes);
-        let _ = BrokerSettings::default().load_properties("f", &bytes);
-        let _ = file(&text);
-        let _ = file(&format!("log = {{ {text} }}"));
+    fn random_files_are_read_or_refused_with_their_name(bytes in prop::collection::vec(any::<u8>(), 0..80), text in "[a-z.\"=0-9\\[\\]\n{} ]{0,60}") {
+        let errors = [
+            BrokerSettings::default().load_file("ailurus.toml", &bytes).err().map(|error| error.to_string()),
+            BrokerSettings::default().load_properties("ailurus.conf", &bytes).err().map(|error| error.to_string()),
+            file(&text).err(),
+            file(&format!("log = {{ {text} }}")).err(),
+        ];
+        for error in errors.into_iter().flatten() {
+            prop_assert!(error.contains("ailurus."), "{}", error);
+        }
     }
 }

@@ -264,10 +264,10 @@ fn the_second_level_has_the_delay_and_no_new_objects() {
         broker.create("t", 1, TIERED).await;
         fill(100).await;
         settle(broker, 200).await;
-        let before = objects();
+        let own = Vec::from_iter(objects().into_iter().filter(|name| name.starts_with("topics/")));
         client().delete_topics(&["t".into()]).await.unwrap();
         rt::sleep(Duration::from_secs(20)).await;
-        assert!(before.iter().filter(|name| name.starts_with("topics/")).all(|name| objects().contains(name)));
+        assert!(!own.is_empty() && own.iter().all(|name| objects().contains(name)));
         assert!(!bucket_now().keys().any(|name| name.starts_with("retired/")));
         until("the topic has left", async || objects().is_empty()).await;
     };

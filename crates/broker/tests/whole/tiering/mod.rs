@@ -508,7 +508,8 @@ fn searches_by_time_in_a_store_that_hangs_end_together() {
         let topics = vec![ListOffsetsTopic { name: "t".into(), partitions: (0..3).map(one).collect() }];
         let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
         let response = rt::timeout(Duration::from_secs(25), broker.call(9, &request)).await.unwrap();
-        assert!(response.topics[0].partitions.iter().all(|found| found.error_code == ErrorCode::KafkaStorageError));
+        let errors = Vec::from_iter(response.topics[0].partitions.iter().map(|found| found.error_code));
+        assert_eq!(errors, [ErrorCode::KafkaStorageError; 3]);
     });
 }
 

@@ -160,6 +160,11 @@ impl ClientError {
         }
     }
 
+    /// Returns whether a consumer group or a share group no longer has the member that has asked.
+    pub fn is_removal(&self) -> bool {
+        matches!(self.code(), Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId))
+    }
+
     /// Returns whether the connection failed because of the client's [`crate::Security`]. Other
     /// brokers would refuse it, too.
     pub fn is_of_security(&self) -> bool {

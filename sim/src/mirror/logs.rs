@@ -1,10 +1,11 @@
 //! Reads the batches of a partition as a consumer gets them, and compares a copy with its source.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use ailurus_client::{Client, ClientError, Isolation, Target, TopicPartition, When};
+use ailurus_client::{Client, ClientError, FetchBuilder, FetchPosition, Isolation, Target, TopicPartition, When};
 use ailurus_record::{BatchHeader, Batches, Limits, is_filler, records};
-use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+use ailurus_wire::fetch::PartitionData;
 use ailurus_wire::{ErrorCode, Records};
 use bytes::Bytes;
 
@@ -59,10 +60,8 @@ pub(super) async fn fetch(
     (topic, index): &TopicPartition,
     fetch_offset: i64,
 ) -> Result<Option<PartitionData>, ClientError> {
-    let wanted =
-        FetchPartition { partition: *index, fetch_offset, partition_max_bytes: FETCH_BYTES, ..Default::default() };
-    let topics = vec![FetchTopic { topic: topic.into(), partitions: vec![wanted], ..Default::default() }];
-    let (request, what) = (FetchRequest { topics, ..Default::default() }, format!("{topic} partition {index}"));
+    let builder = FetchBuilder::new([FetchPosition::new(topic, *index, fetch_offset)], FETCH_BYTES).min_bytes(0);
+    let (request, what) = (builder.build(Duration::ZERO, i32::MAX), format!("{topic} partition {index}"));
     let attempt = async || {
         // Up to version 12, topics are identified by name.
         let response = client.call_in(Target::Leader(topic, *index), 5..=12, &request).await?;

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use ailurus_model::TopicId;
 use ailurus_rt as rt;
+use ailurus_wire::ApiKey;
 use ailurus_wire::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
-use ailurus_wire::{ApiKey, ErrorCode};
 
 use crate::admin::groups::Committer;
 use crate::client::incomplete;
@@ -20,9 +20,9 @@ use crate::error::check;
 use crate::{Client, ClientError, Target};
 
 /// The member epoch with which a member joins.
-const JOINING: i32 = 0;
+pub(super) const JOINING: i32 = 0;
 /// The member epoch with which a member leaves.
-const LEAVING: i32 = -1;
+pub(super) const LEAVING: i32 = -1;
 
 /// A member that has joined its group with the consumer protocol.
 pub struct ConsumerMember {
@@ -74,7 +74,7 @@ impl ConsumerMember {
     /// Sends a heartbeat to the coordinator.
     pub async fn heartbeat(&mut self) -> Result<Sign, ClientError> {
         let response = match self.send(self.epoch).await {
-            Err(error) if matches!(error.code(), Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId)) => {
+            Err(error) if error.is_removal() => {
                 (self.epoch, self.assigned) = (JOINING, Assignment::new());
                 return Ok(Sign::Lost);
             }

@@ -8,13 +8,15 @@ use std::task::Poll;
 use std::time::Duration;
 
 use ailurus_model::Offset;
-use ailurus_record::{Batches, Limits, Record, records};
+use ailurus_record::{Limits, Record, RecordError, records};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
-use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
+use ailurus_wire::fetch::{FetchRequest, FetchResponse, PartitionData};
 use bytes::Bytes;
 
+use crate::consumer::batches::FetchedBatches;
 use crate::consumer::offsets::{Isolation, TopicPartition, When};
+use crate::consumer::request::{FetchBuilder, FetchPosition};
 use crate::error::check;
 use crate::{Client, ClientError, Target};
 
@@ -163,8 +165,7 @@ impl Fetcher {
             // the network.
             let limit = self.config.max_wait + client.config().timeout;
             let answer = rt::spawn(rt::TaskClass::Fetch, async move {
-                // Up to version 12, topics are identified by name.
-                let call = client.call_in(Target::Node(leader), 4..=12, &request);
+                let call = client.call_in(Target::Node(leader), FetchBuilder::VERSIONS_BY_NAME, &request);
                 let what = || format!("a fetch from broker {leader}");
                 let late = |_| ClientError::Timeout { what: what(), after: limit, last: None };
                 rt::timeout(limit, call).await.map_err(late)?
@@ -175,24 +176,10 @@ impl Fetcher {
     }
 
     fn request(&self, asked: &BTreeMap<TopicPartition, i64>) -> FetchRequest {
-        let mut topics: BTreeMap<&str, Vec<FetchPartition>> = BTreeMap::new();
-        for ((topic, partition), offset) in asked {
-            topics.entry(topic).or_default().push(FetchPartition {
-                partition: *partition,
-                fetch_offset: *offset,
-                partition_max_bytes: self.config.partition_max_bytes,
-                ..Default::default()
-            });
-        }
-        let topic = |(name, partitions): (&str, _)| FetchTopic { topic: name.into(), partitions, ..Default::default() };
-        FetchRequest {
-            max_wait_ms: self.config.max_wait.as_millis() as i32,
-            min_bytes: self.config.min_bytes,
-            max_bytes: self.config.max_bytes,
-            isolation_level: self.config.isolation.level(),
-            topics: topics.into_iter().map(topic).collect(),
-            ..Default::default()
-        }
+        let FetcherConfig { max_wait, min_bytes, max_bytes, partition_max_bytes, isolation, .. } = self.config;
+        let positions = asked.iter().map(|((topic, partition), offset)| FetchPosition::new(topic, *partition, *offset));
+        let builder = FetchBuilder::new(positions, partition_max_bytes).isolation(isolation).min_bytes(min_bytes);
+        builder.build(max_wait, max_bytes)
     }
 
     async fn next_answer(&mut self) -> (i32, BTreeMap<TopicPartition, i64>, Result<FetchResponse, ClientError>) {
@@ -277,15 +264,10 @@ impl Fetcher {
             return Ok(None);
         }
         check(what, data.error_code, None)?;
-        let bytes = data.records.as_ref().map(ailurus_wire::Records::to_bytes).unwrap_or_default();
-        let aborted = aborted_ranges(&data);
         let (records, next) =
-            decode(&bytes, from, &aborted).map_err(|error| ClientError::Damaged { what: what(), error })?;
+            decode(&FetchedBatches::of(&data), from).map_err(|error| ClientError::Damaged { what: what(), error })?;
         self.positions.insert(partition.clone(), next);
-        let end = match self.config.isolation {
-            Isolation::ReadUncommitted => data.high_watermark,
-            Isolation::ReadCommitted => data.last_stable_offset,
-        };
+        let end = self.config.isolation.end_of(&data);
         let (topic, partition) = partition.clone();
         Ok(Some(Fetched { topic, partition, records, next, end }))
     }
@@ -297,12 +279,6 @@ fn may_pass(error: &ClientError) -> bool {
     error.is_retriable() && error.code() != Some(ErrorCode::CorruptMessage)
 }
 
-/// Returns producer ids, each with the offset from which its records are aborted until its next
-/// transaction marker.
-fn aborted_ranges(data: &PartitionData) -> Vec<(i64, i64)> {
-    data.aborted_transactions.iter().flatten().map(|aborted| (aborted.producer_id, aborted.first_offset)).collect()
-}
-
 /// A batch is decompressed as a whole. This limit is enough for the largest record, and for the
 /// batch of any producer that compresses from one buffer.
 const BATCH_LIMITS: Limits = Limits { bytes_max: 4 << 30, ..Limits::STORED };
@@ -312,30 +288,18 @@ const BATCH_LIMITS: Limits = Limits { bytes_max: 4 << 30, ..Limits::STORED };
 const DECODED_BYTES_MAX: usize = 64 << 20;
 
 /// Returns the records at or after `from`, and the offset at which to continue.
-fn decode(bytes: &Bytes, from: i64, aborted: &[(i64, i64)]) -> Result<(Vec<Record>, i64), ailurus_record::RecordError> {
-    let mut found = Vec::new();
-    let mut next = from;
-    let mut aborted: Vec<(i64, i64)> = aborted.to_vec();
-    let mut decoded_bytes = 0;
-    for batch in Batches::new(bytes) {
+fn decode(batches: &FetchedBatches, from: i64) -> Result<(Vec<Record>, i64), RecordError> {
+    let (mut found, mut next, mut decoded_bytes) = (Vec::new(), from, 0);
+    for batch in batches.iter() {
         if decoded_bytes >= DECODED_BYTES_MAX {
             break;
         }
-        let (header, batch) = batch?;
-        next = next.max(header.next_offset().0);
-        let first = header.base_offset;
-        let is_aborted = |aborted: &[(i64, i64)]| {
-            aborted.iter().any(|(producer, since)| *producer == header.producer_id && *since <= first)
-        };
-        if header.is_control() {
-            // A marker ends the producer's transaction, and with it the aborted range.
-            aborted.retain(|(producer, since)| *producer != header.producer_id || *since > first);
+        let batch = batch?;
+        next = next.max(batch.header.next_offset().0);
+        if !batch.is_visible {
             continue;
         }
-        if header.is_transactional() && is_aborted(&aborted) {
-            continue;
-        }
-        for record in records(&bytes.slice_ref(batch), &BATCH_LIMITS)? {
+        for record in records(&batch.bytes, &BATCH_LIMITS)? {
             let record = record?;
             if record.offset >= Offset(from) {
                 decoded_bytes += record.key.iter().chain(&record.value).map(Bytes::len).sum::<usize>();
@@ -352,6 +316,7 @@ mod tests {
     use ailurus_record::{BatchBuilder, Codec};
 
     use super::*;
+    use crate::AbortFilter;
 
     fn batch(base: i64, values: &[&str], shape: impl Fn(BatchBuilder) -> BatchBuilder) -> Vec<u8> {
         let mut builder = shape(BatchBuilder::new().codec(Codec::None).at(Offset(base), Term(0)));
@@ -362,7 +327,8 @@ mod tests {
     }
 
     fn values(bytes: Vec<u8>, from: i64, aborted: &[(i64, i64)]) -> (Vec<String>, i64) {
-        let (records, next) = decode(&bytes.into(), from, aborted).unwrap();
+        let batches = FetchedBatches::new(bytes.into(), AbortFilter::new(aborted.iter().copied()));
+        let (records, next) = decode(&batches, from).unwrap();
         let text = |record: &Record| String::from_utf8(record.value.clone().unwrap().to_vec()).unwrap();
         (records.iter().map(text).collect(), next)
     }
@@ -380,7 +346,7 @@ mod tests {
     fn well_compressed_batches_are_left_to_the_next_fetch() {
         let half = "0".repeat(DECODED_BYTES_MAX / 2);
         let bytes = [batch(0, &[&half, &half], |b| b.codec(Codec::Zstd)), batch(2, &["later"], |b| b)].concat();
-        let (records, next) = decode(&bytes.into(), 0, &[]).unwrap();
+        let (records, next) = decode(&FetchedBatches::new(bytes.into(), AbortFilter::default()), 0).unwrap();
         assert_eq!((records.len(), next), (2, 2));
     }
 

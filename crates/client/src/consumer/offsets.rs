@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use ailurus_wire::ApiKey;
+use ailurus_wire::fetch::PartitionData;
 use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic};
 
 use crate::client::incomplete;
@@ -21,10 +22,19 @@ pub enum Isolation {
 }
 
 impl Isolation {
-    pub(crate) fn level(self) -> i8 {
+    /// Returns the number of the level in requests.
+    pub fn level(self) -> i8 {
         match self {
             Isolation::ReadUncommitted => 0,
             Isolation::ReadCommitted => 1,
+        }
+    }
+
+    /// Returns the offset after the last record of a fetched partition that is readable.
+    pub fn end_of(self, data: &PartitionData) -> i64 {
+        match self {
+            Isolation::ReadUncommitted => data.high_watermark,
+            Isolation::ReadCommitted => data.last_stable_offset,
         }
     }
 }

@@ -4,16 +4,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_client::{BrokerMetadata, Client, ClientError, Target};
+use ailurus_client::{BrokerMetadata, Client, ClientError, FetchBuilder, Target};
 use ailurus_model::{Offset, TopicId};
 use ailurus_rt::{self as rt, Instant};
-use ailurus_wire::fetch::{FetchRequest, FetchResponse};
+use ailurus_wire::fetch::FetchResponse;
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
 use super::admission::ResponseAdmission;
 use super::partition::PartitionCopy;
 use super::reader::SourceReader;
-use super::session::{self, FetchSlot, SourceSession};
+use super::session::{FetchSlot, SourceSession};
 use super::shared::ShardCopies;
 use crate::messages::{CopyFault, FaultKind};
 use crate::source::{self, FETCH_BY_NAME, SourceCluster};
@@ -152,8 +152,8 @@ impl BrokerFetcher {
         bytes_max: i32,
         wait: Duration,
     ) -> Result<FetchResponse, ClientError> {
-        let (mut request, slot) = (FetchRequest::default(), &self.slots[place]);
-        session::add(&mut request, slot, slot.sent.expect("the partition is fetched"), bytes_max);
+        let slot = &self.slots[place];
+        let request = FetchBuilder::new([slot.at(slot.sent.expect("the partition is fetched"))], bytes_max);
         self.fetch(request, wait).await
     }
 
@@ -203,9 +203,9 @@ impl BrokerFetcher {
         (is_wanted, wait)
     }
 
-    async fn fetch(&mut self, request: FetchRequest, wait: Duration) -> Result<FetchResponse, ClientError> {
-        let (max_wait_ms, max_bytes) = (wait.as_millis() as i32, self.shared.fetch_bytes());
-        let request = FetchRequest { max_wait_ms, min_bytes: 1, max_bytes, ..request };
+    async fn fetch(&mut self, request: FetchBuilder, wait: Duration) -> Result<FetchResponse, ClientError> {
+        let max_bytes = self.shared.fetch_bytes();
+        let request = request.build(wait, max_bytes);
         let has_ids = self.slots.iter().all(|slot| slot.topic_id != TopicId::NONE);
         let newest = if has_ids { *ApiKey::Fetch.advertised().end() } else { *FETCH_BY_NAME.end() };
         self.admission.expect(max_bytes as usize, self.slots.len());

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use ailurus_client::{Client, Target};
+use ailurus_client::{Client, FetchBuilder, FetchPosition, Target};
 use ailurus_model::Offset;
 use ailurus_rt as rt;
-use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
+use ailurus_wire::fetch::PartitionData;
 use ailurus_wire::{Records, Str};
 
 use super::bandwidth::BandwidthGate;
@@ -16,6 +16,8 @@ use crate::source;
 
 /// Time limit of one read, including the waits for a quota or an object store of the source.
 const READ_TIME_MAX: Duration = Duration::from_secs(30);
+/// Time for which the source waits for records.
+const READ_WAIT: Duration = Duration::from_millis(100);
 /// The pause before a fetch without a result is repeated.
 const REPEAT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -57,15 +59,9 @@ impl SourceReader<'_> {
         partition_max_bytes: i32,
         is_result: fn(&PartitionData) -> bool,
     ) -> Result<PartitionData, CopyFault> {
-        let partitions = vec![FetchPartition {
-            partition: self.index,
-            current_leader_epoch: self.leader_epoch,
-            fetch_offset: from.0,
-            partition_max_bytes,
-            ..Default::default()
-        }];
-        let topics = vec![FetchTopic { topic: self.topic.clone(), partitions, ..Default::default() }];
-        let request = FetchRequest { max_wait_ms: 100, min_bytes: 1, topics, ..Default::default() };
+        let position =
+            FetchPosition { leader_epoch: self.leader_epoch, ..FetchPosition::new(self.topic, self.index, from.0) };
+        let request = FetchBuilder::new([position], partition_max_bytes).build(READ_WAIT, i32::MAX);
         let attempts = async {
             loop {
                 let response = self.client.call_in(Target::Any, source::FETCH_BY_NAME, &request).await;

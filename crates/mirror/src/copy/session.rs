@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use ailurus_client::{FetchBuilder, FetchPosition};
 use ailurus_model::{Offset, TopicId};
 use ailurus_wire::Str;
-use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic};
+use ailurus_wire::fetch::ForgottenTopic;
 
 /// A partition of the source, and where its next fetch begins.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -17,6 +18,13 @@ pub(super) struct FetchSlot {
     pub(super) wanted: Option<(Offset, i32)>,
     /// The value of `wanted` that the broker knows.
     pub(super) sent: Option<(Offset, i32)>,
+}
+
+impl FetchSlot {
+    /// Returns the position in the partition with this offset and leader epoch.
+    pub(super) fn at(&self, (Offset(offset), leader_epoch): (Offset, i32)) -> FetchPosition<'_> {
+        FetchPosition { topic: &self.topic, topic_id: self.topic_id, partition: self.index, offset, leader_epoch }
+    }
 }
 
 /// The state of a session.
@@ -31,8 +39,8 @@ pub(super) struct SourceSession {
 
 impl SourceSession {
     /// Returns the next request without its limits, and notes in `slots` what it says.
-    pub(super) fn request(&mut self, slots: &mut [FetchSlot], partition_max_bytes: i32) -> FetchRequest {
-        let mut request = FetchRequest { session_id: self.id, session_epoch: self.epoch, ..Default::default() };
+    pub(super) fn request(&mut self, slots: &mut [FetchSlot], partition_max_bytes: i32) -> FetchBuilder {
+        let mut changed = Vec::new();
         let mut forgotten = BTreeMap::<(Str, TopicId), Vec<i32>>::new();
         self.turns += 1;
         let (later, earlier) = slots.split_at_mut(self.turns % slots.len().max(1));
@@ -41,12 +49,12 @@ impl SourceSession {
             match slot.wanted {
                 wanted if wanted == sent => {}
                 None => forgotten.entry((slot.topic.clone(), slot.topic_id)).or_default().push(slot.index),
-                Some(position) => add(&mut request, slot, position, partition_max_bytes),
+                Some(position) => changed.push(slot.at(position)),
             }
         }
         let forget = |((topic, topic_id), partitions)| ForgottenTopic { topic, topic_id, partitions };
-        request.forgotten_topics_data = forgotten.into_iter().map(forget).collect();
-        request
+        let forgotten = forgotten.into_iter().map(forget).collect();
+        FetchBuilder::new(changed, partition_max_bytes).session(self.id, self.epoch, forgotten)
     }
 
     /// Continues the session with the id in a response. With 0, the broker has kept none.
@@ -61,32 +69,13 @@ impl SourceSession {
     }
 }
 
-/// Adds a partition to a request.
-pub(super) fn add(request: &mut FetchRequest, slot: &FetchSlot, (offset, epoch): (Offset, i32), bytes_max: i32) {
-    let partition = FetchPartition {
-        partition: slot.index,
-        current_leader_epoch: epoch,
-        fetch_offset: offset.0,
-        partition_max_bytes: bytes_max,
-        ..Default::default()
-    };
-    match request.topics.last_mut().filter(|last| last.topic == slot.topic) {
-        Some(topic) => topic.partitions.push(partition),
-        None => request.topics.push(FetchTopic {
-            topic: slot.topic.clone(),
-            topic_id: slot.topic_id,
-            partitions: vec![partition],
-        }),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     /// Returns the epoch of the next request, and the partitions that it fetches and forgets.
     fn next(session: &mut SourceSession, slots: &mut [FetchSlot]) -> (i32, Vec<i32>, Vec<i32>) {
-        let request = session.request(slots, 1);
+        let request = session.request(slots, 1).build(std::time::Duration::ZERO, 1);
         let fetched = request.topics.iter().flat_map(|it| &it.partitions).map(|it| it.partition).collect();
         (
             request.session_epoch,

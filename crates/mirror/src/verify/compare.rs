@@ -5,10 +5,11 @@
 //! others are listed for the client, which checks that later records replace them. After a
 //! promotion, clients may have replaced or deleted any record that only the source still has.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use ailurus_base::crc;
+use ailurus_client::AbortFilter;
 use ailurus_client::admin::mirrors::{IN_MIRROR, IN_SOURCE, IS_TOMBSTONE};
 use ailurus_model::Offset;
 use ailurus_partition::Background;
@@ -49,19 +50,11 @@ pub(crate) struct Comparison {
     wants_keys: bool,
 }
 
-/// Marks the batches of the `aborted` transactions, which are given as producer and first offset.
-pub(super) fn with_outcomes(batches: Vec<SourceBatch>, mut aborted: Vec<(i64, i64)>) -> Vec<SideBatch> {
-    aborted.sort_by_key(|(_, first)| std::cmp::Reverse(*first));
-    let mut aborting = BTreeSet::new();
+/// Marks the batches of the `aborted` transactions.
+pub(super) fn with_outcomes(batches: Vec<SourceBatch>, mut aborted: AbortFilter) -> Vec<SideBatch> {
     let mark = |batch: SourceBatch| {
-        let header = batch.header;
-        while let Some((producer, _)) = aborted.pop_if(|(_, first)| *first <= header.last_offset().0) {
-            aborting.insert(producer);
-        }
-        if header.is_control() {
-            aborting.remove(&header.producer_id);
-        }
-        (batch, header.is_transactional() && aborting.contains(&header.producer_id))
+        let is_aborted = aborted.is_aborted(&batch.header);
+        (batch, is_aborted)
     };
     batches.into_iter().map(mark).collect()
 }

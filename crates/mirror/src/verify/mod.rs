@@ -10,14 +10,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::admin::mirrors::{CHECK_DIFFERS, CHECK_EQUAL, CHECK_PENDING};
-use ailurus_client::{Isolation, Target, When};
+use ailurus_client::{AbortFilter, FetchBuilder, FetchPosition, Isolation, Target, When};
 use ailurus_cluster::metadata::mirrors::MirrorLink;
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
 use ailurus_partition::{CopyExactness, Partition, PartitionReadError};
 use ailurus_record::{BatchHeader, is_filler};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
-use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use ailurus_wire::verify_mirror::VerifyMirrorResponse;
 use bytes::Bytes;
 
@@ -32,6 +31,8 @@ use compare::{SideBatch, with_outcomes};
 
 /// The bytes that one read requests of each side.
 const READ_BYTES: usize = 512 << 10;
+/// Time for which the source waits for records.
+const READ_WAIT: Duration = Duration::from_millis(500);
 /// A part ends after this time, or when its list of keys has this many bytes.
 const PART_MAX: (Duration, usize) = (Duration::from_secs(1), 512 << 10);
 /// The pause before records are requested again that either side is loading from an object store.
@@ -207,15 +208,9 @@ impl Sides<'_> {
 
     async fn read_source(&self, from: Offset) -> Result<Vec<SideBatch>, VerifyRefusal> {
         let (client, index) = (self.source.client(), self.partition.id().partition.0);
-        let wanted = FetchPartition {
-            partition: index,
-            fetch_offset: from.0,
-            partition_max_bytes: READ_BYTES as i32,
-            ..Default::default()
-        };
-        let topics = vec![FetchTopic { topic: (&self.topic).into(), partitions: vec![wanted], ..Default::default() }];
-        let isolation_level = self.is_compacted.into();
-        let request = FetchRequest { max_wait_ms: 500, min_bytes: 1, isolation_level, topics, ..Default::default() };
+        let isolation = if self.is_compacted { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
+        let builder = FetchBuilder::new([FetchPosition::new(&self.topic, index, from.0)], READ_BYTES as i32);
+        let request = builder.isolation(isolation).build(READ_WAIT, i32::MAX);
         let mut empty_answers = 0;
         for _ in 0..EMPTY_ANSWERS_MAX {
             let response = client.call_in(Target::Leader(&self.topic, index), source::FETCH_BY_NAME, &request).await;
@@ -227,11 +222,11 @@ impl Sides<'_> {
             if answer.error_code.is_error() {
                 return Err(refusal(source::fault_of_code(answer.error_code)));
             }
+            let aborted = AbortFilter::of(&answer);
             let records = answer.records.unwrap_or_default().to_bytes();
             self.service.pay(self.link.mirror, records.len() as u64).await;
-            let aborted = answer.aborted_transactions.into_iter().flatten().map(|it| (it.producer_id, it.first_offset));
             match batches::split(&records, from, Offset(answer.high_watermark)) {
-                (batches, _) if !batches.is_empty() => return Ok(with_outcomes(batches, aborted.collect())),
+                (batches, _) if !batches.is_empty() => return Ok(with_outcomes(batches, aborted)),
                 (_, Some(fault)) => return Err(refusal(fault)),
                 (_, None) => empty_answers += u32::from(!is_throttled && answer.high_watermark > from.0),
             }
@@ -264,7 +259,7 @@ impl Sides<'_> {
         };
         let batch =
             |bytes: Bytes| SourceBatch { header: BatchHeader::parse(&bytes).expect("the log returns batches"), bytes };
-        let aborted = aborted.iter().map(|it| (it.producer_id, it.first_offset.0)).collect();
+        let aborted = AbortFilter::new(aborted.iter().map(|it| (it.producer_id, it.first_offset.0)));
         Ok(with_outcomes(batches.into_iter().map(batch).collect(), aborted))
     }
 }

@@ -9,9 +9,8 @@ use std::ops::{ControlFlow, Range};
 use std::task::Poll;
 
 use ailurus_base::sync::race;
-use ailurus_record::{
-    BatchHeader, Batches, Codec, Limits, OversizedRecord, Record, RecordError, read_fitting_records, records,
-};
+use ailurus_client::{FetchedBatch, FetchedBatches};
+use ailurus_record::{BatchHeader, Codec, Limits, OversizedRecord, Record, RecordError, read_fitting_records, records};
 use ailurus_rt as rt;
 use ailurus_storage::Background;
 use bytes::Bytes;
@@ -27,17 +26,15 @@ const RECORDS_PER_STEP: usize = 16;
 /// Size of a value after which the time slice is looked at in any case.
 const LARGE_VALUE_BYTES: usize = 1024;
 
-/// The batches of one partition.
+/// The batches of one partition, with the offsets in them that may be read.
 #[derive(Clone)]
-pub(super) struct FetchedBatches {
-    pub(super) bytes: Bytes,
-    /// Producer ids, each with the first offset of a transaction that was aborted.
-    pub(super) aborted: Vec<(i64, i64)>,
+pub(super) struct ReadableBatches {
+    pub(super) batches: FetchedBatches,
     /// The offsets that may be read. A filter that is evaluated beforehand narrows them.
     pub(super) evaluated: Range<i64>,
 }
 
-/// The result of [`FetchedBatches::read`].
+/// The result of [`ReadableBatches::read`].
 pub(super) struct ReadProgress {
     /// The first offset that was not read.
     pub(super) next: i64,
@@ -47,30 +44,30 @@ pub(super) struct ReadProgress {
     pub(super) skipped: Vec<(Range<i64>, RecordError)>,
 }
 
-impl FetchedBatches {
+impl ReadableBatches {
     /// Returns the first offset of the first batch, if there is a complete batch.
     pub(super) fn base_offset(&self) -> Option<i64> {
-        Batches::new(&self.bytes).next()?.ok().map(|(header, _)| header.base_offset)
+        self.batches.iter().next()?.ok().map(|batch| batch.header.base_offset)
     }
 
     /// Visits the records at `offsets` in order, without markers and aborted transactions. A record
     /// at which `visit` breaks counts as not read. After `deadline` no further batch is begun.
     pub(super) async fn read(
-        mut self,
+        self,
         offsets: Range<i64>,
         deadline: rt::Instant,
         mut visit: impl FnMut(&Record) -> ControlFlow<()>,
     ) -> ReadProgress {
         let offsets = offsets.start..offsets.end.min(self.evaluated.end);
         let mut reading = ReadProgress { next: offsets.start, stored_bytes: 0, skipped: Vec::new() };
-        for (header, batch) in Batches::new(&self.bytes).map_while(Result::ok) {
+        for FetchedBatch { header, bytes, is_visible } in self.batches.iter().map_while(Result::ok) {
             if header.base_offset >= offsets.end {
                 reading.next = offsets.end;
                 break;
             }
-            reading.stored_bytes += batch.len();
+            reading.stored_bytes += bytes.len();
             let end = header.next_offset().0.clamp(reading.next, offsets.end);
-            if is_visible(&header, &mut self.aborted) {
+            if is_visible {
                 let mut is_stopped = false;
                 let within = |record: Result<&Record, &OversizedRecord>| {
                     let offset = record.map_or_else(|oversized| oversized.offset, |record| record.offset).0;
@@ -83,7 +80,7 @@ impl FetchedBatches {
                     }
                     is_stopped || reading.next == end
                 };
-                let outcome = read_batch(&header, &self.bytes.slice_ref(batch), within).await;
+                let outcome = read_batch(&header, &bytes, within).await;
                 if is_stopped {
                     break;
                 }
@@ -97,16 +94,6 @@ impl FetchedBatches {
         }
         reading
     }
-}
-
-/// Returns whether a batch has records to show. A marker ends its producer's aborted transaction.
-fn is_visible(header: &BatchHeader, aborted: &mut Vec<(i64, i64)>) -> bool {
-    let covers = |(producer, first): &(i64, i64)| *producer == header.producer_id && *first <= header.base_offset;
-    if header.is_control() {
-        aborted.retain(|transaction| !covers(transaction));
-        return false;
-    }
-    !(header.is_transactional() && aborted.iter().any(covers))
 }
 
 /// Visits the records of one batch until `is_last` returns true.

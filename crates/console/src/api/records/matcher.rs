@@ -13,7 +13,7 @@ use ailurus_registry_client::RegistryFailure;
 use ailurus_rt as rt;
 
 use super::decoding::{DecodedMatches, DecodedSelection, TopicSchemas};
-use super::fetched::FetchedBatches;
+use super::fetched::ReadableBatches;
 use super::pool::PoolThread;
 use super::shown::{ShownExtent, ShownRecord, size_of_record};
 
@@ -40,7 +40,7 @@ impl<'a> RecordMatcher<'a> {
     pub(super) async fn prepare(
         filter: Option<&'a Arc<Filter>>,
         partition: i32,
-        fetched: &mut FetchedBatches,
+        fetched: &mut ReadableBatches,
         offsets: Range<i64>,
         deadline: rt::Instant,
     ) -> RecordMatcher<'a> {
@@ -72,7 +72,7 @@ impl<'a> RecordMatcher<'a> {
     pub(super) async fn decode(
         schemas: &TopicSchemas,
         selection: DecodedSelection,
-        fetched: &mut FetchedBatches,
+        fetched: &mut ReadableBatches,
         offsets: Range<i64>,
         deadline: rt::Instant,
     ) -> Result<RecordMatcher<'a>, RegistryFailure> {
@@ -111,7 +111,7 @@ impl<'a> RecordMatcher<'a> {
 }
 
 /// Returns the first records at `offsets` in jobs that are not empty, and the offset after them.
-async fn candidates(fetched: FetchedBatches, offsets: Range<i64>, deadline: rt::Instant) -> (Vec<Vec<Record>>, i64) {
+async fn candidates(fetched: ReadableBatches, offsets: Range<i64>, deadline: rt::Instant) -> (Vec<Vec<Record>>, i64) {
     let mut jobs: Vec<Vec<Record>> = Vec::new();
     let (mut bytes, mut job_began) = (0, 0);
     let collect = |record: &Record| {

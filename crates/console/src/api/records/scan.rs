@@ -13,7 +13,7 @@ use ailurus_record::Record;
 use ailurus_rt as rt;
 
 use super::cursor::ScanPosition;
-use super::fetched::{FetchedBatches, ReadProgress};
+use super::fetched::{ReadProgress, ReadableBatches};
 use super::matcher::RecordMatcher;
 use super::shown::{ShownExtent, ShownRecord};
 
@@ -166,7 +166,7 @@ impl PartitionScan {
     /// Searches the batches that were fetched from [`PartitionScan::fetch_offset`].
     pub(super) async fn read(
         &mut self,
-        fetched: FetchedBatches,
+        fetched: ReadableBatches,
         selection: &Selection<'_>,
         scanned: &mut ScanCounts,
     ) -> ReadProgress {
@@ -178,7 +178,7 @@ impl PartitionScan {
 
     async fn read_forwards(
         &mut self,
-        fetched: FetchedBatches,
+        fetched: ReadableBatches,
         selection: &Selection<'_>,
         scanned: &mut ScanCounts,
     ) -> ReadProgress {
@@ -199,7 +199,7 @@ impl PartitionScan {
 
     async fn read_window(
         &mut self,
-        fetched: FetchedBatches,
+        fetched: ReadableBatches,
         selection: &Selection<'_>,
         scanned: &mut ScanCounts,
     ) -> ReadProgress {

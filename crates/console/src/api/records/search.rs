@@ -14,7 +14,7 @@ use ailurus_wire::ErrorCode;
 
 use super::cursor::{ScanPosition, SearchCursor};
 use super::decoding::{DecodedMatches, DecodedSelection, TopicSchemas};
-use super::fetched::FetchedBatches;
+use super::fetched::ReadableBatches;
 use super::matcher::RecordMatcher;
 use super::query::{RecordSearchPage, SearchOutcome, SearchProgress, SearchQuery, StartPoint};
 use super::scan::{Allowance, PartitionScan, ScanCounts, Selection, window_bytes};
@@ -248,7 +248,7 @@ impl<'a> TopicSearch<'a> {
             let Some(answer) = answers.remove(&partition) else { continue };
             match answer {
                 Ok((mut fetched, share_bytes)) => {
-                    let window_bytes = window_bytes(share_bytes, fetched.bytes.len(), fetches_in_time);
+                    let window_bytes = window_bytes(share_bytes, fetched.batches.size_in_bytes(), fetches_in_time);
                     let offsets = offset..self.scans[&partition].end();
                     let matcher = self.matcher(partition, &mut fetched, offsets, deadline).await?;
                     // Records that were matched in advance are kept even after the deadline.
@@ -274,7 +274,7 @@ impl<'a> TopicSearch<'a> {
     async fn matcher(
         &mut self,
         partition: i32,
-        fetched: &mut FetchedBatches,
+        fetched: &mut ReadableBatches,
         offsets: Range<i64>,
         deadline: rt::Instant,
     ) -> Result<RecordMatcher<'a>, ApiError> {

@@ -9,14 +9,16 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Acquire, Semaphore};
-use ailurus_client::{Client, ClientError, Isolation, Target, TopicMetadata};
+use ailurus_client::{
+    Client, ClientError, FetchBuilder, FetchPosition, FetchedBatches, Isolation, Target, TopicMetadata,
+};
 use ailurus_record::{BatchBuilder, Limits, Record, records};
 use ailurus_rt as rt;
-use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData};
+use ailurus_wire::fetch::{FetchRequest, FetchResponse};
 use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
-use ailurus_wire::{ApiKey, ErrorCode, Records, Request};
+use ailurus_wire::{ApiKey, ErrorCode, Request};
 
-use super::fetched::{FetchedBatches, RECORD_BYTES_MAX};
+use super::fetched::{RECORD_BYTES_MAX, ReadableBatches};
 use super::shown::size_of_record;
 use crate::http::ApiError;
 
@@ -32,7 +34,7 @@ const FETCH_PARTITIONS_MAX: usize = 16;
 /// Leaders that are fetched from at the same time.
 const FETCH_LEADERS_MAX: usize = 4;
 /// Time for which a leader may wait for records that are known to exist.
-const FETCH_WAIT_MS: i32 = 500;
+const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// Time after which a leader counts as unavailable.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// Time limit for a fetch, which a quota may delay. It is below the limit of a whole request.
@@ -113,7 +115,7 @@ impl TopicReader {
             let one = |index: &i32| ListOffsetsPartition { partition_index: *index, timestamp, ..Default::default() };
             let name = self.topic.name.as_str().into();
             let topics = vec![ListOffsetsTopic { name, partitions: partitions.iter().map(one).collect() }];
-            let isolation_level = self.isolation_level();
+            let isolation_level = self.isolation.level();
             let request = ListOffsetsRequest { replica_id: -1, isolation_level, topics, ..Default::default() };
             (partitions, self.send(leader, 2..=9, request))
         };
@@ -132,7 +134,7 @@ impl TopicReader {
     /// Fetches from as many of these partitions and offsets as the limits allow, and always from
     /// the first. Each result has at least one batch, and comes with its share of the fetch in
     /// bytes. A partition for which there was no room has no result.
-    pub(super) async fn fetch(&self, wanted: &[(i32, i64)]) -> PartitionResults<(FetchedBatches, usize)> {
+    pub(super) async fn fetch(&self, wanted: &[(i32, i64)]) -> PartitionResults<(ReadableBatches, usize)> {
         let mut by_leader: BTreeMap<i32, Vec<(i32, i64)>> = BTreeMap::new();
         for (partition, offset) in wanted {
             let leader = self.leader(*partition);
@@ -141,8 +143,9 @@ impl TopicReader {
                 by_leader.entry(leader).or_default().push((*partition, *offset));
             }
         }
-        // Up to version 12, topics are identified by name.
-        let ask = |(leader, asked): (i32, Vec<_>)| (self.send(leader, 4..=12, self.fetch_request(&asked)), asked);
+        let ask = |(leader, asked): (i32, Vec<_>)| {
+            (self.send(leader, FetchBuilder::VERSIONS_BY_NAME, self.fetch_request(&asked)), asked)
+        };
         let mut found = BTreeMap::new();
         for (answer, asked) in by_leader.into_iter().map(ask).collect::<Vec<_>>() {
             match answer.await.and_then(|response| self.take(response, &asked)) {
@@ -193,7 +196,7 @@ impl TopicReader {
         Ok(found)
     }
 
-    async fn fetch_at(&self, partition: i32, offset: i64, end: i64) -> Result<FetchedBatches, ApiError> {
+    async fn fetch_at(&self, partition: i32, offset: i64, end: i64) -> Result<ReadableBatches, ApiError> {
         if !(0..end).contains(&offset) {
             return Err(no_record(partition, offset));
         }
@@ -205,22 +208,10 @@ impl TopicReader {
     }
 
     fn fetch_request(&self, asked: &[(i32, i64)]) -> FetchRequest {
-        let partition_max_bytes = (FETCH_BYTES_MAX / asked.len()) as i32;
-        let one = |&(partition, fetch_offset): &(i32, i64)| FetchPartition {
-            partition,
-            fetch_offset,
-            partition_max_bytes,
-            ..Default::default()
-        };
-        let (topic, partitions) = (self.topic.name.as_str().into(), asked.iter().map(one).collect());
-        FetchRequest {
-            max_wait_ms: FETCH_WAIT_MS,
-            min_bytes: 1,
-            max_bytes: FETCH_BYTES_MAX as i32,
-            isolation_level: self.isolation_level(),
-            topics: vec![FetchTopic { topic, partitions, ..Default::default() }],
-            ..Default::default()
-        }
+        let positions =
+            asked.iter().map(|&(partition, offset)| FetchPosition::new(&self.topic.name, partition, offset));
+        let builder = FetchBuilder::new(positions, (FETCH_BYTES_MAX / asked.len()) as i32);
+        builder.isolation(self.isolation).build(FETCH_WAIT, FETCH_BYTES_MAX as i32)
     }
 
     /// Returns the partitions of a response that have batches or an error. There is at least one.
@@ -228,11 +219,12 @@ impl TopicReader {
         &self,
         response: FetchResponse,
         asked: &[(i32, i64)],
-    ) -> Result<PartitionResults<(FetchedBatches, usize)>, ClientError> {
+    ) -> Result<PartitionResults<(ReadableBatches, usize)>, ClientError> {
         self.check(asked[0].0, response.error_code)?;
         let mut found = BTreeMap::new();
         for data in response.responses.iter().flat_map(|topic| &topic.partitions) {
-            let (partition, fetched) = (data.partition_index, batches_of(data));
+            let partition = data.partition_index;
+            let fetched = ReadableBatches { batches: FetchedBatches::of(data), evaluated: 0..i64::MAX };
             if !data.error_code.is_none() || fetched.base_offset().is_some() {
                 let share = FETCH_BYTES_MAX / asked.len();
                 found.insert(partition, self.check(partition, data.error_code).map(|()| (fetched, share)));
@@ -280,16 +272,6 @@ impl TopicReader {
     fn leader(&self, partition: i32) -> i32 {
         self.topic.partitions.get(partition as usize).map_or(-1, |known| known.leader)
     }
-
-    fn isolation_level(&self) -> i8 {
-        i8::from(self.isolation == Isolation::ReadCommitted)
-    }
-}
-
-fn batches_of(data: &PartitionData) -> FetchedBatches {
-    let aborted = data.aborted_transactions.iter().flatten().map(|one| (one.producer_id, one.first_offset));
-    let bytes = data.records.as_ref().map(Records::to_bytes).unwrap_or_default();
-    FetchedBatches { bytes, aborted: aborted.collect(), evaluated: 0..i64::MAX }
 }
 
 /// Copies a record out of its fetch, which would otherwise stay in memory with it.

@@ -19,9 +19,9 @@ use crate::error::RestError;
 use crate::proxy::context::ProxyContext;
 
 /// The member epoch with which a member joins.
-pub(super) const JOINING: i32 = 0;
+const JOINING: i32 = 0;
 /// The member epoch with which a member leaves.
-pub(super) const LEAVING: i32 = -1;
+const LEAVING: i32 = -1;
 /// The time in which a member gives up revoked partitions, in milliseconds.
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 
@@ -32,7 +32,7 @@ pub(super) enum TopicSelection {
 }
 
 /// Partitions by the id of their topic.
-pub(super) type PartitionsById = Vec<(TopicId, Vec<i32>)>;
+type PartitionsById = Vec<(TopicId, Vec<i32>)>;
 
 /// A member of a consumer group.
 pub(super) struct ConsumerMembership {
@@ -55,7 +55,7 @@ impl ConsumerMembership {
     /// its partitions, and joins again with the next one.
     pub(super) async fn heartbeat(&mut self, context: &ProxyContext, group: &str) -> Result<bool, RestError> {
         let response = match self.send(context, group, self.epoch).await {
-            Err(error) if is_removal(&error) => {
+            Err(error) if error.is_removal() => {
                 (self.epoch, self.assigned, self.owned) = (JOINING, Vec::new(), Vec::new());
                 return Ok(false);
             }
@@ -77,7 +77,7 @@ impl ConsumerMembership {
 
     pub(super) async fn leave(self, context: &ProxyContext, group: &str) -> Result<(), RestError> {
         match self.send(context, group, LEAVING).await {
-            Err(error) if !is_removal(&error) && self.epoch != JOINING => Err(error.into()),
+            Err(error) if !error.is_removal() && self.epoch != JOINING => Err(error.into()),
             _ => Ok(()),
         }
     }
@@ -116,18 +116,13 @@ impl ConsumerMembership {
 }
 
 /// Returns the partitions by the names of their topics, as far as this broker knows them yet.
-pub(super) fn named(context: &ProxyContext, partitions: &PartitionsById) -> BTreeMap<TopicPartition, TopicId> {
+pub(super) fn named(context: &ProxyContext, partitions: &[(TopicId, Vec<i32>)]) -> BTreeMap<TopicPartition, TopicId> {
     let (state, mut named) = (context.shared.shard.kafka.cluster().state(), BTreeMap::new());
     for (id, numbers) in partitions {
         let Some(topic) = state.topic_by_id(*id) else { continue };
         named.extend(numbers.iter().map(|number| ((topic.name.to_string(), *number), *id)));
     }
     named
-}
-
-/// Returns whether an error says that the group no longer has the member.
-pub(super) fn is_removal(error: &ClientError) -> bool {
-    matches!(error.code(), Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId))
 }
 
 pub(super) fn check(what: &str, code: ErrorCode, message: Option<&str>) -> Result<(), ClientError> {

@@ -11,7 +11,7 @@
 //!
 //! Reading order: `call` (the messages), `router` (finds the broker), `table` (the instances of
 //! this broker), `consumer` with `options`, `positions` and `membership`, and `share` with
-//! `share_member`.
+//! `share_leaders`.
 
 mod call;
 mod consumer;
@@ -20,7 +20,7 @@ mod options;
 mod positions;
 mod router;
 mod share;
-mod share_member;
+mod share_leaders;
 mod table;
 
 pub(super) use router::InstanceRouter;

@@ -10,16 +10,16 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use ailurus_client::{Isolation, TopicPartition};
+use ailurus_client::{Isolation, OffsetAcknowledgements, ShareGroupMember, TopicPartition};
 use serde::Deserialize;
 
 use super::call::InstanceCall;
-use super::share_member::{OffsetAcknowledgements, RENEW, ShareMembership};
+use super::share_leaders::{acknowledge, acquire};
 use crate::error::RestError;
 use crate::proxy::context::ProxyContext;
 use crate::proxy::input::{BoundedList, LooseNumber, UrlQuery, parse_body};
 use crate::proxy::read::decode::PartitionBatches;
-use crate::proxy::read::fetch::fetch;
+use crate::proxy::read::fetch::{FETCH_BYTES_MAX, FETCH_TIME_MAX, fetch};
 use crate::proxy::read::page::{PageOptions, page};
 use crate::proxy::read::render::{PageStyle, RecordPage};
 use crate::proxy::request::ProxyReply;
@@ -57,7 +57,7 @@ enum PostedAcknowledgeType {
     Accept = 1,
     Release = 2,
     Reject = 3,
-    Renew = RENEW,
+    Renew = ShareGroupMember::RENEW,
 }
 
 /// Acquired offsets with the numbers of their deliveries, in ascending order, by partition.
@@ -65,7 +65,7 @@ type HeldOffsets = BTreeMap<TopicPartition, Vec<(RangeInclusive<i64>, i16)>>;
 
 /// A member of a share group that an HTTP client drives.
 pub(super) struct ShareWorker {
-    member: ShareMembership,
+    member: ShareGroupMember,
     /// The offsets that the client has not received yet.
     held: HeldOffsets,
     /// A lasting failure between requests. The next take reports it.
@@ -79,7 +79,7 @@ impl ShareWorker {
         topics(UrlQuery(&take.query))?;
         let id = format!("{}/{}", take.user().principal.as_str(), take.key.name);
         Ok(ShareWorker {
-            member: ShareMembership::new(take.key.group.clone(), id),
+            member: ShareGroupMember::new(take.key.group.clone(), id, FETCH_BYTES_MAX as i32),
             held: HeldOffsets::new(),
             failure: None,
         })
@@ -99,24 +99,26 @@ impl ShareWorker {
     }
 
     pub(super) async fn tick(&mut self, context: &ProxyContext) {
-        self.failure = self.member.heartbeat(context).await.err().filter(|error| !error.is_transient);
-        let _the_next_take_tries_again = self.member.acknowledge(context, &all_as(&self.held, RENEW)).await;
+        let failure = self.member.heartbeat(context.client()).await.err().map(RestError::from);
+        self.failure = failure.filter(|error| !error.is_transient);
+        let _the_next_take_tries_again =
+            acknowledge(context, &mut self.member, &all_as(&self.held, ShareGroupMember::RENEW)).await;
     }
 
     pub(super) async fn close(self, context: &ProxyContext) -> Result<(), RestError> {
-        self.member.leave(context).await
+        Ok(self.member.leave(context.client(), FETCH_TIME_MAX).await?)
     }
 
     async fn take(&mut self, context: &ProxyContext, query: UrlQuery<'_>) -> Result<ProxyReply, RestError> {
         let (options, wait) = (PageOptions::parse(context, query, RECORDS_DEFAULT)?, query.wait(WAIT_DEFAULT)?);
         let topics = topics(query)?;
         self.held.retain(|(topic, _), _| topics.contains(topic));
-        self.member.subscribe(context, topics).await?;
+        self.member.subscribe(context.client(), topics).await?;
         self.failure.take().map_or(Ok(()), Err)?;
         let mut grant = options.grant_ahead(context)?;
         let mut batches = Box::pin(self.read_held(context)).await?;
         if batches.is_empty() {
-            batches = self.member.acquire(context, options.records_max.min(RECORDS_MAX) as i32).await?;
+            batches = acquire(context, &mut self.member, options.records_max.min(RECORDS_MAX) as i32).await?;
             self.held =
                 batches.iter().map(|it| (it.partition.clone(), it.acquired.clone().unwrap_or_default())).collect();
         }
@@ -125,12 +127,12 @@ impl ShareWorker {
             Err(error) if error.is_transient => return Err(error),
             Err(error) => {
                 let all = all_as(&std::mem::take(&mut self.held), PostedAcknowledgeType::Release as i8);
-                let _their_locks_expire = self.member.acknowledge(context, &all).await;
+                let _their_locks_expire = acknowledge(context, &mut self.member, &all).await;
                 return Err(error);
             }
         };
         let done = self.end_holding(&page);
-        let _their_locks_expire = self.member.acknowledge(context, &done).await;
+        let _their_locks_expire = acknowledge(context, &mut self.member, &done).await;
         if let Some(first) = page.unreadable.first().filter(|_| page.is_empty()) {
             return Err(first.error.clone());
         }
@@ -164,13 +166,15 @@ impl ShareWorker {
     /// Renews the locks of the held offsets, and reads their batches again. Returns none if the
     /// locks or the records are gone.
     async fn read_held(&mut self, context: &ProxyContext) -> Result<Vec<PartitionBatches>, RestError> {
-        if self.held.is_empty() || self.member.acknowledge(context, &all_as(&self.held, RENEW)).await.is_err() {
+        if self.held.is_empty()
+            || acknowledge(context, &mut self.member, &all_as(&self.held, ShareGroupMember::RENEW)).await.is_err()
+        {
             return Ok(Vec::new());
         }
         let first =
             self.held.iter().filter_map(|(it, ranges)| Some((it.clone(), *ranges.first()?.0.start()))).collect();
         let mut batches = fetch(context, &first, Isolation::ReadUncommitted).await?.partitions;
-        batches.retain(|it| !it.bytes.is_empty());
+        batches.retain(|it| !it.batches.is_empty());
         batches.iter_mut().for_each(|it| it.acquired = self.held.get(&it.partition).cloned());
         Ok(batches)
     }
@@ -180,7 +184,7 @@ impl ShareWorker {
         for PostedAcknowledgement { topic, partition, offset, kind } in body.records.0 {
             types.entry((topic, partition.0)).or_default().insert(offset.0, kind as i8);
         }
-        self.member.acknowledge(context, &types).await.map(|()| ProxyReply::no_content())
+        acknowledge(context, &mut self.member, &types).await.map(|()| ProxyReply::no_content())
     }
 }
 

@@ -3,10 +3,8 @@
 use std::fmt::Display;
 use std::ops::{Range, RangeInclusive};
 
-use ailurus_client::TopicPartition;
-use ailurus_record::{
-    BatchHeader, Batches, Codec, Limits, OversizedRecord, Record, Unlimited, at_once, read_fitting_records,
-};
+use ailurus_client::{FetchedBatch, FetchedBatches, TopicPartition};
+use ailurus_record::{Codec, Limits, OversizedRecord, Record, Unlimited, at_once, read_fitting_records};
 use bytes::Bytes;
 
 use crate::error::RestError;
@@ -25,9 +23,7 @@ pub(in crate::proxy) struct PartitionBatches {
     pub(in crate::proxy) from: i64,
     /// The offset after the last readable record of the partition.
     pub(in crate::proxy) end: i64,
-    pub(in crate::proxy) bytes: Bytes,
-    /// Producer ids, each with the first offset of a transaction that was aborted.
-    pub(in crate::proxy) aborted: Vec<(i64, i64)>,
+    pub(in crate::proxy) batches: FetchedBatches,
     /// For a share group: the only offsets that are wanted, with the numbers of their deliveries.
     pub(in crate::proxy) acquired: Option<Vec<(RangeInclusive<i64>, i16)>>,
 }
@@ -84,24 +80,24 @@ impl PartitionBatches {
 
     /// Returns the memory of the decoded records, unless a batch is compressed.
     pub(super) fn decoded_bytes(&self) -> Option<usize> {
-        let of_batch = |(header, batch): (BatchHeader, &[u8])| {
-            let state = header.offsets_count().clamp(0, batch.len() as i64) as usize * RECORD_STATE_BYTES;
-            (header.codec().ok()? == Codec::None).then_some(batch.len() + state)
+        let of_batch = |FetchedBatch { header, bytes, .. }| {
+            let state = header.offsets_count().clamp(0, bytes.len() as i64) as usize * RECORD_STATE_BYTES;
+            (header.codec().ok()? == Codec::None).then_some(bytes.len() + state)
         };
-        Batches::new(&self.bytes).map_while(Result::ok).map(of_batch).sum()
+        self.batches.iter().map_while(Result::ok).map(of_batch).sum()
     }
 
     /// Decodes records while there is room, without markers and aborted transactions.
     pub(super) fn decode(self, room: &mut PageRoom) -> PartitionRecords {
-        let (bytes, next) = (self.bytes.clone(), self.from);
+        let (batches, next) = (self.batches.clone(), self.from);
         let mut found =
             PartitionRecords { source: self, records: Vec::new(), next, failure: None, unreadable: Vec::new() };
-        for batch in Batches::new(&bytes) {
+        for batch in batches.iter() {
             if room.is_full() || found.failure.is_some() {
                 break;
             }
             match batch {
-                Ok((header, batch)) => found.add_batch(&header, &bytes.slice_ref(batch), room),
+                Ok(batch) => found.add_batch(&batch, room),
                 Err(error) => found.failure = Some(found.cannot_read(found.next, &error)),
             }
         }
@@ -115,24 +111,14 @@ impl PartitionBatches {
             first.is_some_and(|(range, _)| *range.start() < offsets.end)
         })
     }
-
-    /// Returns whether a batch has records to show. A marker ends its producer's aborted
-    /// transaction.
-    fn is_visible(&mut self, header: &BatchHeader) -> bool {
-        let covers = |(producer, first): &(i64, i64)| *producer == header.producer_id && *first <= header.base_offset;
-        if header.is_control() {
-            self.aborted.retain(|transaction| !covers(transaction));
-            return false;
-        }
-        !(header.is_transactional() && self.aborted.iter().any(covers))
-    }
 }
 
 impl PartitionRecords {
     /// Adds the wanted records of a batch, until the room is used or the reading fails.
-    fn add_batch(&mut self, header: &BatchHeader, batch: &Bytes, room: &mut PageRoom) {
+    fn add_batch(&mut self, batch: &FetchedBatch, room: &mut PageRoom) {
+        let FetchedBatch { header, bytes, is_visible } = batch;
         let (mut is_cut, end) = (false, header.next_offset().0);
-        if self.source.is_visible(header) {
+        if *is_visible {
             let visit = |record: Result<Record, OversizedRecord>| {
                 let offset = record.as_ref().map_or_else(|oversized| oversized.offset, |record| record.offset).0;
                 if is_cut || offset < self.next || !self.source.wants_any(&(offset..offset + 1)) {
@@ -152,7 +138,7 @@ impl PartitionRecords {
                     }
                 }
             };
-            let read = at_once(read_fitting_records(batch, &BATCH_LIMITS, RECORD_BYTES_MAX, &Unlimited, visit));
+            let read = at_once(read_fitting_records(bytes, &BATCH_LIMITS, RECORD_BYTES_MAX, &Unlimited, visit));
             let rest = self.next.max(header.base_offset)..end;
             if let Err(error) = read
                 && !is_cut
@@ -187,6 +173,7 @@ impl PartitionRecords {
 
 #[cfg(test)]
 mod tests {
+    use ailurus_client::AbortFilter;
     use ailurus_model::{Offset, Term};
     use ailurus_record::BatchBuilder;
 
@@ -203,8 +190,8 @@ mod tests {
         let aborted = || BatchBuilder::new().producer(7, 0, 0).transactional();
         let batches =
             [batch(0, 3, aborted()), batch(3, 1, aborted().control()), batch(4, 4, aborted().codec(Codec::Lz4))];
-        let (partition, bytes) = (("t".to_owned(), 0), batches.concat().into());
-        let batches = PartitionBatches { partition, from, end: 8, bytes, aborted: vec![(7, 0)], acquired };
+        let batches = FetchedBatches::new(batches.concat().into(), AbortFilter::new([(7, 0)]));
+        let batches = PartitionBatches { partition: ("t".to_owned(), 0), from, end: 8, batches, acquired };
         let found = batches.decode(&mut PageRoom { records, bytes: 1000, memory: 10_000 });
         (found.records.iter().map(|record| record.offset.0).collect(), found.next)
     }

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ailurus_client::{ClientError, Isolation, Target, TopicMetadata, TopicPartition, When};
+use ailurus_client::{
+    ClientError, FetchBuilder, FetchPosition, FetchedBatches, Isolation, Target, TopicMetadata, TopicPartition, When,
+};
 use ailurus_rt as rt;
-use ailurus_wire::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
-use ailurus_wire::{ErrorCode, Records};
+use ailurus_wire::ErrorCode;
+use ailurus_wire::fetch::PartitionData;
 
 use super::decode::PartitionBatches;
 use crate::error::RestError;
@@ -41,10 +43,11 @@ pub(in crate::proxy) async fn fetch(
     let (leaders, failure) = by_leader(context, &mut positions.keys()).await;
     let mut round = FetchRound { failure, ..FetchRound::default() };
     for (leader, partitions) in leaders {
-        let request = request(&partitions, positions, isolation);
-        // Up to version 12, topics are identified by name.
-        let call = context.client().call_in(Target::Node(leader), 4..=12, &request);
-        match rt::timeout(FETCH_TIME_MAX, call).await.map_err(|_| late(leader)).and_then(|it| Ok(it?)) {
+        let wanted = partitions.iter().map(|it| FetchPosition::new(&it.0, it.1, positions[*it]));
+        let max_bytes = FETCH_BYTES_MAX as i32;
+        let request = FetchBuilder::new(wanted, max_bytes).isolation(isolation).build(Duration::ZERO, max_bytes);
+        let call = context.client().call_in(Target::Node(leader), FetchBuilder::VERSIONS_BY_NAME, &request);
+        match in_time(leader, call).await {
             Ok(response) => {
                 round.failure = refusal(format_args!("broker {leader}"), response.error_code, None).or(round.failure);
                 for topic in response.responses {
@@ -101,8 +104,14 @@ pub(in crate::proxy) async fn refresh_leaders(
     let _the_next_attempt_fails_as_well = context.client().metadata(Some(&topics), false).await;
 }
 
-pub(in crate::proxy) fn late(leader: i32) -> RestError {
-    RestError::unavailable(format_args!("broker {leader} has not answered within {} s", FETCH_TIME_MAX.as_secs()))
+/// Waits for the answer of a leader, at most for [`FETCH_TIME_MAX`].
+pub(in crate::proxy) async fn in_time<T>(
+    leader: i32,
+    call: impl Future<Output = Result<T, ClientError>>,
+) -> Result<T, RestError> {
+    let seconds = FETCH_TIME_MAX.as_secs();
+    let late = |_| RestError::unavailable(format_args!("broker {leader} has not answered within {seconds} s"));
+    Ok(rt::timeout(FETCH_TIME_MAX, call).await.map_err(late)??)
 }
 
 /// Returns the error for the code in a response about `what`, if it is one.
@@ -133,33 +142,9 @@ pub(in crate::proxy) fn find_offsets<'a>(
     })
 }
 
-fn request(partitions: &[&TopicPartition], positions: &ReadPositions, isolation: Isolation) -> FetchRequest {
-    let max_bytes = FETCH_BYTES_MAX as i32;
-    let partition = |wanted: &&TopicPartition| FetchPartition {
-        partition: wanted.1,
-        fetch_offset: positions[*wanted],
-        partition_max_bytes: max_bytes,
-        ..Default::default()
-    };
-    let topics = partitions.chunk_by(|one, other| one.0 == other.0).map(|same| FetchTopic {
-        topic: (&same[0].0).into(),
-        partitions: same.iter().map(partition).collect(),
-        ..Default::default()
-    });
-    let isolation_level = i8::from(isolation == Isolation::ReadCommitted);
-    FetchRequest {
-        max_wait_ms: 0,
-        min_bytes: 1,
-        max_bytes,
-        isolation_level,
-        topics: topics.collect(),
-        ..Default::default()
-    }
-}
-
 impl FetchRound {
     fn has_batches(&self) -> bool {
-        self.partitions.iter().any(|partition| !partition.bytes.is_empty())
+        self.partitions.iter().any(|partition| !partition.batches.is_empty())
     }
 
     fn add(&mut self, topic: &str, data: PartitionData, positions: &ReadPositions, isolation: Isolation) {
@@ -171,14 +156,8 @@ impl FetchRound {
             None => self.partitions.push(PartitionBatches {
                 partition,
                 from,
-                end: if isolation == Isolation::ReadCommitted { data.last_stable_offset } else { data.high_watermark },
-                bytes: data.records.as_ref().map(Records::to_bytes).unwrap_or_default(),
-                aborted: data
-                    .aborted_transactions
-                    .iter()
-                    .flatten()
-                    .map(|it| (it.producer_id, it.first_offset))
-                    .collect(),
+                end: isolation.end_of(&data),
+                batches: FetchedBatches::of(&data),
                 acquired: None,
             }),
         }

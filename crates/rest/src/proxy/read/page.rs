@@ -60,7 +60,7 @@ impl PageOptions {
         context: &ProxyContext,
         batches: &[PartitionBatches],
     ) -> Result<ByteGrant, RestError> {
-        let fetched: usize = batches.iter().map(|partition| partition.bytes.len()).sum();
+        let fetched: usize = batches.iter().map(|partition| partition.batches.size_in_bytes()).sum();
         let may_expand = fetched > 0 && self.formats.iter().any(|format| format.language().is_some());
         let decoded: Option<usize> = batches.iter().map(PartitionBatches::decoded_bytes).sum();
         // The text is up to twice as large as the decoded records.
@@ -81,7 +81,7 @@ pub(in crate::proxy) async fn page(
     style: PageStyle,
     grant: &mut ByteGrant,
 ) -> Result<RecordPage, RestError> {
-    batches.retain(|partition| !partition.bytes.is_empty());
+    batches.retain(|partition| !partition.batches.is_empty());
     if batches.is_empty() {
         return PageWriter::new(options.formats, style, PageSchemas::new(), 0).write(Vec::new());
     }

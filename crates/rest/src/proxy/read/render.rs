@@ -256,8 +256,7 @@ mod tests {
             Record { offset, timestamp: 9, key: None, value, headers: Default::default() }
         };
         let partition = ("t".to_owned(), 1);
-        let source =
-            PartitionBatches { partition, from: 0, end: 9, bytes: Bytes::new(), aborted: vec![], acquired: None };
+        let source = PartitionBatches { partition, from: 0, end: 9, batches: Default::default(), acquired: None };
         let records = PartitionRecords {
             source,
             records: (0..).zip(values).map(record).collect(),

@@ -7,13 +7,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_broker::{Broker, BrokerOptions, StartError};
-use ailurus_cluster::tiering::{ObjectSizes, TieringOptions};
 use ailurus_cluster::{ClientLimits, ClusterShard, ReplicationConfig, Rescue, node};
 use ailurus_model::FormatLevel;
 use ailurus_record::{Batches, Limits, records};
 use ailurus_rt::{self as rt, Lane, ObjectStore, Sharded};
 use ailurus_settings::{BrokerSettings, Layer};
 use ailurus_storage::{Log, StorageConfig};
+use ailurus_tiering::{ObjectSizes, TieringOptions};
 use sim_server::{ServerControl, SimServer};
 
 use crate::history::{Content, History, RecordId, TopicPartition};
@@ -142,7 +142,7 @@ fn options(arguments: &Arguments) -> BrokerOptions {
     let tail_extra_bytes_max = if arguments.direct { EXTRA_TAIL_BYTES } else { 0 };
     let tiering =
         TieringOptions { store: ObjectStore::simulated(), sizes: ObjectSizes::tiny(), cache_bytes: 256 << 10 };
-    let tiering = arguments.has_store.then_some(tiering);
+    let tiering = arguments.has_store.then(|| ailurus_tiering::opener(tiering));
     BrokerOptions::simulated(settings(arguments), move |options| {
         options.tiering = tiering.clone();
         options.storage = StorageConfig { tail_extra_bytes_max, ..StorageConfig::tiny(DATA_DIR) };

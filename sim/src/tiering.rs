@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_cluster::ClusterShard;
-use ailurus_cluster::tiering::manifests::catalog::ManifestCatalog;
-use ailurus_cluster::tiering::manifests::format::{Manifest, ManifestError, ManifestName};
 use ailurus_model::{Offset, PartitionId, ShardId, TopicIdPartition};
 use ailurus_replica::refoundings_before;
 use ailurus_rt as rt;
 use ailurus_rt::sim::{SimStore, World};
 use ailurus_tier::{ObjectName, TierRoot};
+use ailurus_tiering::manifests::catalog::ManifestCatalog;
+use ailurus_tiering::manifests::format::{Manifest, ManifestError, ManifestName};
 
 use crate::cluster::Cluster;
 

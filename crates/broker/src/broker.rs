@@ -1,5 +1,6 @@
 //! Starts the parts of the broker in order: admin HTTP server, data directory and storage, cluster,
-//! coordinators, registry, mirrors, audit log, Kafka API. A stop hands the leaderships over first.
+//! coordinators, tiered storage, registry, mirrors, audit log, Kafka API. A stop hands the
+//! leaderships over first.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -83,10 +84,12 @@ impl Broker {
                 return Err(cannot_listen(addr, &error, "--kafka-addr"));
             }
             let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
+            let tiering = ailurus_tiering::start(cluster).await;
+            groups.save_offsets(tiering).await;
             let transactions = Transactions::start(groups).await;
             let registry = SchemaRegistry::start(cluster).await;
             let (mirrors, audit) = (Mirrors::start(cluster, groups).await, AuditLog::start(cluster).await);
-            let services = KafkaServices { groups, transactions, registry, mirrors, audit };
+            let services = KafkaServices { groups, transactions, registry, mirrors, tiering, audit };
             let kafka = KafkaServer::start(cluster, services, listeners, config.shard_direct).await;
             kafka.load_token_keys(admin::download);
             let files = data_dir::files(config, &data_dir).await;
@@ -146,12 +149,7 @@ impl Broker {
             companion.cancel().await;
         }
         self.services.groups.stop().await;
-        if let Some(lacking) = ailurus_cluster::tiering::pending::left_behind(&self.cluster.local()).await {
-            tracing::warn!(
-                "the broker stops before the object store has everything: {lacking}; they stay on the disk, and \
-                 running brokers upload their replicas; run `ailurus storage upload` before you give up a cluster"
-            );
-        }
+        ailurus_tiering::stop(self.services.tiering).await;
         node::stop(self.cluster).await;
     }
 

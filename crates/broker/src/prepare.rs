@@ -69,7 +69,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         let cluster_ip = peering.listen.ip();
         let files = ailurus_kafka::audit::files::check(config).await;
         files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
-        let tiering = store::open(config).await?;
+        let tiering = store::open(config).await?.map(ailurus_tiering::opener);
         let data_dir = data_dir::create(config).await?;
         let mut cluster_options = ClusterOptions {
             settings: Arc::new(settings),

@@ -1,10 +1,10 @@
 //! Opens the object store that `remote.storage.url` names.
 
-use ailurus_cluster::tiering::TieringOptions;
 #[cfg(feature = "objects")]
 use ailurus_objects::{check_url, open as open_url};
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
+use ailurus_tiering::TieringOptions;
 
 use crate::data_dir;
 use crate::error::StartError;

@@ -24,7 +24,7 @@
 //! 5. [`planner`]: which replicas should move; [`balancing`]: the drivers that move them.
 //! 6. [`health`]: the judgement of the cluster for operators.
 //! 7. [`upgrade`]: the steps that raise the format level.
-//! 8. [`tiering`]: the uploads to an object store, the deletion of objects, and restores.
+//! 8. [`store`]: the settings of tiered topics, and the places where tiered storage joins.
 
 pub mod balancing;
 pub mod controller;
@@ -34,7 +34,7 @@ pub mod node;
 mod peers;
 pub mod planner;
 pub mod shard;
-pub mod tiering;
+pub mod store;
 pub mod upgrade;
 
 pub use ailurus_replica::ReplicationConfig;

@@ -14,6 +14,7 @@ use ailurus_registry::SchemaRegistry;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_security::quota::Ledger;
 use ailurus_settings::BrokerConfig;
+use ailurus_tiering::TieringShard;
 
 use crate::api::fetch::session::Sessions;
 use crate::api::fetch::waits::Waits;
@@ -46,6 +47,8 @@ pub struct KafkaServices {
     pub registry: SchemaRegistry,
     /// The mirrors of other clusters.
     pub mirrors: Mirrors,
+    /// Tiered storage.
+    pub tiering: Sharded<TieringShard>,
     /// The audit log.
     pub audit: AuditLog,
 }
@@ -57,6 +60,7 @@ pub struct KafkaShard {
     transactions: Transactions,
     registry: SchemaRegistry,
     mirrors: Mirrors,
+    tiering: Sharded<TieringShard>,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
     handle: OnceCell<Sharded<KafkaShard>>,
@@ -83,7 +87,7 @@ pub struct KafkaShard {
 impl KafkaShard {
     pub(crate) fn new(
         cluster: Rc<ClusterShard>,
-        KafkaServices { groups, transactions, registry, mirrors, audit }: KafkaServices,
+        KafkaServices { groups, transactions, registry, mirrors, tiering, audit }: KafkaServices,
         nodes: Arc<Nodes>,
         listeners: Vec<Arc<ClientListener>>,
         all_accounts: Sharded<Accounts>,
@@ -106,6 +110,7 @@ impl KafkaShard {
             transactions,
             registry,
             mirrors,
+            tiering,
             nodes,
             listeners,
             handle: OnceCell::new(),
@@ -245,6 +250,11 @@ impl KafkaShard {
     /// Returns the handle to the mirrors.
     pub fn mirrors(&self) -> Mirrors {
         self.mirrors
+    }
+
+    /// Returns this shard's part of tiered storage.
+    pub fn tiering(&self) -> Rc<TieringShard> {
+        self.tiering.local()
     }
 
     pub(crate) fn sasl(&self) -> &SaslState {

@@ -70,7 +70,7 @@ pub(crate) fn sources(
             ("quotas", Box::new(move || quotas::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
             ("http", http::source(http_counts)),
-            ("tiering", tiering::source(cluster)),
+            ("tiering", tiering::source(kafka)),
             ("mirrors", mirrors::source(kafka)),
             ("registry", registry::source(kafka)),
             ("audit", audit::source(kafka)),

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_admin::{Family, Source};
-use ailurus_cluster::ClusterShard;
-use ailurus_cluster::tiering::damage::report;
-use ailurus_cluster::tiering::{TieringStats, status};
+use ailurus_kafka::KafkaShard;
 use ailurus_rt::{self as rt, Outside, Sharded};
+use ailurus_tiering::damage::report;
+use ailurus_tiering::{TieringStats, status};
 
 use crate::admin::gather::gather;
 
@@ -42,13 +42,14 @@ impl TopicTier {
 }
 
 /// Returns the source of these metrics. Must be called on a shard.
-pub(crate) fn source(cluster: Sharded<ClusterShard>) -> Source {
+pub(crate) fn source(kafka: Sharded<KafkaShard>) -> Source {
     let outside = Outside::get();
-    Box::new(move || gather(outside.clone(), cluster, ask, families))
+    Box::new(move || gather(outside.clone(), kafka, ask, families))
 }
 
-async fn ask(cluster: Rc<ClusterShard>) -> Option<ShardTierMetrics> {
-    let mut metrics = ShardTierMetrics { stats: cluster.tiering_stats()?, topics: BTreeMap::new() };
+async fn ask(kafka: Rc<KafkaShard>) -> Option<ShardTierMetrics> {
+    let cluster = kafka.tiering();
+    let mut metrics = ShardTierMetrics { stats: cluster.stats()?, topics: BTreeMap::new() };
     for partition in cluster.partitions() {
         rt::yield_if_needed().await;
         let Some(status) = status::of_partition(&cluster, &partition) else { continue };

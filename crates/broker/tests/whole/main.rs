@@ -56,7 +56,6 @@ use ailurus_broker::{BrokerOptions, StartError};
 use ailurus_client::ClientError;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::tiering::{ObjectSizes, TieringOptions};
 use ailurus_cluster::{ClusterShard, Peering};
 use ailurus_kafka::{KafkaServices, KafkaShard};
 use ailurus_model::{FormatLevel, PartitionId, TopicIdPartition};
@@ -65,6 +64,7 @@ use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerSettings, Endpoint, Layer};
 use ailurus_storage::StorageConfig;
+use ailurus_tiering::{ObjectSizes, TieringOptions};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
 use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -121,7 +121,7 @@ fn options(host: &str, settings: &[(&str, &str)], peering: Option<Peering>, leve
         options.limits = Default::default();
         let tiering =
             TieringOptions { store: rt::ObjectStore::simulated(), sizes: ObjectSizes::tiny(), cache_bytes: 256 << 10 };
-        options.tiering = options.settings.get("remote.storage.url").map(|_| tiering);
+        options.tiering = options.settings.get("remote.storage.url").map(|_| ailurus_tiering::opener(tiering));
         options.peering = peering.clone();
         options.release.levels = FormatLevel::FIRST..=level_max;
     })

@@ -21,7 +21,7 @@ use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::resource_configs::{NamedConfig, NamedKind};
 use crate::metadata::state::{ClusterState, FACTOR_SETTING, Topic};
 use crate::shard::limits::security_capacity;
-use crate::tiering::rules;
+use crate::store::rules;
 
 /// Maximum number of producer ids that another broker may reserve at a time, so they never run out.
 const PRODUCER_IDS_MAX: i64 = 1 << 16;

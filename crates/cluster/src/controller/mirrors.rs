@@ -19,7 +19,7 @@ use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::restore::{PartitionOrigin, RestoreChange};
 use crate::metadata::state::{ClusterState, Topic};
 use crate::shard::limits::security_capacity;
-use crate::tiering::rules;
+use crate::store::rules;
 
 /// Maximum number of mirrors. Each has its own connections from every shard to its source.
 pub const MIRRORS_MAX: usize = 100;

@@ -11,13 +11,13 @@ use crate::metadata::restore::{PartitionOrigin, RestoreChange};
 use crate::metadata::state::ClusterState;
 
 /// The reason why a cluster that has its own objects restores nothing.
-pub(crate) const OWNS_STORE: &str =
+pub const OWNS_STORE: &str =
     "the cluster has no open restore, and cannot begin one, because it already owns the object store";
 
 /// The level from which deleted topics can be brought back.
-pub(crate) const UNDELETE_LEVEL: (FormatLevel, &str) = (FormatLevel::THIRD, "the restore of a deleted topic");
+pub const UNDELETE_LEVEL: (FormatLevel, &str) = (FormatLevel::THIRD, "the restore of a deleted topic");
 /// The level from which a read-only cluster can restore topics.
-pub(crate) const VIEW_LEVEL: (FormatLevel, &str) = (FormatLevel::THIRD, "a restore with remote.storage.read.only");
+pub const VIEW_LEVEL: (FormatLevel, &str) = (FormatLevel::THIRD, "a restore with remote.storage.read.only");
 
 /// A step of a restore.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ use crate::metadata::moves::PlanChange;
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::state::{ClusterState, FACTOR_SETTING, PartitionState, Topic, is_internal};
 use crate::planner::replica_assignment::{self, Spread};
-use crate::tiering::rules;
+use crate::store::rules;
 
 /// Kafka's limit of partitions that one request may create. Kafka refuses more with
 /// POLICY_VIOLATION.

@@ -68,11 +68,11 @@ impl DeletedTopicChange {
 }
 
 /// Returns whether a topic with these own settings may have objects in the store.
-pub(crate) fn may_have_objects(configs: &BTreeMap<String, String>) -> bool {
+pub fn may_have_objects(configs: &BTreeMap<String, String>) -> bool {
     configs.contains_key("remote.storage.enable") || configs.contains_key(DELETION_SETTING)
 }
 
 /// Returns whether a topic with these own settings gives up its objects while it is not tiered.
-pub(crate) fn permits_deletion(configs: &BTreeMap<String, String>) -> bool {
+pub fn permits_deletion(configs: &BTreeMap<String, String>) -> bool {
     configs.get(DELETION_SETTING).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }

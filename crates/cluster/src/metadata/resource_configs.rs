@@ -41,7 +41,7 @@ impl NamedKind {
     }
 
     /// Returns the noun for messages.
-    pub(crate) fn noun(self) -> &'static str {
+    pub fn noun(self) -> &'static str {
         match self {
             NamedKind::Group => "group",
             NamedKind::Subscription => "subscription",

@@ -150,7 +150,7 @@ impl Topic {
     }
 
     /// Returns the number of replicas that each partition should have at least.
-    pub(crate) fn factor(&self) -> u16 {
+    pub fn factor(&self) -> u16 {
         // Version 1 of the controller's log did not store the factor. These are Kafka's defaults.
         self.factor_setting().or(self.replication_factor).unwrap_or(if self.is_internal() { 3 } else { 1 })
     }
@@ -223,7 +223,7 @@ pub(crate) fn is_registry(name: &str, configs: &BTreeMap<String, String>) -> boo
 }
 
 /// Returns whether the own settings of a topic have `setting` with the value true.
-pub(crate) fn is_set(configs: &BTreeMap<String, String>, setting: &str) -> bool {
+pub fn is_set(configs: &BTreeMap<String, String>, setting: &str) -> bool {
     configs.get(setting).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
@@ -239,7 +239,7 @@ impl ClusterState {
     }
 
     /// Returns the ids of the brokers that are not being decommissioned.
-    pub(crate) fn staying(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub fn staying(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.nodes().filter(|broker| !self.plan.is_leaving(*broker))
     }
 

@@ -14,7 +14,7 @@ use crate::metadata::state::ClusterState;
 use crate::peers::{gossip, invitations};
 use crate::shard::ClusterShard;
 use crate::shard::{damage, leading};
-use crate::{tiering, upgrade};
+use crate::upgrade;
 
 /// Starts the tasks of this shard. Shard 0 also has those of the broker as a whole.
 pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
@@ -28,7 +28,6 @@ pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
         rt::spawn(rt::TaskClass::Admin, leading::renew_offline(cluster.clone())),
         rt::spawn(rt::TaskClass::Recovery, repair_damage(cluster.clone())),
     ];
-    tasks.extend(tiering::start(cluster));
     if let Some(gateway) = cluster.gateway() {
         tasks.extend([
             rt::spawn(rt::TaskClass::Cluster, gossip::collect(cluster.views(), gateway.addresses.clone())),

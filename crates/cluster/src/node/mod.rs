@@ -47,7 +47,7 @@ use crate::shard::leading;
 use crate::shard::status::Presence;
 use crate::shard::view::View;
 use crate::shard::{ClusterShard, Parts};
-use crate::{tiering, upgrade};
+use crate::{store, upgrade};
 use bootstrap::{Bootstrap, Bootstrapped};
 
 /// Limit for the time that a start waits for partitions. A partition that cannot be opened is
@@ -145,14 +145,7 @@ async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Conten
             Some(encode(&bytes_per_second))
         }
         PeerRequest::PrepareLevel(level) => Some(encode(&upgrade::prepare(&cluster, level).await)),
-        PeerRequest::StoreDamage => Some(encode(&tiering::damage::report::of_broker(&cluster).await)),
-        PeerRequest::Tiers(partitions) => Some(encode(&tiering::status::of_broker(&cluster, partitions).await)),
-        PeerRequest::NeededObjects { partitions, names } => {
-            Some(encode(&tiering::sweep::needs::answer(&cluster, partitions, names).await))
-        }
-        PeerRequest::Lists(partitions) => Some(encode(&tiering::concerns::lists_here(&cluster, partitions).await)),
-        PeerRequest::StoreConcerns => Some(encode(&tiering::concerns::of_broker(&cluster).await)),
-        _ => None,
+        other => Some(cluster.store_server()?(store::requests::received(other)?).await),
     }
 }
 

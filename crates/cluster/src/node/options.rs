@@ -11,7 +11,7 @@ use ailurus_storage::StorageConfig;
 use crate::metadata::brokers::{Address, RegisteredEndpoint};
 use crate::metadata::release::Release;
 use crate::shard::limits::ClientLimits;
-use crate::tiering::shard::TieringOptions;
+use crate::store::StoreOpener;
 
 /// The usual value of [`Peering::retry_pause`].
 pub const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -33,7 +33,7 @@ pub struct ClusterOptions {
     /// join.
     pub peering: Option<Peering>,
     /// The object store for tiered topics, if the broker has one.
-    pub tiering: Option<TieringOptions>,
+    pub tiering: Option<StoreOpener>,
 }
 
 /// How a broker meets the other brokers of its cluster.

@@ -19,7 +19,7 @@ use crate::shard::status::{OwnerReport, Presence};
 const RESPONSE_BYTES_MAX: u32 = 512 << 10;
 
 /// Maximum number of reports or positions in one response. Each has less than 128 bytes.
-pub(crate) const ITEMS_MAX: usize = RESPONSE_BYTES_MAX as usize / 128;
+pub const ITEMS_MAX: usize = RESPONSE_BYTES_MAX as usize / 128;
 
 /// A request to another broker. An empty response says that the broker cannot answer yet.
 #[derive(Serialize, Deserialize)]
@@ -203,7 +203,7 @@ pub struct ReplicaPosition {
 }
 
 /// Encodes a request or a response.
-pub(crate) fn encode(value: &impl Serialize) -> Content {
+pub fn encode(value: &impl Serialize) -> Content {
     Content::head(postcard::to_allocvec(value).expect("messages are plain data"))
 }
 

@@ -15,7 +15,7 @@ use crate::metadata::mirrors::MirrorChange;
 use crate::metadata::moves::PlanChange;
 use crate::metadata::resource_configs::NamedKind;
 use crate::metadata::state::{ClusterState, Topic};
-use crate::tiering::rules;
+use crate::store::rules;
 
 /// The settings of one broker and of all topics, as far as one shard knows them.
 pub(crate) struct Configs {

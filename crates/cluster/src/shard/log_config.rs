@@ -6,7 +6,7 @@ use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{LogConfig, WriteCaching};
 
 use crate::metadata::state::Topic;
-use crate::tiering::rules;
+use crate::store::rules;
 
 /// Returns the storage configuration for the logs of `topic`, whose settings are `config`.
 pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerConfig) -> LogConfig {

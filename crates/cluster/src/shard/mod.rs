@@ -30,7 +30,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Semaphore};
-use ailurus_model::{NodeId, ShardId, Term, TopicId, TopicIdPartition, Voter};
+use ailurus_model::{NodeId, Revision, ShardId, Term, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::Partition;
 use ailurus_replica::{Replica, ReplicaHost, ReplicaRole};
 use ailurus_rpc::{Peer, Rpc};
@@ -60,7 +60,8 @@ use crate::shard::limits::ClientLimits;
 use crate::shard::reconciler::Reconciler;
 use crate::shard::status::{BrokerStatus, PartitionStatus, Presence};
 use crate::shard::view::View;
-use crate::tiering::shard::{Tiering, TieringStats};
+use crate::store::replicas::ReplicaStore;
+use crate::store::requests::StoreServer;
 use crate::upgrade::directory::DirectoryLevel;
 
 /// Time within which other brokers must tell the positions of their replicas.
@@ -84,7 +85,7 @@ pub struct ClusterShard {
     storage: Rc<Storage>,
     reconciler: Rc<Reconciler>,
     balancing: Balancing,
-    tiering: Option<Rc<Tiering>>,
+    store_server: RefCell<Option<StoreServer>>,
     authorizer: Option<Authorizer>,
     /// Held by the append that waits for memory, so that appends keep their order.
     append_turn: Rc<Semaphore>,
@@ -115,10 +116,8 @@ impl ClusterShard {
         let found = storage.logs().into_iter().filter(|log| log.id().replica != identity.controller_replica).collect();
         let settings = views.local().settings();
         let authorizer = || Authorizer::new(&settings.super_users, settings.allow_everyone_if_no_acl_found);
-        let tiering =
-            options.tiering.clone().map(|it| Tiering::new(&it.with_access(settings.remote_storage_read_only)));
         ClusterShard {
-            tiering: tiering.clone(),
+            store_server: RefCell::default(),
             authorizer: (!settings.authorizer_class_name.is_empty()).then(authorizer),
             reconciler: Reconciler::new(
                 views,
@@ -126,7 +125,7 @@ impl ClusterShard {
                 storage.clone(),
                 found,
                 options.limits.producer_bytes,
-                tiering,
+                options.tiering.as_ref().map(|open| open(&settings)),
             ),
             identity,
             options,
@@ -318,7 +317,7 @@ impl ClusterShard {
     }
 
     /// Returns the other brokers that this one reaches. Must be called on shard 0.
-    pub(crate) fn reachable_peers(&self) -> BTreeMap<NodeId, Rc<Peer>> {
+    pub fn reachable_peers(&self) -> BTreeMap<NodeId, Rc<Peer>> {
         let (gateway, state) = (self.gateway().expect("this is shard 0"), self.state());
         let others = state.known_brokers().map(|known| known.broker).filter(|broker| *broker != self.node());
         others.filter(|broker| self.reaches(*broker)).map(|broker| (broker, gateway.addresses.peer(broker))).collect()
@@ -536,13 +535,30 @@ impl ClusterShard {
         self.balancing.share_pace(&self.view, &self.host);
     }
 
-    /// Returns this shard's counters of tiered storage, if the broker has an object store.
-    pub fn tiering_stats(&self) -> Option<TieringStats> {
-        self.tiering.as_deref().map(Tiering::stats)
+    /// Returns what [`ClusterOptions::tiering`] has opened on this shard.
+    pub fn store(&self) -> Option<&dyn ReplicaStore> {
+        self.reconciler.store.as_deref()
     }
 
-    pub(crate) fn tiering(&self) -> Option<&Rc<Tiering>> {
-        self.tiering.as_ref()
+    /// Sets the server for the requests about the store. Without one, other brokers are told that
+    /// this one cannot answer yet. Must be called on shard 0.
+    pub fn set_store_server(&self, server: Option<StoreServer>) {
+        self.store_server.replace(server);
+    }
+
+    pub(crate) fn store_server(&self) -> Option<StoreServer> {
+        self.store_server.borrow().clone()
+    }
+
+    /// Returns the term of the controller's log, if this is shard 0 of the controller.
+    pub fn controller_term(&self) -> Option<Term> {
+        self.controller().filter(|controller| controller.accepts()).map(|controller| controller.replica().term())
+    }
+
+    /// Returns the revision with which this broker has begun `term` as the controller. Must be
+    /// called on shard 0.
+    pub fn revision_before(&self, term: Term) -> Option<Revision> {
+        self.controller()?.revision_before(term)
     }
 
     pub(crate) fn balancing(&self) -> &Balancing {

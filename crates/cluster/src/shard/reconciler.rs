@@ -20,7 +20,7 @@ use ailurus_replica::{ReplicaHost, ReplicaRole, StatusChanges};
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_settings::{BrokerConfig, TopicConfig};
 use ailurus_storage::{Log, LogConfig, LogId, Storage, StorageError};
-use ailurus_tier::{SectionCache, TierRoot};
+use ailurus_tier::TierRoot;
 
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::mirrors::MirrorChange;
@@ -28,9 +28,8 @@ use crate::metadata::restore::PartitionOrigin;
 use crate::shard::log_config::log_config;
 use crate::shard::status::{Leadership, OwnerReport};
 use crate::shard::view::View;
-use crate::tiering::origin;
-use crate::tiering::resumption::{self, ListRequest, Resumption};
-use crate::tiering::shard::Tiering;
+use crate::store::origin;
+use crate::store::replicas::{self, ListRequest, ReplicaStore};
 
 /// Delay before the first retry after a partition could not be opened. Doubles with each retry.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
@@ -91,9 +90,7 @@ pub(crate) struct Reconciler {
     opening: Rc<Semaphore>,
     producer_budget: Rc<ProducerBudget>,
     /// The shard's access to the object store, if the broker has one.
-    sections: Option<Rc<SectionCache>>,
-    /// Finds the uploaded records of refounded partitions, if the broker has a store.
-    resumption: Option<Resumption>,
+    pub(super) store: Option<Rc<dyn ReplicaStore>>,
     /// Whether it was logged that a tiered topic lacks the store.
     has_missed_store: Cell<bool>,
     /// The settings for cleaning that the storage has: the interval, and the size of the key map.
@@ -112,7 +109,7 @@ impl Reconciler {
         storage: Rc<Storage>,
         found: Vec<Rc<Log>>,
         producer_bytes: u64,
-        tiering: Option<Rc<Tiering>>,
+        store: Option<Rc<dyn ReplicaStore>>,
     ) -> Rc<Self> {
         let view = views.local();
         let cleaning = Cell::new(cleaning(&view.settings()));
@@ -129,8 +126,7 @@ impl Reconciler {
             incomplete: RefCell::default(),
             opening: Semaphore::new(OPENING_MAX),
             producer_budget: ProducerBudget::new(producer_bytes),
-            sections: tiering.as_ref().map(|tiering| tiering.cache.clone()),
-            resumption: tiering.map(Resumption::new),
+            store,
             has_missed_store: Cell::new(false),
             cleaning,
             gate: rt::Gate::new(),
@@ -291,7 +287,7 @@ impl Reconciler {
     /// Applies the current settings of the topic to `partition`.
     fn configure(&self, partition: &Partition) {
         if let Some((config, log_config)) = self.configs(partition.id().topic) {
-            if config.remote_storage_enable && self.sections.is_none() && !self.has_missed_store.replace(true) {
+            if config.remote_storage_enable && self.store.is_none() && !self.has_missed_store.replace(true) {
                 tracing::error!(
                     "a topic is tiered, but remote.storage.url is not set: this broker can neither upload records nor read uploaded ones"
                 );
@@ -400,9 +396,9 @@ impl Reconciler {
 
     async fn stored_root(&self, request: ListRequest, replica: ReplicaId) -> Result<Option<Box<TierRoot>>, String> {
         let waits = |why: &dyn std::fmt::Display| format!("it waits for its records in the object store: {why}");
-        let resumption = self.resumption.as_ref().ok_or_else(|| waits(&"remote.storage.url is not set"))?;
+        let store = self.store.as_ref().ok_or_else(|| waits(&"remote.storage.url is not set"))?;
         let undesired = || (!self.is_desired(request.partition, replica)).then_some(());
-        let found = race(resumption.find_root(request), self.view.changed().until(undesired)).await;
+        let found = race(store.find_root(request), self.view.changed().until(undesired)).await;
         Ok(found.ok_or("the replica is no longer wanted")?.map_err(|error| waits(&error))?.map(Box::new))
     }
 
@@ -432,9 +428,9 @@ impl Reconciler {
     ) -> Result<Rc<Partition>, Box<dyn std::error::Error>> {
         if self.is_founder(desired) && ailurus_replica::refoundings(log) < desired.refoundings {
             if let Some(root) = stored {
-                resumption::adopt(log, *root, desired.refoundings).await?;
+                replicas::adopt(log, *root, desired.refoundings).await?;
             } else if let Some(origin) = desired.origin {
-                origin::begin_log(log, origin, self.sections.as_deref().map(SectionCache::store)).await?;
+                origin::begin_log(log, origin, self.store.as_ref().map(|it| it.sections().store())).await?;
             }
             ailurus_replica::refound(log, self.node, desired.refoundings).await?;
         }
@@ -466,8 +462,8 @@ impl Reconciler {
         // Settings may have been altered since the desired state was read.
         self.configure(&partition);
         partition.count_producers(&self.producer_budget);
-        if let Some(sections) = &self.sections {
-            partition.use_store(sections);
+        if let Some(store) = &self.store {
+            partition.use_store(store.sections());
         }
         partition.replica().notify_of_status(self.roles_changed.clone());
         let at = partition.id();

@@ -11,6 +11,7 @@ use ailurus_partition::Partition;
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 use ailurus_stm::{Runtimes, until_space};
+use ailurus_tiering::TieringShard;
 
 use crate::error::CoordinatorError;
 use crate::group::assignor::Assignor;
@@ -56,12 +57,12 @@ impl GroupCoordinator {
     pub(crate) fn start(self: &Rc<Self>) {
         let reconciler = rt::spawn(rt::TaskClass::Cluster, self.clone().run_reconciler());
         self.reconciler.set(Some(reconciler));
-        if self.cluster.tiering_stats().is_some() {
+    }
+
+    pub(crate) fn start_saving(self: &Rc<Self>, tiering: Rc<TieringShard>) {
+        if tiering.stats().is_some() {
             let part = self.clone();
-            self.saver.set(Some(rt::spawn(
-                rt::TaskClass::Compaction,
-                saving::run(self.cluster.clone(), move || part.runtimes()),
-            )));
+            self.saver.set(Some(rt::spawn(rt::TaskClass::Compaction, saving::run(tiering, move || part.runtimes()))));
         }
     }
 

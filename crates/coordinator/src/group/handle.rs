@@ -57,6 +57,11 @@ impl Groups {
         })
     }
 
+    /// Keeps the committed offsets in the object store until the stop, if the broker has a store.
+    pub async fn save_offsets(self, tiering: Sharded<ailurus_tiering::TieringShard>) {
+        self.parts.map(Lane::Cluster, move |part: &Rc<GroupCoordinator>| part.start_saving(tiering.local())).await;
+    }
+
     /// Stops the coordinator and answers all parked requests with NOT_COORDINATOR. Must be called
     /// before the cluster is stopped.
     pub fn stop(self) -> ailurus_rt::LocalBoxFuture<()> {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
-use ailurus_cluster::tiering::manifests::format::{EntryVersion, ManifestEntry, SavedContent, SavedGroup};
-use ailurus_cluster::tiering::manifests::writer::ManifestWriter;
 use ailurus_model::PartitionId;
 use ailurus_rt as rt;
+use ailurus_tiering::TieringShard;
+use ailurus_tiering::manifests::format::{EntryVersion, ManifestEntry, SavedContent, SavedGroup};
+use ailurus_tiering::manifests::writer::ManifestWriter;
 
 use crate::group::driver::{GroupRuntime, is_there};
 use crate::group::request::{FetchRequest, FetchedPartition};
@@ -15,7 +16,7 @@ use crate::group::stm::GroupStm;
 
 /// Saves the offsets of this shard's `runtimes` once in each upload interval in which they may have
 /// changed, until it is dropped.
-pub(crate) async fn run(cluster: Rc<ClusterShard>, runtimes: impl Fn() -> Vec<Rc<GroupRuntime>>) {
+pub(crate) async fn run(cluster: Rc<TieringShard>, runtimes: impl Fn() -> Vec<Rc<GroupRuntime>>) {
     let (mut writer, mut saved) = (ManifestWriter::default(), None);
     loop {
         ManifestWriter::until_groups_due(&cluster).await;

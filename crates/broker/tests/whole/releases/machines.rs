@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use ailurus_broker::{Broker, BrokerOptions};
-use ailurus_cluster::tiering::TieringOptions;
 use ailurus_model::FormatLevel;
 use ailurus_rt as rt;
 use ailurus_rt::sim::{MachineConfig, SimDisk};
 use ailurus_settings::{BrokerSettings, Layer};
+use ailurus_tiering::TieringOptions;
 
 use super::requests::SASL_PORT;
 use crate::harness::{CLIENT, Harness, host};
@@ -102,7 +102,8 @@ impl Machines {
 fn options(id: usize, company: Company) -> BrokerOptions {
     BrokerOptions::simulated(settings(id, company), move |options| {
         if let Company::Tiered(level_max) = company {
-            options.tiering = Some(TieringOptions::new(rt::ObjectStore::simulated(), STORE_MEMORY_BYTES));
+            options.tiering =
+                Some(ailurus_tiering::opener(TieringOptions::new(rt::ObjectStore::simulated(), STORE_MEMORY_BYTES)));
             options.release.levels = FormatLevel::FIRST..=level_max;
         }
     })

@@ -1,6 +1,6 @@
 //! Restores from stores whose manifests are damaged, outdated or lost.
 
-use ailurus_cluster::tiering::manifests::format::{Manifest, ManifestName, SavedContent};
+use ailurus_tiering::manifests::format::{Manifest, ManifestName, SavedContent};
 use ailurus_wire::restore_store::RestoreStoreRequest;
 
 use super::compaction::{COMPACTED, keyed, read_all};

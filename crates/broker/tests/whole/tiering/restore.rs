@@ -6,10 +6,10 @@ use ailurus_client::ClientError;
 use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::metadata::deleted::DeletedTopicChange;
-use ailurus_cluster::tiering::manifests::format::ManifestName;
-use ailurus_cluster::tiering::restore::{RestoreRequest, RestoreStep, run};
 use ailurus_security::acl::{Acl, AclAlteration, Operation, ResourceType};
 use ailurus_security::{SecurityCommand, users};
+use ailurus_tiering::manifests::format::ManifestName;
+use ailurus_tiering::restore::{RestoreRequest, RestoreStep, run};
 use ailurus_wire::restore_store::{RestoreStoreRequest, RestoreStoreResponse};
 
 use super::compaction::{COMPACTED, keyed, read_all};
@@ -344,7 +344,7 @@ fn a_deleted_topic_is_cut_only_by_force_and_an_interrupted_cut_does_not_count() 
             new_name: None,
             discards_unfinished: false,
         };
-        let (before, cluster) = (objects().len(), broker.cluster.local());
+        let (before, cluster) = (objects().len(), broker.services.tiering.local());
         assert!(run(&cluster, &request, &|_| Box::pin(async { Err(Unavailable) })).await.is_err());
         assert_eq!(objects().len(), before + 1, "the cut object was written");
         assert_eq!(restore(&client, only("t", -1)).await.topics[0].records, 3);

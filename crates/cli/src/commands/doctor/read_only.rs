@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ailurus_cluster::tiering::manifests::format::MANIFESTS_FOLDER;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
+use ailurus_tiering::manifests::format::MANIFESTS_FOLDER;
 
 /// Returns a sentence about the store at `url`, as an error if a broker cannot read the store.
 pub(super) async fn test(url: &str, timeout: Duration) -> Result<String, String> {

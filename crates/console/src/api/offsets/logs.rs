@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_cluster::{ClusterShard, tiering};
+use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::Readable;
 use ailurus_model::{TopicId, TopicIdPartition};
 use ailurus_rt as rt;
@@ -89,7 +89,8 @@ async fn read_shard(cluster: Rc<ClusterShard>) -> (Vec<(TopicIdPartition, LedLog
             counters.insert(partition.id(), (stats.records_in, stats.bytes_in));
         }
         if let Some(end) = partition.high_watermark() {
-            let tier = tiering::status::of_partition(&cluster, &partition).map(|it| (it.remote_bytes, it.pending_ms));
+            let is_tiered = partition.config().remote_storage_enable;
+            let tier = is_tiered.then(|| (partition.remote_bytes(), partition.pending_upload_age().as_millis() as u64));
             let (start, size_bytes) = (partition.log_start().0, partition.size_bytes());
             let log = LedLog { start, end: end.0, size_bytes, rates: None, tier };
             led.push((partition.id(), log));

@@ -9,9 +9,9 @@ use ailurus_cluster::health::survey;
 use ailurus_cluster::health::{Finding, Health};
 use ailurus_cluster::metadata::moves::BrokerMode;
 use ailurus_cluster::shard::status::Presence;
-use ailurus_cluster::tiering::{self, status::ClusterTiers};
 use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_security::acl::Operation;
+use ailurus_tiering::{self as tiering, status::ClusterTiers};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::describe_health::{
     BrokerHealth, DescribeHealthRequest, DescribeHealthResponse, Finding as FindingAnswer, ReplicaHealth, TierHealth,
@@ -43,10 +43,11 @@ pub(crate) async fn describe_health(
     if health.controller.is_some() && health.modes.values().any(|mode| *mode == BrokerMode::Decommissioning) {
         findings.extend(health.obstacles(&blocked_decommissions(cluster).await));
     }
-    findings.extend(health.of_store_damage(&tiering::damage::report::of_cluster(cluster).await));
-    let tiers = tiering::status::of_cluster(cluster).await;
-    findings.extend(health.of_store(&tiering::concerns::of_cluster(cluster).await));
-    findings.extend(health.of_tiers(&tiers, cluster.state().is_restoring()));
+    let store = request.shard().tiering();
+    findings.extend(tiering::findings::of_store_damage(&health, &tiering::damage::report::of_cluster(cluster).await));
+    let tiers = tiering::status::of_cluster(&store).await;
+    findings.extend(tiering::findings::of_store(&health, &tiering::concerns::of_cluster(&store).await));
+    findings.extend(tiering::findings::of_tiers(&health, &tiers, cluster.state().is_restoring()));
     findings.extend(request.shard().mirrors().findings().await);
     DescribeHealthResponse {
         tiers: tier_answers(cluster, &tiers, body.topic.as_deref()),

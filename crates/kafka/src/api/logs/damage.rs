@@ -5,10 +5,10 @@
 
 use std::rc::Rc;
 
-use ailurus_cluster::tiering::damage::repair::{self, RepairMode, TierDamage};
 use ailurus_model::Offset;
 use ailurus_partition::{DamagedRange, Partition};
 use ailurus_security::acl::Operation;
+use ailurus_tiering::damage::repair::{self, RepairMode, TierDamage};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::skip_damage::{Damage as DamageAnswer, SkipDamageRequest, SkipDamageResponse};
 
@@ -38,7 +38,7 @@ pub(crate) async fn skip_damage(request: &mut RequestContext, body: SkipDamageRe
     let both = match answers.pop().expect("one partition was asked about") {
         Ok(Ok(local)) if local.is_empty() => {
             let mode = if body.validate_only { RepairMode::Plan } else { RepairMode::Skip };
-            let remote = repair::skip(&cluster, target, at, mode).await;
+            let remote = repair::skip(&request.shard().tiering(), target, at, mode).await;
             Ok(remote.map(|remote| remote.iter().map(remote_answer).collect()))
         }
         local => local.map(|local| local.map(|damages| damages.iter().map(answer).collect())),

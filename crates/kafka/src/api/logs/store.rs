@@ -1,14 +1,14 @@
 //! Handles VerifyStore and RestoreStore, two requests about the object store that only Ailurus has.
 
 use ailurus_cluster::controller::command::Command;
-use ailurus_cluster::tiering::restore::{
-    self, RestoreError, RestoreKind, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic,
-    RestoredTopicStatus,
-};
-use ailurus_cluster::tiering::verify::{self, VerifyError};
 use ailurus_model::Offset;
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
+use ailurus_tiering::restore::{
+    self, RestoreError, RestoreKind, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic,
+    RestoredTopicStatus,
+};
+use ailurus_tiering::verify::{self, VerifyError};
 use ailurus_wire::restore_store::{GroupOffset, RestoreStoreRequest, RestoreStoreResponse, TopicOutcome};
 use ailurus_wire::verify_store::{VerifyStoreRequest, VerifyStoreResponse};
 use ailurus_wire::{ErrorCode, Str};
@@ -22,7 +22,7 @@ pub(crate) async fn verify_store(request: &mut RequestContext, body: VerifyStore
         return VerifyStoreResponse { error_code, ..Default::default() };
     }
     let (cluster, topic, page) =
-        (request.cluster().clone(), body.topic.as_deref(), body.page.as_deref().map(str::to_owned));
+        (request.shard().tiering(), body.topic.as_deref(), body.page.as_deref().map(str::to_owned));
     let (target, from) =
         (topic.map(|topic| partitions::find(&cluster, topic, body.partition_index)), Offset(body.from_offset));
     drop(body);
@@ -61,11 +61,11 @@ pub(crate) async fn restore_store(request: &mut RequestContext, body: RestoreSto
     }
     let asked = parse(body);
     request.let_go_of_frame();
-    let request = &*request;
+    let (request, tiering) = (&*request, request.shard().tiering());
     let submit = |command: Command| -> rt::BorrowingFuture<'_, _> { Box::pin(request.submit(command)) };
     let restored = async {
         let asked = asked?;
-        restore::run(request.cluster(), &asked, &submit).await.map(|report| answer(report, asked.step))
+        restore::run(&tiering, &asked, &submit).await.map(|report| answer(report, asked.step))
     };
     restored.await.unwrap_or_else(|error| {
         let error_code = match error {

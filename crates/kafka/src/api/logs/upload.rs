@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_cluster::tiering::pending::{self, PartitionProgress};
 use ailurus_cluster::{ClusterShard, OFFSETS_TOPIC};
 use ailurus_model::{Revision, TopicId};
 use ailurus_security::acl::Operation;
+use ailurus_tiering::pending::{self, PartitionProgress};
 use ailurus_wire::upload_store::{UploadPartition, UploadStoreRequest, UploadStoreResponse, UploadTopic};
 use ailurus_wire::{ErrorCode, Str};
 
@@ -15,13 +15,13 @@ pub(crate) async fn upload_store(request: &mut RequestContext, body: UploadStore
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
         return UploadStoreResponse { error_code, ..Default::default() };
     }
-    let cluster = request.cluster().clone();
+    let cluster = request.shard().tiering();
     let refused = |error_code, why: &str| UploadStoreResponse {
         error_code,
         error_message: Some(why.into()),
         ..Default::default()
     };
-    if cluster.tiering_stats().is_none() {
+    if cluster.stats().is_none() {
         return refused(ErrorCode::InvalidRequest, "the broker has no remote.storage.url");
     }
     if cluster.settings().remote_storage_read_only {

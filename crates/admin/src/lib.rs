@@ -18,11 +18,10 @@
 //!
 //! `metric` (the data that a source returns), `text` (its text formats), `http` (from request
 //! to response), `access` (credentials), `server` (the requests). `thread` and `connections` (their
-//! limit) also serve the listeners for applications. `client` is the program's only HTTP client.
+//! limit) also serve the listeners for applications.
 
 mod access;
 mod application;
-mod client;
 mod connections;
 mod http;
 mod metric;
@@ -33,7 +32,6 @@ mod thread;
 pub use access::{Admission, Anonymous, FAILURE_DELAY, is_local, is_same_origin};
 pub use ailurus_security::http::{Credentials, Visit};
 pub use application::{Application, Responding, Visitor};
-pub use client::{Document, Get, GetError, HttpSession, download};
 pub use connections::HttpPeer;
 pub use http::{Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, need};
 pub use metric::{Family, HistogramSample, MetricKind, Number, Sample};

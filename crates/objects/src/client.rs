@@ -15,10 +15,10 @@ use object_store::list::PaginatedListStore;
 use object_store::path::Path;
 use object_store::{BackoffConfig, ClientConfigKey, ClientOptions, Result, RetryConfig};
 
+use crate::connector::StoreConnector;
 use crate::copies::{CopySigns, KeptCopies};
 use crate::credentials::LastingCredentials;
 use crate::failure;
-use crate::http::connector::StoreConnector;
 use crate::location::{BucketLocation, CloudProvider, check_endpoint, is_true, value_of};
 
 /// Two quick retries hide a closed connection or a single 503. The callers wait for longer faults.

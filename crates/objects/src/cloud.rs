@@ -9,8 +9,8 @@ use object_store::path::Path;
 use object_store::{GetOptions, PutOptions};
 
 use crate::client::BucketClient;
+use crate::connector::{ListingMark, StoreConnector};
 use crate::copies::{CopySigns, KeptCopies};
-use crate::http::connector::{ListingMark, StoreConnector};
 use crate::link::StoreLink;
 use crate::location::BucketLocation;
 use crate::names::PAGE_NAMES_MAX;

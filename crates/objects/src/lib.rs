@@ -22,19 +22,19 @@
 //! | `credentials` | credentials whose refresh has failed |
 //! | `deletion` | deletions in a bucket, and their confirmation |
 //! | `copies` | versions and soft deletion, which keep deleted objects |
-//! | `http` | the HTTP client |
+//! | `connector` | that crate's HTTP requests |
 //! | `failure` | short errors without secrets |
 //! | `folder` | a store in the file system |
 //! | `names` | the names that a listing returns |
 
 mod client;
 mod cloud;
+mod connector;
 mod copies;
 mod credentials;
 mod deletion;
 mod failure;
 mod folder;
-mod http;
 mod ignored;
 mod link;
 mod location;

@@ -96,7 +96,7 @@ const EFFECTS_ALLOWED: [&str; 26] = [
     "crates/admin/src/thread.rs",
     // The threads of the real object store, which `rt` replaces in a simulation.
     "crates/objects/src/credentials.rs",
-    "crates/objects/src/http/connector.rs",
+    "crates/http-client/src/pool.rs",
     "crates/objects/src/link.rs",
     "crates/objects/src/folder.rs",
     // A lock around the current certificates, which the shards share with that thread.

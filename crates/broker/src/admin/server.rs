@@ -78,5 +78,5 @@ impl AdminServer {
 
 /// Returns the content at an `http:` or `https:` URL.
 pub(crate) fn download(url: String) -> rt::LocalBoxFuture<Result<Vec<u8>, String>> {
-    Box::pin(ailurus_admin::download(url))
+    Box::pin(ailurus_http_client::download(url))
 }

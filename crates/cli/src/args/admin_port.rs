@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use ailurus_admin::{Document, Get, GetError};
 use ailurus_broker::listen::is_nowhere;
+use ailurus_http_client::{Document, Get, GetError};
 use ailurus_security::tls::rustls::ClientConfig;
 use base64::Engine;
 

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_admin::HttpSession;
 use ailurus_client::ClientError;
 use ailurus_client::admin::registry::RegistryResponse;
+use ailurus_http_client::HttpSession;
 use ailurus_registry_client::{Registry, RegistryFailure, RegistryTransport};
 use ailurus_rt as rt;
 use bytes::Bytes;

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use ailurus_admin::{Document, Get};
 use ailurus_client::error::plain;
+use ailurus_http_client::{Document, Get};
 use ailurus_rt as rt;
 use ailurus_security::tls::{Pem, certificates};
 use clap::{Args, Subcommand};

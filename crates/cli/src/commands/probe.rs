@@ -4,7 +4,7 @@
 use std::io;
 use std::time::Duration;
 
-use ailurus_admin::Document;
+use ailurus_http_client::Document;
 use ailurus_rt as rt;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! The parts of a bundle that come from admin ports.
 
-use ailurus_admin::Document;
+use ailurus_http_client::Document;
 
 use super::contents::{BundleContents, file_name};
 use crate::args::admin_port::AdminPort;

@@ -1,34 +1,23 @@
-//! The HTTP/1.1 client through which the library reaches stores and services for credentials.
-//!
-//! A response is read completely before it is returned, so a connection is either idle or owned by
-//! one request. Dropping a request closes its connection. Redirects and proxies are not supported.
-
-#![allow(clippy::disallowed_types, reason = "the library needs `Sync`; only the store's thread takes the lock")]
+//! Sends the library's requests to stores and to services for credentials, with the time limits of
+//! the link. A response is read completely before it is returned.
 
 use std::error::Error;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ailurus_http_client::{AnyCause, ConnectRules, HttpConnection, HttpOrigin, HttpPool, Progress, store_tls};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
-use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{HOST, HeaderValue, USER_AGENT};
 use hyper::{Method, Response, Uri};
-use hyper_util::rt::TokioIo;
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse, HttpService,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
 use object_store::{ClientConfigKey, ClientOptions};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout};
-use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 
-use super::progress::{AnyCause, Progress};
-use super::trust;
 use crate::copies::CopySigns;
 use crate::link::StoreLink;
 use crate::location::is_true;
@@ -44,21 +33,8 @@ const ADDRESS_TIME_MAX: Duration = Duration::from_secs(1);
 /// the progress of a slow upload would not be visible.
 const UNSENT_BYTES_MAX: u32 = 64 << 10;
 
-/// Time for which an idle connection is used again. Servers close older ones.
-const IDLE_TIME_MAX: Duration = Duration::from_secs(15);
-
-/// Maximum number of idle connections. Each has a file descriptor and buffers.
-const IDLE_CONNECTIONS_MAX: usize = 32;
-
 /// Maximum size of a response. It is larger than any object of the broker.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
-
-/// A connection, with the number of bytes that have passed it.
-#[derive(Debug)]
-struct PooledConnection {
-    sender: SendRequest<HttpRequestBody>,
-    progress: Progress,
-}
 
 /// Marks a request whose response is a listing.
 #[derive(Clone)]
@@ -88,8 +64,7 @@ impl HttpConnector for StoreConnector {
             allows_http: is_true(options.get_config_value(&ClientConfigKey::AllowHttp).as_deref()),
             connect_time_max: if is_hurried { Duration::from_secs(1) } else { CONNECT_TIME_MAX },
             shared: self.clone(),
-            idle: Arc::default(),
-            cleaner: Once::new(),
+            idle: HttpPool::default(),
         }))
     }
 }
@@ -99,21 +74,8 @@ struct PooledHttpClient {
     allows_http: bool,
     connect_time_max: Duration,
     shared: StoreConnector,
-    idle: Arc<IdleHttpConnections>,
-    cleaner: Once,
+    idle: HttpPool,
 }
-
-/// The server of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct HttpOrigin {
-    has_tls: bool,
-    host: String,
-    port: u16,
-}
-
-/// The idle connections, each with the time of its last use. The latest is the last.
-#[derive(Debug, Default)]
-struct IdleHttpConnections(Mutex<Vec<(HttpOrigin, Instant, PooledConnection)>>);
 
 impl HttpService for PooledHttpClient {
     fn call<'a: 'f, 'f>(
@@ -138,9 +100,9 @@ impl PooledHttpClient {
         let (link, sent_bytes) = (&self.shared.link, request.body().content_length());
         let upload_silence = is_upload.then(|| link.upload_silence(sent_bytes));
         let mut connection = self.connection_to(&origin).await?;
-        let PooledConnection { sender, progress } = &mut connection;
+        let progress = connection.progress();
         let exchanged = async {
-            let (head, body) = sender.send_request(request).await?.into_parts();
+            let (head, body) = connection.send(request).await?.into_parts();
             Ok((head, read_body(body).await?))
         };
         let silence_max = || upload_silence.unwrap_or_else(|| link.stretched(link.silence_max()));
@@ -149,11 +111,10 @@ impl PooledHttpClient {
             // library. An upload that has stalled must wait for a new turn on the link instead.
             let has_stalled = is_upload && !cause.is::<hyper::Error>();
             let kind = if has_stalled { HttpErrorKind::Unknown } else { HttpErrorKind::Request };
-            origin.error(kind, "no complete response from", &*cause)
+            failure_at(&origin, kind, "no complete response from", &*cause)
         })?;
         // After a refusal, the connection may still be busy with the body of the request.
         if head.status.is_success() || sent_bytes <= UNSENT_BYTES_MAX as usize {
-            self.cleaner.call_once(|| drop(tokio::spawn(close_expired(Arc::downgrade(&self.idle)))));
             self.idle.put(origin, connection);
         }
         if head.status.is_success() {
@@ -167,95 +128,44 @@ impl PooledHttpClient {
         Ok(Response::from_parts(head, body.into()))
     }
 
-    async fn connection_to(&self, origin: &HttpOrigin) -> Result<PooledConnection, HttpError> {
+    async fn connection_to(&self, origin: &HttpOrigin) -> Result<HttpConnection, HttpError> {
         if let Some(idle) = self.idle.take(origin).await {
             return Ok(idle);
         }
+        let tls = || self.tls();
+        let rules = ConnectRules {
+            address_time_max: Some(ADDRESS_TIME_MAX),
+            unsent_bytes_max: Some(UNSENT_BYTES_MAX),
+            tls: &tls,
+            explain: |error| Box::new(error),
+        };
         let (progress, silence_max) = (Progress::default(), || self.shared.link.stretched(self.connect_time_max));
-        let connected = progress.watch(self.connect(origin, &progress), &silence_max).await;
-        connected.map_err(|cause| origin.error(HttpErrorKind::Connect, "cannot connect to", &*cause))
+        let connected = progress.watch(HttpConnection::open(origin, &rules, progress.clone()), &silence_max).await;
+        connected.map_err(|cause| failure_at(origin, HttpErrorKind::Connect, "cannot connect to", &*cause))
     }
 
     fn origin(&self, uri: &Uri) -> Result<HttpOrigin, AnyCause> {
-        let has_tls = uri.scheme_str() != Some("http");
-        if !has_tls && !self.allows_http {
+        let origin = HttpOrigin::of(uri).ok_or("the endpoint has no host")?;
+        if !origin.has_tls && !self.allows_http {
             return Err("the endpoint has no TLS; add allow_http=true to the URL to accept that".into());
         }
-        let host = uri.host().ok_or("the endpoint has no host")?.trim_matches(['[', ']']).to_owned();
-        Ok(HttpOrigin { has_tls, host, port: uri.port_u16().unwrap_or(if has_tls { 443 } else { 80 }) })
+        Ok(origin)
     }
 
-    async fn connect(&self, origin: &HttpOrigin, progress: &Progress) -> Result<PooledConnection, AnyCause> {
-        let socket = dial(origin).await?;
-        socket.set_nodelay(true)?;
-        // Some sandboxes lack the option. `link` then extends the time limits after a timeout.
-        _ = socket2::SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
-        let socket = progress.counting(socket);
-        let stream: Box<dyn HttpStream> = match origin.has_tls {
-            true => Box::new(self.tls()?.connect(origin.host.clone().try_into()?, socket).await?),
-            false => Box::new(socket),
-        };
-        let (sender, connection) = handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(connection);
-        Ok(PooledConnection { sender, progress: progress.clone() })
-    }
-
-    fn tls(&self) -> Result<TlsConnector, AnyCause> {
+    fn tls(&self) -> Result<Arc<ClientConfig>, AnyCause> {
         if let Some(config) = self.shared.tls.get() {
-            return Ok(config.clone().into());
+            return Ok(config.clone());
         }
-        let config = trust::client_config(rustls_native_certs::load_native_certs().certs)?;
-        Ok(self.shared.tls.get_or_init(|| Arc::new(config)).clone().into())
+        let config = store_tls()?;
+        Ok(self.shared.tls.get_or_init(|| config).clone())
     }
 }
 
-/// A connection with or without TLS. As a trait object, it lets hyper be compiled once for both.
-trait HttpStream: AsyncRead + AsyncWrite + Unpin + Send {}
-
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> HttpStream for T {}
-
-impl HttpOrigin {
-    fn error(&self, kind: HttpErrorKind, what: &str, mut cause: &dyn Error) -> HttpError {
-        while let Some(source) = cause.source() {
-            cause = source;
-        }
-        HttpError::new_boxed(kind, format!("{what} {}:{}: {cause}", self.host, self.port).into())
+fn failure_at(origin: &HttpOrigin, kind: HttpErrorKind, what: &str, mut cause: &dyn Error) -> HttpError {
+    while let Some(source) = cause.source() {
+        cause = source;
     }
-}
-
-impl IdleHttpConnections {
-    /// Returns the connections after closing those that have expired.
-    fn current(&self) -> MutexGuard<'_, Vec<(HttpOrigin, Instant, PooledConnection)>> {
-        let mut idle = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        idle.retain(|(_, since, it)| since.elapsed() < IDLE_TIME_MAX && !it.sender.is_closed());
-        idle
-    }
-
-    async fn take(&self, origin: &HttpOrigin) -> Option<PooledConnection> {
-        loop {
-            let mut connection = {
-                let mut idle = self.current();
-                let latest = idle.iter().rposition(|(other, ..)| other == origin)?;
-                idle.remove(latest).2
-            };
-            if let Ok(Ok(())) = timeout(ADDRESS_TIME_MAX, connection.sender.ready()).await {
-                return Some(connection);
-            }
-        }
-    }
-
-    fn put(&self, origin: HttpOrigin, connection: PooledConnection) {
-        let mut idle = self.current();
-        if idle.len() < IDLE_CONNECTIONS_MAX {
-            idle.push((origin, Instant::now(), connection));
-        }
-    }
-}
-
-async fn close_expired(idle: Weak<IdleHttpConnections>) {
-    while idle.upgrade().map(|idle| drop(idle.current())).is_some() {
-        tokio::time::sleep(IDLE_TIME_MAX).await;
-    }
+    HttpError::new_boxed(kind, format!("{what} {}:{}: {cause}", origin.host, origin.port).into())
 }
 
 /// Moves the server from the request's URL to its headers, as HTTP/1.1 requires.
@@ -270,17 +180,6 @@ fn address(request: &mut HttpRequest) -> Result<(), AnyCause> {
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     *request.uri_mut() = format!("{}{query}", uri.path()).parse()?;
     Ok(())
-}
-
-async fn dial(origin: &HttpOrigin) -> Result<TcpStream, AnyCause> {
-    let addresses: Vec<_> = tokio::net::lookup_host((origin.host.as_str(), origin.port)).await?.collect();
-    let (last, others) = addresses.split_last().ok_or("the name has no address")?;
-    for address in others {
-        if let Ok(Ok(socket)) = timeout(ADDRESS_TIME_MAX, TcpStream::connect(address)).await {
-            return Ok(socket);
-        }
-    }
-    Ok(TcpStream::connect(last).await?)
 }
 
 async fn read_body(mut body: Incoming) -> Result<Bytes, AnyCause> {

@@ -1,11 +1,12 @@
-//! Decides which certificates of stores are accepted: those that a trusted authority has issued,
-//! and those that are trusted themselves.
+//! Decides which certificates of servers are accepted: those that a trusted authority has issued,
+//! and for object stores also those that are trusted themselves.
 //!
 //! Common tools mark a self-signed certificate as an authority. The usual verifier refuses such a
 //! certificate for a server, even if it is trusted.
 
 use std::sync::Arc;
 
+use ailurus_security::tls::{ClientOptions, client_config};
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{WebPkiServerVerifier, verify_server_name};
 use tokio_rustls::rustls::crypto::CryptoProvider;
@@ -15,7 +16,7 @@ use tokio_rustls::rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme, crypto,
 };
 
-use super::progress::AnyCause;
+use crate::progress::AnyCause;
 
 #[derive(Debug)]
 struct StoreVerifier {
@@ -23,13 +24,32 @@ struct StoreVerifier {
     trusted: Vec<CertificateDer<'static>>,
 }
 
-/// Returns the configuration of TLS for the `trusted` certificates.
-pub(crate) fn client_config(trusted: Vec<CertificateDer<'static>>) -> Result<ClientConfig, AnyCause> {
+/// Returns the configuration of TLS for documents. Without `trusted`, the system's certificates are
+/// read for each call, so that a change needs no restart.
+pub(crate) fn document_tls(trusted: Option<Vec<CertificateDer<'static>>>) -> Result<Arc<ClientConfig>, AnyCause> {
+    let mut trusted = trusted.unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
+    trusted.retain(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
+    if trusted.is_empty() {
+        return Err("this system trusts no certificate authority: install ca-certificates, or set SSL_CERT_FILE".into());
+    }
+    let options = ClientOptions {
+        trusted,
+        identity: None,
+        verifies_host: true,
+        protocols: Vec::new(),
+        cipher_suites: Vec::new(),
+    };
+    Ok(client_config(&options, ailurus_rt::unix_ms)?)
+}
+
+/// Returns the configuration of TLS for object stores, with the system's certificates.
+///
+/// # Errors
+/// The system trusts no certificate.
+pub fn store_tls() -> Result<Arc<ClientConfig>, AnyCause> {
+    let verifier = Arc::new(StoreVerifier::new(rustls_native_certs::load_native_certs().certs)?);
     let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
-    Ok(builder
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(StoreVerifier::new(trusted)?))
-        .with_no_client_auth())
+    Ok(Arc::new(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()))
 }
 
 #[allow(deprecated, reason = "ring is the only library for cryptography in the program")]

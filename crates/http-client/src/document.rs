@@ -1,38 +1,30 @@
 //! Sends requests over HTTP or HTTPS, and returns small documents.
 //!
 //! Each [`Get`] and each [`HttpSession`] has a thread of its own, so that it blocks neither a shard
-//! nor the thread pool, and does not delay the end of the process. Redirects are not followed.
+//! nor the thread pool, and does not delay the end of the process.
 
-use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_rt::TlsError;
-use ailurus_security::tls::{ClientOptions, client_config};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1::SendRequest;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use hyper::{Request, StatusCode, Uri};
-use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
-use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::CertificateDer;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+
+use crate::connection::{ConnectRules, HttpConnection, HttpOrigin};
+use crate::progress::{AnyCause, Progress};
+use crate::trust::document_tls;
 
 /// Time limit for a request with its whole response.
 const TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Maximum size of a document in bytes. A key set has a few kilobytes.
 const BYTES_MAX: usize = 1 << 20;
-
-type AnyError = Box<dyn Error + Send + Sync>;
-
-/// An open connection to a server.
-type HttpConnection = SendRequest<Full<Bytes>>;
 
 /// A request for a JSON document.
 #[derive(Clone, Default)]
@@ -57,7 +49,7 @@ struct SessionCall {
     method: &'static str,
     target: String,
     body: Bytes,
-    response: oneshot::Sender<Result<Document, AnyError>>,
+    response: oneshot::Sender<Result<Document, AnyCause>>,
 }
 
 /// A response with any status.
@@ -72,7 +64,7 @@ pub struct Document {
 /// The reason why a request got no complete response.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub struct GetError(AnyError);
+pub struct GetError(AnyCause);
 
 impl GetError {
     /// Returns whether nothing listens at the address.
@@ -112,42 +104,17 @@ impl Get {
         receiver.await.map_err(|error| GetError(error.into()))?.map_err(GetError)
     }
 
-    async fn in_time(&self, tls: Option<Arc<ClientConfig>>, bytes_max: usize) -> Result<Document, AnyError> {
+    async fn in_time(&self, tls: Option<Arc<ClientConfig>>, bytes_max: usize) -> Result<Document, AnyCause> {
         let late = |_| format!("no complete answer within {} s", TIME_MAX.as_secs());
         let answer = async { self.ask(&mut self.connect(tls).await?, "GET", "", Bytes::new(), bytes_max).await };
         tokio::time::timeout(TIME_MAX, answer).await.map_err(late)?
     }
 
-    async fn connect(&self, tls: Option<Arc<ClientConfig>>) -> Result<HttpConnection, AnyError> {
-        let url: Uri = self.url.parse()?;
-        let host = url.host().ok_or("the URL has no host")?.trim_matches(['[', ']']);
-        let is_plain = url.scheme_str() == Some("http");
-        let socket = TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
-        socket.set_nodelay(true)?;
-        if is_plain {
-            return handshake(socket).await;
-        }
-        let connector = tls.map_or_else(|| self.connector(), |tls| Ok(tls.into()))?;
-        handshake(connector.connect(host.to_owned().try_into()?, socket).await.map_err(explain)?).await
-    }
-
-    /// The system's certificates are read for each request, so that a change needs no restart.
-    fn connector(&self) -> Result<TlsConnector, AnyError> {
-        let mut trusted = self.trusted.clone().unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
-        trusted.retain(|certificate| RootCertStore::empty().add(certificate.clone()).is_ok());
-        if trusted.is_empty() {
-            return Err(
-                "this system trusts no certificate authority: install ca-certificates, or set SSL_CERT_FILE".into()
-            );
-        }
-        let options = ClientOptions {
-            trusted,
-            identity: None,
-            verifies_host: true,
-            protocols: Vec::new(),
-            cipher_suites: Vec::new(),
-        };
-        Ok(client_config(&options, ailurus_rt::unix_ms)?.into())
+    async fn connect(&self, tls: Option<Arc<ClientConfig>>) -> Result<HttpConnection, AnyCause> {
+        let origin = HttpOrigin::of(&self.url.parse()?).ok_or("the URL has no host")?;
+        let tls = || tls.clone().map_or_else(|| document_tls(self.trusted.clone()), Ok);
+        let rules = ConnectRules { address_time_max: None, unsent_bytes_max: None, tls: &tls, explain };
+        HttpConnection::open(&origin, &rules, Progress::default()).await
     }
 
     /// Sends a request for the URL with `target` appended. `body` is JSON, or empty.
@@ -158,7 +125,7 @@ impl Get {
         target: &str,
         body: Bytes,
         bytes_max: usize,
-    ) -> Result<Document, AnyError> {
+    ) -> Result<Document, AnyCause> {
         let url: Uri = format!("{}{target}", self.url).parse()?;
         let request = Request::builder()
             .method(method)
@@ -168,7 +135,7 @@ impl Get {
             .header(USER_AGENT, "ailurus");
         let request = if body.is_empty() { request } else { request.header(CONTENT_TYPE, "application/json") };
         let request = self.authorization.iter().fold(request, |request, value| request.header(AUTHORIZATION, value));
-        let response = connection.send_request(request.body(Full::new(body))?).await?;
+        let response = connection.send(request.body(Full::new(body))?).await?;
         let status = response.status().as_u16();
         Ok(Document { status, body: Limited::new(response.into_body(), bytes_max).collect().await?.to_bytes().into() })
     }
@@ -213,7 +180,7 @@ async fn send_all(
     let mut kept: Option<HttpConnection> = None;
     while let Some(SessionCall { method, target, body, response }) = calls.recv().await {
         let answer = async {
-            let is_open = if let Some(connection) = &mut kept { connection.ready().await.is_ok() } else { false };
+            let is_open = if let Some(connection) = &mut kept { connection.ready().await } else { false };
             let mut connection = match kept.take().filter(|_| is_open) {
                 Some(connection) => connection,
                 None => server.connect(tls.clone()).await?,
@@ -227,15 +194,9 @@ async fn send_all(
     }
 }
 
-async fn handshake(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<HttpConnection, AnyError> {
-    let (sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(connection);
-    Ok(sender)
-}
-
 /// Returns the error of a handshake with its remedy.
-fn explain(error: io::Error) -> TlsError {
-    error.downcast().map_or_else(TlsError::Io, TlsError::Refused)
+fn explain(error: io::Error) -> AnyCause {
+    Box::new(error.downcast().map_or_else(TlsError::Io, TlsError::Refused))
 }
 
 #[cfg(test)]

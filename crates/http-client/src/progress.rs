@@ -16,11 +16,11 @@ use tokio::time::{Instant, timeout};
 const TICK_MAX: Duration = Duration::from_millis(500);
 
 /// The cause of a failed exchange.
-pub(crate) type AnyCause = Box<dyn Error + Send + Sync>;
+pub type AnyCause = Box<dyn Error + Send + Sync>;
 
 /// The number of bytes that have passed a connection in both directions. It may wrap around.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Progress(Arc<AtomicUsize>);
+pub struct Progress(Arc<AtomicUsize>);
 
 /// A socket that counts its bytes.
 pub(crate) struct CountingSocket {
@@ -35,7 +35,7 @@ impl Progress {
     }
 
     /// Runs `work`, and fails once no byte has passed for `silence_max`, which may change.
-    pub(crate) async fn watch<T>(
+    pub async fn watch<T>(
         &self,
         work: impl Future<Output = Result<T, AnyCause>>,
         silence_max: &(dyn Fn() -> Duration + Sync),

@@ -1,7 +1,6 @@
 //! Converts requests to responses without any I/O. [`need`] returns which data must be gathered,
 //! and [`answer`] builds the response from that data.
 
-use crate::access::Admission;
 use crate::metric::Family;
 use crate::text::{self, MetricsFormat};
 
@@ -25,6 +24,17 @@ pub struct HttpResponse {
     pub content_type: &'static str,
     /// The body.
     pub body: String,
+}
+
+/// The decision about a request that is not a probe.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Admission {
+    /// The request is served.
+    Granted,
+    /// The credentials are missing or wrong.
+    Unauthenticated,
+    /// The principal lacks the right to describe the cluster.
+    Forbidden,
 }
 
 /// The data that must be gathered from the shards before a request can be answered.
@@ -82,6 +92,11 @@ const PATHS: [&str; 6] = ["/", "/metrics", "/healthz", "/readyz", "/livez", "/sa
 /// Returns the path of a request if the server has it. Other paths are never recorded.
 pub(crate) fn known_path(request: HttpRequest<'_>) -> Option<&'static str> {
     PATHS.into_iter().find(|path| *path == request.path)
+}
+
+/// Returns whether requests for `path` belong to the console.
+pub(crate) fn is_for_console(path: &str) -> bool {
+    matches!(path.split('/').nth(1), Some("console" | "api"))
 }
 
 /// Returns the response to a request that is not admitted, or `None` if it is.

@@ -4,7 +4,7 @@
 //! The server is one ordinary thread with a tokio current-thread runtime, not a shard. The binary
 //! passes closures that provide the data ([`Sources`]). They reach the shards through
 //! `rt::Outside`, whose bounded queues protect the data path from clients that send too many
-//! requests. These routes only read. The console's requests are passed on to an [`Application`].
+//! requests. These routes only read. The console's requests are passed on ([`Admin::mount`]).
 //!
 //! # Invariants
 //!
@@ -17,23 +17,13 @@
 //! # Reading order
 //!
 //! `metric` (the data that a source returns), `text` (its text formats), `http` (from request
-//! to response), `access` (credentials), `server` (the requests). `thread` and `connections` (their
-//! limit) also serve the listeners for applications.
+//! to response), `server` (the requests).
 
-mod access;
-mod application;
-mod connections;
 mod http;
 mod metric;
 mod server;
 mod text;
-mod thread;
 
-pub use access::{Admission, Anonymous, FAILURE_DELAY, is_local, is_same_origin};
-pub use ailurus_security::http::{Credentials, Visit};
-pub use application::{Application, Responding, Visitor};
-pub use connections::HttpPeer;
-pub use http::{Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, need};
+pub use http::{Admission, Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, need};
 pub use metric::{Family, HistogramSample, MetricKind, Number, Sample};
 pub use server::{Admin, AdminProtection, Gather, HealthCheck, Probe, Source, Sources, Unanswered, VisitCheck};
-pub use thread::{AcceptedStream, Bound, Converse, HttpPort, HttpThread, ThreadStop, open_stream};

@@ -1,6 +1,6 @@
 //! The admin server: answers HTTP connections, and gathers the data that [`crate::http`] needs.
 //!
-//! Invariants: there are few connections (see `connections`), each with a small buffer. Each
+//! Invariants: there are few connections (see [`HttpPort`]), each with a small buffer. Each
 //! connection ends within [`REQUEST_TIMEOUT`], even if its client sends or reads slowly. Metrics
 //! are gathered for one request at a time. Clients of this port can therefore use only few file
 //! descriptors and little memory of the broker.
@@ -13,27 +13,27 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ailurus_http::{
+    AcceptedStream, Anonymous, Application, Bound, CallerClaim, Converse, FAILURE_DELAY, HttpGate, HttpPeer, HttpPort,
+    HttpThread, open_stream,
+};
 use ailurus_security::http::{Credentials, Visit};
 use ailurus_security::tls::Tls;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, WWW_AUTHENTICATE};
+use hyper::header::{ACCEPT, CONTENT_TYPE, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, Semaphore, watch};
 
-use crate::access::{Admission, Anonymous, FAILURE_DELAY};
-use crate::application::{self, Application, Visitor};
-use crate::connections::HttpPeer;
 use crate::http::{
-    Gathered, HttpRequest, HttpResponse, NeededData, PLAIN, ProbeResult, answer, for_stranger, known_path, need,
-    refusal, unavailable,
+    Admission, Gathered, HttpRequest, HttpResponse, NeededData, PLAIN, ProbeResult, answer, for_stranger,
+    is_for_console, known_path, need, refusal, unavailable,
 };
 use crate::metric::Family;
-use crate::thread::{AcceptedStream, Bound, Converse, HttpPort, HttpThread, open_stream};
 
 /// Time limit for gathering data. A scrape that took longer would overlap with the next one.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -109,7 +109,8 @@ impl Admin {
     pub fn start(bound: Bound, protection: AdminProtection) -> io::Result<Admin> {
         let checks = Arc::new(Semaphore::new(CHECKS_MAX));
         let shared = Arc::new(HttpServerState {
-            protection,
+            gate: HttpGate::admin(protection.anonymous),
+            tls: protection.tls,
             checks,
             sources: OnceLock::new(),
             application: OnceLock::new(),
@@ -153,7 +154,8 @@ impl Admin {
 
 /// State shared by all connections.
 struct HttpServerState {
-    protection: AdminProtection,
+    gate: HttpGate,
+    tls: Option<Tls>,
     /// The places for [`CHECKS_MAX`] checks.
     checks: Arc<Semaphore>,
     /// Empty while the broker starts.
@@ -168,10 +170,10 @@ struct HttpServerState {
 }
 
 /// Performs the TLS handshake if there is one, and serves the connection within the time limit.
-async fn converse(stream: TcpStream, peer: HttpPeer, shared: Arc<HttpServerState>) {
+async fn converse(stream: TcpStream, mut peer: HttpPeer, shared: Arc<HttpServerState>) {
     let served = async {
-        let (stream, credentials) = open_stream(stream, shared.protection.tls.as_ref()).await?;
-        answer_one(stream, &peer, credentials, &shared).await
+        let stream = open_stream(stream, shared.tls.as_ref(), &mut peer).await?;
+        answer_one(stream, &peer, &shared).await
     };
     match tokio::time::timeout(REQUEST_TIMEOUT, served).await {
         Ok(Ok(())) => {}
@@ -182,17 +184,8 @@ async fn converse(stream: TcpStream, peer: HttpPeer, shared: Arc<HttpServerState
 
 /// Answers one request and closes the connection. A connection that stayed open would take the
 /// place of another client.
-async fn answer_one(
-    stream: Box<dyn AcceptedStream>,
-    peer: &HttpPeer,
-    of_connection: Credentials,
-    shared: &HttpServerState,
-) -> io::Result<()> {
-    let of_connection = &of_connection;
-    let service =
-        service_fn(
-            |request| async move { Ok::<_, Infallible>(route(shared, peer, of_connection.clone(), request).await) },
-        );
+async fn answer_one(stream: Box<dyn AcceptedStream>, peer: &HttpPeer, shared: &HttpServerState) -> io::Result<()> {
+    let service = service_fn(|request| async move { Ok::<_, Infallible>(route(shared, peer, request).await) });
     let mut server = http1::Builder::new();
     server.keep_alive(false).max_buf_size(BUFFER_BYTES);
     server.serve_connection(TokioIo::new(stream), service).await.map_err(io::Error::other)
@@ -201,35 +194,31 @@ async fn answer_one(
 async fn route(
     shared: &HttpServerState,
     peer: &HttpPeer,
-    certificate: Credentials,
     request: hyper::Request<Incoming>,
 ) -> hyper::Response<Full<Bytes>> {
-    if let Some(application) = shared.application.get().filter(|_| application::owns(request.uri().path())) {
-        let visitor = Visitor { address: peer.address, turn: peer.turn.clone() };
-        return application(request, visitor).await.map(Full::new);
+    if let Some(application) = shared.application.get().filter(|_| is_for_console(request.uri().path())) {
+        return application(request, peer.clone()).await.map(Full::new);
     }
     // A page that is open waits for a broker that is unavailable, and gives up on a missing route.
-    if shared.sources.get().is_none() && application::owns(request.uri().path()) {
+    if shared.sources.get().is_none() && is_for_console(request.uri().path()) {
         return into_http(unavailable(PLAIN, "The broker is starting. /healthz says what it waits for.\n".to_owned()));
     }
-    let header = request.headers().get(AUTHORIZATION);
-    let credentials = header.map_or(certificate, |value| Credentials::parse(value.as_bytes()));
-    into_http(handle(shared, peer, credentials, request).await)
+    into_http(handle(shared, peer, request).await)
 }
 
-async fn handle(
-    shared: &HttpServerState,
-    peer: &HttpPeer,
-    credentials: Credentials,
-    request: hyper::Request<Incoming>,
-) -> HttpResponse {
-    let accept = request.headers().get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let host = request.headers().get(HOST).map(|value| String::from_utf8_lossy(value.as_bytes())).unwrap_or_default();
+async fn handle(shared: &HttpServerState, peer: &HttpPeer, request: hyper::Request<Incoming>) -> HttpResponse {
+    let headers = request.headers();
+    let accept = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let request = HttpRequest { method: request.method().as_str(), path: request.uri().path(), accept };
-    let (need, may_be_anonymous) = (need(request), shared.protection.anonymous.admits(peer.address, &host));
+    let need = need(request);
     // Orchestrators send probes without credentials, and restart a broker that refuses them.
     let is_probe = matches!(need, NeededData::Liveness | NeededData::Readiness | NeededData::Health);
     if !is_probe {
+        let (credentials, may_be_anonymous) = match shared.gate.decide(peer, headers) {
+            Ok(CallerClaim::Anonymous) => (Credentials::None, true),
+            Ok(CallerClaim::Credentials(credentials)) => (credentials, false),
+            Ok(CallerClaim::Session(_)) | Err(_) => (Credentials::None, false),
+        };
         let path = known_path(request).unwrap_or("*");
         let visit = Visit { address: peer.address, credentials, may_be_anonymous, path };
         if let Some(refusal) = refusal(admit(shared, peer, visit).await) {
@@ -242,7 +231,7 @@ async fn handle(
         None => while_starting(need, shared.waits_for.borrow().as_deref()),
     };
     let response = answer(request, facts);
-    if is_probe && !may_be_anonymous { for_stranger(response) } else { response }
+    if is_probe && shared.gate.admit_anonymous(peer, headers).is_err() { for_stranger(response) } else { response }
 }
 
 /// Asks the guard about a visit. A visit without credentials does not depend on the answer, and is

@@ -14,11 +14,12 @@ use crate::output::report::log::EscapedFields;
 use crate::output::report::tell;
 
 /// The libraries of the broker that log. Each one is a logger.
-const CRATES: [&str; 14] = [
+const CRATES: &[&str] = &[
     "ailurus_admin",
     "ailurus_broker",
     "ailurus_cluster",
     "ailurus_coordinator",
+    "ailurus_http",
     "ailurus_kafka",
     "ailurus_mirror",
     "ailurus_partition",
@@ -94,7 +95,8 @@ fn parse_directive(directive: &str) -> Option<(&str, LogLevel)> {
 fn levels_of(filter: &EnvFilter) -> Vec<(String, LogLevel)> {
     let text = filter.to_string();
     let directives: Vec<_> = text.split(',').filter_map(parse_directive).collect();
-    let targets: BTreeSet<&str> = directives.iter().map(|(target, _)| *target).chain(CRATES).chain([""]).collect();
+    let targets: BTreeSet<&str> =
+        directives.iter().map(|(target, _)| *target).chain(CRATES.iter().copied()).chain([""]).collect();
     let logger = |target: &str| {
         let applying = directives.iter().filter(|(prefix, _)| target.starts_with(prefix));
         let level = applying.max_by_key(|(prefix, _)| prefix.len()).map_or(LogLevel::Fatal, |(_, level)| *level);

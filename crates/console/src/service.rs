@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use ailurus_admin::{Application, Responding, Visitor};
+use ailurus_http::{Application, HttpPeer, Responding, ShardCalls};
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::{Relay, RelayedUser};
@@ -16,9 +16,9 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tower_service::Service;
 
-use crate::auth::identify::{IdentityAccess, identify};
-use crate::auth::policy::{Policy, check_same_origin};
-use crate::http::{ApiCaller, ApiError, ShardAccess};
+use crate::auth::identify::IdentityAccess;
+use crate::auth::policy::Policy;
+use crate::http::{ApiCaller, ApiError};
 use crate::shard::ConsoleShard;
 use crate::{api, assets};
 
@@ -73,7 +73,7 @@ impl Console {
         B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static,
     {
         let front = self.front()?;
-        Some(Box::new(move |request, visitor| front.clone().answer(request.map(Body::new), visitor)))
+        Some(Box::new(move |request, peer| front.clone().answer(request.map(Body::new), peer)))
     }
 
     fn front(&self) -> Option<Arc<Front>> {
@@ -84,12 +84,12 @@ impl Console {
         Some(Arc::new(Front {
             policy: Policy::new(&kafka),
             identities: IdentityAccess {
-                sessions: ShardAccess::new(self.shards, CHECKS_MAX),
-                checks: ShardAccess::new(self.shards, CHECKS_MAX),
+                sessions: ShardCalls::new(self.shards, CHECKS_MAX),
+                checks: ShardCalls::new(self.shards, CHECKS_MAX),
             },
-            waits: ShardAccess::new(self.shards, WAITS_MAX),
+            waits: ShardCalls::new(self.shards, WAITS_MAX),
             unsent: Arc::new(Semaphore::new(UNSENT_BYTES_MAX)),
-            requests: ShardAccess::new(self.shards, REQUESTS_MAX),
+            requests: ShardCalls::new(self.shards, REQUESTS_MAX),
             router: OnceLock::new(),
         }))
     }
@@ -108,8 +108,8 @@ impl Console {
 struct Front {
     policy: Policy,
     identities: IdentityAccess,
-    requests: ShardAccess,
-    waits: ShardAccess,
+    requests: ShardCalls<ConsoleShard>,
+    waits: ShardCalls<ConsoleShard>,
     /// The free part of [`UNSENT_BYTES_MAX`].
     unsent: Arc<Semaphore>,
     /// Built on first use, so that a console that nobody opens takes no memory for it.
@@ -117,16 +117,16 @@ struct Front {
 }
 
 impl Front {
-    fn answer(self: Arc<Self>, request: Request, visitor: Visitor) -> Responding {
-        Box::pin(async move { self.finish(self.respond(request, visitor).await).await })
+    fn answer(self: Arc<Self>, request: Request, peer: HttpPeer) -> Responding {
+        Box::pin(async move { self.finish(self.respond(request, peer).await).await })
     }
 
-    async fn respond(&self, mut request: Request, visitor: Visitor) -> Response {
+    async fn respond(&self, mut request: Request, peer: HttpPeer) -> Response {
         if request.uri().path().starts_with("/console") {
             return assets::respond(request.method(), request.uri().path());
         }
         if request.uri().path() != api::DOCUMENT_PATH {
-            request = match self.admit(request, visitor).await {
+            request = match self.admit(request, peer).await {
                 Ok(admitted) => admitted,
                 Err(refusal) => return refusal.into_response(),
             };
@@ -136,10 +136,10 @@ impl Front {
     }
 
     /// Checks a request to the API, and adds its caller to it.
-    async fn admit(&self, request: Request, visitor: Visitor) -> Result<Request, ApiError> {
-        let ((mut head, body), address) = (request.into_parts(), visitor.address.to_canonical());
-        check_same_origin(&head.headers)?;
-        let (principal, proof) = identify(&self.policy, &self.identities, visitor, &head.headers).await?;
+    async fn admit(&self, request: Request, peer: HttpPeer) -> Result<Request, ApiError> {
+        let ((mut head, body), address) = (request.into_parts(), peer.address.to_canonical());
+        let claim = self.policy.gate.decide(&peer, &head.headers)?;
+        let (principal, proof) = self.identities.identify(&peer, claim).await?;
         self.policy.permit(&head.method, head.uri.path())?;
         head.extensions.insert(ApiCaller::new(
             RelayedUser { principal, address, listener: HttpListener::Admin },

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use ailurus_client::ClientError;
+use ailurus_http::{CallFailure, HttpRefusal};
 use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 use serde_json::json;
@@ -31,10 +32,6 @@ impl RestError {
             message = format!("{}...", &message[..end]);
         }
         RestError { status: if code < 1000 { code } else { code / 100 } as u16, code, message, is_transient: false }
-    }
-
-    pub(crate) fn unauthenticated(message: &str) -> Self {
-        RestError::new(40101, message)
     }
 
     /// Creates the error for a request that may succeed later.
@@ -74,6 +71,28 @@ impl From<ClientError> for RestError {
             Some(_) => 40002,
         };
         RestError::new(code, error)
+    }
+}
+
+impl From<CallFailure> for RestError {
+    fn from(failure: CallFailure) -> Self {
+        match failure {
+            CallFailure::Refused(refusal) => RestError::unavailable(refusal),
+            CallFailure::Interrupted(refusal) => RestError::uncertain(refusal),
+            CallFailure::Late => {
+                RestError::uncertain("the cluster has not answered in time; the request may be partly carried out")
+            }
+        }
+    }
+}
+
+impl From<HttpRefusal> for RestError {
+    fn from(refusal: HttpRefusal) -> Self {
+        match refusal {
+            HttpRefusal::OtherSite => RestError::new(40301, refusal),
+            HttpRefusal::NoKeys => RestError::unavailable(refusal),
+            _ => RestError::new(40101, refusal),
+        }
     }
 }
 

@@ -15,7 +15,7 @@
 //! Reading order:
 //! - `service`: starts and stops the listeners; `memory`: the division of their memory.
 //! - `http`: connections, callers, bodies and responses; `error`: the refusal of a request.
-//! - `shard`: the way to the shard, and the clients there.
+//! - `shard`: the clients on the shard.
 //! - `registry`: passes requests on to the registry; `proxy`: the API of the proxy.
 
 mod error;

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use ailurus_http::ShardCalls;
 use hyper::Method;
 use hyper::body::Body;
 
@@ -13,14 +14,14 @@ use crate::http::connection::{AdmittedRequest, RestApi};
 use crate::http::media;
 use crate::http::response::{ResponseFuture, whole};
 use crate::memory::ByteBudget;
-use crate::shard::ShardCalls;
+use crate::shard::RestShard;
 
 /// The number of requests that work on the shard at the same time.
 pub(crate) const REGISTRY_CALLS_MAX: usize = 64;
 
 /// The registry's API on the HTTP thread.
 pub(crate) struct RegistryFront {
-    pub(crate) calls: ShardCalls,
+    pub(crate) calls: ShardCalls<RestShard>,
     pub(crate) responses: ByteBudget,
 }
 
@@ -33,18 +34,15 @@ impl RestApi for RegistryFront {
             }
             let body = body.whole(BODY_BYTES_MAX).await?;
             let responses = self.responses.clone();
-            let answer = self.calls.run(Box::new(move |shard| {
-                Box::pin(async move {
-                    let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
-                    // Load balancers check a server's health with HEAD. hyper leaves out the body.
-                    let method = if head.method == Method::HEAD { "GET" } else { head.method.as_str() };
-                    let caller = shard.client_of(&user);
-                    let answer =
-                        caller.client.call_registry(method, target, body).await.map_err(RestError::unavailable)?;
-                    let length = answer.body.len();
-                    Ok((answer.status, responses.take_soon(length).await?.attach(answer.body, length)))
-                })
-            }));
+            let answer = self.calls.run(async move |shard| {
+                let target = head.uri.path_and_query().map_or("/", |target| target.as_str());
+                // Load balancers check a server's health with HEAD. hyper leaves out the body.
+                let method = if head.method == Method::HEAD { "GET" } else { head.method.as_str() };
+                let caller = shard.client_of(&user);
+                let answer = caller.client.call_registry(method, target, body).await.map_err(RestError::unavailable)?;
+                let length = answer.body.len();
+                Ok((answer.status, responses.take_soon(length).await?.attach(answer.body, length)))
+            });
             let (status, body) = answer.await?;
             Ok(whole(status, media_type, body))
         })

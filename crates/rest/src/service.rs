@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ailurus_admin::{Bound, HttpPort, HttpThread};
+use ailurus_http::{Bound, HttpPort, HttpThread, ShardCalls};
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::Relay;
@@ -17,7 +17,7 @@ use crate::http::counts::ListenerCounts;
 use crate::memory::RestLimits;
 use crate::proxy::{PROXY_CALLS_MAX, ProxyFront, ProxyShard};
 use crate::registry::{REGISTRY_CALLS_MAX, RegistryFront};
-use crate::shard::{RestShard, ShardCalls};
+use crate::shard::RestShard;
 
 /// A listener that is to be served.
 pub struct RestListener {
@@ -72,7 +72,7 @@ impl RestServer {
                     }
                     HttpListener::Admin => unreachable!("the admin listener has its own server"),
                 };
-                listener.attach(Gatekeeper::new(listener.kind, shards), api);
+                listener.attach(Gatekeeper::new(listener.kind, listener.addr.ip(), shards), api);
             }
             self.shards = Some(shards);
         })

@@ -1,30 +1,24 @@
-//! The state of the listeners on the first shard, and the way from the HTTP thread to it.
+//! The state of the listeners on the first shard.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig};
+use ailurus_http::CallTarget;
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::{Abortable, Relay, RelayedUser};
-use ailurus_model::ShardId;
 use ailurus_registry_client::Registry;
-use ailurus_rt::{self as rt, CallRefused, LocalBoxFuture, Outside, Sharded};
+use ailurus_rt as rt;
 use ailurus_security::Principal;
-use tokio::sync::Semaphore;
 
 use crate::error::RestError;
 
 /// Time limit of one operation of a caller's client, including its retries.
 const OPERATION_TIME_MAX: Duration = Duration::from_secs(10);
-/// Time limit for the work of one call, which may have several operations.
-const WORK_TIME_MAX: Duration = Duration::from_secs(30);
-/// The longest wait of a call for its place.
-const PLACE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The age at which a caller's client is replaced. It then sees new partitions, and must prove its
 /// right to the schemas that it had cached.
 const CLIENT_AGE_MAX: Duration = Duration::from_secs(30);
@@ -74,37 +68,14 @@ impl RestShard {
     }
 }
 
-/// Work for the first shard.
-pub(crate) type ShardWork<T> = Box<dyn FnOnce(Rc<RestShard>) -> LocalBoxFuture<Result<T, RestError>> + Send>;
+impl CallTarget for RestShard {
+    type Error = RestError;
 
-/// Runs work on the first shard, a limited number of calls at a time.
-pub(crate) struct ShardCalls {
-    outside: Outside,
-    shards: Sharded<RestShard>,
-    places: Arc<Semaphore>,
-}
+    const PLACE_WAIT_MAX: Option<Duration> = Some(Duration::from_secs(10));
+    /// The work of one call may have several operations.
+    const WORK_TIME_MAX: Duration = Duration::from_secs(30);
 
-impl ShardCalls {
-    /// Must be called on a shard.
-    pub(crate) fn new(shards: Sharded<RestShard>, calls_max: usize) -> Self {
-        ShardCalls { outside: Outside::get(), shards, places: Arc::new(Semaphore::new(calls_max)) }
-    }
-
-    /// Runs `work`. It keeps its place even if the client leaves, so that no client can queue more
-    /// work by leaving. The time limit or a stop can interrupt it.
-    pub(crate) async fn run<T: Send + 'static>(&self, work: ShardWork<T>) -> Result<T, RestError> {
-        let place = tokio::time::timeout(PLACE_WAIT_MAX, self.places.clone().acquire_owned()).await;
-        let place = place.map_err(|_| RestError::unavailable(CallRefused::Overloaded))?;
-        let call = self.outside.call(self.shards, ShardId(0), move |shard| {
-            Box::pin(async move {
-                let outcome = shard.work.run(async { rt::timeout(WORK_TIME_MAX, work(shard.clone())).await }).await;
-                drop(place);
-                let late = "the cluster has not answered in time; the request may be partly carried out";
-                outcome
-                    .ok_or_else(|| RestError::uncertain(CallRefused::Stopped))?
-                    .map_err(|_| RestError::uncertain(late))?
-            })
-        });
-        call.map_err(RestError::unavailable)?.await.map_err(RestError::uncertain)?
+    fn until_stop<T>(&self, work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
+        self.work.run(work)
     }
 }

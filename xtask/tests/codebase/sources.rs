@@ -93,7 +93,7 @@ const EFFECTS_ALLOWED: [&str; 26] = [
     "crates/base/src/hash.rs",
     // A thread beside the shards, and the tests of its server.
     "crates/admin/src/server.rs",
-    "crates/admin/src/thread.rs",
+    "crates/http/src/thread.rs",
     // The threads of the real object store, which `rt` replaces in a simulation.
     "crates/objects/src/credentials.rs",
     "crates/http-client/src/pool.rs",

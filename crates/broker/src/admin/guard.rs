@@ -4,7 +4,8 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ailurus_admin::{AdminProtection, Admission, Anonymous, Credentials, Unanswered, Visit, VisitCheck};
+use ailurus_admin::{AdminProtection, Admission, Unanswered, VisitCheck};
+use ailurus_http::Anonymous;
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::sasl::http::{authenticate, record};
@@ -12,6 +13,7 @@ use ailurus_rt::{Outside, Sharded};
 use ailurus_security::Principal;
 use ailurus_security::acl::{CLUSTER_NAME, Caller, Operation, ResourceType};
 use ailurus_security::audit::{AccessDecision, AuditAction};
+use ailurus_security::http::{Credentials, Visit};
 use ailurus_security::sasl::Failure;
 use ailurus_settings::BrokerSettings;
 

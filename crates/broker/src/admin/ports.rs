@@ -2,8 +2,8 @@
 
 use std::io;
 
-use ailurus_admin::Bound;
 use ailurus_client::address;
+use ailurus_http::Bound;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_rt as rt;
 

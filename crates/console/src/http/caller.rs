@@ -1,24 +1,26 @@
-//! The user who has sent a request.
+//! The user who has sent a request, and the way of its work to the shard.
 
+use std::time::Duration;
+
+use ailurus_http::{CallTarget, ShardCalls};
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_security::Principal;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 
 use super::error::ApiError;
-use super::state::ShardAccess;
-use crate::shard::WorkContext;
+use crate::shard::{ConsoleShard, WorkContext};
 
 /// A user who was admitted.
 #[derive(Clone)]
 pub(crate) struct ApiCaller {
     user: RelayedUser,
-    shard: ShardAccess,
-    waits: ShardAccess,
+    shard: ShardCalls<ConsoleShard>,
+    waits: ShardCalls<ConsoleShard>,
 }
 
 impl ApiCaller {
-    pub(crate) fn new(user: RelayedUser, shard: ShardAccess, waits: ShardAccess) -> Self {
+    pub(crate) fn new(user: RelayedUser, shard: ShardCalls<ConsoleShard>, waits: ShardCalls<ConsoleShard>) -> Self {
         ApiCaller { user, shard, waits }
     }
 
@@ -38,6 +40,17 @@ impl ApiCaller {
     ) -> Result<T, ApiError> {
         let user = self.user.clone();
         self.shard.run(async move |shard| work(WorkContext::new(shard, user)).await).await
+    }
+}
+
+impl CallTarget for ConsoleShard {
+    type Error = ApiError;
+
+    const PLACE_WAIT_MAX: Option<Duration> = None;
+    const WORK_TIME_MAX: Duration = Duration::from_secs(15);
+
+    fn until_stop<T>(&self, work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
+        self.work().run(work)
     }
 }
 

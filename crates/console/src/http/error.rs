@@ -1,6 +1,7 @@
 //! The errors of the API, and the status for each of Kafka's error codes.
 
 use ailurus_client::ClientError;
+use ailurus_http::{CallFailure, HttpRefusal};
 use ailurus_registry_client::RegistryFailure;
 use ailurus_rt::CallRefused;
 use ailurus_wire::ErrorCode;
@@ -123,6 +124,34 @@ impl From<RegistryFailure> for ApiError {
 impl From<CallRefused> for ApiError {
     fn from(refusal: CallRefused) -> Self {
         ApiError::unavailable(refusal.to_string())
+    }
+}
+
+impl From<CallFailure> for ApiError {
+    fn from(failure: CallFailure) -> Self {
+        match failure {
+            CallFailure::Refused(refusal) | CallFailure::Interrupted(refusal) => refusal.into(),
+            CallFailure::Late => {
+                ApiError::unavailable("the cluster has not answered in time; a change may be partly made")
+            }
+        }
+    }
+}
+
+impl From<HttpRefusal> for ApiError {
+    fn from(refusal: HttpRefusal) -> Self {
+        use HttpRefusal::*;
+        match refusal {
+            OtherSite => ApiError::new(StatusCode::FORBIDDEN, "cross_site", refusal.to_string()),
+            NoKeys => ApiError::unavailable(refusal.to_string()),
+            Password | WrongCredentials => ApiError::unauthenticated(refusal.to_string()),
+            ClusterClosed => ApiError::unauthenticated("sign in with a user of this cluster"),
+            AnonymousOff => {
+                ApiError::unauthenticated("sign in with a user of this cluster; console.anonymous.access is none")
+            }
+            Remote => ApiError::unauthenticated("sign in, or open the console with console.anonymous.access=all"),
+            ForeignHost => ApiError::unauthenticated("sign in, or add this host's name to console.allowed.hosts"),
+        }
     }
 }
 

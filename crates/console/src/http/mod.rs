@@ -4,14 +4,12 @@ mod caller;
 mod error;
 mod input;
 mod paging;
-mod state;
 
 pub(crate) use axum::Json;
 pub(crate) use caller::ApiCaller;
 pub(crate) use error::{ApiError, ErrorBody};
 pub(crate) use input::{BODY_BYTES_MAX, JsonBody, Path, Query};
 pub(crate) use paging::Paging;
-pub(crate) use state::ShardAccess;
 
 /// The routes of a part of the API, with their description.
 pub(crate) type ApiRoutes = utoipa_axum::router::OpenApiRouter;

@@ -9,20 +9,18 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_admin::{Credentials, FAILURE_DELAY, HttpPeer, Visit};
+use ailurus_http::{CallerClaim, HttpGate, HttpPeer, HttpRefusal, ShardCalls};
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_kafka::sasl::http::{Proven, accepts_passwords, authenticate, open_addresses};
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_security::Principal;
-use ailurus_security::sasl::Failure;
+use ailurus_security::http::Credentials;
 use hyper::HeaderMap;
-use hyper::header::AUTHORIZATION;
 use tokio::sync::Mutex;
 
-use super::policy::{HostRule, check_origin, reaches_open_listener};
 use crate::error::RestError;
-use crate::shard::{RestShard, ShardCalls};
+use crate::shard::RestShard;
 
 /// The time after which a remembered password is compared with the stored credentials again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,21 +33,15 @@ const AUDITED_PATH: &str = "*";
 /// The rules of one listener for credentials, and its ways to the shard that verifies them.
 pub(crate) struct Gatekeeper {
     listener: HttpListener,
-    /// The addresses of the Kafka listeners that need no credentials.
-    open_addresses: Vec<IpAddr>,
-    accepts_passwords: bool,
-    checks: ShardCalls,
+    gate: HttpGate,
+    checks: ShardCalls<RestShard>,
     /// Separate from `checks`, so that wrong passwords delay no known caller.
-    rechecks: ShardCalls,
+    rechecks: ShardCalls<RestShard>,
 }
 
 /// The client of one connection.
 pub(super) struct ConnectedPeer {
     peer: HttpPeer,
-    certificate: Credentials,
-    /// The broker's address to which the client has connected.
-    reached: IpAddr,
-    host_rule: HostRule,
     proof: Mutex<Option<RememberedProof>>,
 }
 
@@ -71,12 +63,11 @@ pub(crate) struct RestCaller {
 
 impl Gatekeeper {
     /// Must be called on a shard.
-    pub(crate) fn new(listener: HttpListener, shards: Sharded<RestShard>) -> Self {
+    pub(crate) fn new(listener: HttpListener, bound: IpAddr, shards: Sharded<RestShard>) -> Self {
         let kafka = shards.local().kafka.clone();
         Gatekeeper {
             listener,
-            open_addresses: open_addresses(&kafka),
-            accepts_passwords: accepts_passwords(&kafka),
+            gate: HttpGate::rest(bound, open_addresses(&kafka), accepts_passwords(&kafka)),
             checks: ShardCalls::new(shards, CHECKS_MAX),
             rechecks: ShardCalls::new(shards, CHECKS_MAX),
         }
@@ -84,14 +75,8 @@ impl Gatekeeper {
 }
 
 impl ConnectedPeer {
-    pub(super) fn new(peer: HttpPeer, certificate: Credentials, listener: IpAddr, reached: IpAddr) -> Self {
-        ConnectedPeer {
-            peer,
-            certificate,
-            reached,
-            host_rule: HostRule::new(listener, reached),
-            proof: Mutex::default(),
-        }
+    pub(super) fn new(peer: HttpPeer) -> Self {
+        ConnectedPeer { peer, proof: Mutex::default() }
     }
 }
 
@@ -102,20 +87,14 @@ impl RestCaller {
         connection: Arc<ConnectedPeer>,
         headers: &HeaderMap,
     ) -> Result<Self, RestError> {
-        check_origin(headers)?;
-        let header = headers.get(AUTHORIZATION);
-        let credentials = header.map_or_else(|| connection.certificate.clone(), |it| Credentials::parse(it.as_bytes()));
-        let is_anonymous =
-            credentials == Credentials::None && reaches_open_listener(&gatekeeper.open_addresses, connection.reached);
-        match credentials {
-            Credentials::None if is_anonymous => connection.host_rule.check(headers)?,
-            Credentials::Basic(..) if !gatekeeper.accepts_passwords => {
-                return Err(RestError::unauthenticated(
-                    "passwords need an authorizer, or a listener that accepts them",
-                ));
-            }
-            _ => {}
-        }
+        let (credentials, is_anonymous) = match gatekeeper.gate.decide(&connection.peer, headers) {
+            Ok(CallerClaim::Anonymous) => (Credentials::None, true),
+            Ok(CallerClaim::Credentials(credentials)) => (credentials, false),
+            Ok(CallerClaim::Session(_)) => (Credentials::Unusable, false),
+            // The shard refuses this caller, so that the audit log has the attempt.
+            Err(HttpRefusal::ClusterClosed) => (Credentials::None, false),
+            Err(refusal) => return Err(refusal.into()),
+        };
         Ok(RestCaller { gatekeeper, connection, credentials, is_anonymous })
     }
 
@@ -145,11 +124,10 @@ impl RestCaller {
             return Ok(proof.proven.valid_for.is_none_or(|time| now - proof.proven_at < time));
         }
         let Proven { principal, stored, .. } = proof.proven.clone();
-        let compared = self.gatekeeper.rechecks.run(Box::new(move |shard| {
+        let compared = self.gatekeeper.rechecks.run(async move |shard| {
             let state = shard.kafka.cluster().state();
-            let is_unchanged = stored.as_deref() == Some(state.security().users().credentials(principal.name()));
-            Box::pin(std::future::ready(Ok(is_unchanged)))
-        }));
+            Ok(stored.as_deref() == Some(state.security().users().credentials(principal.name())))
+        });
         let is_unchanged = compared.await?;
         if is_unchanged {
             proof.checked_at = now;
@@ -158,27 +136,11 @@ impl RestCaller {
     }
 
     async fn verify(&self) -> Result<Proven, RestError> {
-        let (HttpPeer { address, turn }, listener) = (&self.connection.peer, self.gatekeeper.listener);
-        let credentials = self.credentials.clone();
-        let visit = Visit { address: *address, credentials, may_be_anonymous: false, path: AUDITED_PATH };
-        // The work on the shard keeps the turn of the address, even if the client leaves.
-        let turn = turn.clone().lock_owned().await;
-        let verified = self.gatekeeper.checks.run(Box::new(move |shard| {
-            Box::pin(async move {
-                let _turn = turn;
-                match authenticate(&shard.kafka, listener, &visit).await {
-                    Ok(proven) => Ok(proven),
-                    Err(failure @ Failure::NoKeys) => Err(RestError::unavailable(failure)),
-                    Err(_) if visit.credentials == Credentials::None => {
-                        Err(RestError::unauthenticated("send the credentials of a user of this cluster"))
-                    }
-                    Err(_) => {
-                        rt::sleep(FAILURE_DELAY).await;
-                        Err(RestError::unauthenticated("the user, the password or the token is wrong"))
-                    }
-                }
-            })
-        }));
+        let (peer, listener) = (&self.connection.peer, self.gatekeeper.listener);
+        let verified =
+            self.gatekeeper.checks.verify(peer, self.credentials.clone(), AUDITED_PATH, async move |shard, visit| {
+                authenticate(&shard.kafka, listener, &visit).await
+            });
         verified.await
     }
 }

@@ -7,8 +7,8 @@ use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ailurus_admin::{Converse, HttpPeer, ThreadStop, open_stream};
 use ailurus_base::sync::race;
+use ailurus_http::{Converse, HttpPeer, ThreadStop, open_stream};
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_rt as rt;
@@ -93,12 +93,10 @@ impl ListenerState {
         })
     }
 
-    async fn serve(self: &Arc<Self>, stream: TcpStream, peer: HttpPeer, mut stop: ThreadStop) -> io::Result<()> {
+    async fn serve(self: &Arc<Self>, stream: TcpStream, mut peer: HttpPeer, mut stop: ThreadStop) -> io::Result<()> {
         stream.set_nodelay(true)?;
-        let reached = stream.local_addr()?.ip();
-        let (stream, certificate) = timeout(HANDSHAKE_TIME_MAX, open_stream(stream, self.tls.as_ref())).await??;
-        let (mut stream, peer) =
-            (DeadlineStream::new(stream), Arc::new(ConnectedPeer::new(peer, certificate, self.addr.ip(), reached)));
+        let stream = timeout(HANDSHAKE_TIME_MAX, open_stream(stream, self.tls.as_ref(), &mut peer)).await??;
+        let (mut stream, peer) = (DeadlineStream::new(stream), Arc::new(ConnectedPeer::new(peer)));
         let service = service_fn(|request| Box::pin(self.clone().respond(peer.clone(), request)));
         let mut server = http1::Builder::new();
         // Without `writev`, a response would be copied into a buffer that no grant covers.

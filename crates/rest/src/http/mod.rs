@@ -1,6 +1,6 @@
 //! HTTP as both listeners speak it, on their thread.
 //!
-//! `connection` takes each request through `policy` and `caller` to its API. `body` reads its body,
+//! `connection` takes each request through `caller` to its API. `body` reads its body,
 //! `media` has the media types, and `response` the responses. `deadline` ends connections that do
 //! not read, and `counts` has the numbers for metrics.
 
@@ -10,5 +10,4 @@ pub(crate) mod connection;
 pub(crate) mod counts;
 mod deadline;
 pub(crate) mod media;
-mod policy;
 pub(crate) mod response;

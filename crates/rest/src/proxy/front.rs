@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ailurus_http::ShardCalls;
 use ailurus_rt::Sharded;
 use bytes::Bytes;
 use hyper::HeaderMap;
@@ -16,20 +17,20 @@ use crate::http::body::BODY_BYTES_MAX;
 use crate::http::connection::{AdmittedRequest, RestApi};
 use crate::http::media;
 use crate::http::response::{ResponseFuture, whole};
-use crate::shard::ShardCalls;
+use crate::shard::RestShard;
 
 /// The size of a body without records. Such a body is parsed on the shard.
 const CONTROL_BYTES_MAX: usize = 128 << 10;
 
 /// The proxy's API on the HTTP thread.
 pub(crate) struct ProxyFront {
-    calls: Arc<ShardCalls>,
+    calls: ShardCalls<RestShard>,
     proxy: Sharded<ProxyShard>,
 }
 
 impl ProxyFront {
-    pub(crate) fn new(calls: ShardCalls, proxy: Sharded<ProxyShard>) -> Self {
-        ProxyFront { calls: Arc::new(calls), proxy }
+    pub(crate) fn new(calls: ShardCalls<RestShard>, proxy: Sharded<ProxyShard>) -> Self {
+        ProxyFront { calls, proxy }
     }
 }
 

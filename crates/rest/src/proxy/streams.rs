@@ -4,9 +4,9 @@
 //! Each step checks the caller's credentials again. A step begins only after the client has taken
 //! the result of the previous one.
 
-use std::sync::Arc;
 use std::time::Duration;
 
+use ailurus_http::ShardCalls;
 use ailurus_rt::{self as rt, Sharded};
 use bytes::Bytes;
 use hyper::Response;
@@ -21,7 +21,7 @@ use crate::http::body::{BODY_BYTES_MAX, BODY_TIME_MAX, BodyReader, check_size, t
 use crate::http::caller::RestCaller;
 use crate::http::media;
 use crate::http::response::{LaterParts, ResponseParts, streamed};
-use crate::shard::ShardCalls;
+use crate::shard::RestShard;
 
 /// The first pause of a read that has found nothing. Each further one is twice as long.
 const FIRST_PAUSE: Duration = Duration::from_millis(4);
@@ -36,7 +36,7 @@ const STEP_BYTES: usize = 256 << 10;
 
 /// A request with its way to the shard.
 pub(super) struct ProxyExchange {
-    pub(super) calls: Arc<ShardCalls>,
+    pub(super) calls: ShardCalls<RestShard>,
     pub(super) proxy: Sharded<ProxyShard>,
     pub(super) caller: RestCaller,
     pub(super) request: ProxyRequest,
@@ -47,7 +47,7 @@ impl ProxyExchange {
     async fn ask(&mut self) -> Result<ProxyReply, RestError> {
         self.request.user = self.caller.user().await?;
         let (proxy, request) = (self.proxy, self.request.clone());
-        let mut reply = self.calls.run(Box::new(move |_| proxy.local().handle(request))).await?;
+        let mut reply = self.calls.run(async move |_| proxy.local().handle(request).await).await?;
         self.request.cursor = reply.cursor.take();
         Ok(reply)
     }

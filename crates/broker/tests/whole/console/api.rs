@@ -7,7 +7,7 @@ use std::ops::{Range, RangeInclusive};
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_admin::{Application, Visitor};
+use ailurus_http::{Application, HttpPeer};
 use ailurus_rt as rt;
 use axum::http::Request;
 use serde_json::Value;
@@ -128,8 +128,8 @@ impl Api {
             Value::Null => request.body(String::new()),
             body => request.header("content-type", "application/json").body(body.to_string()),
         };
-        let visitor = Visitor { address: Ipv4Addr::LOCALHOST.into(), turn: Default::default() };
-        let (begun, mut responding) = (rt::now(), (self.application)(request.unwrap(), visitor));
+        let peer = HttpPeer::new(Ipv4Addr::LOCALHOST.into(), Ipv4Addr::LOCALHOST.into());
+        let (begun, mut responding) = (rt::now(), (self.application)(request.unwrap(), peer));
         let response = loop {
             let deadline = begun.max(self.ledger.broker(self.broker).paused.end) + REQUEST_TIME_MAX;
             assert!(rt::now() < deadline, "{path} at broker {} exceeds its time limit", self.broker);

@@ -4,15 +4,28 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 
+use ailurus_security::http::Credentials;
 use tokio::sync::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 
 /// The other end of a connection.
+#[derive(Clone)]
 pub struct HttpPeer {
     /// The client's address.
     pub address: IpAddr,
     /// Held while credentials are checked. All connections from the address share it.
     pub turn: Arc<Mutex<()>>,
+    /// The broker's address to which the client has connected.
+    pub(crate) reached: IpAddr,
+    /// The client's certificate, once the TLS handshake has verified it.
+    pub(crate) certificate: Credentials,
+}
+
+impl HttpPeer {
+    /// Creates a client at `address` without a certificate, which shares its turn with no other.
+    pub fn new(address: IpAddr, reached: IpAddr) -> Self {
+        HttpPeer { address, turn: Arc::default(), reached, certificate: Credentials::None }
+    }
 }
 
 /// The tasks of the open connections. Beyond the limit, a new connection replaces the oldest one of
@@ -31,15 +44,16 @@ impl HttpConnections {
         HttpConnections { connections_max, tasks: JoinSet::new(), open: Vec::new(), turns: BTreeMap::new() }
     }
 
-    /// Runs `serve` for a new connection from `address`.
+    /// Runs `serve` for a new connection from `address` to `reached`.
     pub(crate) fn add<F: Future<Output = ()> + Send + 'static>(
         &mut self,
         address: IpAddr,
+        reached: IpAddr,
         serve: impl FnOnce(HttpPeer) -> F,
     ) {
         while self.tasks.try_join_next().is_some() {}
         self.open.retain(|(_, task)| !task.is_finished());
-        let peer = HttpPeer { address, turn: self.turn_of(address) };
+        let peer = HttpPeer { turn: self.turn_of(address), ..HttpPeer::new(address, reached) };
         if self.open.len() >= self.connections_max {
             let addresses: Vec<IpAddr> = self.open.iter().map(|(address, _)| *address).collect();
             self.open.remove(to_replace(&addresses)).1.abort();

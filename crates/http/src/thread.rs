@@ -113,8 +113,8 @@ impl HttpThread {
 
 async fn accept(listener: TcpListener, mut connections: HttpConnections, converse: Converse, mut stop: ThreadStop) {
     while let Some(accepted) = race(listener.accept(), stop.wait()).await {
-        match accepted {
-            Ok((stream, from)) => connections.add(from.ip(), |peer| converse(stream, peer, stop.clone())),
+        match accepted.and_then(|(stream, from)| Ok((from.ip(), stream.local_addr()?.ip(), stream))) {
+            Ok((from, reached, stream)) => connections.add(from, reached, |peer| converse(stream, peer, stop.clone())),
             Err(error) => {
                 tracing::debug!(%error, "cannot accept an HTTP connection; trying again");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -131,17 +131,21 @@ pub trait AcceptedStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> AcceptedStream for T {}
 
-/// Performs the TLS handshake if there is `tls`. Returns the stream and the client's certificate.
+/// Performs the TLS handshake if there is `tls`. Notes the client's certificate in `peer`.
 ///
 /// # Errors
 /// The handshake fails.
-pub async fn open_stream(stream: TcpStream, tls: Option<&Tls>) -> io::Result<(Box<dyn AcceptedStream>, Credentials)> {
-    let Some(tls) = tls else { return Ok((Box::new(stream), Credentials::None)) };
+pub async fn open_stream(
+    stream: TcpStream,
+    tls: Option<&Tls>,
+    peer: &mut HttpPeer,
+) -> io::Result<Box<dyn AcceptedStream>> {
+    let Some(tls) = tls else { return Ok(Box::new(stream)) };
     let stream = Box::pin(TlsAcceptor::from(tls.server()).accept(stream)).await?;
-    let credentials = match tls.principal(stream.get_ref().1.peer_certificates().unwrap_or_default()) {
+    peer.certificate = match tls.principal(stream.get_ref().1.peer_certificates().unwrap_or_default()) {
         Ok(principal) if principal.is_anonymous() => Credentials::None,
         Ok(principal) => Credentials::Certificate(principal),
         Err(_) => Credentials::Unusable,
     };
-    Ok((Box::new(stream), credentials))
+    Ok(Box::new(stream))
 }

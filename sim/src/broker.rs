@@ -106,7 +106,7 @@ async fn read_replicas(cluster: Rc<ClusterShard>) -> Vec<(TopicPartition, Conten
     for partition in cluster.partitions() {
         let name = cluster.state().topic_by_id(partition.id().topic).map(|topic| topic.name.to_string());
         let mut content = read_log(partition.replica().log()).await;
-        let local_start = partition.remote_offsets().map(|_| content.start);
+        let local_start = partition.remote().offsets().map(|_| content.start);
         content.start = content.start.min(partition.log_start().0);
         contents.extend(name.map(|name| ((name, partition.id().partition.0), content, local_start)));
     }

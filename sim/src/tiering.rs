@@ -84,8 +84,8 @@ fn roots_of(cluster: &ClusterShard) -> Result<Vec<(TierRoot, u16)>, String> {
     let complete = tiered.map(|partition| {
         let end = partition.replica().next_offset();
         let refoundings = ailurus_replica::refoundings(partition.replica().log());
-        partition.remote_root().filter(|root| root.end() == end).map(|root| (root, refoundings)).ok_or_else(|| {
-            format!("{} ends at {end}, and has uploaded {:?}", partition.id(), partition.remote_offsets())
+        partition.remote().root().filter(|root| root.end() == end).map(|root| (root, refoundings)).ok_or_else(|| {
+            format!("{} ends at {end}, and has uploaded {:?}", partition.id(), partition.remote().offsets())
         })
     });
     complete.collect()

@@ -138,7 +138,7 @@ pub(crate) fn of_read(error: PartitionReadError) -> ErrorCode {
         // Clients report this error to the application. After KAFKA_STORAGE_ERROR they would retry
         // for ever.
         PartitionReadError::Damaged { .. } => ErrorCode::CorruptMessage,
-        PartitionReadError::Storage | PartitionReadError::Pending => ErrorCode::KafkaStorageError,
+        PartitionReadError::Storage => ErrorCode::KafkaStorageError,
     }
 }
 

@@ -152,12 +152,12 @@ impl MirrorService {
             start: partition.log_start(),
             end: partition.replica().committed_end(),
             is_sealed: !partition.is_read_only(),
-            skipped: partition.missed_offsets(),
-            open_transactions: partition.open_transactions().0 as u32,
-            producer_id_max: partition.producer_id_max().unwrap_or(-1),
+            skipped: partition.mirror().missed_offsets(),
+            open_transactions: partition.mirror().open_transactions().0 as u32,
+            producer_id_max: partition.mirror().producer_id_max().unwrap_or(-1),
             ..copy.map(|copy| copy.status()).unwrap_or_default()
         };
-        Some(status.with_exactness(partition.copy_standing().exactness))
+        Some(status.with_exactness(partition.mirror().standing().exactness))
     }
 
     async fn reconcile(self: Rc<Self>) {
@@ -195,7 +195,7 @@ impl MirrorService {
                     true => {
                         let copy = self.copiers.borrow().get(link.mirror, partition.id());
                         let copy = copy.filter(|copy| copy.link.epoch == link.epoch);
-                        is_done &= partition.seal_copy(copy.map_or(Offset::ZERO, |copy| copy.source_end())).is_ok();
+                        is_done &= partition.mirror().seal(copy.map_or(Offset::ZERO, |copy| copy.source_end())).is_ok();
                     }
                     false => {
                         led.entry(link.mirror).or_insert_with(Vec::new).push((partition, topic.name.clone(), link))

@@ -204,7 +204,7 @@ impl Partition {
 
     #[cold]
     fn refuse_read_only(&self, batch: &VerifiedBatch, now_ms: i64) -> AppendRefusal {
-        if self.mirror_role().is_some_and(|role| !role.is_promoted) {
+        if self.mirror().role().is_some_and(|role| !role.is_promoted) {
             return AppendRefusal::Mirrored;
         }
         self.refused(batch, now_ms);

@@ -26,7 +26,7 @@ impl Partition {
     /// The log is offline, or the partition does not lead.
     pub fn delete_records(&self, offset: Offset) -> Result<Receipt, ProposeError> {
         // The tier comes first: alone, the second entry would leave the records in the store.
-        self.trim_tier(offset)?;
+        self.remote().trim(offset)?;
         self.replica().truncate_prefix(offset)
     }
 

@@ -20,7 +20,7 @@ impl Partition {
     /// log if it ends a transaction.
     pub fn append_marker(&self, marker: &TransactionMarker, now_ms: i64) -> AppendOutcome {
         let open = self.producers().transactions().of(marker.producer_id).copied();
-        if self.is_leader() && self.ignores_marker(open.is_some()) {
+        if self.is_leader() && self.mirror().ignores_marker(open.is_some()) {
             return self.without_marker();
         }
         if let Err(refusal) = self.check_marker(marker) {

@@ -7,18 +7,18 @@ use std::time::Duration;
 use ailurus_model::{Index, NodeId, Offset, Term, TopicIdPartition, Voter};
 use ailurus_record::BatchHeader;
 use ailurus_replica::{
-    AckOutcome, LeadError, MirrorSeal, ProposeError, Receipt, Replica, ReplicaHost, ReplicaInTransit, ReplicaObserver,
-    ReplicaRole, Waiter, WaiterRegistration,
+    AckOutcome, LeadError, ProgressKind, ProposeError, Receipt, Replica, ReplicaHost, ReplicaInTransit,
+    ReplicaObserver, ReplicaRole, Waiter, WaiterRegistration,
 };
 use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
 use ailurus_storage::segment::FrameBody;
 use ailurus_storage::{Log, Lookahead, StorageError};
-use ailurus_tier::SectionCache;
 
 use crate::backlog::{AppendBacklog, BacklogSlot};
 use crate::producer_budget::{BudgetShare, ProducerBudget};
 use crate::producers::{self, ProducerView, Producers};
+use crate::remote::entry::TierEntry;
 use crate::remote::state::RemoteState;
 use crate::transactions::OPEN_TRANSACTIONS_MAX;
 
@@ -67,7 +67,7 @@ pub struct Traffic {
 /// The role of a partition whose topic is a copy or was one, according to the controller's state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MirrorRole {
-    /// See [`ailurus_replica::MirrorEntry::epoch`].
+    /// Rises each time that the topic becomes a copy.
     pub epoch: u64,
     /// Whether the copy is to end.
     pub is_promoted: bool,
@@ -89,7 +89,7 @@ pub struct Partition {
     state: Rc<LogObserver>,
     backlog: Rc<AppendBacklog>,
     stats: Cell<PartitionStats>,
-    mirror_role: Cell<Option<MirrorRole>>,
+    pub(crate) mirror_role: Cell<Option<MirrorRole>>,
     /// The markers that the last consumer of old records has found ahead of its position.
     pub(crate) lookahead: Cell<Option<Box<Lookahead>>>,
     /// Set if the broker has an object store.
@@ -160,7 +160,7 @@ impl ReplicaObserver for LogObserver {
         self.changed();
     }
 
-    fn on_sealed(&self, end: Offset) {
+    fn on_import_ended(&self, end: Offset) {
         if !rt::planted!("keep the producers of a promoted mirror") {
             self.producers.borrow_mut().forget_before(end);
             self.changed();
@@ -342,38 +342,6 @@ impl Partition {
         self.replica.role() != ReplicaRole::Offline
     }
 
-    /// Sets the role that the controller's state gives to the partition.
-    pub fn set_mirror_role(&self, role: Option<MirrorRole>) {
-        self.mirror_role.set(role);
-    }
-
-    /// Returns whether the partition takes no batches of clients, because it is a copy.
-    #[inline]
-    pub fn is_read_only(&self) -> bool {
-        match (self.mirror_role.get(), self.replica().mirror_entry()) {
-            (None, None) => false,
-            (None, Some(logged)) => logged.seal.is_none(),
-            (Some(_), _) => self.mirror_seal().is_none(),
-        }
-    }
-
-    /// Returns the offsets at which the latest copy has ended, if it has.
-    pub fn mirror_seal(&self) -> Option<MirrorSeal> {
-        let epoch = self.mirror_role.get()?.epoch;
-        self.replica().mirror_entry().filter(|logged| logged.epoch >= epoch)?.seal
-    }
-
-    /// Returns whether the marker of a coordinator is left out, because the source decides which
-    /// markers the log has.
-    pub(crate) fn ignores_marker(&self, ends_transaction: bool) -> bool {
-        let has_begun = self.replica().mirror_entry().is_some_and(|logged| logged.seal.is_none());
-        has_begun || (self.is_read_only() && !ends_transaction)
-    }
-
-    pub(crate) fn mirror_role(&self) -> Option<MirrorRole> {
-        self.mirror_role.get()
-    }
-
     /// Returns the leader epoch.
     pub fn leader_epoch(&self) -> Term {
         self.replica.term()
@@ -383,6 +351,20 @@ impl Partition {
     #[inline]
     pub fn log_start(&self) -> Offset {
         self.replica.first_offset()
+    }
+
+    /// Returns the first offset on this broker's disk.
+    #[inline]
+    pub fn local_start(&self) -> Offset {
+        self.replica.log_start()
+    }
+
+    /// Returns the log start that applies once all entries are committed.
+    pub fn proposed_start(&self) -> Offset {
+        match TierEntry::logged(&self.replica) {
+            Some(tier) if tier.start < tier.end => tier.start,
+            _ => self.replica.proposed_start(),
+        }
     }
 
     /// Returns the high watermark: consumers may read all records before this offset. `None` if the
@@ -431,12 +413,6 @@ impl Partition {
     /// Counts the producers of this partition in the shard's `budget` from now on.
     pub fn count_producers(&self, budget: &Rc<ProducerBudget>) {
         self.state.share.get_or_init(|| budget.share(&self.state.producers));
-    }
-
-    /// Reads the remote tier through the shard's `cache` from now on.
-    pub fn use_store(&self, cache: &Rc<SectionCache>) {
-        self.remote.get_or_init(|| Rc::new(RemoteState::new(cache.clone())));
-        self.replica.defer_expiry();
     }
 
     /// Updates the budget after the number of producers may have changed.
@@ -542,7 +518,8 @@ async fn rebuild(log: &Rc<Log>) -> Result<(Producers, bool), ailurus_storage::Lo
     if has_gap {
         producers.forget_transactions(log.log_start().offset);
     }
-    let mut sealed_at = ailurus_replica::last_seal(log).map(|seal| seal.end);
+    let mut sealed_at =
+        ailurus_replica::stored_progress(log, ProgressKind::Import).find_map(|entry| Some(entry.offsets?.end));
     let mut replay = |header: &BatchHeader, batch: &[u8]| {
         if header.has_producer() {
             if let Some(end) = sealed_at.take_if(|end| end.0 <= header.base_offset) {

@@ -1,10 +1,13 @@
-//! Reads a partition: batches, and offsets by timestamp.
+//! Reads a partition: batches, and offsets by timestamp and by leader epoch.
+//!
+//! The first offset of a read decides its source. No read of batches waits for the object store.
 
 use std::ops::Range;
 
 use ailurus_model::{Offset, Term};
 use ailurus_record::is_filler;
 use ailurus_replica::ReplicaRole;
+use ailurus_settings::IsolationLevel;
 use ailurus_storage::{self as storage, AbortIndex, DamagedRange, SegmentError};
 use bytes::Bytes;
 
@@ -14,30 +17,45 @@ use crate::Partition;
 /// the next fetch.
 const LOOKAHEAD_KEPT_MAX: usize = 4096;
 
+/// The result of a read that has not failed.
+#[derive(Debug)]
+pub enum ReadOutcome<T = BatchesRead> {
+    /// The batches that were found. There may be none.
+    Batches(T),
+    /// The records are on their way from the object store. The partition's waiters are notified
+    /// when the read can be repeated.
+    Waiting,
+}
+
+/// The place from which records are read.
+#[derive(Clone, Copy)]
+pub(crate) enum ReadSource {
+    /// The replica's log.
+    Disk,
+    /// The remote tier.
+    Store,
+}
+
 /// Batches, and the positions that a fetch response contains.
 #[derive(Debug)]
 pub struct BatchesRead {
-    /// Whole batches as they are stored. The first one contains the requested offset.
+    /// Whole batches as they are stored, including markers and the batches of aborted transactions.
+    /// The first one contains the requested offset.
     pub batches: Vec<Bytes>,
     /// Total size of the batches in bytes.
     pub bytes: usize,
+    /// With `read_committed`, the aborted transactions among the batches, ordered by their first
+    /// offset. Otherwise empty.
+    pub aborted: Vec<AbortedTransaction>,
     /// The high watermark at the time of the read.
     pub high_watermark: Offset,
+    /// The last stable offset at the time of the read. With `read_committed`, all batches are
+    /// before it.
+    pub last_stable: Offset,
     /// The first offset that is still retained.
     pub log_start: Offset,
     /// The offset at which the next read from the disk continues.
-    next: Offset,
-}
-
-/// The result of a read with `read_committed`.
-#[derive(Debug)]
-pub struct CommittedRead {
-    /// The batches, including markers and the batches of aborted transactions.
-    pub read: BatchesRead,
-    /// The last stable offset at the time of the read. All batches are before it.
-    pub last_stable: Offset,
-    /// The aborted transactions among the batches, ordered by their first offset.
-    pub aborted: Vec<AbortedTransaction>,
+    pub(crate) next: Offset,
 }
 
 /// A transaction whose batches a consumer skips: those of its producer from `first_offset` up to
@@ -80,9 +98,6 @@ pub enum PartitionReadError {
     /// KAFKA_STORAGE_ERROR: the disk or the object store failed, or damaged records are being
     /// repaired.
     Storage,
-    /// The records are on their way from the object store. The partition's waiters are notified
-    /// when the read can be repeated.
-    Pending,
 }
 
 /// An offset with the other fields of a ListOffsets response.
@@ -94,6 +109,16 @@ pub struct OffsetAt {
     pub timestamp: i64,
     /// The leader epoch of the record, if known.
     pub epoch: Option<Term>,
+}
+
+impl<T> ReadOutcome<T> {
+    /// Returns the batches, or `None` if the reader must wait.
+    pub fn ready(self) -> Option<T> {
+        match self {
+            ReadOutcome::Batches(batches) => Some(batches),
+            ReadOutcome::Waiting => None,
+        }
+    }
 }
 
 impl BatchesRead {
@@ -111,8 +136,9 @@ impl BatchesRead {
 }
 
 impl Partition {
-    /// Reads whole batches from `from` on, up to the high watermark and up to `max_bytes`. With
-    /// `at_least_one`, the first batch is returned even if it is larger.
+    /// Reads whole batches from `from` on, up to `max_bytes`, and up to the high watermark or, with
+    /// `read_committed`, the last stable offset. With `at_least_one`, the first batch is returned
+    /// even if it is larger.
     ///
     /// On a follower, the end of its committed records takes the place of the high watermark.
     ///
@@ -121,110 +147,71 @@ impl Partition {
     pub async fn read(
         &self,
         from: Offset,
+        isolation: IsolationLevel,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<BatchesRead, PartitionReadError> {
-        if from < self.local_start() {
-            return Ok(Box::pin(self.read_tiered(from, max_bytes, at_least_one, false)).await?.read);
+    ) -> Result<ReadOutcome, PartitionReadError> {
+        let outcome = match self.source_of(from) {
+            ReadSource::Disk => {
+                let read = self.read_disk(from..Offset(i64::MAX), isolation, max_bytes, at_least_one).await;
+                read.inspect(|read| self.note_served(from, read)).map(ReadOutcome::Batches)
+            }
+            ReadSource::Store => Box::pin(self.remote().read(from, isolation, max_bytes, at_least_one)).await,
+        };
+        match outcome {
+            Err(PartitionReadError::OutOfRange) if self.has_left_disk(from) => {
+                self.replica().notify_readers();
+                Ok(ReadOutcome::Waiting)
+            }
+            outcome => outcome,
         }
-        let read = self.read_below(from, Offset(i64::MAX), max_bytes, at_least_one).await;
-        self.served(from, read)
     }
 
-    /// Like [`Partition::read`], but only up to the last stable offset. Also returns which of the
-    /// batches were aborted.
-    ///
-    /// # Errors
-    /// [`PartitionReadError`].
-    pub async fn read_committed(
-        &self,
-        from: Offset,
-        max_bytes: usize,
-        at_least_one: bool,
-    ) -> Result<CommittedRead, PartitionReadError> {
-        if from < self.local_start() {
-            return Box::pin(self.read_tiered(from, max_bytes, at_least_one, true)).await;
-        }
-        match self.read_local_committed(from..Offset(i64::MAX), max_bytes, at_least_one).await {
-            Ok(committed) => Ok(CommittedRead { read: self.served(from, Ok(committed.read))?, ..committed }),
-            Err(error) => Err(self.unless_tiered(from, error)),
-        }
+    #[inline]
+    pub(crate) fn source_of(&self, offset: Offset) -> ReadSource {
+        if offset < self.local_start() { ReadSource::Store } else { ReadSource::Disk }
+    }
+
+    /// Returns whether `offset` is retained only in the object store. A read from the disk that has
+    /// missed it can be repeated at once.
+    #[cold]
+    pub(crate) fn has_left_disk(&self, offset: Offset) -> bool {
+        (self.log_start()..self.local_start()).contains(&offset)
     }
 
     /// Counts a consumer's read from the disk.
     #[inline]
-    fn served(
-        &self,
-        from: Offset,
-        read: Result<BatchesRead, PartitionReadError>,
-    ) -> Result<BatchesRead, PartitionReadError> {
-        let read = read.map_err(|error| self.unless_tiered(from, error))?;
+    fn note_served(&self, from: Offset, read: &BatchesRead) {
         self.replica().log().reader().note_consumer(from, read.next);
         if read.bytes > 0 {
             self.count_read(read.bytes);
         }
-        Ok(read)
     }
 
-    /// Lets a reader try again whose records have left the disk for the object store meanwhile.
-    #[cold]
-    fn unless_tiered(&self, from: Offset, error: PartitionReadError) -> PartitionReadError {
-        if error == PartitionReadError::OutOfRange && (self.log_start()..self.local_start()).contains(&from) {
-            self.replica().notify_readers();
-            return PartitionReadError::Pending;
-        }
-        error
-    }
-
-    /// Reads from an offset before the local start.
-    async fn read_tiered(
-        &self,
-        from: Offset,
-        max_bytes: usize,
-        at_least_one: bool,
-        is_committed: bool,
-    ) -> Result<CommittedRead, PartitionReadError> {
-        let (log_start, high_watermark) = (self.log_start(), self.readable_end()?);
-        if from < log_start {
-            return Err(PartitionReadError::OutOfRange);
-        }
-        let last_stable = self.stable_below(high_watermark);
-        let Some(remote) = self.read_remote(from, max_bytes, at_least_one)? else {
-            let local = self.local_start()..Offset(i64::MAX);
-            let read = match is_committed {
-                true => self.read_local_committed(local, max_bytes, at_least_one).await,
-                false => {
-                    let read = self.read_below(local.start, local.end, max_bytes, at_least_one).await;
-                    read.map(|read| CommittedRead { read, last_stable, aborted: Vec::new() })
-                }
-            };
-            return read.map_err(|error| self.unless_tiered(from, error));
-        };
-        let bytes = remote.batches.iter().map(Bytes::len).sum();
-        self.count_read(bytes);
-        let read = BatchesRead { batches: remote.batches, bytes, high_watermark, log_start, next: from };
-        Ok(CommittedRead { read, last_stable, aborted: remote.aborted })
-    }
-
-    /// Like [`Partition::read_committed`], for `offsets` on the disk.
-    pub(crate) async fn read_local_committed(
+    /// Like [`Partition::read`], for offsets on the disk. The read is not counted.
+    pub(crate) async fn read_disk(
         &self,
         Range { start: from, end }: Range<Offset>,
+        isolation: IsolationLevel,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<CommittedRead, PartitionReadError> {
+    ) -> Result<BatchesRead, PartitionReadError> {
+        if isolation == IsolationLevel::ReadUncommitted {
+            let read = self.read_below(from, end, max_bytes, at_least_one).await?;
+            return Ok(BatchesRead { last_stable: self.stable_below(read.high_watermark), ..read });
+        }
         loop {
             let last_stable = self.fetchable_stable_end().ok_or(PartitionReadError::NotLeader)?;
             let index = self.producers().transactions().aborts_within(&(from..last_stable));
             let revision = (!index.is_empty()).then(|| self.replica().log().revision());
             let read = self.read_below(from, last_stable.min(end), max_bytes, at_least_one).await?;
             if revision.is_none() || ailurus_rt::planted!("leave aborted transactions out of a fetch") {
-                return Ok(CommittedRead { read, last_stable, aborted: Vec::new() });
+                return Ok(BatchesRead { last_stable, ..read });
             }
             let aborted = Box::pin(self.aborted_among(&read.batches, &index)).await;
             // Otherwise compaction may have removed a marker since its batches were read.
             if revision == Some(self.replica().log().revision()) {
-                return Ok(CommittedRead { read, last_stable, aborted: aborted? });
+                return Ok(BatchesRead { last_stable, aborted: aborted?, ..read });
             }
         }
     }
@@ -248,6 +235,25 @@ impl Partition {
     /// not lead.
     pub fn last_stable_offset(&self) -> Option<Offset> {
         self.high_watermark().map(|high_watermark| self.stable_below(high_watermark))
+    }
+
+    /// Returns the leader epoch of the record at `offset`, if it is known.
+    pub fn epoch_of(&self, offset: Offset) -> Option<Term> {
+        match self.source_of(offset) {
+            ReadSource::Store => self.remote().root()?.term_of(offset),
+            ReadSource::Disk => Some(self.replica().log().term_of(offset)),
+        }
+    }
+
+    /// Like [`ailurus_replica::Replica::epoch_end`], for both tiers.
+    #[inline]
+    pub fn epoch_end(&self, epoch: Term) -> Option<(Term, Offset)> {
+        let local = self.replica().epoch_end(epoch)?;
+        // The local log knows no end before its own start.
+        if self.log_start() < local.1 && local.1 <= self.local_start() {
+            return self.remote().epoch_end(epoch).or(Some(local));
+        }
+        Some(local)
     }
 
     /// Compares this log with that of a consumer whose last record has `epoch` and whose next
@@ -279,6 +285,7 @@ impl Partition {
         stable.max(self.local_start()).min(high_watermark)
     }
 
+    /// Reads from the disk. The caller sets the last stable offset and the aborted transactions.
     async fn read_below(
         &self,
         from: Offset,
@@ -294,7 +301,9 @@ impl Partition {
         if from < self.local_start() || from > self.replica().next_offset() {
             return Err(self.read_error(&storage::LogReadError::OutOfRange));
         }
-        let mut read = BatchesRead { batches: Vec::new(), bytes: 0, high_watermark, log_start, next: from };
+        let (batches, aborted) = (Vec::new(), Vec::new());
+        let mut read =
+            BatchesRead { batches, bytes: 0, aborted, high_watermark, last_stable: below, log_start, next: from };
         if from >= below || (max_bytes == 0 && !at_least_one) {
             return Ok(read);
         }
@@ -334,27 +343,18 @@ impl Partition {
 
     /// Returns the approximate number of bytes that a read from `from` would return. It is precise
     /// enough to decide whether a fetch waits.
-    pub fn readable_bytes(&self, from: Offset) -> u64 {
-        match self.fetchable_end() {
-            Some(high_watermark) if from < high_watermark => self.bytes_between(from, high_watermark),
-            _ => 0,
-        }
-    }
-
-    /// Like [`Partition::readable_bytes`], for [`Partition::read_committed`].
-    pub fn stable_bytes(&self, from: Offset) -> u64 {
-        match self.fetchable_stable_end() {
-            Some(last_stable) if from < last_stable => self.bytes_between(from, last_stable),
-            _ => 0,
-        }
-    }
-
-    /// Records in the object store count as enough for any fetch, unless they are being loaded.
-    fn bytes_between(&self, from: Offset, below: Offset) -> u64 {
-        match from < self.local_start() {
-            true if self.awaits_store(from) => 0,
-            true => u64::from(u32::MAX),
-            false => self.replica().log().reader().bytes_between(from, below),
+    pub fn readable_bytes(&self, from: Offset, isolation: IsolationLevel) -> u64 {
+        let end = match isolation {
+            IsolationLevel::ReadUncommitted => self.fetchable_end(),
+            IsolationLevel::ReadCommitted => self.fetchable_stable_end(),
+        };
+        let Some(end) = end.filter(|end| from < *end) else { return 0 };
+        match self.source_of(from) {
+            ReadSource::Disk => self.replica().log().reader().bytes_between(from, end),
+            // Records in the object store count as enough for any fetch, unless they are being
+            // loaded.
+            ReadSource::Store if self.remote().awaits_store(from) => 0,
+            ReadSource::Store => u64::from(u32::MAX),
         }
     }
 
@@ -368,7 +368,7 @@ impl Partition {
         loop {
             let local_start = self.local_start();
             if searched < local_start {
-                match Box::pin(self.find_remote_by_time(searched..local_start, timestamp)).await? {
+                match Box::pin(self.remote().find_by_time(searched..local_start, timestamp)).await? {
                     None => searched = local_start,
                     found => return Ok(found),
                 }
@@ -392,7 +392,8 @@ impl Partition {
         if remote.is_empty() {
             return Ok(local);
         }
-        Ok(Box::pin(self.find_remote_max_timestamp(remote, local.map_or(0, |local| local.timestamp))).await?.or(local))
+        let least = local.map_or(0, |local| local.timestamp);
+        Ok(Box::pin(self.remote().find_max_timestamp(remote, least)).await?.or(local))
     }
 
     /// Returns the offset up to which consumers may fetch from this replica. A follower that hears
@@ -405,7 +406,7 @@ impl Partition {
         self.fetchable_end().map(|end| self.stable_below(end))
     }
 
-    fn readable_end(&self) -> Result<Offset, PartitionReadError> {
+    pub(crate) fn readable_end(&self) -> Result<Offset, PartitionReadError> {
         self.high_watermark().ok_or(PartitionReadError::NotLeader)
     }
 

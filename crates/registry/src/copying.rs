@@ -34,7 +34,7 @@ pub(crate) async fn keep_on_disk(cluster: &ClusterShard, runtime: &RegistryRunti
     let (mut copied_removals, mut removed_below) = (0, None);
     while let Ok((removals, has_losses)) = runtime.look(|state| (state.history.removals, state.history.has_losses)) {
         removed_below = removed_below.or((removals > copied_removals).then(|| runtime.log().end()));
-        let is_due = partition.remote_root().is_some_and(|root| {
+        let is_due = partition.remote().root().is_some_and(|root| {
             let crowded_below = partition.replica().log().offset_halving_controls(CONTROLS_MAX);
             whole_from.is_none_or(|from| partition.local_start() > from || crowded_below > Some(from))
                 || removed_below.is_some_and(|end| root.compaction().clean_below >= end)
@@ -47,7 +47,7 @@ pub(crate) async fn keep_on_disk(cluster: &ClusterShard, runtime: &RegistryRunti
         if is_due && !is_barred {
             match copy(cluster, runtime).await {
                 Ok(from) => {
-                    partition.release_registry_before(from);
+                    partition.remote().release_registry_before(from);
                     (whole_from, copied_removals, removed_below) = (Some(from), removals, None);
                 }
                 Err(error) => {

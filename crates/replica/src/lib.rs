@@ -27,7 +27,7 @@
 //! - All replicas have one log start, which only rises (S21).
 //!
 //! This crate knows the offsets of records, but not their content, nor producers, nor the Kafka
-//! protocol.
+//! protocol. Higher layers record their own work on a log in a [`ProgressEntry`].
 //!
 //! Modules, in reading order:
 //! - `config`, `inspection`, `membership`, `observer`: what the layer above provides.
@@ -56,14 +56,14 @@ mod replica;
 mod transport;
 
 pub use config::ReplicationConfig;
-pub use consensus::ReplicaInTransit;
-pub use consensus::stored::last_seal;
-pub use format::control::{CopyExactness, CopyStanding, MirrorEntry, MirrorSeal, TierEntry};
+pub use consensus::stored::stored_progress;
+pub use consensus::{ProgressEntries, ReplicaInTransit};
+pub use format::control::{ProgressEntry, ProgressKind};
 pub use host::{NoCopiesGuard, ReplicaHost};
 pub use inspection::Inspection;
 pub use membership::ReplicaSet;
 pub use observer::ReplicaObserver;
-pub use refound::{REFOUNDINGS_MAX, adopt_tier, begin_after_tier, last_tier, refound, refoundings, refoundings_before};
+pub use refound::{REFOUNDINGS_MAX, adopt_offload, begin_after_offload, refound, refoundings, refoundings_before};
 pub use replica::{
     AckOutcome, LeadError, ProposeError, ProposedBatch, Receipt, Replica, ReplicaRole, StatusChanges, Waiter,
     WaiterRegistration,

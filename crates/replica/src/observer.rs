@@ -14,9 +14,9 @@ pub trait ReplicaObserver {
     /// The log was truncated, and ends at the offset `end` now.
     fn on_truncated(&self, end: Offset);
 
-    /// A copy from another cluster has ended at the offset `end`. This may be reported repeatedly,
-    /// and also on the leader.
-    fn on_sealed(&self, end: Offset);
+    /// An import has ended at the offset `end`. This may be reported repeatedly, and also on the
+    /// leader.
+    fn on_import_ended(&self, end: Offset);
 
     /// This replica was elected. `may_have_lost` says that an earlier leader may have acknowledged
     /// batches from memory that this log lacks.

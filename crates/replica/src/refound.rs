@@ -1,12 +1,14 @@
 //! Lets a log continue with one replica after a majority of its voters is lost.
 
+use std::ops::Range;
 use std::rc::Rc;
 
-use ailurus_model::{NodeId, Term, Voter};
+use ailurus_model::{NodeId, Offset, Term, Voter};
 use ailurus_storage::{CopiedState, Log, LogEntry, LogPosition, StorageError, StoredHardState};
+use bytes::Bytes;
 
 use crate::consensus::stored;
-use crate::format::control::{ControlEntry, CopyExactness, MirrorEntry, TierEntry};
+use crate::format::control::{ControlEntry, ProgressEntry, ProgressKind};
 use crate::membership::ReplicaSet;
 
 /// Terms between two refoundings of a log. A refounded log begins in a term that the lost replicas
@@ -26,38 +28,43 @@ pub fn refoundings_before(term: Term) -> u16 {
     (term.0 / TERMS_PER_FOUNDING) as u16
 }
 
-/// Lets an empty log begin at the end of a restored `tier`, whose last record has the epoch `term`.
-/// Does nothing if this was done before. [`refound`] must follow.
+/// Lets an empty log begin at the end of a restored offload, whose last record has the epoch
+/// `term`. Does nothing if this was done before. [`refound`] must follow.
 ///
 /// # Errors
 /// The log is offline.
-pub async fn begin_after_tier(log: &Rc<Log>, tier: TierEntry, term: Term) -> Result<(), StorageError> {
-    if log.end_offset() >= tier.end {
+pub async fn begin_after_offload(
+    log: &Rc<Log>,
+    offsets: Range<Offset>,
+    payload: Bytes,
+    term: Term,
+) -> Result<(), StorageError> {
+    if log.end_offset() >= offsets.end {
         return Ok(());
     }
     let entry = log.frontiers().appended.next();
-    let start = LogPosition { index: entry.next().plus(tier.end.0), offset: tier.end, term };
-    let controls = vec![(entry, ControlEntry::Tier(Some(tier)).encode())];
+    let start = LogPosition { index: entry.next().plus(offsets.end.0), offset: offsets.end, term };
+    let controls = vec![(entry, offload(offsets, payload).encode())];
     log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
 }
 
-/// Returns the latest tier in `log`, whether it is committed or not.
-pub fn last_tier(log: &Log) -> Option<TierEntry> {
-    stored::controls(log).into_iter().rev().find_map(|(_, control)| match control {
-        ControlEntry::Tier(tier) => Some(tier),
-        _ => None,
-    })?
-}
-
-/// Gives `log` a `tier` that lost replicas have listed, and whose last record has the epoch `term`.
-/// The log keeps its records if it has that one. Otherwise it begins again at the end of the tier.
-/// [`refound`] must follow, with the same `count`.
+/// Gives `log` an offload that lost replicas have listed, and whose last record has the epoch
+/// `term`. The log keeps its records if it has that one. Otherwise it begins again at the end of
+/// `offsets`, and keeps of each progress entry what `after_jump` returns for it. [`refound`] must
+/// follow, with the same `count`.
 ///
 /// # Errors
 /// The log is offline.
-pub async fn adopt_tier(log: &Rc<Log>, tier: TierEntry, term: Term, count: u16) -> Result<(), StorageError> {
-    let (offset, payload) = (tier.end, ControlEntry::Tier(Some(tier)).encode());
-    // Only committed records are uploaded, so only uncommitted ones can differ from them.
+pub async fn adopt_offload(
+    log: &Rc<Log>,
+    offsets: Range<Offset>,
+    payload: Bytes,
+    term: Term,
+    count: u16,
+    after_jump: fn(ProgressEntry) -> ProgressEntry,
+) -> Result<(), StorageError> {
+    let (offset, payload) = (offsets.end, offload(offsets, payload).encode());
+    // Only committed records are offloaded, so only uncommitted ones can differ from them.
     let is_committed = offset <= log.offset_after(log.last_committed());
     if is_committed || (offset <= log.end_offset() && log.term_of(offset.plus(-1)) == term) {
         // A lost replica may have another entry at this index in the log's last term. A term of the
@@ -66,24 +73,20 @@ pub async fn adopt_tier(log: &Rc<Log>, tier: TierEntry, term: Term, count: u16) 
         return log.writer().append(unused, LogEntry::Control { payload }).map(drop);
     }
     let entry = log.frontiers().appended.next();
+    let kept = |control| match control {
+        ControlEntry::Progress(entry) => ControlEntry::Progress(after_jump(entry)),
+        other => other,
+    };
     let mut controls: Vec<_> =
-        stored::controls(log).into_iter().map(|(index, control)| (index, after_jump(control).encode())).collect();
+        stored::controls(log).into_iter().map(|(index, control)| (index, kept(control).encode())).collect();
     controls.push((entry, payload));
     let index = entry.next().plus(offset.since(log.end_offset()).max(0));
     let start = LogPosition { index, offset, term: term.max(log.last_term()) };
     log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
 }
 
-/// Returns what is still true of `control` in a log that continues after records that it never had.
-/// The lost leader of a copy may have found gaps among them.
-fn after_jump(control: ControlEntry) -> ControlEntry {
-    match control {
-        ControlEntry::Mirror(entry) if entry.seal.is_none() => {
-            let standing = entry.standing.filter(|standing| standing.exactness != CopyExactness::Exact);
-            ControlEntry::Mirror(MirrorEntry { standing, ..entry })
-        }
-        other => other,
-    }
+fn offload(offsets: Range<Offset>, payload: Bytes) -> ControlEntry {
+    ControlEntry::Progress(ProgressEntry { kind: ProgressKind::Offload, offsets: Some(offsets), payload })
 }
 
 /// Makes the replica of `log` on the broker `node` the only member, as refounding number `count`.
@@ -100,7 +103,7 @@ pub fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> ailurus_rt::Borrowing
             return Ok(());
         }
         assert!(count <= REFOUNDINGS_MAX, "no terms are left for refounding {count}");
-        continue_after_tier(log).await?;
+        continue_after_offload(log).await?;
         let own = Voter { node, replica: log.id().replica };
         let term = Term(i32::from(count) * TERMS_PER_FOUNDING).max(log.hard_state().term);
         log.writer().append(
@@ -111,33 +114,16 @@ pub fn refound(log: &Rc<Log>, node: NodeId, count: u16) -> ailurus_rt::Borrowing
     })
 }
 
-/// Lets the log begin again at the end of its tier, if that is after its own end. A replica that
-/// copies its leader has the leader's latest tier, and new records must not get those offsets.
-async fn continue_after_tier(log: &Rc<Log>) -> Result<(), StorageError> {
-    let Some(offset) = last_tier(log).map(|tier| tier.end).filter(|end| *end > log.end_offset()) else { return Ok(()) };
+/// Lets the log begin again at the end of its offload, if that is after its own end. A replica that
+/// copies its leader has the leader's latest offload, and new records must not get those offsets.
+async fn continue_after_offload(log: &Rc<Log>) -> Result<(), StorageError> {
+    let offloaded = stored::stored_progress(log, ProgressKind::Offload).next().and_then(|entry| entry.offsets);
+    let Some(offset) = offloaded.map(|offsets| offsets.end).filter(|end| *end > log.end_offset()) else {
+        return Ok(());
+    };
     let controls = stored::controls(log);
     let index = log.frontiers().appended.next().plus(offset.since(log.end_offset()));
     let controls = controls.iter().map(|(index, control)| (*index, control.encode())).collect();
     let start = LogPosition { index, offset, term: log.last_term() };
     log.copy_receiver().restart_at(start, CopiedState { controls, producers: None }).await
-}
-
-#[cfg(test)]
-mod tests {
-    use ailurus_model::Offset;
-
-    use super::*;
-    use crate::format::control::CopyStanding;
-
-    #[test]
-    fn a_copy_that_jumps_ahead_forgets_that_it_was_exact() {
-        let entry = |exactness: Option<CopyExactness>| {
-            let standing =
-                exactness.map(|exactness| CopyStanding { exactness, source_end: Offset(7), copied_end: None });
-            ControlEntry::Mirror(MirrorEntry { epoch: 1, missed: 2, seal: None, standing })
-        };
-        let differs = Some(CopyExactness::MissedMarker(Offset(3)));
-        assert_eq!(after_jump(entry(Some(CopyExactness::Exact))).encode(), entry(None).encode());
-        assert_eq!(after_jump(entry(differs)).encode(), entry(differs).encode());
-    }
 }

@@ -15,7 +15,8 @@ use ailurus_model::{
 };
 use ailurus_record::{BatchBuilder, Limits, verify};
 use ailurus_replica::{
-    AckOutcome, LeadError, ProposeError, Receipt, Replica, ReplicaHost, ReplicaRole, TierEntry, Waiter,
+    AckOutcome, LeadError, ProgressEntry, ProgressKind, ProposeError, Receipt, Replica, ReplicaHost, ReplicaRole,
+    Waiter,
 };
 use ailurus_rt as rt;
 use ailurus_rt::sim::{Sim, SimConfig};
@@ -270,22 +271,24 @@ fn a_leader_never_truncates_its_log() {
     });
 }
 
-/// A replica that was copying its leader has the leader's latest tier, which may end after its log.
+/// A replica that was copying its leader has the leader's latest offload, which may end after its
+/// log.
 #[test]
-fn a_refounded_log_continues_after_its_tier() {
-    for (tier_end, expected) in [(2, 3), (900, 900)] {
+fn a_refounded_log_continues_after_its_offload() {
+    for (end, expected) in [(2, 3), (900, 900)] {
         with_replica(LogConfig::default(), move |replica| async move {
             lead(&replica).await;
             propose(&replica, 3).unwrap();
-            let tier = TierEntry { start: Offset(0), end: Offset(tier_end), list: "list".into() };
-            assert_eq!(acked(&replica, replica.propose_tier(Some(tier.clone())).unwrap()).await, AckOutcome::Acked);
+            let kind = ProgressKind::Offload;
+            let entry = ProgressEntry { kind, offsets: Some(Offset(0)..Offset(end)), payload: "list".into() };
+            assert_eq!(acked(&replica, replica.propose_progress(entry.clone()).unwrap()).await, AckOutcome::Acked);
             replica.close();
             ailurus_replica::refound(replica.log(), NodeId(1), 1).await.unwrap();
             let own = Voter { node: NodeId(1), replica: ReplicaId(50) };
             let replica = ReplicaHost::isolated(NodeId(1)).open(replica.log().clone(), &[own]);
             lead(&replica).await;
             assert_eq!(propose(&replica, 1).unwrap().base, Offset(expected));
-            assert_eq!((replica.first_offset(), replica.tier()), (Offset(0), Some(tier)));
+            assert_eq!((replica.first_offset(), replica.progress(kind).committed()), (Offset(0), Some(&entry)));
         });
     }
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use ailurus_model::{Acks, Offset, Term};
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AppendOutcome, AppendRefusal, Background, Partition, PartitionReadError, TransactionConfirmed, TransactionMarker,
-    TransactionOutcome,
+    AppendOutcome, AppendRefusal, Background, IsolationLevel, Partition, PartitionReadError, ReadOutcome,
+    TransactionConfirmed, TransactionMarker, TransactionOutcome,
 };
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, RecordError, read_records, verify};
 use ailurus_replica::{AckOutcome, Receipt};
@@ -210,10 +210,11 @@ impl StmLog {
         let mut next = self.partition.log_start().max(from);
         while next < end {
             let seen = self.partition.replica().moved().notified();
-            let read = self.partition.read(next, LOAD_BYTES, true).await;
+            let read = self.partition.read(next, IsolationLevel::ReadUncommitted, LOAD_BYTES, true).await;
             let read = match read {
                 _ if !self.leads() => return Err(LoadError::Read(next, PartitionReadError::NotLeader)),
-                Err(PartitionReadError::Pending) => {
+                Ok(ReadOutcome::Batches(read)) => read,
+                Ok(ReadOutcome::Waiting) => {
                     ailurus_rt::sleep(STORE_POLL).await;
                     continue;
                 }
@@ -224,7 +225,7 @@ impl StmLog {
                     next = to;
                     continue;
                 }
-                read => read.map_err(|error| LoadError::Read(next, error))?,
+                Err(error) => return Err(LoadError::Read(next, error)),
             };
             if read.batches.is_empty() {
                 if read.high_watermark >= end {

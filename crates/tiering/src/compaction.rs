@@ -47,7 +47,7 @@ async fn compact(
     partition: &Rc<Partition>,
     rules: CompactionRules,
 ) -> Result<(), UploadError> {
-    if partition.due_compaction(rules).await?.is_none() {
+    if partition.remote().due_compaction(rules).await?.is_none() {
         return Ok(());
     }
     let (_map, map_bytes) = cluster.storage().borrow_key_map().await;

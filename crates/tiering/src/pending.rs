@@ -76,12 +76,13 @@ pub async fn upload_now(cluster: &TieringShard, topics: BTreeSet<TopicId>, revis
 }
 
 fn hurry_records(tiering: &Tiering, partition: &Partition) -> Option<PartitionProgress> {
-    let (id, end, pending_bytes) = (partition.id(), partition.high_watermark()?, partition.pending_upload_bytes());
+    let (id, end, pending_bytes) =
+        (partition.id(), partition.high_watermark()?, partition.remote().pending_upload_bytes());
     if pending_bytes > 0 {
         tiering.urgent.borrow_mut().insert(id, rt::now() + URGENT_TIME);
     }
-    let is_paused = partition.config().remote_log_copy_disable && partition.uploaded_end() < end;
-    let (stable_end, saved_end) = (partition.stable_below(end), partition.saved_end());
+    let is_paused = partition.config().remote_log_copy_disable && partition.remote().uploaded_end() < end;
+    let (stable_end, saved_end) = (partition.stable_below(end), partition.remote().saved_end());
     Some(PartitionProgress { id, end, stable_end, saved_end, pending_bytes, is_paused })
 }
 
@@ -125,7 +126,7 @@ fn of_shard(cluster: &TieringShard) -> (Vec<(TopicId, u64)>, bool) {
     let (offsets, partitions) = (cluster.state().topic(OFFSETS_TOPIC).map(|topic| topic.id), cluster.partitions());
     let lacking = |partition: &Rc<Partition>| {
         // Only a leader knows what its manifests have.
-        let saved = partition.saved_end().unwrap_or_else(|| partition.uploaded_end());
+        let saved = partition.remote().saved_end().unwrap_or_else(|| partition.remote().uploaded_end());
         let count = partition.replica().committed_end().since(saved);
         (count > 0).then(|| (partition.id().topic, count.unsigned_abs()))
     };

@@ -11,8 +11,8 @@ pub(super) async fn run(cluster: Rc<TieringShard>) {
     loop {
         rt::sleep_coarse(cluster.settings().clean_interval()).await;
         for partition in cluster.partitions() {
-            if let (Err(error), Some(tiering)) = (partition.retain_remote(rt::unix_ms()).await, cluster.tiering()) {
-                partition.note_remote_error(&error);
+            if let (Err(error), Some(tiering)) = (partition.remote().retain(rt::unix_ms()).await, cluster.tiering()) {
+                partition.remote().note_error(&error);
                 tiering.note_failure("retention in the object store", &error);
             }
             rt::yield_if_needed().await;

@@ -117,8 +117,8 @@ pub(crate) async fn of_broker(cluster: &TieringShard, partitions: Vec<TopicIdPar
 pub fn of_partition(cluster: &TieringShard, partition: &Partition) -> Option<TierStatus> {
     let config = partition.config();
     let end = partition.high_watermark().filter(|_| config.remote_storage_enable)?;
-    let (local_start, age) = (partition.local_start(), partition.pending_upload_age());
-    let uploaded = partition.remote_offsets().map_or(local_start, |offsets| offsets.end.max(local_start));
+    let (local_start, age) = (partition.local_start(), partition.remote().pending_upload_age());
+    let uploaded = partition.remote().offsets().map_or(local_start, |offsets| offsets.end.max(local_start));
     let usual = (LATE_INTERVALS * rules::upload_interval(&cluster.settings())).max(LATE_TIME_MIN);
     let is_late = cluster.tiering().is_none_or(|tiering| {
         let lag_ms = rules::upload_rules(&config, tiering.sizes).lag_ms;
@@ -132,7 +132,7 @@ pub fn of_partition(cluster: &TieringShard, partition: &Partition) -> Option<Tie
         leader: cluster.node(),
         local_start,
         local_bytes: partition.size_bytes(),
-        remote_bytes: partition.remote_bytes(),
+        remote_bytes: partition.remote().bytes(),
         pending_offsets: end.since(uploaded).max(0).unsigned_abs(),
         pending_ms: age.as_millis() as u64,
         is_late: is_late && rules::copies(&config),

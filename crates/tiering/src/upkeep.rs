@@ -25,18 +25,18 @@ pub(super) async fn run(cluster: Rc<ClusterShard>) {
             cluster.partitions().into_iter().partition(|partition| partition.config().remote_storage_enable);
         let controls_max = (SHARD_CONTROLS_MAX / tiered.len().max(1)).clamp(REPLICA_CONTROLS.0, REPLICA_CONTROLS.1);
         for partition in tiered {
-            if partition.is_leader() && partition.begin_tier().is_ok() {
-                partition.evict_uploaded(lacks_space(&cluster, &partition), controls_max);
-                let _starts_the_clock = partition.pending_upload_age();
+            if partition.is_leader() && partition.remote().begin().is_ok() {
+                partition.remote().evict_uploaded(lacks_space(&cluster, &partition), controls_max);
+                let _starts_the_clock = partition.remote().pending_upload_age();
             }
             rt::yield_if_needed().await;
         }
-        ending.retain(|partition| partition.is_leader() && partition.remote_offsets().is_some());
+        ending.retain(|partition| partition.is_leader() && partition.remote().offsets().is_some());
         // Ending a tier deletes its objects, and this shard may not know yet that it was turned on.
         if !ending.is_empty() && cluster.catch_up().await {
             for partition in ending.iter().filter(|partition| !partition.config().remote_storage_enable) {
                 // The next leader repeats what this one cannot propose.
-                let _ = partition.end_tier();
+                let _ = partition.remote().end();
             }
         }
     }

@@ -65,7 +65,7 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
 /// Returns whether an upload of `partition` is due.
 pub(super) fn is_waiting(cluster: &ClusterShard, tiering: &Tiering, partition: &Partition) -> bool {
     let is_round = tiering.missed_round.borrow().contains(&partition.id());
-    partition.remote_root().is_some_and(|root| decide(cluster, tiering, partition, &root, is_round).is_some())
+    partition.remote().root().is_some_and(|root| decide(cluster, tiering, partition, &root, is_round).is_some())
 }
 
 fn decide(
@@ -80,7 +80,7 @@ fn decide(
     if is_urgent {
         rules.lag_ms = 0;
     }
-    let pending_bytes = partition.pending_upload_bytes();
+    let pending_bytes = partition.remote().pending_upload_bytes();
     rules.decide(root, UploadFacts { pending_bytes, is_round: is_round || is_urgent, now_ms: rt::unix_ms() })
 }
 
@@ -93,7 +93,8 @@ impl Uploader {
     /// Begins the upload that is due for `partition`, unless it has one.
     fn due(&self, partition: &Rc<Partition>, is_round: bool) -> Option<(PartitionUpload, UploadKind)> {
         // An idle partition looks at its list only once in a round.
-        let upload = (partition.pending_upload_bytes() > 0 || is_round).then(|| partition.begin_upload())?;
+        let upload =
+            (partition.remote().pending_upload_bytes() > 0 || is_round).then(|| PartitionUpload::begin(partition))?;
         if upload.is_none() && is_round && partition.config().cleanup_policy.compact {
             self.tiering.missed_round.borrow_mut().insert(partition.id());
         }

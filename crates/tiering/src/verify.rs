@@ -89,7 +89,7 @@ pub async fn partition(
         let mut found = TierVerification::default();
         // An object may leave the list while it is read, so only a problem that repeats counts.
         for _ in 0..2 {
-            let Some(root) = partition.remote_root() else { break };
+            let Some(root) = partition.remote().root() else { break };
             let local_start = partition.local_start();
             found = ailurus_tier::verify(tiering.store(), &root, from, tiering.sizes.object_bytes as u64).await?;
             if found.next.is_none() && root.end() < local_start {
@@ -103,7 +103,7 @@ pub async fn partition(
                 break;
             }
         }
-        partition.note_verified(from..found.next.unwrap_or(Offset(i64::MAX)), &found.damage).await?;
+        partition.remote().note_verified(from..found.next.unwrap_or(Offset(i64::MAX)), &found.damage).await?;
         Ok(found)
     };
     cluster.shards().on_async(shard, Lane::Cluster, check).await

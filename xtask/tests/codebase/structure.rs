@@ -59,6 +59,25 @@ fn no_two_types_have_the_same_name() {
     no_complaints("the name of a type says which one is meant", &complaints);
 }
 
+/// Features record their state in progress entries, whose payload has no meaning for a replica.
+#[test]
+fn the_replica_names_neither_tiers_nor_mirrors() {
+    let names_feature = |line: &str| {
+        let line = line.to_lowercase().replace("frontier", "");
+        line.contains("tier") || line.contains("mirror")
+    };
+    assert!(names_feature("use TierEntry;") && !names_feature("log.frontiers()"));
+    let mut sources = sources();
+    sources.retain(|(file, _)| file.starts_with("crates/replica/"));
+    assert!(!sources.is_empty(), "the test does not see the crate");
+    let mut complaints = Vec::new();
+    for (file, text) in &sources {
+        let lines = text.lines().chain([file.as_str()]).filter(|line| names_feature(line));
+        complaints.extend(lines.map(|line| format!("{file}: {}", line.trim())));
+    }
+    no_complaints("`replica` knows only progress entries", &complaints);
+}
+
 #[test]
 fn the_glossary_defines_each_term_once_and_names_existing_code() {
     let (glossary, sources) = (read(&root().join("docs/glossary.md")), sources());

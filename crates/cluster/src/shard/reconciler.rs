@@ -295,7 +295,9 @@ impl Reconciler {
             partition.replica().log().set_config(log_config);
             partition.set_config(config);
             let link = self.view.state().topic_by_id(partition.id().topic).and_then(|topic| topic.mirror);
-            partition.set_mirror_role(link.map(|link| MirrorRole { epoch: link.epoch, is_promoted: link.is_promoted }));
+            partition
+                .mirror()
+                .set_role(link.map(|link| MirrorRole { epoch: link.epoch, is_promoted: link.is_promoted }));
         }
     }
 
@@ -463,7 +465,7 @@ impl Reconciler {
         self.configure(&partition);
         partition.count_producers(&self.producer_budget);
         if let Some(store) = &self.store {
-            partition.use_store(store.sections());
+            partition.remote().use_store(store.sections());
         }
         partition.replica().notify_of_status(self.roles_changed.clone());
         let at = partition.id();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ailurus_base::crc::crc32c;
 use ailurus_model::{Term, TopicId};
-use ailurus_replica::TierEntry;
+use ailurus_partition::TierEntry;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_storage::{Log, StorageError};
 use ailurus_tier::TierRoot;
@@ -86,5 +86,5 @@ pub(crate) async fn begin_log(
     let root = root.ok_or(OriginError::Damaged(name))?;
     let (start, end) = (root.start(), root.end());
     let term = root.term_of(end).unwrap_or(Term(0));
-    Ok(ailurus_replica::begin_after_tier(log, TierEntry { start, end, list }, term).await?)
+    Ok(TierEntry { start, end, list }.restore(log, term).await?)
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ailurus_model::{Term, TopicIdPartition};
-use ailurus_replica::TierEntry;
+use ailurus_partition::TierEntry;
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 use ailurus_storage::{Log, StorageError};
@@ -46,7 +46,7 @@ pub struct ListRequest {
 /// afterwards, with this number of `refoundings`.
 pub(crate) async fn adopt(log: &Rc<Log>, mut stored: TierRoot, refoundings: u16) -> Result<(), StorageError> {
     let progress = |root: &TierRoot| (root.end(), root.compaction().steps, root.own_end(), root.start());
-    let own = ailurus_replica::last_tier(log).and_then(|tier| TierRoot::decode(log.id().topic, &tier.list));
+    let own = TierEntry::last_in(log).and_then(|tier| TierRoot::decode(log.id().topic, &tier.list));
     let is_ahead = own.as_ref().map_or(stored.end().0 > 0, |own| progress(&stored) > progress(own));
     // No replica has deleted a record for a tentative list, and only one may continue it.
     if !is_ahead || (stored.is_tentative() && log.end_offset() >= stored.end()) {
@@ -61,5 +61,5 @@ pub(crate) async fn adopt(log: &Rc<Log>, mut stored: TierRoot, refoundings: u16)
     rt::rare!("tiering: a refounded partition continues from the store");
     let (start, end, term) = (stored.start(), stored.end(), stored.term_of(stored.end()).unwrap_or(Term(0)));
     tracing::warn!(partition = %log.id().topic, %start, %end, "a partition continues with its records in the object store");
-    ailurus_replica::adopt_tier(log, TierEntry { start, end, list: stored.encode() }, term, refoundings).await
+    TierEntry { start, end, list: stored.encode() }.adopt(log, term, refoundings).await
 }

@@ -11,8 +11,8 @@ use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, ShardId};
-use ailurus_partition::AppendOutcome;
 use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::{AppendOutcome, IsolationLevel};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
 use ailurus_rt::sim::{DiskFaults, MachineConfig, World, WorldConfig, seeds};
@@ -77,8 +77,9 @@ async fn write(local: Rc<ClusterShard>, number: usize, known: Rc<RefCell<Known>>
             };
             assert_eq!(partition.until_acked(appended.receipt, Acks::All).await, AckOutcome::Acked);
             let earlier = rt::random_below(next as u64 + 1) as i64;
-            match partition.read(Offset(earlier), 1, true).await {
-                Ok(read) => {
+            match partition.read(Offset(earlier), IsolationLevel::ReadUncommitted, 1, true).await {
+                Ok(outcome) => {
+                    let read = outcome.ready().unwrap();
                     let record = records(&read.batches[0], &Limits::STORED).unwrap().next().unwrap().unwrap();
                     assert_eq!(record.value.unwrap()[..], earlier.to_be_bytes());
                 }

@@ -18,7 +18,7 @@ use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId};
 use ailurus_partition::append::AppendOrigin;
-use ailurus_partition::{AppendOutcome, Partition};
+use ailurus_partition::{AppendOutcome, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_rt::sim::{Outcome, Sim, SimConfig};
 use ailurus_rt::{self as rt, Lane, Sharded};
@@ -116,7 +116,9 @@ async fn read_all(cluster: Sharded<ClusterShard>, partition: i32) -> Vec<String>
     at_owner(cluster, partition, |open| async move {
         let (mut next, mut found) = (open.log_start(), Vec::new());
         while Some(next) < open.high_watermark() {
-            for batch in open.read(next, 3000, true).await.unwrap().batches {
+            for batch in
+                open.read(next, IsolationLevel::ReadUncommitted, 3000, true).await.unwrap().ready().unwrap().batches
+            {
                 for record in records(&batch, &Limits::STORED).unwrap() {
                     let record = record.unwrap();
                     next = record.offset.next();

@@ -13,7 +13,7 @@ use std::time::Duration;
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, Voter};
 use ailurus_partition::append::AppendOrigin;
-use ailurus_partition::{AppendOutcome, Partition};
+use ailurus_partition::{AppendOutcome, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
 use ailurus_rt::sim::{Sim, SimConfig};
@@ -58,7 +58,7 @@ async fn boot() -> Sharded<ClusterShard> {
 async fn values(partition: &Partition) -> Vec<String> {
     let (mut next, mut values) = (Offset(0), Vec::new());
     while Some(next) < partition.high_watermark() {
-        let read = partition.read(next, 1 << 20, true).await.unwrap();
+        let read = partition.read(next, IsolationLevel::ReadUncommitted, 1 << 20, true).await.unwrap().ready().unwrap();
         for record in read.batches.iter().flat_map(|batch| records(batch, &Limits::STORED).unwrap()) {
             let record = record.unwrap();
             next = record.offset.next();

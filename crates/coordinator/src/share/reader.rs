@@ -5,10 +5,8 @@
 
 use std::ops::Range;
 
-use ailurus_base::HashSet;
 use ailurus_model::Offset;
-use ailurus_partition::{AbortedTransaction, Partition, PartitionReadError};
-use ailurus_record::BatchHeader;
+use ailurus_partition::{AbortedTransaction, Partition, PartitionReadError, mark_aborted};
 use ailurus_rt as rt;
 use ailurus_settings::IsolationLevel;
 use ailurus_stm::Tick;
@@ -86,10 +84,10 @@ impl SharePartition {
         let bytes_max = space.min(records.saturating_mul(self.record_bytes.get()).max(READ_BYTES_MIN) as usize);
         let stretch =
             match read(&*self.partition()?, self.config().share_isolation_level, wanted.start, bytes_max).await {
-                Ok(stretch) => stretch,
+                Ok(Some(stretch)) => stretch,
                 // The start of the log has moved during the read, or the records are still in the
                 // object store. The next attempt finds them.
-                Err(PartitionReadError::OutOfRange | PartitionReadError::Pending) => return Ok(false),
+                Err(PartitionReadError::OutOfRange) | Ok(None) => return Ok(false),
                 Err(PartitionReadError::NotLeader) => return Err(ShareError::NotLeader),
                 Err(error) => return Err(ShareError::Read(error)),
             };
@@ -137,45 +135,32 @@ impl Stretch {
     }
 }
 
-/// Reads at least one batch, unless the log has no visible record from `from` on.
+/// Reads at least one batch, unless the log has no visible record from `from` on. Returns `None`
+/// if the records are on their way from the object store.
 async fn read(
     partition: &Partition,
     level: IsolationLevel,
     from: Offset,
     bytes_max: usize,
-) -> Result<Stretch, PartitionReadError> {
-    let (batches, visible_end, aborted) = match level {
-        IsolationLevel::ReadUncommitted => {
-            let read = partition.read(from, bytes_max, true).await?;
-            (read.batches, read.high_watermark, Vec::new())
-        }
-        IsolationLevel::ReadCommitted => {
-            let committed = partition.read_committed(from, bytes_max, true).await?;
-            (committed.read.batches, committed.last_stable, committed.aborted)
-        }
+) -> Result<Option<Stretch>, PartitionReadError> {
+    let Some(read) = partition.read(from, level, bytes_max, true).await?.ready() else { return Ok(None) };
+    let visible_end = match level {
+        IsolationLevel::ReadUncommitted => read.high_watermark,
+        IsolationLevel::ReadCommitted => read.last_stable,
     };
-    let batches = classify(batches, aborted);
+    let batches = classify(read.batches, read.aborted);
     let end = batches.last().map_or(visible_end.max(from), |(offsets, _)| offsets.end);
-    Ok(Stretch { batches, end })
+    Ok(Some(Stretch { batches, end }))
 }
 
 /// Returns each batch's offsets, with its bytes unless it is a control batch, empty or aborted.
-fn classify(batches: Vec<Bytes>, mut aborted: Vec<AbortedTransaction>) -> Vec<(Range<Offset>, Option<Bytes>)> {
-    aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
-    let mut aborting = HashSet::default();
-    let classify = |batch: Bytes| {
-        let header = BatchHeader::parse(&batch).expect("the log returns whole batches");
-        while let Some(begun) = aborted.pop_if(|transaction| transaction.first_offset <= header.last_offset()) {
-            aborting.insert(begun.producer_id);
-        }
-        if header.is_control() {
-            aborting.remove(&header.producer_id);
-        }
-        let is_aborted = header.is_transactional() && aborting.contains(&header.producer_id);
-        let has_records = header.records_count > 0 && !header.is_control() && !is_aborted;
-        (Offset(header.base_offset)..header.next_offset(), has_records.then_some(batch))
-    };
-    batches.into_iter().map(classify).collect()
+fn classify(batches: Vec<Bytes>, aborted: Vec<AbortedTransaction>) -> Vec<(Range<Offset>, Option<Bytes>)> {
+    let classified = mark_aborted(batches, aborted).map(|batch| {
+        let header = batch.header;
+        let has_records = header.records_count > 0 && !header.is_control() && !batch.is_aborted;
+        (Offset(header.base_offset)..header.next_offset(), has_records.then_some(batch.bytes))
+    });
+    classified.collect()
 }
 
 #[cfg(test)]

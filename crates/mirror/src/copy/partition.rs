@@ -16,7 +16,7 @@ use std::time::Duration;
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::mirrors::MirrorLink;
 use ailurus_model::{Offset, Term};
-use ailurus_partition::{AppendRefusal, CopyExactness, CopyStanding, Partition, PartitionReadError};
+use ailurus_partition::{AppendRefusal, CopyExactness, CopyStanding, Partition, ReadOutcome};
 use ailurus_record::{BatchHeader, is_filler};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::fetch::PartitionData;
@@ -96,7 +96,7 @@ pub(crate) struct PartitionCopy {
 
 impl PartitionCopy {
     pub(crate) fn new(partition: Rc<Partition>, topic: Str, link: MirrorLink) -> Rc<PartitionCopy> {
-        let is_inherited = partition.is_copy_inherited() && partition.config().cleanup_policy.compact;
+        let is_inherited = partition.mirror().is_inherited() && partition.config().cleanup_policy.compact;
         Rc::new(PartitionCopy {
             term: partition.leader_epoch(),
             partition,
@@ -196,16 +196,16 @@ impl PartitionCopy {
     pub(super) async fn read_anchor(&self) {
         let (partition, end) = (&self.partition, self.end());
         let read = match end > partition.log_start() {
-            true => partition.last_batch().await,
-            false => Ok(None),
+            true => partition.mirror().last_batch().await,
+            false => Ok(ReadOutcome::Batches(None)),
         };
         match read {
-            Ok(batch) if end == self.end() => {
+            Ok(ReadOutcome::Batches(batch)) if end == self.end() => {
                 let header = batch.filter(|batch| !is_filler(batch)).and_then(|it| BatchHeader::parse(&it).ok());
                 self.progress.borrow_mut().last_timestamp = header.map_or(-1, |header| header.max_timestamp);
                 self.anchor.set(header.map_or(Anchor::Confirmed(None), Anchor::Unconfirmed));
             }
-            Ok(_) | Err(PartitionReadError::Pending) => self.retry_at.set(rt::now() + RETRY_AFTER),
+            Ok(_) => self.retry_at.set(rt::now() + RETRY_AFTER),
             Err(_) => self.fail(FaultKind::Local.because("the last batch of the copy cannot be read")),
         }
     }
@@ -292,10 +292,10 @@ impl PartitionCopy {
 
     /// Lets the log record an end of the source that it has not reached, for a forced promotion.
     fn record_source_end(&self) {
-        let (known, source_end) = (self.partition.copy_standing(), self.source_end());
+        let (known, source_end) = (self.partition.mirror().standing(), self.source_end());
         let is_due = source_end > self.end().max(known.source_end) && rt::now() >= self.end_entry_at.get();
         let is_confirmed = self.end() == Offset::ZERO || matches!(self.anchor.get(), Anchor::Confirmed(_));
-        let is_copy = self.partition.has_begun_copy() || is_confirmed;
+        let is_copy = self.partition.mirror().has_begun() || is_confirmed;
         if is_due && is_copy && self.record(CopyStanding { source_end, ..known }).is_ok() {
             self.end_entry_at.set(rt::now() + END_ENTRY_INTERVAL);
         }
@@ -486,7 +486,7 @@ impl PartitionCopy {
             let mut ended = EndedTransactions::default();
             let may_hide_marker = batch.follows_gap(expected) || self.has_inherited_transactions.get();
             if let Some(held) = unexamined.take_if(|_| may_hide_marker && !rt::planted!("miss a marker in a gap")) {
-                let mut open = self.partition.copied_transactions();
+                let mut open = self.partition.mirror().transactions();
                 open.retain(|open| open.first < held);
                 ended = Box::pin(markers::find_ended(reader, open, start..expected, rest)).await?;
             }
@@ -515,7 +515,7 @@ impl PartitionCopy {
         let header = &batch.header;
         // Kafka keeps the header of a producer's last marker.
         let emptied = (header.is_control() && header.records_count == 0).then_some(header.producer_id);
-        let emptied = emptied.and_then(|id| self.partition.transaction_start(id));
+        let emptied = emptied.and_then(|id| self.partition.mirror().transaction_start(id));
         let expired_ms = rt::unix_ms().saturating_sub(self.partition.config().delete_retention_ms);
         let has_room = ended.removed.len() as i64 <= header.base_offset - self.end().0;
         let lost = ended.removed.iter().find(|it| !has_room || (it.since_ms <= expired_ms && it.first >= start));
@@ -541,7 +541,7 @@ impl PartitionCopy {
         for removed in &ended.removed {
             self.begin()?;
             self.anchor.set(Anchor::Confirmed(None));
-            self.partition.abort_copied(removed.producer_id)?;
+            self.partition.mirror().abort(removed.producer_id)?;
         }
         self.has_inherited_transactions.set(false);
         Ok(())
@@ -570,11 +570,11 @@ impl PartitionCopy {
         if self.unreachable_end() != Some(end) {
             return;
         }
-        let skipped = match self.partition.open_transactions().1 {
+        let skipped = match self.partition.mirror().open_transactions().1 {
             Some(first) => self.conclude(CopyExactness::MissedMarker(first)),
             None => self.suspect().and_then(|()| {
                 self.anchor.set(Anchor::Confirmed(None));
-                self.partition.fill_to(end)
+                self.partition.mirror().fill_to(end)
             }),
         };
         self.postpone_probe();
@@ -583,7 +583,7 @@ impl PartitionCopy {
 
     /// Returns whether the log records that the copy differs from the source.
     fn differs(&self) -> bool {
-        !matches!(self.partition.copy_standing().exactness, CopyExactness::Exact | CopyExactness::Unchecked)
+        !matches!(self.partition.mirror().standing().exactness, CopyExactness::Exact | CopyExactness::Unchecked)
     }
 
     /// Lets the log record that both sides must be compared, unless they are known to differ.
@@ -602,7 +602,7 @@ impl PartitionCopy {
         if self.differs() {
             return self.begin();
         }
-        self.record(CopyStanding { exactness, ..self.partition.copy_standing() })?;
+        self.record(CopyStanding { exactness, ..self.partition.mirror().standing() })?;
         if let Some(CopyFault { reason, .. }) = messages::difference(exactness) {
             tracing::error!(topic = &*self.topic, partition = self.index(), ?reason, "a mirrored partition is stopped");
         }
@@ -611,12 +611,12 @@ impl PartitionCopy {
 
     fn record(&self, standing: CopyStanding) -> Result<(), AppendRefusal> {
         self.begin()?;
-        self.partition.set_copy_standing(standing)
+        self.partition.mirror().set_standing(standing)
     }
 
     /// Returns whether the copy is unchecked, and far enough to be compared with the source.
     pub(crate) fn awaits_check(&self) -> bool {
-        if self.partition.copy_standing().exactness != CopyExactness::Unchecked {
+        if self.partition.mirror().standing().exactness != CopyExactness::Unchecked {
             return false;
         }
         self.check_at.set(self.check_at.get().or(self.progress.borrow().source.map(|(_, end)| end)));
@@ -634,13 +634,13 @@ impl PartitionCopy {
     }
 
     fn begin(&self) -> Result<(), AppendRefusal> {
-        if self.leads() { self.partition.begin_copy(self.link.epoch) } else { Err(AppendRefusal::NotLeader) }
+        if self.leads() { self.partition.mirror().begin(self.link.epoch) } else { Err(AppendRefusal::NotLeader) }
     }
 
     fn append(&self, SourceBatch { header, bytes }: &SourceBatch) -> Result<(), AppendRefusal> {
         self.begin()?;
         let end = self.end();
-        let appended = self.partition.append_copy(*header, bytes.clone(), rt::unix_ms());
+        let appended = self.partition.mirror().append(*header, bytes.clone(), rt::unix_ms());
         if self.end() != end {
             self.anchor.set(Anchor::Confirmed(appended.is_ok().then_some(*header)));
         }
@@ -656,7 +656,7 @@ impl PartitionCopy {
         self.begin()?;
         let end = self.end();
         self.anchor.set(Anchor::Confirmed(None));
-        self.partition.skip_to(offset)?;
+        self.partition.mirror().skip_to(offset)?;
         if end > Offset::ZERO {
             tracing::warn!(
                 topic = &*self.topic, partition = self.index(), from = %end, to = %offset,
@@ -670,7 +670,9 @@ impl PartitionCopy {
     /// marker of their producer may belong to another transaction.
     fn delete_open_before(&self, start: Offset) -> Result<(), AppendRefusal> {
         let end = start.min(self.end());
-        if self.partition.proposed_start() < end && self.partition.open_transactions().1.is_some_and(|it| it < end) {
+        if self.partition.proposed_start() < end
+            && self.partition.mirror().open_transactions().1.is_some_and(|it| it < end)
+        {
             self.begin()?;
             self.partition.delete_records(end).map_err(|_| AppendRefusal::NotLeader)?;
         }
@@ -689,7 +691,7 @@ impl PartitionCopy {
 
     /// Returns a fault if a transaction is open here although the source has ended it.
     fn missed_marker(&self, source_start: Offset, source_stable: Offset) -> Option<CopyFault> {
-        let first = self.partition.open_transactions().1?;
+        let first = self.partition.mirror().open_transactions().1?;
         let is_complete =
             matches!(self.anchor.get(), Anchor::Confirmed(_)) && !self.progress.borrow().is_behind(self.end());
         let is_missed = is_complete && source_stable > first.max(source_start);

@@ -13,7 +13,7 @@ use ailurus_client::admin::mirrors::{CHECK_DIFFERS, CHECK_EQUAL, CHECK_PENDING};
 use ailurus_client::{AbortFilter, FetchBuilder, FetchPosition, Isolation, Target, When};
 use ailurus_cluster::metadata::mirrors::MirrorLink;
 use ailurus_model::{Offset, TopicId, TopicIdPartition};
-use ailurus_partition::{CopyExactness, Partition, PartitionReadError};
+use ailurus_partition::{CopyExactness, IsolationLevel, Partition, PartitionReadError, ReadOutcome};
 use ailurus_record::{BatchHeader, is_filler};
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
@@ -152,7 +152,7 @@ impl Sides<'_> {
     }
 
     async fn compare(&self, from: Offset, wants_keys: bool) -> Result<Comparison, VerifyRefusal> {
-        let (began, seal) = (rt::now(), self.partition.mirror_seal());
+        let (began, seal) = (rt::now(), self.partition.mirror().logged_seal());
         let mut comparison = Comparison::new(self.is_compacted, seal.is_some(), wants_keys);
         let (start, end) = (self.partition.log_start(), self.partition.consumer_end(self.is_compacted));
         let end = end.ok_or_else(not_leader)?.min(seal.map_or(Offset(i64::MAX), |seal| seal.copied_end));
@@ -240,14 +240,11 @@ impl Sides<'_> {
     }
 
     async fn read_mirror(&self, from: Offset) -> Result<Vec<SideBatch>, VerifyRefusal> {
+        let isolation = if self.is_compacted { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
         let (batches, aborted) = loop {
-            let read = match self.is_compacted {
-                true => self.partition.read_committed(from, READ_BYTES, true).await.map(|it| (it.read, it.aborted)),
-                false => self.partition.read(from, READ_BYTES, true).await.map(|read| (read, Vec::new())),
-            };
-            match read {
-                Ok((read, aborted)) => break (read.batches, aborted),
-                Err(PartitionReadError::Pending) => rt::sleep(LOAD_PAUSE).await,
+            match self.partition.read(from, isolation, READ_BYTES, true).await {
+                Ok(ReadOutcome::Batches(read)) => break (read.batches, read.aborted),
+                Ok(ReadOutcome::Waiting) => rt::sleep(LOAD_PAUSE).await,
                 Err(PartitionReadError::NotLeader | PartitionReadError::OutOfRange) => return Err(not_leader()),
                 Err(error) => {
                     if let (PartitionReadError::Damaged { from, .. }, Some(copy)) = (error, self.copy()) {

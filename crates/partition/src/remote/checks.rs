@@ -9,8 +9,8 @@ use ailurus_model::{Offset, Term};
 use ailurus_rt::ObjectStoreError;
 use ailurus_tier::{SegmentPlace, TierDamage, TierError, TierRoot, TierTree, examine, is_present};
 
+use super::RemoteTier;
 use super::damage::DamageList;
-use crate::Partition;
 
 /// How much of an object a check reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -34,21 +34,21 @@ pub struct SegmentCheck {
     is_recorded: bool,
 }
 
-impl Partition {
+impl<'a> RemoteTier<'a> {
     /// Returns the damage in the store that this leader knows, by its last offset. The flag says
     /// that a repair has found no good copy.
-    pub fn remote_damage(&self) -> Vec<(TierDamage, bool)> {
+    pub fn damage(self) -> Vec<(TierDamage, bool)> {
         let retained = |(damage, is_beyond_repair): (&TierDamage, bool)| {
-            let offsets = damage.offsets.start.max(self.log_start())..damage.offsets.end;
+            let offsets = damage.offsets.start.max(self.partition.log_start())..damage.offsets.end;
             (TierDamage { offsets, ..damage.clone() }, is_beyond_repair)
         };
         self.damage_list().map_or_else(Vec::new, |list| list.iter().map(retained).collect())
     }
 
     /// Remembers the damage that `error` reports, if it reports any.
-    pub fn note_remote_error(&self, error: &TierError) {
+    pub fn note_error(self, error: &TierError) {
         if let Some(mut list) = self.damage_list() {
-            list.note_error(self.id(), self.leader_epoch(), error);
+            list.note_error(self.partition.id(), self.partition.leader_epoch(), error);
         }
     }
 
@@ -57,24 +57,24 @@ impl Partition {
     ///
     /// # Errors
     /// The store does not answer.
-    pub async fn note_verified(&self, offsets: Range<Offset>, found: &[TierDamage]) -> Result<(), ObjectStoreError> {
+    pub async fn note_verified(self, offsets: Range<Offset>, found: &[TierDamage]) -> Result<(), ObjectStoreError> {
         let is_found = |last: &Offset| found.iter().any(|damage| damage.offsets.end == last.next());
-        let known = self.remote_damage().into_iter().map(|(damage, _)| damage.offsets.end.plus(-1));
+        let known = self.damage().into_iter().map(|(damage, _)| damage.offsets.end.plus(-1));
         let doubtful: Vec<_> = known.filter(|last| offsets.contains(last) && !is_found(last)).collect();
         if let Some(mut list) = self.damage_list() {
-            found.iter().for_each(|damage| _ = list.note(self.id(), damage.clone()));
+            found.iter().for_each(|damage| _ = list.note(self.partition.id(), damage.clone()));
         }
         let mut checked_below = offsets.start;
         for last in doubtful {
             if last >= checked_below {
-                checked_below = self.check_remote(last, CheckDepth::Content).await?.map_or(offsets.end, |it| it.next);
+                checked_below = self.check(last, CheckDepth::Content).await?.map_or(offsets.end, |it| it.next);
             }
         }
         Ok(())
     }
 
     /// Returns an offset whose segment is due for an attempt to repair it.
-    pub fn take_due_repair(&self) -> Option<Offset> {
+    pub fn take_due_repair(self) -> Option<Offset> {
         self.damage_list()?.take_due()
     }
 
@@ -83,12 +83,8 @@ impl Partition {
     ///
     /// # Errors
     /// The store does not answer.
-    pub async fn check_remote(
-        &self,
-        offset: Offset,
-        depth: CheckDepth,
-    ) -> Result<Option<SegmentCheck>, ObjectStoreError> {
-        let Ok((remote, root)) = self.remote_tier() else { return Ok(None) };
+    pub async fn check(self, offset: Offset, depth: CheckDepth) -> Result<Option<SegmentCheck>, ObjectStoreError> {
+        let Ok((remote, root)) = self.readable() else { return Ok(None) };
         let (offset, store) = (offset.max(root.start()), remote.cache.store());
         if offset >= root.end() {
             return Ok(None);
@@ -103,7 +99,7 @@ impl Partition {
         let found = examine(store, &root, &place).await?;
         let mut check = SegmentCheck { base: row.base, next: row.end, read_bytes: found.read_bytes, is_recorded: true };
         // An object that has left the list meanwhile may have been deleted.
-        let Some(current) = self.remote_root().filter(|root| offset < root.end()) else { return Ok(None) };
+        let Some(current) = self.root().filter(|root| offset < root.end()) else { return Ok(None) };
         if !found.damage.is_empty() && current != root {
             let tree = TierTree::new(&current, &remote.cache);
             if offset < current.start() || SegmentPlace::find(tree, offset).await?.row().object() != row.object() {
@@ -111,13 +107,13 @@ impl Partition {
             }
         }
         let Some(mut list) = self.damage_list() else { return Ok(None) };
-        check.is_recorded = list.replace(self.id(), &(row.base..row.end), &found.damage);
+        check.is_recorded = list.replace(self.partition.id(), &(row.base..row.end), &found.damage);
         Ok(Some(check))
     }
 
     /// Returns the offsets that wait for the check of their objects before they leave the disk.
-    pub fn awaited_checks(&self) -> Option<Range<Offset>> {
-        let (remote, offsets) = self.remote.get().filter(|_| self.is_leader()).zip(self.remote_offsets())?;
+    pub fn awaited_checks(self) -> Option<Range<Offset>> {
+        let (remote, offsets) = self.state().filter(|_| self.partition.is_leader()).zip(self.offsets())?;
         let from = self.in_this_term(&remote.checked_below).max(self.replica().proposed_start());
         Some(from..self.wanted_start(&remote.wanted_start).min(offsets.end)).filter(|awaited| !awaited.is_empty())
     }
@@ -127,12 +123,12 @@ impl Partition {
     ///
     /// # Errors
     /// The store does not answer.
-    pub async fn check_leaving(&self, depth: CheckDepth) -> Result<Option<u64>, ObjectStoreError> {
-        let (term, Some((remote, awaited))) = (self.leader_epoch(), self.remote.get().zip(self.awaited_checks()))
+    pub async fn check_leaving(self, depth: CheckDepth) -> Result<Option<u64>, ObjectStoreError> {
+        let (term, Some((remote, awaited))) = (self.partition.leader_epoch(), self.state().zip(self.awaited_checks()))
         else {
             return Ok(None);
         };
-        let Some(check) = self.check_remote(awaited.start, depth).await?.filter(|check| check.is_recorded) else {
+        let Some(check) = self.check(awaited.start, depth).await?.filter(|check| check.is_recorded) else {
             return Ok(None);
         };
         remote.checked_below.set((term, check.next));
@@ -140,22 +136,22 @@ impl Partition {
         Ok(Some(check.read_bytes))
     }
 
-    fn wanted_start(&self, known: &Cell<(Term, Offset)>) -> Offset {
+    fn wanted_start(self, known: &Cell<(Term, Offset)>) -> Offset {
         self.in_this_term(known).max(self.replica().deferred_start().unwrap_or(Offset::ZERO))
     }
 
-    fn in_this_term(&self, known: &Cell<(Term, Offset)>) -> Offset {
-        if known.get().0 == self.leader_epoch() { known.get().1 } else { Offset::ZERO }
+    fn in_this_term(self, known: &Cell<(Term, Offset)>) -> Offset {
+        if known.get().0 == self.partition.leader_epoch() { known.get().1 } else { Offset::ZERO }
     }
 
     /// Deletes the uploaded records before `at_once` from the disks. Those before `after_check`,
     /// and those that have expired, follow as far as their objects are checked.
-    pub(super) fn release_local(&self, at_once: Offset, after_check: Offset) {
-        let Some(offsets) = self.remote_offsets() else { return };
-        let checked = match self.remote.get() {
+    pub(super) fn release_local(self, at_once: Offset, after_check: Offset) {
+        let Some(offsets) = self.offsets() else { return };
+        let checked = match self.state() {
             Some(remote) => {
                 let wanted = self.wanted_start(&remote.wanted_start).max(after_check).min(offsets.end);
-                remote.wanted_start.set((self.leader_epoch(), wanted));
+                remote.wanted_start.set((self.partition.leader_epoch(), wanted));
                 wanted.min(self.in_this_term(&remote.checked_below))
             }
             // A broker without a store can check nothing.
@@ -173,10 +169,11 @@ impl Partition {
     }
 
     /// Returns the first offset on the disk that a repair may need.
-    fn needed_for_repair(&self) -> Option<Offset> {
-        let damage = Some(self.remote_damage()).filter(|damage| !damage.is_empty())?;
-        let root = self.remote_root()?;
-        let (from, unexpired_from) = (self.local_start().max(self.copies_from(&root)), self.unexpired_from(&root));
+    fn needed_for_repair(self) -> Option<Offset> {
+        let damage = Some(self.damage()).filter(|damage| !damage.is_empty())?;
+        let root = self.root()?;
+        let (from, unexpired_from) =
+            (self.partition.local_start().max(self.copies_from(&root)), self.unexpired_from(&root));
         let needed = damage.iter().filter(|(damage, is_beyond_repair)| {
             damage.offsets.end > from && (damage.offsets.start >= unexpired_from || !is_beyond_repair)
         });
@@ -185,22 +182,24 @@ impl Partition {
 
     /// Returns the offset from which any other copy of records may replace those in the list.
     /// Before it, a copy may have a value whose tombstone is gone.
-    pub(super) fn copies_from(&self, root: &TierRoot) -> Offset {
+    pub(super) fn copies_from(self, root: &TierRoot) -> Offset {
         let diverse_below = if root.is_tentative() { Offset::ZERO } else { root.compaction().diverse_below };
         self.unexpired_from(root).max(diverse_below)
     }
 
     /// Returns an offset from which compaction has removed no tombstone and no marker.
-    pub(super) fn unexpired_from(&self, root: &TierRoot) -> Offset {
-        let known = self.remote.get().and_then(|remote| remote.unexpired_from.get());
-        known.filter(|(term, _)| *term == self.leader_epoch()).map_or(root.compaction().clean_below, |(_, from)| from)
+    pub(super) fn unexpired_from(self, root: &TierRoot) -> Offset {
+        let known = self.state().and_then(|remote| remote.unexpired_from.get());
+        known
+            .filter(|(term, _)| *term == self.partition.leader_epoch())
+            .map_or(root.compaction().clean_below, |(_, from)| from)
     }
 
     /// Returns the damage of the retained records, if this replica leads.
-    pub(super) fn damage_list(&self) -> Option<RefMut<'_, DamageList>> {
-        let mut list = self.remote.get().filter(|_| self.is_leader())?.damage.borrow_mut();
-        let retained = || self.remote_root().map_or(Offset::ZERO..Offset::ZERO, |root| root.start()..root.end());
-        list.retain(self.leader_epoch(), retained);
+    pub(super) fn damage_list(self) -> Option<RefMut<'a, DamageList>> {
+        let mut list = self.state().filter(|_| self.partition.is_leader())?.damage.borrow_mut();
+        let retained = || self.root().map_or(Offset::ZERO..Offset::ZERO, |root| root.start()..root.end());
+        list.retain(self.partition.leader_epoch(), retained);
         Some(list)
     }
 }

@@ -29,6 +29,7 @@ use ailurus_tier::{
 };
 use bytes::Bytes;
 
+use super::RemoteTier;
 use super::state::RemoteState;
 use super::upload::{PartitionUpload, UploadError};
 use crate::Partition;
@@ -88,19 +89,19 @@ impl TransactionOutcomes for KnownOutcome {
     }
 }
 
-impl Partition {
+impl RemoteTier<'_> {
     /// Returns the offsets whose keys a pass should read now, if one is due.
     ///
     /// # Errors
     /// [`TierError`].
-    pub async fn due_compaction(&self, rules: CompactionRules) -> Result<Option<Range<Offset>>, TierError> {
-        let Ok((remote, root)) = self.remote_tier() else { return Ok(None) };
+    pub async fn due_compaction(self, rules: CompactionRules) -> Result<Option<Range<Offset>>, TierError> {
+        let Ok((remote, root)) = self.readable() else { return Ok(None) };
         let tree = TierTree::new(&root, &remote.cache);
         if let Some(offset) = remote.damaged_at.get().filter(|offset| (root.start()..root.end()).contains(offset)) {
             tree.next_block(offset, offset).await?;
         }
         remote.damaged_at.set(None);
-        rules.decide(tree, rt::unix_ms()).await.inspect_err(|error| self.note_remote_error(error))
+        rules.decide(tree, rt::unix_ms()).await.inspect_err(|error| self.note_error(error))
     }
 }
 
@@ -115,10 +116,10 @@ impl RemoteCompaction {
         map_bytes: u64,
     ) -> Result<RemoteCompaction, UploadError> {
         let ((remote, root), term) =
-            (partition.remote_tier().map_err(|_| UploadError::Outdated)?, partition.leader_epoch());
+            (partition.remote().readable().map_err(|_| UploadError::Outdated)?, partition.leader_epoch());
         let begun_ms = rt::unix_ms();
         let dirty = rules.decide(TierTree::new(&root, &remote.cache), begun_ms).await?.ok_or(UploadError::Outdated)?;
-        remote.unexpired_from.set(Some((term, partition.unexpired_from(&root))));
+        remote.unexpired_from.set(Some((term, partition.remote().unexpired_from(&root))));
         let mut pass = RemoteCompaction {
             partition: partition.clone(),
             remote: remote.clone(),
@@ -140,7 +141,7 @@ impl RemoteCompaction {
     /// rewrite all objects before the damaged one.
     fn note_damage(&self, error: &UploadError) {
         if let UploadError::Tier(error @ TierError::Damaged { offsets, .. }) = error {
-            self.partition.note_remote_error(error);
+            self.partition.remote().note_error(error);
             self.remote.damaged_at.set(Some(offsets.end.plus(-1)));
         }
     }
@@ -153,7 +154,7 @@ impl RemoteCompaction {
     /// Returns the current list. Fails if anything other than an upload or a deletion has changed
     /// it.
     fn root(&self) -> Result<TierRoot, UploadError> {
-        let (_, root) = self.partition.remote_tier().map_err(|_| UploadError::Outdated)?;
+        let (_, root) = self.partition.remote().readable().map_err(|_| UploadError::Outdated)?;
         let is_current = self.partition.leader_epoch() == self.term
             && self.partition.config().cleanup_policy.compact
             && root.compaction() == self.state
@@ -267,7 +268,7 @@ impl RemoteCompaction {
         let since = rt::now();
         while since.elapsed() < UPLOAD_TIME_MAX {
             self.root()?;
-            match self.partition.take_upload() {
+            match PartitionUpload::take(&self.partition) {
                 Some(upload) => return Ok(upload),
                 None => rt::sleep(UPLOAD_POLL).await,
             }

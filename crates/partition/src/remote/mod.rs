@@ -14,11 +14,13 @@
 //! This file has the offsets and the changes of the list. `read` serves fetches, `search` finds
 //! records by time, `upload` fills objects, `compaction` rewrites them, `saving` knows the copies
 //! of the list in the store, and `retention` ends the life of records and objects. `checks` finds
-//! damaged objects, `damage` remembers them, and `repair` replaces them.
+//! damaged objects, `damage` remembers them, and `repair` replaces them. `entry` has what the log
+//! records, and `state` what is only in memory.
 
 mod checks;
 mod compaction;
 mod damage;
+pub(crate) mod entry;
 mod read;
 mod repair;
 mod retention;
@@ -28,63 +30,62 @@ pub(crate) mod state;
 mod upload;
 
 use std::ops::Range;
+use std::rc::Rc;
 
 use ailurus_model::{Offset, Term};
-use ailurus_replica::{ProposeError, Receipt, TierEntry};
+use ailurus_replica::{ProposeError, Receipt, Replica};
 use ailurus_rt as rt;
-use ailurus_tier::{TierCompaction, TierRoot};
+use ailurus_tier::{SectionCache, TierCompaction, TierRoot};
 
 use crate::Partition;
 pub use checks::{CheckDepth, SegmentCheck};
 pub use compaction::{CompactedSegment, RemoteCompaction};
+use entry::TierEntry;
 pub use repair::{CopySearch, RemoteRepair, RepairedObject};
+use state::RemoteState;
 pub use upload::{PartitionUpload, UploadError};
 
+/// The operations on the remote tier of a partition.
+#[derive(Clone, Copy)]
+pub struct RemoteTier<'a> {
+    partition: &'a Partition,
+}
+
 impl Partition {
-    /// Returns the first offset on this broker's disk.
+    /// Returns the operations on the records in the object store.
     #[inline]
-    pub fn local_start(&self) -> Offset {
-        self.replica().log_start()
+    pub fn remote(&self) -> RemoteTier<'_> {
+        RemoteTier { partition: self }
+    }
+}
+
+impl<'a> RemoteTier<'a> {
+    /// Reads the remote tier through the shard's `cache` from now on.
+    pub fn use_store(self, cache: &Rc<SectionCache>) {
+        self.partition.remote.get_or_init(|| Rc::new(RemoteState::new(cache.clone())));
+        self.replica().defer_expiry();
     }
 
     /// Returns the offsets in the object store, or `None` if the partition is not tiered.
-    pub fn remote_offsets(&self) -> Option<Range<Offset>> {
-        let tier = self.replica().tier()?;
-        Some(self.log_start()..tier.end.max(self.log_start()))
+    pub fn offsets(self) -> Option<Range<Offset>> {
+        let tier = TierEntry::committed(self.replica())?;
+        Some(self.partition.log_start()..tier.end.max(self.partition.log_start()))
     }
 
     /// Returns the offset from which records await their upload.
-    pub fn uploaded_end(&self) -> Offset {
-        self.remote_offsets().map_or(Offset::ZERO, |offsets| offsets.end).max(self.local_start())
+    pub fn uploaded_end(self) -> Offset {
+        self.offsets().map_or(Offset::ZERO, |offsets| offsets.end).max(self.partition.local_start())
     }
 
     /// Returns the committed list of objects, or `None` if the partition is not tiered.
-    pub fn remote_root(&self) -> Option<TierRoot> {
-        Some(self.decode_root(&self.replica().tier()?).trimmed(self.log_start()))
+    pub fn root(self) -> Option<TierRoot> {
+        Some(self.decode_root(&TierEntry::committed(self.replica())?).trimmed(self.partition.log_start()))
     }
 
-    /// Returns the leader epoch of the record at `offset`, if it is known.
-    pub fn epoch_of(&self, offset: Offset) -> Option<Term> {
-        match offset < self.local_start() {
-            true => self.remote_root()?.term_of(offset),
-            false => Some(self.replica().log().term_of(offset)),
-        }
-    }
-
-    /// Like [`ailurus_replica::Replica::epoch_end`], for both tiers.
-    #[inline]
-    pub fn epoch_end(&self, epoch: Term) -> Option<(Term, Offset)> {
-        let local = self.replica().epoch_end(epoch)?;
-        // The local log knows no end before its own start.
-        if self.log_start() < local.1 && local.1 <= self.local_start() {
-            return self.remote_epoch_end(epoch).or(Some(local));
-        }
-        Some(local)
-    }
-
+    /// Returns the end of `epoch`, if it is before the local start.
     #[cold]
-    fn remote_epoch_end(&self, epoch: Term) -> Option<(Term, Offset)> {
-        self.remote_root()?.epoch_end(epoch).filter(|(_, end)| *end <= self.local_start())
+    pub(crate) fn epoch_end(self, epoch: Term) -> Option<(Term, Offset)> {
+        self.root()?.epoch_end(epoch).filter(|(_, end)| *end <= self.partition.local_start())
     }
 
     /// Begins an empty tier at the log start, unless the log has one that this replica may
@@ -92,10 +93,10 @@ impl Partition {
     ///
     /// # Errors
     /// The log is offline, or the partition does not lead.
-    pub fn begin_tier(&self) -> Result<(), ProposeError> {
+    pub fn begin(self) -> Result<(), ProposeError> {
         let (replica, source) = (self.replica(), self.replica().log().id().replica);
-        let diverse_below = match replica.logged_tier() {
-            None if self.config().cleanup_policy.compact => replica.next_offset(),
+        let diverse_below = match TierEntry::logged(replica) {
+            None if self.partition.config().cleanup_policy.compact => replica.next_offset(),
             None => Offset::ZERO,
             Some(tier) if tier.start < tier.end => return Ok(()),
             Some(tier) => match self.decode_root(&tier) {
@@ -107,7 +108,7 @@ impl Partition {
                 root => root.compaction().diverse_below,
             },
         };
-        let mut root = TierRoot::empty(self.id(), replica.proposed_start(), rt::unix_ms());
+        let mut root = TierRoot::empty(self.partition.id(), replica.proposed_start(), rt::unix_ms());
         if diverse_below > root.start() {
             root = root.with_compaction(TierCompaction { diverse_below, source, ..TierCompaction::default() });
         }
@@ -115,7 +116,7 @@ impl Partition {
     }
 
     /// Returns whether this replica's records may follow those in `root`.
-    fn may_continue(&self, root: &TierRoot) -> bool {
+    fn may_continue(self, root: &TierRoot) -> bool {
         !root.is_tentative() || root.compaction().source == self.replica().log().id().replica
     }
 
@@ -123,16 +124,16 @@ impl Partition {
     ///
     /// # Errors
     /// The log is offline, or the partition does not lead.
-    pub fn end_tier(&self) -> Result<(), ProposeError> {
-        if self.replica().logged_tier().is_some() {
+    pub fn end(self) -> Result<(), ProposeError> {
+        if TierEntry::logged(self.replica()).is_some() {
             self.align_starts()?;
-            self.replica().propose_tier(None)?;
+            self.replica().propose_progress(TierEntry::encode(None))?;
         }
         Ok(())
     }
 
     /// Raises the start of the list to `offset`, if there is a list.
-    pub(crate) fn trim_tier(&self, offset: Offset) -> Result<(), ProposeError> {
+    pub(crate) fn trim(self, offset: Offset) -> Result<(), ProposeError> {
         if let Some(root) = self.logged_root().filter(|root| root.start() < offset) {
             self.propose_root(&root.trimmed(offset))?;
         }
@@ -140,28 +141,40 @@ impl Partition {
     }
 
     /// Completes a deletion whose leader failed between the entries for the two tiers.
-    fn align_starts(&self) -> Result<(), ProposeError> {
-        if let Some(tier) = self.replica().logged_tier().filter(|tier| tier.start > self.replica().proposed_start()) {
-            self.replica().truncate_prefix(tier.start.min(self.replica().next_offset()))?;
+    fn align_starts(self) -> Result<(), ProposeError> {
+        let replica = self.replica();
+        if let Some(tier) = TierEntry::logged(replica).filter(|tier| tier.start > replica.proposed_start()) {
+            replica.truncate_prefix(tier.start.min(replica.next_offset()))?;
         }
         Ok(())
     }
 
     /// Returns the list from which the next one must be derived.
-    fn logged_root(&self) -> Option<TierRoot> {
-        let tier = self.replica().logged_tier()?;
+    fn logged_root(self) -> Option<TierRoot> {
+        let tier = TierEntry::logged(self.replica())?;
         let root = self.decode_root(&tier);
         // While uploads are paused, retention may delete records that follow an empty list.
         Some(if tier.start == tier.end { root.trimmed(self.replica().proposed_start()) } else { root })
     }
 
-    fn propose_root(&self, root: &TierRoot) -> Result<Receipt, ProposeError> {
+    fn propose_root(self, root: &TierRoot) -> Result<Receipt, ProposeError> {
         // The replicas delete no record for a list that may be begun again.
         let end = if root.is_tentative() { root.start() } else { root.end() };
-        self.replica().propose_tier(Some(TierEntry { start: root.start(), end, list: root.encode() }))
+        let tier = TierEntry { start: root.start(), end, list: root.encode() };
+        self.replica().propose_progress(TierEntry::encode(Some(tier)))
     }
 
-    fn decode_root(&self, entry: &TierEntry) -> TierRoot {
-        TierRoot::decode(self.id(), &entry.list).expect("a leader writes only lists that the cluster's level allows")
+    fn decode_root(self, entry: &TierEntry) -> TierRoot {
+        TierRoot::decode(self.partition.id(), &entry.list)
+            .expect("a leader writes only lists that the cluster's level allows")
+    }
+
+    fn replica(self) -> &'a Rc<Replica> {
+        self.partition.replica()
+    }
+
+    /// Returns `None` if the broker has no object store.
+    fn state(self) -> Option<&'a Rc<RemoteState>> {
+        self.partition.remote.get()
     }
 }

@@ -7,11 +7,14 @@ use std::time::Duration;
 
 use ailurus_model::Offset;
 use ailurus_rt as rt;
+use ailurus_settings::IsolationLevel;
 use ailurus_tier::{RemoteBatch, TierError, TierRoot, TierTree};
 use bytes::Bytes;
 
+use super::RemoteTier;
+use super::entry::TierEntry;
 use super::state::RemoteState;
-use crate::{AbortedTransaction, Partition, PartitionReadError};
+use crate::{AbortedTransaction, BatchesRead, PartitionReadError, ReadOutcome};
 
 /// Offsets of one partition that are loaded at the same time. Further readers wait for their turn.
 const LOADS_MAX: usize = 16;
@@ -22,9 +25,9 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The batches of one read, and the transactions among them that were aborted.
 #[derive(Default)]
-pub(crate) struct RemoteRead {
-    pub(crate) batches: Vec<Bytes>,
-    pub(crate) aborted: Vec<AbortedTransaction>,
+struct RemoteRead {
+    batches: Vec<Bytes>,
+    aborted: Vec<AbortedTransaction>,
     bytes: usize,
     /// The producers whose entry in `aborted` has not been ended by a marker.
     aborting: ailurus_base::HashSet<i64>,
@@ -49,18 +52,47 @@ impl RemoteRead {
     }
 }
 
-impl Partition {
+impl<'a> RemoteTier<'a> {
+    /// Like [`crate::Partition::read`], from an offset before the local start.
+    pub(crate) async fn read(
+        self,
+        from: Offset,
+        isolation: IsolationLevel,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<ReadOutcome, PartitionReadError> {
+        let partition = self.partition;
+        let (log_start, high_watermark) = (partition.log_start(), partition.readable_end()?);
+        if from < log_start {
+            return Err(PartitionReadError::OutOfRange);
+        }
+        let last_stable = partition.stable_below(high_watermark);
+        match self.read_cached(from, max_bytes, at_least_one)? {
+            ReadOutcome::Waiting => Ok(ReadOutcome::Waiting),
+            ReadOutcome::Batches(None) => {
+                let local = partition.local_start()..Offset(i64::MAX);
+                partition.read_disk(local, isolation, max_bytes, at_least_one).await.map(ReadOutcome::Batches)
+            }
+            ReadOutcome::Batches(Some(RemoteRead { batches, aborted, bytes, .. })) => {
+                partition.count_read(bytes);
+                let aborted = if isolation == IsolationLevel::ReadCommitted { aborted } else { Vec::new() };
+                let read = BatchesRead { batches, bytes, aborted, high_watermark, last_stable, log_start, next: from };
+                Ok(ReadOutcome::Batches(read))
+            }
+        }
+    }
+
     /// Returns whether a read from `from` waits for the store.
-    pub fn awaits_store(&self, from: Offset) -> bool {
-        self.remote.get().filter(|_| from < self.local_start()).is_some_and(|remote| {
+    pub fn awaits_store(self, from: Offset) -> bool {
+        self.state().filter(|_| from < self.partition.local_start()).is_some_and(|remote| {
             let loading = remote.loading.borrow();
             !loading.is_empty() && (loading.contains(&from) || loading.len() >= LOADS_MAX || self.is_in_gap(from))
         })
     }
 
     /// Returns whether a read from `from` skips offsets without records, and loads a later block.
-    fn is_in_gap(&self, from: Offset) -> bool {
-        let Some((remote, root)) = self.remote.get().zip(self.remote_root()) else { return false };
+    fn is_in_gap(self, from: Offset) -> bool {
+        let Some((remote, root)) = self.state().zip(self.root()) else { return false };
         let next =
             TierTree::new(&root, &remote.cache).cached_block(from, remote.loaded_row(&root, from)).ok().flatten();
         next.is_some_and(|(_, block)| block.batches().all(|batch| batch.header.next_offset() <= from))
@@ -68,23 +100,23 @@ impl Partition {
 
     /// Reads batches from `from` on, which is before the local start. Returns `None` if the store
     /// has no record from there on, so that the read continues on the disk.
-    pub(crate) fn read_remote(
-        &self,
+    fn read_cached(
+        self,
         mut from: Offset,
         max_bytes: usize,
         at_least_one: bool,
-    ) -> Result<Option<RemoteRead>, PartitionReadError> {
-        let (remote, root) = self.remote_tier()?;
+    ) -> Result<ReadOutcome<Option<RemoteRead>>, PartitionReadError> {
+        let (remote, root) = self.readable()?;
         let (tree, mut read) = (TierTree::new(&root, &remote.cache), RemoteRead::default());
         if max_bytes == 0 && !at_least_one {
-            return Ok(Some(read));
+            return Ok(ReadOutcome::Batches(Some(read)));
         }
         let mut pinned_bytes = 0;
-        while from < root.end().min(self.local_start()) {
+        while from < root.end().min(self.partition.local_start()) {
             let cached = tree.cached_block(from, remote.loaded_row(&root, from));
-            let Some((row, block)) = cached.map_err(|error| self.remote_error(&error))? else {
+            let Some((row, block)) = cached.map_err(|error| self.read_error(&error))? else {
                 if read.batches.is_empty() {
-                    return Err(self.begin_load(remote, root, from));
+                    return self.begin_load(remote, root, from).map(|()| ReadOutcome::Waiting);
                 }
                 break;
             };
@@ -97,35 +129,34 @@ impl Partition {
             }
             pinned_bytes += row.bytes as usize;
             if wanted.peek().is_some() {
-                return Ok(Some(detached(read, pinned_bytes)));
+                return Ok(ReadOutcome::Batches(Some(detached(read, pinned_bytes))));
             }
             drop(wanted);
             from = row.end;
             // A reader that has reached the end of a block is likely to continue.
-            tree.read_ahead(from, self.local_start());
+            tree.read_ahead(from, self.partition.local_start());
         }
-        Ok((!read.batches.is_empty()).then(|| detached(read, pinned_bytes)))
+        Ok(ReadOutcome::Batches((!read.batches.is_empty()).then(|| detached(read, pinned_bytes))))
     }
 
     /// Returns the state and the committed list of a partition that may read from the store.
-    pub(super) fn remote_tier(&self) -> Result<(&Rc<RemoteState>, TierRoot), PartitionReadError> {
-        let root = self.remote_root().filter(|_| self.is_leader()).ok_or(PartitionReadError::NotLeader)?;
+    pub(super) fn readable(self) -> Result<(&'a Rc<RemoteState>, TierRoot), PartitionReadError> {
+        let root = self.root().filter(|_| self.partition.is_leader()).ok_or(PartitionReadError::NotLeader)?;
         // The cluster service logs once that this broker has no `remote.storage.url`.
-        Ok((self.remote.get().ok_or(PartitionReadError::Storage)?, root))
+        Ok((self.state().ok_or(PartitionReadError::Storage)?, root))
     }
 
-    /// Begins to load the block of `offset`, unless that has just failed. Returns the answer for
-    /// the reader.
-    fn begin_load(&self, remote: &Rc<RemoteState>, root: TierRoot, offset: Offset) -> PartitionReadError {
+    /// Begins to load the block of `offset`. Fails if that has just failed.
+    fn begin_load(self, remote: &Rc<RemoteState>, root: TierRoot, offset: Offset) -> Result<(), PartitionReadError> {
         remote.failed.borrow_mut().retain(|(_, at, _)| at.elapsed() < FAILURE_TIME);
         if let Some((_, _, error)) = remote.failed.borrow().iter().find(|(failed, ..)| *failed == offset) {
-            return self.remote_error(error);
+            return Err(self.read_error(error));
         }
         let mut loading = remote.loading.borrow_mut();
         if !loading.contains(&offset) && loading.len() < LOADS_MAX {
             loading.push(offset);
             let (remote, replica) = (remote.clone(), self.replica().clone());
-            let entry = replica.tier();
+            let entry = TierEntry::committed(&replica);
             let load = async move {
                 let loaded = TierTree::new(&root, &remote.cache).load(offset).await;
                 remote.loading.borrow_mut().retain(|other| *other != offset);
@@ -138,7 +169,7 @@ impl Partition {
                         }
                     }
                     // The object may have left the list, and was deleted then.
-                    Err(TierError::Damaged { .. }) if replica.tier() != entry => {}
+                    Err(TierError::Damaged { .. }) if TierEntry::committed(&replica) != entry => {}
                     Err(error) => {
                         remote.damage.borrow_mut().note_error(root.partition(), replica.term(), &error);
                         remote.failed.borrow_mut().push((offset, rt::now(), error));
@@ -148,16 +179,16 @@ impl Partition {
             };
             rt::spawn(rt::TaskClass::Fetch, load).detach();
         }
-        PartitionReadError::Pending
+        Ok(())
     }
 
     /// Logs a failed read from time to time, and returns the answer for the reader.
-    pub(super) fn remote_error(&self, error: &TierError) -> PartitionReadError {
-        self.note_remote_error(error);
-        let logged_at = self.remote.get().map(|remote| &remote.logged_at);
+    pub(super) fn read_error(self, error: &TierError) -> PartitionReadError {
+        self.note_error(error);
+        let logged_at = self.state().map(|remote| &remote.logged_at);
         if let Some(logged_at) = logged_at.filter(|at| at.get().is_none_or(|at| at.elapsed() >= LOG_INTERVAL)) {
             logged_at.set(Some(rt::now()));
-            tracing::error!(partition = %self.id(), %error, "a read from the object store failed");
+            tracing::error!(partition = %self.partition.id(), %error, "a read from the object store failed");
         }
         match error {
             TierError::Damaged { offsets, .. } => PartitionReadError::Damaged { from: offsets.start, to: offsets.end },

@@ -6,24 +6,25 @@ use std::rc::Rc;
 use ailurus_model::Offset;
 use ailurus_tier::{ObjectName, TierError, TierRoot, TierRow, TierTree};
 
-use crate::Partition;
+use super::RemoteTier;
+use super::entry::TierEntry;
 
-impl Partition {
+impl RemoteTier<'_> {
     /// Deletes the records that `retention.ms` and `retention.bytes` no longer keep. Records that
     /// await their upload count towards the size only while uploads are paused.
     ///
     /// # Errors
     /// [`TierError`].
-    pub async fn retain_remote(&self, now_ms: i64) -> Result<(), TierError> {
-        let (config, Ok((remote, root))) = (self.config(), self.remote_tier()) else { return Ok(()) };
+    pub async fn retain(self, now_ms: i64) -> Result<(), TierError> {
+        let (config, Ok((remote, root))) = (self.partition.config(), self.readable()) else { return Ok(()) };
         let Some(last) = root.rows().last().filter(|_| config.cleanup_policy.delete) else { return Ok(()) };
         let tree = TierTree::new(&root, &remote.cache);
         let limit_bytes = u64::try_from(config.retention_bytes).unwrap_or(u64::MAX);
         let mut total_bytes = last.bytes_through();
         if config.remote_log_copy_disable && config.retention_bytes >= 0 {
-            let on_both = tree.find_block(self.local_start(), &|_| true).await?;
+            let on_both = tree.find_block(self.partition.local_start(), &|_| true).await?;
             // The first segment may still have records from before the local start.
-            let local_bytes = self.size_bytes().saturating_sub(config.segment_bytes as u64);
+            let local_bytes = self.partition.size_bytes().saturating_sub(config.segment_bytes as u64);
             total_bytes = total_bytes.max(on_both.map_or(total_bytes, |row| row.bytes_before) + local_bytes);
         }
         let excess = total_bytes.saturating_sub(limit_bytes);
@@ -36,17 +37,17 @@ impl Partition {
             start = kept.map_or(root.end(), |row| row.base);
             remote.deleted_bytes.set(kept.map_or((start, 0), |row| (row.base, row.bytes_before)));
         }
-        if start > self.log_start() && Rc::ptr_eq(&config, &self.config()) {
+        if start > self.partition.log_start() && Rc::ptr_eq(&config, &self.partition.config()) {
             // The next leader repeats a deletion that this one cannot propose.
-            let _ = self.delete_records(start);
+            let _ = self.partition.delete_records(start);
         }
         Ok(())
     }
 
     /// Returns the size of the records in the store. After DeleteRecords it may be too high,
     /// because the exact place of the start is in the store.
-    pub fn remote_bytes(&self) -> u64 {
-        let Some((remote, root)) = self.remote.get().zip(self.remote_root()) else { return 0 };
+    pub fn bytes(self) -> u64 {
+        let Some((remote, root)) = self.state().zip(self.root()) else { return 0 };
         let Some((first, last)) = root.rows().first().zip(root.rows().last()) else { return 0 };
         let (offset, deleted) = remote.deleted_bytes.get();
         let is_within = (first.base..=root.start()).contains(&offset);
@@ -59,14 +60,14 @@ impl Partition {
 
     /// Lets the records of the schema registry before `offset` leave the disk, because the
     /// committed records from there on have its whole state.
-    pub fn release_registry_before(&self, offset: Offset) {
-        self.remote.get().into_iter().for_each(|remote| remote.copied_from.set(offset));
+    pub fn release_registry_before(self, offset: Offset) {
+        self.state().into_iter().for_each(|remote| remote.copied_from.set(offset));
     }
 
     /// Deletes only the uploaded records that the schema registry has released, so that it loads
     /// without the store.
-    fn evict_released(&self) {
-        let released = self.remote.get().map_or(Offset::ZERO, |remote| remote.copied_from.get());
+    fn evict_released(self) {
+        let released = self.state().map_or(Offset::ZERO, |remote| remote.copied_from.get());
         let wanted = released.min(self.uploaded_end());
         if wanted > self.replica().proposed_start() {
             // The next leader copies the registry again if this one cannot propose the deletion.
@@ -81,12 +82,12 @@ impl Partition {
     /// Expired records, and those beyond `controls_max`, wait for the check of their objects,
     /// unless there are twice as many entries. The copy of a damaged object always waits for its
     /// repair.
-    pub fn evict_uploaded(&self, is_short: bool, controls_max: usize) {
-        if self.config().registry_managed {
+    pub fn evict_uploaded(self, is_short: bool, controls_max: usize) {
+        if self.partition.config().registry_managed {
             return self.evict_released();
         }
-        let (log, Some(remote)) = (self.replica().log(), self.remote_offsets()) else { return };
-        let state = self.replica().tier().and_then(|tier| TierRoot::compaction_in(&tier.list));
+        let (log, Some(remote)) = (self.replica().log(), self.offsets()) else { return };
+        let state = TierEntry::committed(self.replica()).and_then(|tier| TierRoot::compaction_in(&tier.list));
         let compacted = state.map(|state| state.clean_below.max(state.diverse_below));
         let wanted = match is_short {
             true => remote.end,
@@ -100,26 +101,26 @@ impl Partition {
     /// Returns those of `names` that this partition or a restore of it may ever read, or `None` if
     /// that is not known. The names must have been in the store before the call. `restored_as` is
     /// the refounding that has restored the partition, which has lost no list.
-    pub async fn needed_objects(&self, names: &BTreeSet<ObjectName>, restored_as: u16) -> Option<Vec<ObjectName>> {
+    pub async fn needed_objects(self, names: &BTreeSet<ObjectName>, restored_as: u16) -> Option<Vec<ObjectName>> {
         // No earlier leader can list an object after this, and later ones use other names.
         self.replica().read_barrier().await.ok()?;
-        let is_admitted = self.is_store_admitted() || !self.config().remote_storage_enable;
-        let remote = self.remote.get().filter(|_| self.is_leader() && is_admitted)?;
+        let is_admitted = self.is_admitted() || !self.partition.config().remote_storage_enable;
+        let remote = self.state().filter(|_| self.partition.is_leader() && is_admitted)?;
         let writing = remote.writing.get();
-        let mut tiers = self.replica().possible_tiers();
+        let mut tiers = TierEntry::possible(self.replica());
         if !tiers.is_empty() && !ailurus_rt::planted!("delete objects that a manifest lists") {
-            tiers.extend(self.saved_tiers()?);
+            tiers.extend(self.saved_entries()?);
             tiers.dedup();
         }
         let roots: Vec<TierRoot> = tiers.iter().map(|tier| self.decode_root(tier)).collect();
         let shared = roots.iter().flat_map(|root| root.own_and_shared().1).map(TierRow::object);
         // A damaged object may have the only copy of its intact batches, or was just put back.
-        let damaged = self.remote_damage().into_iter().filter_map(|(damage, _)| ObjectName::parse(&damage.name));
+        let damaged = self.damage().into_iter().filter_map(|(damage, _)| ObjectName::parse(&damage.name));
         let mut needed: Vec<ObjectName> =
             shared.chain(damaged).chain(writing).filter(|name| names.contains(name)).collect();
-        let (refoundings, start) = (ailurus_replica::refoundings(self.replica().log()), self.log_start());
-        let may_have_lost = refoundings > restored_as && self.config().remote_storage_enable;
-        for name in names.range(ObjectName::all_of(self.id())) {
+        let (refoundings, start) = (ailurus_replica::refoundings(self.replica().log()), self.partition.log_start());
+        let may_have_lost = refoundings > restored_as && self.partition.config().remote_storage_enable;
+        for name in names.range(ObjectName::all_of(self.partition.id())) {
             let mut is_needed = may_have_lost && name.may_have_lost_records(refoundings, start);
             for root in &roots {
                 is_needed = is_needed || TierTree::new(root, &remote.cache).needs(*name).await.ok()?;

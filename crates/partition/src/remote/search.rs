@@ -11,47 +11,48 @@ use ailurus_rt::{self as rt, ObjectStoreError};
 use ailurus_storage::{Background, or_start};
 use ailurus_tier::{RemoteBatch, TierError, TierRow, TierTree};
 
-use crate::{OffsetAt, Partition, PartitionReadError};
+use super::RemoteTier;
+use crate::{OffsetAt, PartitionReadError};
 
 /// Time limit of a search. It is below the time for which clients wait by default.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(20);
 
-impl Partition {
+impl RemoteTier<'_> {
     /// Returns the first record in `offsets` whose timestamp is `timestamp` or later.
-    pub(crate) async fn find_remote_by_time(
-        &self,
+    pub(crate) async fn find_by_time(
+        self,
         offsets: Range<Offset>,
         timestamp: i64,
     ) -> Result<Option<OffsetAt>, PartitionReadError> {
-        self.search_remote(async |tree| find_by_timestamp(tree, offsets.clone(), timestamp).await).await
+        self.search(async |tree| find_by_timestamp(tree, offsets.clone(), timestamp).await).await
     }
 
     /// Returns the first record in `offsets` with the largest timestamp, if that is at least
     /// `least`.
-    pub(crate) async fn find_remote_max_timestamp(
-        &self,
+    pub(crate) async fn find_max_timestamp(
+        self,
         offsets: Range<Offset>,
         least: i64,
     ) -> Result<Option<OffsetAt>, PartitionReadError> {
-        self.search_remote(async |tree| find_max_timestamp(tree, offsets.clone(), least).await).await
+        self.search(async |tree| find_max_timestamp(tree, offsets.clone(), least).await).await
     }
 
     /// Runs `search`, and repeats it if it has met an object that has left the list meanwhile.
-    async fn search_remote(
-        &self,
+    async fn search(
+        self,
         search: impl AsyncFn(TierTree<'_>) -> Result<Option<OffsetAt>, TierError>,
     ) -> Result<Option<OffsetAt>, PartitionReadError> {
         let late = || TierError::Store(ObjectStoreError::Unavailable("a search by time takes too long".to_owned()));
         let attempts = async {
             loop {
-                let (remote, root) = self.remote_tier()?;
+                let (remote, root) = self.readable()?;
                 match search(TierTree::new(&root, &remote.cache)).await {
-                    Err(TierError::Damaged { .. }) if self.remote_root().as_ref() != Some(&root) => {}
-                    found => return found.map_err(|error| self.remote_error(&error)),
+                    Err(TierError::Damaged { .. }) if self.root().as_ref() != Some(&root) => {}
+                    found => return found.map_err(|error| self.read_error(&error)),
                 }
             }
         };
-        rt::timeout(SEARCH_TIME_MAX, attempts).await.unwrap_or_else(|_| Err(self.remote_error(&late())))
+        rt::timeout(SEARCH_TIME_MAX, attempts).await.unwrap_or_else(|_| Err(self.read_error(&late())))
     }
 }
 

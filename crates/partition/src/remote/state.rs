@@ -4,11 +4,11 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use ailurus_model::{Offset, Term};
-use ailurus_replica::TierEntry;
 use ailurus_rt as rt;
 use ailurus_tier::{ObjectName, SectionCache, TierError, TierRoot, TierRow};
 
 use super::damage::DamageList;
+use super::entry::TierEntry;
 
 /// The reads and the upload of a partition that are under way.
 pub(crate) struct RemoteState {

@@ -4,17 +4,16 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_base::HashSet;
 use ailurus_model::{Offset, Term};
-use ailurus_record::BatchHeader;
 use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_rt as rt;
 use ailurus_tier::{
     ObjectName, ObjectSizes, RemoteBatch, RemoteSegmentBuilder, TierDamage, TierError, TierRoot, TierTree, UploadKind,
 };
 
+use super::RemoteTier;
 use super::state::RemoteState;
-use crate::{CommittedRead, Partition, PartitionReadError};
+use crate::{Partition, PartitionReadError, ReadOutcome};
 
 /// Time for which a shared object must stay damaged before uploads continue without its records.
 const DAMAGE_TIME: Duration = Duration::from_secs(60);
@@ -44,12 +43,12 @@ pub struct PartitionUpload {
     root: TierRoot,
 }
 
-impl Partition {
+impl RemoteTier<'_> {
     /// Returns the size of the stable records that are not uploaded. It may be too high, but is 0
     /// only if there are none.
-    pub fn pending_upload_bytes(&self) -> u64 {
+    pub fn pending_upload_bytes(self) -> u64 {
         let from = self.uploaded_end();
-        match self.uploadable_end() {
+        match self.partition.committed_stable_end() {
             end if from < end => self.replica().log().reader().bytes_between(from, end).max(1),
             _ => 0,
         }
@@ -57,39 +56,35 @@ impl Partition {
 
     /// Returns for how long stable records have awaited their upload. The time counts from the
     /// first call that saw them, so the leader calls this regularly.
-    pub fn pending_upload_age(&self) -> Duration {
-        let Some((remote, offsets)) = self.remote.get().zip(self.remote_offsets()) else { return Duration::ZERO };
+    pub fn pending_upload_age(self) -> Duration {
+        let Some((remote, offsets)) = self.state().zip(self.offsets()) else { return Duration::ZERO };
         let since = match remote.pending_since.get() {
-            _ if offsets.end.max(self.local_start()) >= self.uploadable_end() => None,
+            _ if offsets.end.max(self.partition.local_start()) >= self.partition.committed_stable_end() => None,
             Some((end, since)) if offsets.end < end => Some((end, since)),
-            Some(_) | None => Some((self.uploadable_end(), rt::now())),
+            Some(_) | None => Some((self.partition.committed_stable_end(), rt::now())),
         };
         remote.pending_since.set(since);
         since.map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }
-
-    /// Begins an upload, unless the partition has one, has no list, or does not lead.
-    pub fn begin_upload(self: &Rc<Self>) -> Option<PartitionUpload> {
-        self.remote.get().filter(|remote| !remote.is_reserved.get()).and_then(|_| self.take_upload())
-    }
-
-    /// Like [`Partition::begin_upload`], for the holder of the reservation.
-    pub(super) fn take_upload(self: &Rc<Self>) -> Option<PartitionUpload> {
-        let remote = self.remote.get().filter(|remote| !remote.is_uploading.get() && self.replica().accepts())?;
-        let root = self.logged_root().filter(|root| {
-            remote.is_admitted.get() && self.remote_root().as_ref() == Some(root) && self.may_continue(root)
-        })?;
-        remote.is_uploading.set(true);
-        Some(PartitionUpload { partition: self.clone(), remote: remote.clone(), term: self.leader_epoch(), root })
-    }
-
-    /// With `write.caching`, records may be visible that a failure can still take back.
-    fn uploadable_end(&self) -> Offset {
-        self.stable_below(self.replica().committed_end())
-    }
 }
 
 impl PartitionUpload {
+    /// Begins an upload, unless the partition has one, has no list, or does not lead.
+    pub fn begin(partition: &Rc<Partition>) -> Option<PartitionUpload> {
+        partition.remote.get().filter(|remote| !remote.is_reserved.get()).and_then(|_| PartitionUpload::take(partition))
+    }
+
+    /// Like [`PartitionUpload::begin`], for the holder of the reservation.
+    pub(super) fn take(partition: &Rc<Partition>) -> Option<PartitionUpload> {
+        let (tier, term) = (partition.remote(), partition.leader_epoch());
+        let remote = tier.state().filter(|remote| !remote.is_uploading.get() && partition.replica().accepts())?;
+        let root = tier
+            .logged_root()
+            .filter(|root| remote.is_admitted.get() && tier.root().as_ref() == Some(root) && tier.may_continue(root))?;
+        remote.is_uploading.set(true);
+        Some(PartitionUpload { partition: partition.clone(), remote: remote.clone(), term, root })
+    }
+
     /// Returns the partition.
     pub fn partition(&self) -> &Rc<Partition> {
         &self.partition
@@ -105,7 +100,7 @@ impl PartitionUpload {
     /// # Errors
     /// [`UploadError`].
     pub async fn collect(&self, kind: UploadKind, sizes: ObjectSizes) -> Result<RemoteSegmentBuilder, UploadError> {
-        let (listed_end, stable_end, now_ms) = (self.root.end(), self.partition.uploadable_end(), rt::unix_ms());
+        let (listed_end, stable_end, now_ms) = (self.root.end(), self.partition.committed_stable_end(), rt::unix_ms());
         let (base, end, block_bytes, full_bytes) = match kind {
             UploadKind::Own => (self.root.own_end(), stable_end, sizes.block_bytes, sizes.object_bytes),
             UploadKind::Rewrite => (self.root.own_end(), listed_end, sizes.block_bytes, 0),
@@ -136,42 +131,27 @@ impl PartitionUpload {
         Ok(segment)
     }
 
-    /// Adds the next batches before `below` from the disk.
+    /// Adds the next batches before `below`. The segment must not end before the local start.
     pub(super) async fn add_local(
         &self,
         segment: &mut RemoteSegmentBuilder,
         below: Offset,
         max_bytes: usize,
     ) -> Result<(), UploadError> {
-        let CommittedRead { read, last_stable, mut aborted } =
-            match self.partition.read_local_committed(segment.end()..below, max_bytes, true).await {
-                // The local start has moved, so the next step reads from the store.
-                Err(PartitionReadError::OutOfRange) if segment.end() < self.partition.local_start() => return Ok(()),
-                Err(PartitionReadError::NotLeader | PartitionReadError::OutOfRange) => {
-                    return Err(UploadError::Outdated);
-                }
-                read => read.map_err(|_| UploadError::Unreadable(segment.end()))?,
-            };
-        if last_stable < below {
-            return Err(UploadError::Outdated);
+        let mut cursor = self.partition.follow(segment.end()..below);
+        let batches = match cursor.advance(max_bytes).await {
+            Ok(ReadOutcome::Batches(batches)) => batches,
+            Ok(ReadOutcome::Waiting) => unreachable!("the caller has found the offset on the disk"),
+            // The records were deleted meanwhile, which the next step notices.
+            Err(PartitionReadError::OutOfRange) if segment.end() < self.partition.local_start() => return Ok(()),
+            Err(PartitionReadError::NotLeader | PartitionReadError::OutOfRange) => return Err(UploadError::Outdated),
+            Err(_) => return Err(UploadError::Unreadable(segment.end())),
+        };
+        for batch in batches {
+            let is_aborted = batch.is_aborted && !rt::planted!("upload aborted batches like committed ones");
+            segment.push(&RemoteBatch { is_aborted, ..batch });
         }
-        if read.batches.is_empty() {
-            segment.skip_to(below);
-        }
-        aborted.sort_by_key(|transaction| std::cmp::Reverse(transaction.first_offset));
-        let mut aborting = HashSet::default();
-        for bytes in read.batches {
-            let header = BatchHeader::parse(&bytes).expect("the log returns whole batches");
-            while let Some(begun) = aborted.pop_if(|transaction| transaction.first_offset <= header.last_offset()) {
-                aborting.insert(begun.producer_id);
-            }
-            if header.is_control() {
-                aborting.remove(&header.producer_id);
-            }
-            let is_aborted = header.is_transactional() && aborting.contains(&header.producer_id);
-            let is_aborted = is_aborted && !rt::planted!("upload aborted batches like committed ones");
-            segment.push(&RemoteBatch { header, bytes, is_aborted });
-        }
+        segment.skip_to(cursor.remaining().start);
         Ok(())
     }
 
@@ -181,7 +161,7 @@ impl PartitionUpload {
         tree.read_ahead(row.end, self.partition.local_start());
         let block = match tree.block(&row).await {
             Err(error @ TierError::Damaged { what, .. }) => {
-                self.partition.note_remote_error(&error);
+                self.partition.remote().note_error(&error);
                 let since = self.remote.damaged_since.get().unwrap_or_else(rt::now);
                 self.remote.damaged_since.set(Some(since));
                 // A repair that is still to come may find intact batches, or a copy.
@@ -189,7 +169,7 @@ impl PartitionUpload {
                     !is_beyond_repair && damage.offsets.start < row.end && damage.offsets.end > from
                 };
                 let may_return = since.elapsed() < DAMAGE_TIME || what == TierDamage::REFUSED;
-                if may_return || self.partition.remote_damage().iter().any(awaits_repair) {
+                if may_return || self.partition.remote().damage().iter().any(awaits_repair) {
                     return Err(error.into());
                 }
                 tracing::error!(partition = %self.partition.id(), %error, "records in a shared object are lost");
@@ -220,14 +200,13 @@ impl PartitionUpload {
     /// # Errors
     /// [`UploadError::Outdated`].
     pub fn list(&self, root: TierRoot) -> Result<Receipt, UploadError> {
-        let partition = &self.partition;
+        let (tier, term) = (self.partition.remote(), self.partition.leader_epoch());
         // Within one term, other changes only raise the start, or end the tier.
-        let current =
-            partition.logged_root().filter(|_| partition.leader_epoch() == self.term && partition.is_store_admitted());
+        let current = tier.logged_root().filter(|_| term == self.term && tier.is_admitted());
         let current = current.filter(|current| *current == self.root.clone().trimmed(current.start()));
         let start = current.ok_or(UploadError::Outdated)?.start();
         let start = if rt::planted!("list an upload with the start at its beginning") { root.start() } else { start };
-        partition.propose_root(&root.trimmed(start)).map_err(|_| UploadError::Outdated)
+        tier.propose_root(&root.trimmed(start)).map_err(|_| UploadError::Outdated)
     }
 
     /// Waits until the entry of [`PartitionUpload::list`] is committed.

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ailurus_model::{Acks, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, TopicId, TopicIdPartition};
 use ailurus_partition::append::AppendOrigin;
-use ailurus_partition::{AppendOutcome, AppendRefusal, Partition};
+use ailurus_partition::{AppendOutcome, AppendRefusal, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, VerifiedBatch, verify};
 use ailurus_replica::{AckOutcome, Receipt};
 use ailurus_rt as rt;
@@ -60,7 +60,8 @@ async fn truncate(partition: &Partition, to: Offset) {
 }
 
 async fn values(partition: &Partition) -> Vec<String> {
-    let read = partition.read(Offset(0), 1 << 20, true).await.unwrap();
+    let read =
+        partition.read(Offset(0), IsolationLevel::ReadUncommitted, 1 << 20, true).await.unwrap().ready().unwrap();
     let records = read.batches.iter().flat_map(|batch| ailurus_record::records(batch, &Limits::STORED).unwrap());
     records.map(|record| String::from_utf8(record.unwrap().value.unwrap().to_vec()).unwrap()).collect()
 }

@@ -7,7 +7,7 @@ use ailurus_storage::segment::{FrameBody as Content, SegmentFrame};
 use ailurus_storage::{LogEntry, StorageError};
 
 use super::Consensus;
-use crate::format::control::ControlEntry;
+use crate::format::control::{ControlEntry, ProgressKind};
 use crate::format::rows::{MessageRow, RowBody};
 use crate::membership::ReplicaSet;
 
@@ -151,11 +151,12 @@ impl Consensus {
             ControlEntry::TermStart(_) => {}
             ControlEntry::Members(members) => self.add_routes(members),
             ControlEntry::LogStart(offset) => self.starts.borrow_mut().on_entry(index, *offset),
-            ControlEntry::Tier(entry) => self.tier.borrow_mut().on_entry(index, entry.clone()),
-            ControlEntry::Mirror(entry) => {
-                self.mirror_entries.borrow_mut().push((index, *entry));
-                if let Some((seal, observer)) = entry.seal.zip(self.observer.get()) {
-                    observer.on_sealed(seal.end);
+            ControlEntry::Progress(entry) => {
+                self.progress.borrow_mut()[entry.kind as usize].on_entry(index, entry.clone());
+                if let (ProgressKind::Import, Some(offsets), Some(observer)) =
+                    (entry.kind, &entry.offsets, self.observer.get())
+                {
+                    observer.on_import_ended(offsets.end);
                 }
             }
         }
@@ -177,8 +178,7 @@ impl Consensus {
     fn truncate(&self, last: Index) -> Result<(), StorageError> {
         self.log.writer().begin_truncation(last.next())?;
         self.starts.borrow_mut().on_truncated(last);
-        self.tier.borrow_mut().on_truncated(last);
-        self.mirror_entries.borrow_mut().retain(|(index, _)| *index <= last);
+        self.progress.borrow_mut().iter_mut().for_each(|entries| entries.on_truncated(last));
         if let Some(observer) = self.observer.get().filter(|_| !rt::planted!("keep the producers of truncated batches"))
         {
             observer.on_truncated(self.log.end_offset());

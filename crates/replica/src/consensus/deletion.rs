@@ -8,13 +8,15 @@
 //! leader's request, or it ran a release with local retention. Such a follower reports its start,
 //! and such a leader appends the entry before it serves clients.
 
+use std::ops::Range;
+
 use ailurus_model::{Index, Offset, ReplicaId, Term};
 use ailurus_rt as rt;
 use ailurus_storage::StorageError;
 
 use super::starts::LeaderRetention;
 use super::{Consensus, CoreMode};
-use crate::format::control::{ControlEntry, TierEntry};
+use crate::format::control::{ControlEntry, ProgressKind};
 use crate::format::rows::RowBody;
 
 /// A leader that leaves a follower's reports unanswered for this many milliseconds runs a release
@@ -49,12 +51,13 @@ impl Consensus {
 
     /// Handles the result of the log's retention: the records before `start` have expired.
     pub(crate) fn on_expired(&self, start: Offset) {
-        let is_listed = |tier: &TierEntry| tier.start < tier.end && start <= tier.end;
+        let offloaded = self.progress(ProgressKind::Offload).committed_offsets();
+        let is_listed = |offsets: Range<Offset>| offsets.start < offsets.end && start <= offsets.end;
         if !self.is_elected() {
             self.on_expired_as_follower(start);
         } else if rt::planted!("apply retention on one replica alone") {
             self.adopt_start(start);
-        } else if self.defers_expiry.get() && self.tier().committed().is_some_and(is_listed) {
+        } else if self.defers_expiry.get() && offloaded.is_some_and(is_listed) {
             self.deferred_start.set(Some((self.core().term(), start)));
         } else {
             self.raise_start(start);
@@ -102,10 +105,12 @@ impl Consensus {
         }
     }
 
-    /// Asks a follower without disk space to take the entries up to that of an upload, if a
+    /// Asks a follower without disk space to take the entries up to that of an offload, if a
     /// majority is full. Only the commit of that entry allows the deletion that frees their disks.
     pub(super) fn tell_urgent_entries(&self, now: u64, follower: ReplicaId, term: Term) {
-        let Some(index) = self.tier().first_pending().filter(|_| self.is_elected()) else { return };
+        let Some(index) = self.progress(ProgressKind::Offload).first_pending().filter(|_| self.is_elected()) else {
+            return;
+        };
         let (core, routes) = (self.core(), self.routes.borrow());
         let voters = &core.members().voters;
         let can_take = |voter: &&ReplicaId| {
@@ -121,7 +126,7 @@ impl Consensus {
     #[cold]
     pub(super) fn takes_urgent_entries(&self, term: Term) -> bool {
         let is_urgent = |(told_in, index)| told_in == term && self.log.frontiers().appended < index;
-        self.tier().urgent.is_some_and(is_urgent) && self.log.has_reserve_for_replicated()
+        self.urgent.get().is_some_and(is_urgent) && self.log.has_reserve_for_replicated()
     }
 
     /// Tells a leader that this follower accepts no batches.

@@ -11,17 +11,17 @@
 //!
 //! `stored` reads the core's state from the log, `routes` finds the other replicas, this file has
 //! the events, `actions` performs what the core decides, and `quiescence` lets idle logs rest.
-//! `deletion` keeps one log start on all replicas, with the state in `starts`. `tier` has the
-//! entries about an object store. `relocation` carries the core to another shard.
+//! `deletion` keeps one log start on all replicas, with the state in `starts`. `progress` has the
+//! entries of higher layers. `relocation` carries the core to another shard.
 
 mod actions;
 mod deletion;
+mod progress;
 mod quiescence;
 mod relocation;
 mod routes;
 mod starts;
 pub(crate) mod stored;
-mod tier;
 
 use std::cell::{Cell, OnceCell, Ref, RefCell};
 use std::rc::Rc;
@@ -36,17 +36,17 @@ use ailurus_rt as rt;
 use ailurus_storage::segment::{FrameBody as Content, SegmentFrame};
 use ailurus_storage::{JournalTicket, Log, StorageError};
 
-use crate::format::control::{ControlEntry, MirrorEntry};
+use crate::format::control::{ControlEntry, ProgressKind};
 use crate::format::fields::entry_before;
 use crate::format::rows::{MessageRow, RowBody, describe};
 use crate::membership::ReplicaSet;
 use crate::observer::ReplicaObserver;
 use crate::transport::links::ShardLinks;
 use crate::transport::network::ShardAddress;
+pub use progress::ProgressEntries;
 pub use relocation::ReplicaInTransit;
 use routes::{Routes, SendableEntries};
 use starts::{LeaderRetention, LogStarts};
-use tier::TierEntries;
 
 /// The leader of [`Consensus::follow_rival`]. No replica has this id.
 const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
@@ -87,13 +87,14 @@ pub(crate) struct Consensus {
     /// The latest term and vote, if they are not durable yet.
     saving: Cell<Option<(JournalTicket, RaftHardState)>>,
     starts: RefCell<LogStarts>,
-    tier: RefCell<TierEntries>,
-    /// The entries about copies from another cluster. A log has very few.
-    mirror_entries: RefCell<Vec<(Index, MirrorEntry)>>,
+    /// Indexed by [`ProgressKind`].
+    progress: RefCell<[ProgressEntries; 2]>,
+    /// The leader of this term needs the entries up to this index, although the disk is full.
+    urgent: Cell<Option<(Term, Index)>>,
     /// Known only on a follower that has had expired records in this term.
     leader_retention: Cell<Option<(Term, LeaderRetention)>>,
-    /// Whether the layer above deletes expired records that are in the object store, after it has
-    /// checked their objects.
+    /// Whether the layer above deletes expired records that are offloaded, after it has checked
+    /// their other copy.
     pub(crate) defers_expiry: Cell<bool>,
     /// The start that local retention has last asked for, with the term, if it was deferred.
     pub(crate) deferred_start: Cell<Option<(Term, Offset)>>,
@@ -126,8 +127,8 @@ impl Consensus {
             term_start: Cell::new(Index::ZERO),
             saving: Cell::new(None),
             starts: RefCell::default(),
-            tier: RefCell::default(),
-            mirror_entries: RefCell::default(),
+            progress: RefCell::default(),
+            urgent: Cell::new(None),
             leader_retention: Cell::new(None),
             defers_expiry: Cell::new(false),
             deferred_start: Cell::new(None),
@@ -148,33 +149,28 @@ impl Consensus {
     fn note_stored_controls(&self) {
         self.add_routes(&self.founders);
         self.starts.borrow_mut().forget_entries();
-        self.tier.take();
-        self.mirror_entries.take();
+        self.progress.take();
+        self.urgent.set(None);
         for (index, control) in stored::controls(&self.log) {
             self.note_control(index, &control);
         }
-        self.commit_tier(self.log.last_committed());
+        self.commit_progress(self.log.last_committed());
     }
 
-    /// Returns the latest entry about a copy from another cluster, whether it is committed or not.
+    /// Returns the progress entries of `kind`.
     #[inline]
-    pub(crate) fn mirror_entry(&self) -> Option<MirrorEntry> {
-        self.mirror_entries.borrow().last().map(|(_, entry)| *entry)
+    pub(crate) fn progress(&self, kind: ProgressKind) -> Ref<'_, ProgressEntries> {
+        Ref::map(self.progress.borrow(), |all| &all[kind as usize])
     }
 
-    /// Returns the entries about an object store.
+    /// Takes the progress entries up to `committed` as committed.
     #[inline]
-    pub(crate) fn tier(&self) -> Ref<'_, TierEntries> {
-        self.tier.borrow()
-    }
-
-    /// Takes the entries about an object store up to `committed` as committed.
-    #[inline]
-    pub(crate) fn commit_tier(&self, committed: Index) {
-        let mut tier = self.tier.borrow_mut();
-        if tier.commit(committed) {
-            let offsets = tier.committed().map_or(Offset::ZERO..Offset::ZERO, |tier| tier.start..tier.end);
-            self.log.retention().set_uploaded(offsets);
+    pub(crate) fn commit_progress(&self, committed: Index) {
+        let mut all = self.progress.borrow_mut();
+        all[ProgressKind::Import as usize].commit(committed);
+        let offloads = &mut all[ProgressKind::Offload as usize];
+        if offloads.commit(committed) {
+            self.log.retention().set_uploaded(offloads.committed_offsets().unwrap_or(Offset::ZERO..Offset::ZERO));
         }
     }
 
@@ -433,7 +429,7 @@ impl Consensus {
             }
             RowBody::Deleted(start) => self.on_deleted(from, term, start),
             RowBody::Urgent(index) => {
-                self.tier.borrow_mut().urgent = Some((term, index));
+                self.urgent.set(Some((term, index)));
                 false
             }
             RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,

@@ -8,7 +8,7 @@ use ailurus_raft::{MembersHistory, RaftHardState, Restored, TermSpan, TermTable}
 use ailurus_storage::Log;
 use ailurus_storage::segment::FrameBody;
 
-use crate::format::control::{ControlEntry, MirrorSeal};
+use crate::format::control::{ControlEntry, ProgressEntry, ProgressKind};
 use crate::format::fields::entry_before;
 use crate::membership::ReplicaSet;
 
@@ -26,10 +26,11 @@ pub(crate) fn controls(log: &Log) -> Vec<(Index, ControlEntry)> {
     payloads.iter().map(|(index, payload)| (*index, decode(payload))).collect()
 }
 
-/// Returns the offsets at which a copy from another cluster has last ended in `log`.
-pub fn last_seal(log: &Log) -> Option<MirrorSeal> {
-    controls(log).into_iter().rev().find_map(|(_, control)| match control {
-        ControlEntry::Mirror(entry) => entry.seal,
+/// Returns the progress entries of `kind` that `log` still has, whether they are committed or not.
+/// The latest one comes first. The replica need not be open.
+pub fn stored_progress(log: &Log, kind: ProgressKind) -> impl Iterator<Item = ProgressEntry> + use<> {
+    controls(log).into_iter().rev().filter_map(move |(_, control)| match control {
+        ControlEntry::Progress(entry) if entry.kind == kind => Some(entry),
         _ => None,
     })
 }

@@ -44,7 +44,7 @@ impl FieldWriter {
     }
 
     #[inline]
-    fn put(&mut self, bytes: &[u8]) -> &mut Self {
+    pub(super) fn put(&mut self, bytes: &[u8]) -> &mut Self {
         self.head.extend_from_slice(bytes);
         self
     }
@@ -129,7 +129,12 @@ impl<'a> FieldReader<'a> {
         self.head.is_empty()
     }
 
-    fn take<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
+    /// Returns the part of the head that has not been read.
+    pub(super) fn rest(&self) -> &'a [u8] {
+        self.head
+    }
+
+    pub(super) fn take<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
         let (bytes, rest) = self.head.split_first_chunk().ok_or(Malformed("the message ends within a field"))?;
         self.head = rest;
         Ok(*bytes)

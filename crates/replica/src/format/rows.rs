@@ -54,8 +54,8 @@ pub(crate) enum RowBody {
     Pulse(Pulse),
     /// Answers [`RowBody::Busy`]: the leader has deleted the records before this offset.
     Deleted(Offset),
-    /// Answers [`RowBody::Busy`]: the entry at this index lets the replicas delete uploaded
-    /// records, so the follower is to accept the entries up to it. Only tiered logs have this row.
+    /// Answers [`RowBody::Busy`]: the entry at this index lets the replicas delete offloaded
+    /// records, so the follower is to accept the entries up to it.
     Urgent(Index),
 }
 

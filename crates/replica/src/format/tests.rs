@@ -7,7 +7,7 @@ use ailurus_rpc::{Content, Received};
 use ailurus_storage::segment::{self, SegmentFrame};
 use ailurus_storage::{CopiedState, SegmentPiece};
 
-use super::control::ControlEntry;
+use super::control::{ControlEntry, ProgressEntry, ProgressKind};
 use super::fields::{FieldReader, FieldWriter};
 use super::pieces::{PieceRequest, PieceResponse};
 use super::rows::{MessageRow, RowBody, describe};
@@ -150,40 +150,29 @@ fn entries_with_a_gap_or_a_falling_term_are_refused() {
     assert!(describe(EntryId { term: Term(4), ..LAST }, &frames(), Index(0)).is_err());
 }
 
-/// These bytes are stored on disks.
+/// These bytes are stored in logs and checkpoints, and are sent to other brokers. Release
+/// `03f02289` has the first four forms, and ignores the end of the others.
 #[test]
-fn the_entries_of_a_mirror_have_the_documented_format() {
-    use crate::format::control::{MirrorEntry, MirrorSeal};
-    let number = |value: u64| value.to_le_bytes();
-    let head = [&[5][..], &number(7), &number(2)].concat();
-    let sealed =
-        (Some(MirrorSeal { copied_end: Offset(3), end: Offset(4) }), [&[1][..], &number(3), &number(4)].concat());
-    for (seal, rest) in [(None, vec![0]), sealed] {
-        let entry = ControlEntry::Mirror(MirrorEntry { epoch: 7, missed: 2, seal, standing: None });
-        assert_eq!(entry.encode(), [&head[..], &rest].concat());
-        assert_eq!(ControlEntry::decode(&entry.encode()).ok(), Some(entry));
-    }
-}
-
-/// These bytes are stored on disks. Release `03f02289` reads only those before the standing.
-#[test]
-fn the_standing_of_a_copy_follows_the_other_fields() {
-    use crate::format::control::{CopyExactness, CopyStanding, MirrorEntry};
-    let plain = MirrorEntry { epoch: 7, missed: 2, seal: None, standing: None };
-    for (exactness, kind, offset, copied_end) in [
-        (CopyExactness::Exact, 0, 0, None),
-        (CopyExactness::Unchecked, 1, 0, Some(Offset(0))),
-        (CopyExactness::MissedMarker(Offset(3)), 2, 3, None),
-        (CopyExactness::OtherValue(Offset(4)), 3, 4, None),
-        (CopyExactness::OtherRecords(Offset(5)), 4, 5, Some(Offset(8))),
+fn progress_entries_have_the_documented_bytes() {
+    use ProgressKind::{Import, Offload};
+    let head: &[u8] = b"\x07\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0";
+    let rest: &[u8] = b"\x02\x05\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0\xff\xff\xff\xff\xff\xff\xff\xff";
+    let open: &[u8] = b"\x05\x07\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\0";
+    let ended: &[u8] = b"\x05\x07\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x01\x03\0\0\0\0\0\0\0\x04\0\0\0\0\0\0\0";
+    let listed: &[u8] = b"\x04\x01\x03\0\0\0\0\0\0\0\x04\0\0\0\0\0\0\0\x04\0\0\0list";
+    for (kind, has_offsets, payload, bytes) in [
+        (Offload, false, Vec::new(), vec![4, 0]),
+        (Offload, true, b"list".to_vec(), listed.to_vec()),
+        (Import, false, head.to_vec(), open.to_vec()),
+        (Import, true, head.to_vec(), ended.to_vec()),
+        (Import, false, [head, rest].concat(), [open, rest].concat()),
+        (Import, true, [head, rest].concat(), [ended, rest].concat()),
     ] {
-        let standing = Some(CopyStanding { exactness, source_end: Offset(9), copied_end });
-        let entry = ControlEntry::Mirror(MirrorEntry { standing, ..plain });
-        let numbers = [offset, 9, copied_end.map_or(-1, |end| end.0)].map(i64::to_le_bytes);
-        assert_eq!(
-            entry.encode(),
-            [&ControlEntry::Mirror(plain).encode()[..], &[kind], numbers.as_flattened()].concat()
-        );
-        assert_eq!(ControlEntry::decode(&entry.encode()).ok(), Some(entry));
+        let offsets = has_offsets.then_some(Offset(3)..Offset(4));
+        let entry = ControlEntry::Progress(ProgressEntry { kind, offsets, payload: payload.into() });
+        assert_eq!(entry.encode(), bytes);
+        assert_eq!(ControlEntry::decode(&bytes), Ok(entry));
+        assert!(ControlEntry::decode(&bytes[..bytes.len() - 1]).is_err());
     }
+    assert!(ControlEntry::decode(&[open, &[5], &rest[1..]].concat()).is_err(), "the tag is unknown");
 }

@@ -2,15 +2,15 @@
 //!
 //! This file keeps the role and the `positions` current, and tells `waiters` and `status_changes`
 //! of their changes. The operations for the layer above are in `proposals` (appends and
-//! acknowledgements), `leadership`, `members`, `repairs` and `tier`.
+//! acknowledgements), `leadership`, `members`, `repairs` and `progress`.
 
 mod leadership;
 mod members;
 mod positions;
+mod progress;
 mod proposals;
 mod repairs;
 mod status_changes;
-mod tier;
 mod waiters;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -351,7 +351,7 @@ impl Replica {
         if committed > positions.committed().last {
             positions.on_committed(self.end_at(committed));
             self.log.committed(committed);
-            self.consensus.commit_tier(committed);
+            self.consensus.commit_progress(committed);
         }
         if let Some(start) = self.consensus.take_start(committed, positions.committed().next) {
             // This fails only if the log is offline, which ends the replica.

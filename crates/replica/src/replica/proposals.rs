@@ -9,7 +9,7 @@ use ailurus_rt as rt;
 use ailurus_storage::{LogEntry, StorageError};
 
 use super::{Replica, ReplicaRole};
-use crate::format::control::{ControlEntry, MirrorEntry, TierEntry};
+use crate::format::control::{ControlEntry, ProgressEntry};
 
 /// A batch to append. Its header has the offset [`Replica::next_offset`] and the term
 /// [`Replica::term`].
@@ -90,30 +90,14 @@ impl Replica {
         Ok(Receipt { base: offset, last: offset, index, term: Some(term) })
     }
 
-    /// Appends the entry that replaces the tier, or ends it.
+    /// Appends an entry that replaces the previous one of its kind.
     ///
     /// # Errors
     /// [`ProposeError`]. The log is unchanged then.
-    pub fn propose_tier(&self, tier: Option<TierEntry>) -> Result<Receipt, ProposeError> {
+    pub fn propose_progress(&self, entry: ProgressEntry) -> Result<Receipt, ProposeError> {
         let (term, end) = (self.leads_in()?, self.next_offset());
-        let index = self.consensus.propose_control(&ControlEntry::Tier(tier))?;
+        let index = self.consensus.propose_control(&ControlEntry::Progress(entry))?;
         Ok(Receipt { base: end, last: end, index, term: Some(term) })
-    }
-
-    /// Appends the entry that begins or ends a copy from another cluster.
-    ///
-    /// # Errors
-    /// [`ProposeError`]. The log is unchanged then.
-    pub fn propose_mirror(&self, entry: MirrorEntry) -> Result<(), ProposeError> {
-        self.leads_in()?;
-        self.consensus.propose_control(&ControlEntry::Mirror(entry))?;
-        Ok(())
-    }
-
-    /// Returns the latest entry of [`Replica::propose_mirror`], whether it is committed or not.
-    #[inline]
-    pub fn mirror_entry(&self) -> Option<MirrorEntry> {
-        self.consensus.mirror_entry()
     }
 
     /// Returns whether this replica leads and does not hand the leadership over.

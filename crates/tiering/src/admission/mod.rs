@@ -136,7 +136,7 @@ async fn compare_cluster(
 /// Lets a shard write as `owner`, once its leaders have compared their lists with `lists`.
 fn install(cluster: &TieringShard, owner: u128, lists: SavedLists) {
     let Some(tiering) = cluster.tiering() else { return };
-    cluster.partitions().iter().for_each(|partition| partition.set_store_admitted(false));
+    cluster.partitions().iter().for_each(|partition| partition.remote().set_admitted(false));
     let has_saved = lists.values().any(|saved| saved.manifest.generation >= claim::generation(cluster));
     tiering.standing.quiet_until.set(has_saved.then(|| rt::now() + QUIET_TIME));
     tiering.standing.admitted.replace(Some((owner, lists)));
@@ -148,10 +148,10 @@ pub(super) async fn admit_leaders(cluster: Rc<TieringShard>, tiering: Rc<Tiering
         rt::sleep(INTERVAL).await;
         let Some((owner, lists)) = tiering.standing.admitted.borrow().clone() else { continue };
         let mut doubtful = BTreeMap::new();
-        for partition in cluster.partitions().into_iter().filter(|partition| !partition.is_store_admitted()) {
+        for partition in cluster.partitions().into_iter().filter(|partition| !partition.remote().is_admitted()) {
             let saved = lists.get(&partition.id());
             match compare_list(&cluster, &partition, saved) {
-                Some(false) if tiering.standing.admitted_as() == Some(owner) => partition.set_store_admitted(true),
+                Some(false) if tiering.standing.admitted_as() == Some(owner) => partition.remote().set_admitted(true),
                 Some(true) => doubtful.extend(saved.map(|saved| (partition.id(), (partition.clone(), saved)))),
                 Some(false) | None => {}
             }

@@ -21,7 +21,7 @@ pub(crate) struct LedList {
 impl LedList {
     /// Returns the state of a partition that leads, and has a list.
     pub(crate) fn of(partition: &Partition) -> Option<LedList> {
-        let position = partition.remote_root().filter(|_| partition.is_leader())?.position();
+        let position = partition.remote().root().filter(|_| partition.is_leader())?.position();
         Some(LedList { term: partition.leader_epoch(), log_end: partition.replica().next_offset(), position })
     }
 

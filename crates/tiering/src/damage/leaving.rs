@@ -55,7 +55,7 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
     loop {
         rt::sleep_coarse(INTERVAL).await;
         let mut waiting: VecDeque<_> =
-            cluster.partitions().into_iter().filter(|it| it.awaited_checks().is_some()).collect();
+            cluster.partitions().into_iter().filter(|it| it.remote().awaited_checks().is_some()).collect();
         backlogs = waiting.iter().filter_map(|partition| backlogs.remove_entry(&partition.id())).collect();
         if waiting.is_empty() {
             continue;
@@ -84,7 +84,7 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
 impl CheckRound {
     async fn work(self: Rc<Self>) {
         while let Some(partition) = self.next() {
-            match partition.check_leaving(self.depth(&partition)).await {
+            match partition.remote().check_leaving(self.depth(&partition)).await {
                 Ok(Some(bytes)) => {
                     self.tiering.count(|stats| stats.scrubbed_bytes += bytes);
                     self.waiting.borrow_mut().push_back(partition);
@@ -105,7 +105,7 @@ impl CheckRound {
     }
 
     fn depth(&self, partition: &Partition) -> CheckDepth {
-        let (config, Some(awaited)) = (partition.config(), partition.awaited_checks()) else {
+        let (config, Some(awaited)) = (partition.config(), partition.remote().awaited_checks()) else {
             return CheckDepth::Presence;
         };
         // Records that expire in both tiers at once are not worth a download.

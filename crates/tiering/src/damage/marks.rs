@@ -54,7 +54,7 @@ struct MarkKeeper<'a> {
 
 impl MarkKeeper<'_> {
     async fn update(&self, marked: &mut MarkedOffsets) -> Result<(), ClaimError> {
-        let is_kept = |it: &Rc<Partition>| it.is_leader() && it.remote_offsets().is_some();
+        let is_kept = |it: &Rc<Partition>| it.is_leader() && it.remote().offsets().is_some();
         let led = self.cluster.partitions().into_iter().filter(is_kept);
         let led: BTreeMap<_, _> = led.map(|it| (it.id(), (it.leader_epoch(), it))).collect();
         let is_current = |id: &TopicIdPartition, term: &Term| led.get(id).is_some_and(|(led_in, _)| led_in == term);
@@ -96,7 +96,7 @@ impl MarkKeeper<'_> {
 
     /// Changes the marks of a partition from the `marked` offsets to those of its known damage.
     async fn write(&self, partition: &Partition, marked: &mut BTreeSet<Offset>) -> Result<(), ClaimError> {
-        let known = partition.remote_damage().into_iter().map(|(damage, _)| damage.offsets.end.plus(-1));
+        let known = partition.remote().damage().into_iter().map(|(damage, _)| damage.offsets.end.plus(-1));
         let wanted: BTreeSet<Offset> = known.take(MARKS_MAX).collect();
         for offset in &wanted - marked {
             claim::check_as(self.cluster, self.tiering, self.owner).await?;
@@ -120,7 +120,7 @@ async fn check(partition: &Partition, offsets: &BTreeSet<Offset>) -> Result<(), 
     for offset in offsets {
         // A check that the list has overtaken names its own offset as the next one.
         while *offset >= checked_below {
-            let Some(check) = partition.check_remote(*offset, CheckDepth::Content).await? else { return Ok(()) };
+            let Some(check) = partition.remote().check(*offset, CheckDepth::Content).await? else { return Ok(()) };
             checked_below = check.next.max(partition.log_start());
         }
     }

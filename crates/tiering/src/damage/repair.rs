@@ -44,7 +44,7 @@ pub(super) async fn run(cluster: Rc<TieringShard>, tiering: Rc<Tiering>) {
         for partition in cluster.partitions() {
             let (mut search, begun) = (CopySearch::default(), rt::now());
             while begun.elapsed() < PARTITION_TIME_MAX
-                && let Some(offset) = partition.take_due_repair()
+                && let Some(offset) = partition.remote().take_due_repair()
             {
                 match repair(&cluster, &tiering, &partition, offset, RepairMode::Repair, &mut search).await {
                     Ok(_) | Err(UploadError::Outdated) => {}
@@ -140,10 +140,10 @@ async fn skip_known(
     mode: RepairMode,
 ) -> Result<Vec<TierDamage>, UploadError> {
     if let Some(at) = at.filter(|at| *at >= partition.log_start()) {
-        partition.check_remote(at, CheckDepth::Content).await.map_err(TierError::from)?;
+        partition.remote().check(at, CheckDepth::Content).await.map_err(TierError::from)?;
     }
     let (mut search, mut lost, begun) = (CopySearch::default(), Vec::<TierDamage>::new(), rt::now());
-    for (damage, _) in partition.remote_damage() {
+    for (damage, _) in partition.remote().damage() {
         let found = match mode {
             _ if begun.elapsed() < REQUEST_TIME => {
                 repair(cluster, tiering, partition, damage.offsets.end.plus(-1), mode, &mut search).await?

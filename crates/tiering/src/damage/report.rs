@@ -62,7 +62,7 @@ pub(crate) async fn of_broker(cluster: &ClusterShard) -> Vec<(TopicIdPartition, 
 
 /// Returns the damage of a partition of this shard, if it leads and knows any.
 pub fn of_partition(partition: &Partition) -> Option<StoreDamage> {
-    let mut known = partition.remote_damage();
+    let mut known = partition.remote().damage();
     known.sort_by_key(|(damage, _)| damage.offsets.start);
     let (example, is_beyond_repair) = known.iter().find(|(_, is_beyond_repair)| *is_beyond_repair).or(known.first())?;
     let (mut offsets, mut counted_below) = (0, Offset::ZERO);

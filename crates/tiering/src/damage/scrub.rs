@@ -78,7 +78,7 @@ fn begin_passes(
 ) -> Vec<Rc<Partition>> {
     let (mut known, mut active, now) = (std::mem::take(passes), Vec::new(), rt::now());
     for partition in cluster.partitions().into_iter().filter(|partition| partition.is_leader()) {
-        let Some(Range { start, end }) = partition.remote_offsets() else { continue };
+        let Some(Range { start, end }) = partition.remote().offsets() else { continue };
         let first = ScrubPass { next_at: now + interval.min(FIRST_PASS_AFTER), later: end..end, earlier: end..end };
         let mut pass = known.remove(&partition.id()).unwrap_or(first);
         if pass.has_ended() && pass.next_at <= now && start < end {
@@ -100,7 +100,7 @@ impl ScrubPass {
     async fn step(&mut self, partition: &Partition, depth: CheckDepth) -> Result<u64, ObjectStoreError> {
         let is_later = !self.later.is_empty();
         let offsets = if is_later { &mut self.later } else { &mut self.earlier };
-        let Some(check) = partition.check_remote(offsets.start, depth).await? else {
+        let Some(check) = partition.remote().check(offsets.start, depth).await? else {
             offsets.start = offsets.end;
             return Ok(0);
         };

@@ -33,15 +33,15 @@ pub(crate) async fn save_roots(cluster: Rc<TieringShard>) {
     loop {
         writer.pause(&cluster).await;
         let partitions = if ManifestWriter::is_needed(&cluster) { cluster.partitions() } else { Vec::new() };
-        if partitions.iter().any(|partition| partition.has_unsaved_tier()) || writer.has_lost(&cluster).await {
+        if partitions.iter().any(|partition| partition.remote().is_unsaved()) || writer.has_lost(&cluster).await {
             let is_saved = writer.save(&cluster, &mut partitions.iter().filter_map(|it| root_entry(it))).await;
-            partitions.iter().filter(|_| is_saved).for_each(|partition| partition.end_saving());
+            partitions.iter().filter(|_| is_saved).for_each(|partition| partition.remote().end_saving());
         }
     }
 }
 
 fn root_entry(partition: &Partition) -> Option<ManifestEntry> {
-    let content = SavedContent::Root(partition.begin_saving()?.to_vec());
+    let content = SavedContent::Root(partition.remote().begin_saving()?.to_vec());
     let position = partition.replica().log().last_committed().0.unsigned_abs();
     Some(ManifestEntry {
         partition: partition.id(),

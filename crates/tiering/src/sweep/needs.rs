@@ -120,7 +120,12 @@ async fn answer_on_shard(
     let ask = |partition: Rc<Partition>| {
         let (id, names) = (partition.id(), names.clone());
         let restored_as = cluster.state().origin(id).map_or(0, |origin| origin.refoundings);
-        (id, rt::spawn(rt::TaskClass::Compaction, async move { partition.needed_objects(&names, restored_as).await }))
+        (
+            id,
+            rt::spawn(rt::TaskClass::Compaction, async move {
+                partition.remote().needed_objects(&names, restored_as).await
+            }),
+        )
     };
     let tasks: Vec<_> = partitions.into_iter().filter_map(|partition| cluster.partition(partition)).map(ask).collect();
     // A stop of the broker must not wait for the store.

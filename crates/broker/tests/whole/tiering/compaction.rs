@@ -242,7 +242,7 @@ fn retention_and_compaction_share_a_tier() {
             rt::sleep(Duration::from_millis(30)).await;
         }
         until("retention has deleted objects", async || offsets(broker).await[0] > 0 && stored_bytes() < 16_000).await;
-        assert!(broker.at_owner("t", 0, |it| it.remote_bytes()).await >= 4000);
+        assert!(broker.at_owner("t", 0, |it| it.remote().bytes()).await >= 4000);
         assert_eq!(inspection::verify_all(&client).await.problems, [""; 0]);
     });
 }
@@ -274,7 +274,7 @@ fn a_damaged_object_stops_compaction_until_it_is_back() {
             expected.insert(key.to_string(), "v".to_owned());
         }
         let state = async || {
-            broker.at_owner("t", 0, |it| it.remote_root().map(|root| root.compaction()).unwrap_or_default()).await
+            broker.at_owner("t", 0, |it| it.remote().root().map(|root| root.compaction()).unwrap_or_default()).await
         };
         until("all records are compacted", async || state().await.clean_below.0 == 100).await;
         rt::sleep(Duration::from_secs(5)).await;
@@ -325,7 +325,7 @@ fn another_leader_begins_the_first_upload_of_a_compacted_topic_again() {
         client.alter_configs(&Resource::Topic("t".into()), &changes, false).await.unwrap();
         let first = client.topic("t", false).await.unwrap().partitions[0].leader;
         let other = first % 3 + 1;
-        let root = async || trio.look_at(other, "t", |it| (it.remote_root(), it.local_start().0)).await;
+        let root = async || trio.look_at(other, "t", |it| (it.remote().root(), it.local_start().0)).await;
         until("a part is uploaded", async || root().await.0.is_some_and(|root| root.end().0 > 100)).await;
         let (Some(part), 0) = root().await else { panic!("records were deleted for a tentative list") };
         assert!(part.is_tentative());

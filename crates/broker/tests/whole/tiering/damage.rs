@@ -138,7 +138,7 @@ fn the_scrubber_finds_damage_that_nobody_reads() {
             fill_remote(broker).await;
             let spoiled = [0, 4].map(|place| own_objects()[place].0.clone());
             spoiled.iter().for_each(|name| _ = spoil(name, damage));
-            until("both are found", async || broker.at_owner("t", 0, |it| it.remote_damage().len()).await == 2).await;
+            until("both are found", async || broker.at_owner("t", 0, |it| it.remote().damage().len()).await == 2).await;
             let stats = broker.services.tiering.local().stats().unwrap();
             assert_eq!(stats.scrubbed_bytes == 0, settings.len() == 2);
         });
@@ -192,9 +192,9 @@ fn records_that_leave_the_disk_before_they_expire_are_read_first() {
     with_one_broker(async |broker| {
         fill_own(broker, &[("remote.storage.enable", "true")]).await;
         spoil(&own_objects()[0].0, FLIPPED);
-        let entries = broker.at_owner("t", 0, |it| it.remote_root().unwrap().rows().len()).await;
+        let entries = broker.at_owner("t", 0, |it| it.remote().root().unwrap().rows().len()).await;
         for controls_max in (1..=entries + 16).rev() {
-            broker.at_owner("t", 0, move |it| it.evict_uploaded(false, controls_max)).await;
+            broker.at_owner("t", 0, move |it| it.remote().evict_uploaded(false, controls_max)).await;
             rt::sleep(Duration::from_secs(5)).await;
         }
         assert!(offsets(broker).await[1] > 100);
@@ -251,7 +251,7 @@ fn a_repair_gets_its_turn_behind_a_backlog_of_uploads() {
         alter("busy", &[("remote.log.copy.disable", "false")]).await.unwrap();
         alter("t", &[("local.retention.bytes", "0")]).await.unwrap();
         rt::sleep(Duration::from_secs(150)).await;
-        assert!(broker.at_owner("busy", 29, |it| it.pending_upload_bytes()).await > 0);
+        assert!(broker.at_owner("busy", 29, |it| it.remote().pending_upload_bytes()).await > 0);
         assert_eq!(broker.services.tiering.local().stats().unwrap().repairs, 1);
     });
 }
@@ -273,7 +273,7 @@ fn a_skip_ends_before_a_batch_that_is_partly_on_the_disk() {
 fn repairs_of_many_objects_leave_a_short_root() {
     with_one_broker(async |broker| {
         fill_own(broker, ON_BOTH).await;
-        let rows = async || broker.at_owner("t", 0, |it| it.remote_root().unwrap().rows().len()).await;
+        let rows = async || broker.at_owner("t", 0, |it| it.remote().root().unwrap().rows().len()).await;
         let before = rows().await;
         own_objects().iter().for_each(|(name, _)| _ = spoil(name, |sound| Some(flipped(&sound, 100))));
         until_sound().await;
@@ -354,7 +354,7 @@ fn the_objects_below_a_missing_page_stay_readable() {
     with_one_broker(async |broker| {
         fill_own(broker, ON_BOTH).await;
         // No check has brought the page into the cache.
-        broker.at_owner("t", 0, |it| it.evict_uploaded(true, 32)).await;
+        broker.at_owner("t", 0, |it| it.remote().evict_uploaded(true, 32)).await;
         until_only_remote(broker, 200).await;
         let [(name, base), (_, end)] = own_objects()[2..4].to_owned().try_into().unwrap();
         spoil(&name, REMOVED);
@@ -389,7 +389,7 @@ fn only_lost_batches_are_skipped_and_only_after_the_plan() {
         with_one_broker(async move |broker| {
             fill_remote(broker).await;
             let (name, base) = own_objects().pop().unwrap();
-            let own_end = broker.at_owner("t", 0, |it| it.remote_root().unwrap().own_end().0).await;
+            let own_end = broker.at_owner("t", 0, |it| it.remote().root().unwrap().own_end().0).await;
             let lost = base + kept_before..if kept_after { base + 4 } else { own_end };
             spoil(&name, damage);
             assert_eq!(skip(true).await, [], "nothing has met the damage");
@@ -431,14 +431,15 @@ fn a_skipped_abort_marker_hides_no_committed_record() {
 }
 
 async fn until_compacted(broker: Broker, end: i64) {
-    let clean_below = |it: &ailurus_partition::Partition| it.remote_root().map(|root| root.compaction().clean_below.0);
+    let clean_below =
+        |it: &ailurus_partition::Partition| it.remote().root().map(|root| root.compaction().clean_below.0);
     until("all records are compacted", async || broker.at_owner("t", 0, clean_below).await == Some(end)).await;
     until_only_remote(broker, end).await;
 }
 
 /// Removes the listed object with the first offset.
 async fn remove_first_listed(broker: Broker) {
-    let root = broker.at_owner("t", 0, |it| it.remote_root().unwrap()).await;
+    let root = broker.at_owner("t", 0, |it| it.remote().root().unwrap()).await;
     let cache = ailurus_tier::SectionCache::new(rt::ObjectStore::simulated(), 1 << 20);
     let first = ailurus_tier::TierTree::new(&root, &cache).find_segment(root.start(), &|_| true).await;
     spoil(&first.unwrap().unwrap().object().to_string(), REMOVED);

@@ -1,5 +1,6 @@
 //! The verification of the store, and the tiers in the cluster's health.
 
+use ailurus_partition::PartitionUpload;
 use ailurus_wire::verify_store::VerifyStoreRequest;
 
 use super::*;
@@ -52,8 +53,9 @@ fn each_missing_or_changed_object_is_found_although_the_cache_has_it() {
         assert!(objects().iter().any(|name| name.starts_with("shared/")));
         // An upload that never ends keeps repairs from replacing the objects.
         let target = broker.target("t", 0);
-        let hold =
-            move |owner: &Rc<ClusterShard>| std::mem::forget(owner.partition(target).unwrap().begin_upload().unwrap());
+        let hold = move |owner: &Rc<ClusterShard>| {
+            std::mem::forget(PartitionUpload::begin(&owner.partition(target).unwrap()).unwrap())
+        };
         broker.cluster.on(broker.cluster.local().shard_of(target).unwrap(), Lane::Cluster, hold).await;
         for name in objects() {
             let sound = with_store(|store| store.objects()[&name].clone());

@@ -18,7 +18,8 @@ use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_client::{Client, ClientConfig, TransactionProtocol, TransactionalConfig, TransactionalProducer};
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::Command;
-use ailurus_model::{Acks, FormatLevel, Term};
+use ailurus_model::{Acks, FormatLevel, Offset, Term};
+use ailurus_partition::{Partition, PartitionUpload, TierEntry};
 use ailurus_record::{BatchBuilder, Batches};
 use ailurus_rt::sim::{Dice, DiskFaults, Sim, SimConfig, StoreFaults, with_disk, with_store};
 use ailurus_rt::{self as rt, Lane, ObjectStoreError};
@@ -128,7 +129,7 @@ async fn until_only_remote(broker: Broker, end: i64) {
 
 /// Waits until a manifest has the list of the first partition of `t`.
 async fn until_saved(broker: Broker) {
-    until("the list is saved", async || !broker.at_owner("t", 0, |it| it.has_unsaved_tier()).await).await;
+    until("the list is saved", async || !broker.at_owner("t", 0, |it| it.remote().is_unsaved()).await).await;
 }
 
 async fn fetch_one(broker: Broker, request: &FetchRequest) -> PartitionData {
@@ -543,10 +544,35 @@ fn retention_that_passes_a_paused_tier_leaves_no_gap() {
         })
         .await;
         until("the empty list starts where the log does", async || {
-            broker.at_owner("t", 0, |it| it.replica().tier().is_some_and(|tier| tier.start == it.local_start())).await
+            let is_aligned =
+                |it: &Partition| TierEntry::committed(it.replica()).is_some_and(|tier| tier.start == it.local_start());
+            broker.at_owner("t", 0, is_aligned).await
         })
         .await;
         until("the objects are deleted", async || objects().is_empty()).await;
+    });
+}
+
+#[test]
+fn a_cursor_reads_from_the_store_up_to_its_end() {
+    with_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(3).await;
+        until_only_remote(broker, 6).await;
+        let target = broker.target("t", 0);
+        let follow = async move |cluster: Rc<ClusterShard>| {
+            let (partition, mut ends) = (cluster.partition(target).unwrap(), Vec::new());
+            let mut cursor = partition.follow(Offset(0)..Offset(4));
+            while !cursor.remaining().is_empty() {
+                match cursor.advance(1 << 20).await.unwrap().ready() {
+                    Some(batches) => ends.extend(batches.iter().map(|batch| batch.header.next_offset().0)),
+                    None => rt::sleep(Duration::from_millis(10)).await,
+                }
+            }
+            ends
+        };
+        let owner = broker.cluster.local().shard_of(target).unwrap();
+        assert_eq!(broker.cluster.on_async(owner, Lane::Cluster, follow).await, [2, 4]);
     });
 }
 
@@ -560,11 +586,11 @@ fn an_object_is_needed_while_it_is_written() {
         let (target, name) = (broker.target("t", 0), ObjectName::Shared(1));
         let check = async move |cluster: Rc<ClusterShard>| {
             let (partition, names) = (cluster.partition(target).unwrap(), [name].into());
-            let upload = partition.begin_upload().unwrap();
+            let upload = PartitionUpload::begin(&partition).unwrap();
             upload.announce(name);
-            assert_eq!(partition.needed_objects(&names, 0).await, Some(vec![name]));
+            assert_eq!(partition.remote().needed_objects(&names, 0).await, Some(vec![name]));
             drop(upload);
-            assert_eq!(partition.needed_objects(&names, 0).await, Some(Vec::new()));
+            assert_eq!(partition.remote().needed_objects(&names, 0).await, Some(Vec::new()));
         };
         broker.cluster.on_async(broker.cluster.local().shard_of(target).unwrap(), Lane::Cluster, check).await;
     });

@@ -526,7 +526,8 @@ fn the_schemas_of_a_lost_cluster_come_back_with_their_ids() {
             register(&client(), "s", &record(field)).await;
         }
         until("the schemas are uploaded", async || find(broker, "_schemas", LATEST_TIERED).await.0 == 1).await;
-        until("their list is saved", async || !broker.at_owner("_schemas", 0, |it| it.has_unsaved_tier()).await).await;
+        until("their list is saved", async || !broker.at_owner("_schemas", 0, |it| it.remote().is_unsaved()).await)
+            .await;
     });
     live(2, REGISTRY, &bucket, async |_| {
         let client = client();

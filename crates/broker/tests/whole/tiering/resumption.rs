@@ -98,7 +98,7 @@ fn a_survivor_that_is_behind_gets_the_records_that_the_others_have_uploaded() {
         for _ in 0..29 {
             produce(&majority).await;
         }
-        let uploaded = async |broker| trio.look_at(broker, "t", |it| it.remote_offsets().map(|it| it.end.0)).await;
+        let uploaded = async |broker| trio.look_at(broker, "t", |it| it.remote().offsets().map(|it| it.end.0)).await;
         until("all records are uploaded", async || uploaded(1).await == Some(60)).await;
         let partition = trio.look_at(3, "t", |it| it.id()).await;
         trio.submit(1, Command::RecoverPartitions(vec![(partition, NodeId(3))]));

@@ -18,7 +18,7 @@ use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, TopicIdPartition};
 use ailurus_partition::append::AppendOrigin;
-use ailurus_partition::{AppendOutcome, Partition};
+use ailurus_partition::{AppendOutcome, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
 use ailurus_rt::sim::{Dice, Outcome, Sim, SimConfig, seeds};
@@ -149,7 +149,8 @@ async fn read_all(cluster: Sharded<ClusterShard>, topic: &str, partition: i32) -
         let mut found = Vec::new();
         let mut next = partition.log_start();
         while Some(next) < partition.high_watermark() {
-            let read = partition.read(next, 3000, true).await.unwrap();
+            let read =
+                partition.read(next, IsolationLevel::ReadUncommitted, 3000, true).await.unwrap().ready().unwrap();
             for batch in read.batches {
                 for record in records(&batch, &Limits::STORED).unwrap() {
                     let record = record.unwrap();

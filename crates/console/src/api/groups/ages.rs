@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_model::{Offset, PartitionId, TopicIdPartition};
-use ailurus_partition::{Background, Partition};
+use ailurus_partition::{Background, IsolationLevel, Partition};
 use ailurus_record::{BatchHeader, Limits, find_by_time};
 use ailurus_rt as rt;
 use serde::{Deserialize, Serialize};
@@ -62,7 +62,7 @@ async fn age_ms(partition: &Partition, from: Offset) -> Option<i64> {
     // A read from the object store would cost a whole block for each partition.
     let mut from = Some(from.max(partition.log_start())).filter(|from| *from >= partition.local_start())?;
     for _ in 0..=SKIPPED_MAX {
-        let read = partition.read(from, 1, true).await.ok()?;
+        let read = partition.read(from, IsolationLevel::ReadUncommitted, 1, true).await.ok()?.ready()?;
         let Some(batch) = read.batches.first() else { return Some(0) };
         let header = BatchHeader::parse(batch).ok()?;
         if !header.is_control()

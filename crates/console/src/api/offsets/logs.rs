@@ -90,7 +90,8 @@ async fn read_shard(cluster: Rc<ClusterShard>) -> (Vec<(TopicIdPartition, LedLog
         }
         if let Some(end) = partition.high_watermark() {
             let is_tiered = partition.config().remote_storage_enable;
-            let tier = is_tiered.then(|| (partition.remote_bytes(), partition.pending_upload_age().as_millis() as u64));
+            let tier = is_tiered
+                .then(|| (partition.remote().bytes(), partition.remote().pending_upload_age().as_millis() as u64));
             let (start, size_bytes) = (partition.log_start().0, partition.size_bytes());
             let log = LedLog { start, end: end.0, size_bytes, rates: None, tier };
             led.push((partition.id(), log));

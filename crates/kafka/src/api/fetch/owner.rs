@@ -7,8 +7,7 @@ use ailurus_cluster::ClusterShard;
 use ailurus_cluster::shard::locality::Locality;
 use ailurus_model::{NodeId, Offset, Term, TopicIdPartition};
 use ailurus_partition::{
-    AbortedTransaction, BatchesRead, CommittedRead, Divergence, Partition, PartitionReadError, Waiter,
-    WaiterRegistration,
+    AbortedTransaction, BatchesRead, Divergence, IsolationLevel, Partition, ReadOutcome, Waiter, WaiterRegistration,
 };
 use ailurus_rt::{self as rt, Foreign, Instant, Notice, Permit};
 use ailurus_wire::ErrorCode;
@@ -96,6 +95,10 @@ impl ReadableAmount {
 }
 
 impl OwnerFetch {
+    fn isolation(&self) -> IsolationLevel {
+        if self.read_committed { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted }
+    }
+
     /// Returns by how many places the partitions must be rotated to the left to make this fetch
     /// equal to `other`, if that is possible. Clients rotate their partitions from fetch to fetch.
     pub(super) fn rotation_to(&self, other: &OwnerFetch) -> Option<usize> {
@@ -133,15 +136,15 @@ impl PartitionRead {
         }
     }
 
-    fn of(read: BatchesRead, last_stable: Offset, aborted: Vec<AbortedTransaction>) -> Self {
+    fn of(read: BatchesRead) -> Self {
         PartitionRead {
             error: ErrorCode::None,
             high_watermark: read.high_watermark.0,
-            last_stable: last_stable.0,
+            last_stable: read.last_stable.0,
             log_start: read.log_start.0,
             advice: None,
             batches: read.batches,
-            aborted,
+            aborted: read.aborted,
         }
     }
 
@@ -257,9 +260,7 @@ fn look(cluster: &ClusterShard, fetch: &OwnerFetch) -> ReadableAmount {
     for (target, partition_fetch) in &fetch.partitions {
         match cluster.partition(*target) {
             Some(partition) if check(cluster, &partition, partition_fetch, &fetch.locality).is_ok() => {
-                let from = Offset(partition_fetch.offset);
-                let readable =
-                    if fetch.read_committed { partition.stable_bytes(from) } else { partition.readable_bytes(from) };
+                let readable = partition.readable_bytes(Offset(partition_fetch.offset), fetch.isolation());
                 // The first partition that has records returns its first batch whole, however
                 // large. The size of this batch is not known cheaply, so all readable bytes are
                 // counted. If the batch is smaller, the response comes sooner than necessary, with
@@ -322,19 +323,11 @@ async fn read_one(
     }
     let max_bytes = space.min(partition_fetch.max_bytes.max(0) as usize);
     let from = Offset(partition_fetch.offset);
-    let read = if fetch.read_committed {
-        let read = partition.read_committed(from, max_bytes, at_least_one).await;
-        read.map(|CommittedRead { read, last_stable, aborted }| PartitionRead::of(read, last_stable, aborted))
-    } else {
-        partition.read(from, max_bytes, at_least_one).await.map(|read| {
-            let last_stable = partition.stable_below(read.high_watermark);
-            PartitionRead::of(read, last_stable, Vec::new())
-        })
-    };
-    read.unwrap_or_else(|error| match error {
-        PartitionReadError::Pending => PartitionRead::without_batches(&partition, None),
-        error => PartitionRead::failed(errors::of_read(error)),
-    })
+    match partition.read(from, fetch.isolation(), max_bytes, at_least_one).await {
+        Ok(ReadOutcome::Batches(read)) => PartitionRead::of(read),
+        Ok(ReadOutcome::Waiting) => PartitionRead::without_batches(&partition, None),
+        Err(error) => PartitionRead::failed(errors::of_read(error)),
+    }
 }
 
 /// Checks whether this replica serves the wanted offset. If not, returns the response for the

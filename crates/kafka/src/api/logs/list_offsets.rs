@@ -148,7 +148,7 @@ async fn locate(partition: Rc<Partition>, query: OffsetQuery) -> Result<Option<O
     let at = |offset| OffsetAt { offset, timestamp: -1, epoch: partition.epoch_of(offset) };
     let uploaded = || {
         let none_yet = partition.log_start()..partition.log_start();
-        partition.config().remote_storage_enable.then(|| partition.remote_offsets().unwrap_or(none_yet))
+        partition.config().remote_storage_enable.then(|| partition.remote().offsets().unwrap_or(none_yet))
     };
     let found = match query.timestamp {
         LATEST => {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ailurus_coordinator::share::{Delivery, FetchDemand, LockHolder, ShareError, SharePartition};
 use ailurus_model::{Offset, TopicIdPartition};
+use ailurus_partition::IsolationLevel;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 
 use super::table::SessionPartition;
@@ -124,8 +125,8 @@ pub(super) async fn wait_here(
 fn available_bytes(share: &SharePartition, holder: LockHolder, min_bytes: u64) -> Result<u64, ShareError> {
     Ok(match share.available(holder, Offset::ZERO)? {
         None => 0,
-        Some(offsets) if share.partition()?.awaits_store(offsets.start) => 0,
+        Some(offsets) if share.partition()?.remote().awaits_store(offsets.start) => 0,
         Some(_) if min_bytes <= 1 => 1,
-        Some(offsets) => share.partition()?.readable_bytes(offsets.start),
+        Some(offsets) => share.partition()?.readable_bytes(offsets.start, IsolationLevel::ReadUncommitted),
     })
 }

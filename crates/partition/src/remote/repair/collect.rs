@@ -105,8 +105,8 @@ impl<'a> SegmentCollector<'a> {
     async fn fill(&mut self, store: &ObjectStore, row: &TierRow, error: TierError) -> Result<(), UploadError> {
         let (damage, partition) = (error.into_damage().map_err(TierError::from)?, self.upload.partition());
         // An expired tombstone may be in the middle of a batch, so no part of its row is copied.
-        let has_expired = partition.unexpired_from(self.tree.root()) > self.next();
-        let copies_from = if has_expired { row.end } else { partition.copies_from(self.tree.root()) };
+        let has_expired = partition.remote().unexpired_from(self.tree.root()) > self.next();
+        let copies_from = if has_expired { row.end } else { partition.remote().copies_from(self.tree.root()) };
         let (mut blocks, mut salvaged) = (self.copied_blocks(row).await?, None);
         while self.next() < row.end && !self.has_ended {
             let (from, local_from) = (self.next(), partition.local_start().max(copies_from));

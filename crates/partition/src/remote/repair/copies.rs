@@ -31,7 +31,7 @@ impl CopySearch {
         segment: &TierRow,
         damage: &[(TierDamage, bool)],
     ) -> Result<Vec<TierRow>, ObjectStoreError> {
-        let (store, copies_from) = (remote.cache.store(), partition.copies_from(root));
+        let (store, copies_from) = (remote.cache.store(), partition.remote().copies_from(root));
         let local_from = partition.local_start().max(copies_from);
         let lacks = |damage: &TierDamage| !damage.is_readable && damage.offsets.start.max(segment.base) < local_from;
         if !damage.iter().any(|(damage, _)| lacks(damage)) {

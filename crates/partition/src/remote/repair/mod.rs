@@ -79,13 +79,13 @@ impl RemoteRepair {
         skips: bool,
         search: &mut CopySearch,
     ) -> Result<Option<RemoteRepair>, UploadError> {
-        partition.check_remote(offset, CheckDepth::Content).await.map_err(TierError::from)?;
-        let (remote, root) = partition.remote_tier().map_err(|_| UploadError::Outdated)?;
+        partition.remote().check(offset, CheckDepth::Content).await.map_err(TierError::from)?;
+        let (remote, root) = partition.remote().readable().map_err(|_| UploadError::Outdated)?;
         if !(root.start()..root.end()).contains(&offset) {
             return Ok(None);
         }
         let place = SegmentPlace::find(TierTree::new(&root, &remote.cache), offset).await.map_err(TierError::from)?;
-        let (row, mut known) = (*place.row(), partition.remote_damage());
+        let (row, mut known) = (*place.row(), partition.remote().damage());
         let offsets = if row.object().is_shared() { root.own_end()..root.end() } else { row.base..row.end };
         known.retain(|(damage, _)| offsets.contains(&damage.offsets.end.plus(-1)));
         if known.is_empty() {
@@ -132,10 +132,10 @@ impl RemoteRepair {
             hidden.filter(|row| row.is_lost()).map(|row| TierDamage::unreadable(row, "is missing")).collect();
         let lost = [&unknown[..], &collected.lost].concat();
         // The new list would not know these objects again if they were put back.
-        let forgets = unknown.iter().any(|damage| damage.offsets.start < partition.copies_from(&self.root));
+        let forgets = unknown.iter().any(|damage| damage.offsets.start < partition.remote().copies_from(&self.root));
         let gains = self.page.is_some() || collected.lost.is_empty() || collected.lost_count() < self.damaged_count();
         if !self.skips && (forgets || !gains || collected.segment.is_empty()) {
-            partition.damage_list().into_iter().for_each(|mut list| list.give_up(&self.offsets()));
+            partition.remote().damage_list().into_iter().for_each(|mut list| list.give_up(&self.offsets()));
             return Ok((lost, None));
         }
         let remaining = if self.skips { unknown } else { lost.clone() };
@@ -149,7 +149,7 @@ impl RemoteRepair {
 
     /// Returns the number of offsets that are known to be unreadable because of this segment.
     fn damaged_count(&self) -> i64 {
-        let mut known = self.upload.partition().remote_damage();
+        let mut known = self.upload.partition().remote().damage();
         known.retain(|(damage, _)| !damage.is_readable && self.offsets().contains(&damage.offsets.end.plus(-1)));
         known.sort_by_key(|(damage, _)| damage.offsets.start);
         let add = |(count, from): (i64, Offset), (damage, _): &(TierDamage, bool)| {
@@ -189,7 +189,7 @@ impl RemoteRepair {
         self.remote.failed.take();
         self.remote.deleted_bytes.take();
         self.remote.damaged_since.take();
-        if let Some(mut list) = partition.damage_list() {
+        if let Some(mut list) = partition.remote().damage_list() {
             list.replace(partition.id(), &self.offsets(), &object.remaining);
         }
         Ok(())
@@ -208,7 +208,7 @@ async fn until_upload(
             since = rt::now();
         }
         remote.is_reserved.set(true);
-        match partition.take_upload() {
+        match PartitionUpload::take(partition) {
             Some(upload) => return Ok(upload),
             None => rt::sleep(UPLOAD_POLL).await,
         }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ailurus_model::Offset;
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AppendOutcome, AppendRefusal, CommittedRead, Partition, PartitionReadError, TransactionConfirmed,
+    AppendOutcome, AppendRefusal, BatchesRead, IsolationLevel, Partition, PartitionReadError, TransactionConfirmed,
     TransactionMarker, TransactionOutcome,
 };
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, VerifiedBatch, verify};
@@ -149,12 +149,13 @@ async fn consume(
     let (mut records, mut next) = (Records::new(), from);
     let number = |bytes: bytes::Bytes| u64::from_le_bytes(*bytes.first_chunk().unwrap());
     loop {
-        let CommittedRead { read, last_stable, aborted } = partition.read_committed(next, max_bytes, true).await?;
-        if read.batches.is_empty() {
+        let BatchesRead { batches, last_stable, aborted, .. } =
+            partition.read(next, IsolationLevel::ReadCommitted, max_bytes, true).await?.ready().unwrap();
+        if batches.is_empty() {
             return Ok((records, last_stable.max(next)));
         }
         let (mut aborted, mut skipped) = (aborted.into_iter().peekable(), BTreeSet::new());
-        for batch in &read.batches {
+        for batch in &batches {
             let header = BatchHeader::parse(batch).unwrap();
             next = header.next_offset();
             while let Some(begun) = aborted.next_if(|aborted| aborted.first_offset < next) {

@@ -1,7 +1,7 @@
 //! All replicas have one log start, which only rises (S21).
 
 use ailurus_model::Offset;
-use ailurus_replica::TierEntry;
+use ailurus_replica::{ProgressEntry, ProgressKind};
 use ailurus_rt::sim::DiskFaults;
 use ailurus_storage::LogConfig;
 
@@ -162,9 +162,10 @@ fn a_majority_that_is_full_commits_the_entry_of_an_upload() {
     // The entry follows this batch, which no follower accepts. Only its commit can free the disks.
     cluster.append(0, 0, &Batch::plain(30));
     cluster.run_for(SECOND);
-    let entry = TierEntry { start: Offset(0), end: Offset(30), list: Default::default() };
-    cluster.on(0, 0, |partition| partition.replica().propose_tier(Some(entry)).unwrap()).unwrap();
-    cluster.until(|cluster| cluster.replica(0, 0).tier().is_some());
+    let kind = ProgressKind::Offload;
+    let entry = ProgressEntry { kind, offsets: Some(Offset(0)..Offset(30)), payload: Default::default() };
+    cluster.on(0, 0, |partition| partition.replica().propose_progress(entry).unwrap()).unwrap();
+    cluster.until(|cluster| cluster.replica(0, 0).progress(kind).committed().is_some());
     cluster.append(0, 0, &Batch::plain(31));
     cluster.run_for(5 * SECOND);
     assert_eq!(cluster.replica(0, 0).committed_end(), Offset(31), "later batches are refused again");

@@ -6,8 +6,8 @@ use std::rc::Rc;
 use ailurus_model::Offset;
 use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{
-    AbortedTransaction, AppendOutcome, AppendRefusal, Partition, ProducerBudget, TransactionConfirmed,
-    TransactionMarker, TransactionOutcome, VerificationGuard,
+    AbortedTransaction, AppendOutcome, AppendRefusal, IsolationLevel, Partition, PartitionReadError, ProducerBudget,
+    TransactionConfirmed, TransactionMarker, TransactionOutcome, VerificationGuard,
 };
 use ailurus_record::VerifiedBatch;
 use ailurus_rt as rt;
@@ -144,10 +144,31 @@ fn old_markers_are_fenced_or_ignored() {
         let last = receipt(end(&partition, by_operator));
         assert!(partition.last_stable_offset() <= Some(first), "the marker is not committed yet");
         partition.until_committed(last).await;
-        let read = partition.read_committed(last.base, 1 << 20, true).await.unwrap();
+        let read =
+            partition.read(last.base, IsolationLevel::ReadCommitted, 1 << 20, true).await.unwrap().ready().unwrap();
         assert_eq!(read.aborted, [AbortedTransaction { producer_id: 2, first_offset: first }]);
         let view = partition.describe_producers()[0];
         assert_eq!((view.transaction_start, view.coordinator_epoch, view.last_sequence), (None, 5, -1));
+    });
+}
+
+#[test]
+fn a_cursor_returns_only_decided_batches_and_marks_the_aborted_ones() {
+    alone(async |partition| {
+        (1..=3).for_each(|producer| _ = receipt(append_confirmed(&partition, &batch(producer, 0, 0))));
+        receipt(end(&partition, marker(1, 0, TransactionOutcome::Commit)));
+        partition.until_committed(receipt(end(&partition, marker(2, 0, TransactionOutcome::Abort)))).await;
+        assert_eq!(partition.committed_stable_end(), Offset(2), "the third transaction is open");
+        let refused = partition.follow(Offset(0)..Offset(3)).advance(1 << 20).await;
+        assert_eq!(refused.err(), Some(PartitionReadError::NotLeader));
+        for max_bytes in [1, 1 << 20] {
+            let (mut cursor, mut found) = (partition.follow(Offset(0)..Offset(2)), Vec::new());
+            while !cursor.remaining().is_empty() {
+                let batches = cursor.advance(max_bytes).await.unwrap().ready().unwrap();
+                found.extend(batches.iter().map(|batch| (batch.header.base_offset, batch.is_aborted)));
+            }
+            assert_eq!(found, [(0, false), (1, true)]);
+        }
     });
 }
 
@@ -341,7 +362,15 @@ fn compaction_stops_at_an_open_transaction_and_removes_aborted_ones() {
             ledger.settle(cluster);
         }
         cluster.run_for(SECOND);
-        cluster.run(0, 0, async |partition| partition.read(Offset(0), 1 << 20, true).await.unwrap().batches)
+        cluster.run(0, 0, async |partition| {
+            partition
+                .read(Offset(0), IsolationLevel::ReadUncommitted, 1 << 20, true)
+                .await
+                .unwrap()
+                .ready()
+                .unwrap()
+                .batches
+        })
     };
     ledger.send(&mut cluster, 2, 1, true);
     ledger.end(&mut cluster, 2, TransactionOutcome::Commit);

@@ -196,7 +196,8 @@ impl<'a> TierTree<'a> {
         Ok(self.root.with_rows(rows, &[]))
     }
 
-    /// Returns whether the list needs the object `name`.
+    /// Returns whether the list needs the object `name`. That includes an object whose records a
+    /// repair could not copy, because it may be put back.
     pub async fn needs(self, name: ObjectName) -> Result<bool, TierError> {
         let ObjectName::Own { base, .. } = name else {
             return Ok(self.root.own_and_shared().1.iter().any(|row| row.object() == name));
@@ -204,7 +205,21 @@ impl<'a> TierTree<'a> {
         if rt::planted!("keep objects that no list has") && base >= self.root.start() {
             return Ok(true);
         }
-        Ok(self.find_segment(base.max(self.root.start()), &|_| true).await?.is_some_and(|row| row.object() == name))
+        let Some(segment) = self.find_segment(base.max(self.root.start()), &|_| true).await? else { return Ok(false) };
+        // Each repair counts as a step.
+        if segment.object() == name || self.root.compaction().steps == 0 {
+            return Ok(segment.object() == name);
+        }
+        let lacks = |row: &TierRow| row.is_lost() && row.object() == name && row.end > self.root.start();
+        if self.root.rows().iter().any(lacks) {
+            return Ok(true);
+        }
+        match self.rows_below(&segment).await {
+            Ok(blocks) => Ok(blocks.iter().any(lacks)),
+            // The object may be the only good copy of its successor.
+            Err(TierError::Damaged { .. }) => Ok(true),
+            Err(error) => Err(error),
+        }
     }
 
     /// Returns the lowest row for `offset` down to `height` that can be found without the store.

@@ -46,6 +46,25 @@ async fn salvaged(model: &Model, row: &TierRow) -> (usize, bool) {
 }
 
 #[test]
+fn a_list_needs_a_replaced_object_while_it_lacks_records_of_it() {
+    run(1, async |cache| {
+        let model = transactions(4).await;
+        for lost in [0, 2] {
+            let mut segment = RemoteSegmentBuilder::new(Offset(0), 256, 5);
+            if lost > 0 {
+                segment.push_lost(&model.root.rows()[0].lost_block(Offset(0)..Offset(lost)));
+            }
+            model.batches[lost as usize..].iter().for_each(|batch| segment.push(batch));
+            let (name, parts, root) = replacing_object(&model.root, segment, 2 + lost as u128, ObjectSizes::tiny());
+            ObjectStore::simulated().put(name.to_string(), parts).await.unwrap();
+            let root = root.with_compaction(TierCompaction { steps: 1, ..model.root.compaction() });
+            assert_eq!(TierTree::new(&root, &cache).needs(model.names[0]).await.unwrap(), lost > 0);
+            assert!(!TierTree::new(&root.trimmed(Offset(2)), &cache).needs(model.names[0]).await.unwrap());
+        }
+    });
+}
+
+#[test]
 fn no_changed_bit_of_a_block_makes_a_saved_batch_wrong() {
     run(1, async |cache| {
         let model = transactions(4).await;

@@ -104,7 +104,7 @@ impl Attempt<'_> {
         } else if let Some(group) = self.groups.iter().find(|group| group.is_unstable) {
             Some(format!("the source has an open transaction with offsets of group {}", group.id))
         } else if !has_all_groups {
-            Some("the coordinators of the source's groups have changed".to_owned())
+            Some("a coordinator of the source's groups is unavailable or has changed".to_owned())
         } else if let Some((name, lag)) = lag {
             Some(format!("{lag} offsets are not copied yet, the first of them in {name}"))
         } else {
@@ -236,9 +236,14 @@ impl Attempt<'_> {
         if !self.action.service.definition(self.mirror).is_some_and(|mirror| mirror.copies_groups) {
             return Ok(true);
         }
-        let coordinators = source.coordinators().await?;
+        // A source that is lost as a whole fails the requests for its offsets.
+        let coordinators = async || match source.coordinators().await {
+            Err(fault) if fault.kind == FaultKind::Unreachable => Ok(None),
+            other => other.map(Some),
+        };
+        let Some(before) = coordinators().await? else { return Ok(false) };
         self.read_groups(source, true).await?;
-        Ok(source.coordinators().await? == coordinators)
+        Ok(coordinators().await? == Some(before))
     }
 
     async fn read_groups(&mut self, source: &SourceCluster, is_stable: bool) -> Result<(), MirrorActionError> {

@@ -380,8 +380,8 @@ fn a_planned_promotion_waits_for_a_group_whose_coordinator_is_down() {
         old.crash(coordinator);
         for _ in 0..4 {
             rt::sleep(ROUNDS).await;
-            let outcome = new.client.alter_mirror(&planned_promotion()).await;
-            assert!(!outcome.is_ok_and(|outcome| outcome.obstacle.is_none()), "the last commit is missing");
+            let outcome = new.client.alter_mirror(&planned_promotion()).await.expect("the source is not lost");
+            assert!(outcome.obstacle.is_some(), "the last commit is missing");
         }
         old.start_again(&[coordinator]).await;
         new.until_healthy().await;

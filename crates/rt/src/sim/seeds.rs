@@ -5,13 +5,15 @@
 /// the first tenth of those. `AILURUS_SIM_SEED=17` selects only seed 17, to investigate a failure.
 ///
 /// # Panics
-/// Panics if one of these variables is set and is not a number. A run with other seeds than
-/// requested would prove nothing.
+/// Panics if one of these variables is set and is not a number, or if they leave no seed. A run
+/// with other seeds than requested would prove nothing.
 pub fn seeds(few: u64) -> std::ops::Range<u64> {
     if let Some(one) = number("AILURUS_SIM_SEED") {
         return one..one + 1;
     }
-    few * number("AILURUS_SIM_SKIP").unwrap_or(0)..few * number("AILURUS_SIM_TIMES").unwrap_or(1)
+    let (skip, times) = (number("AILURUS_SIM_SKIP").unwrap_or(0), number("AILURUS_SIM_TIMES").unwrap_or(1));
+    assert!(skip < times, "AILURUS_SIM_SKIP must be less than AILURUS_SIM_TIMES");
+    few * skip..few * times
 }
 
 fn number(name: &str) -> Option<u64> {

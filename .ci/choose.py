@@ -44,10 +44,10 @@ class Suite:
 def read_suites() -> list[Suite]:
     """Returns all suites in their order."""
     tables = tomllib.loads((ROOT / ".ci/suites.toml").read_text())
-    driver = tables.pop("driver")
+    shared = tables.pop("shared_paths")
     for table in tables.values():
         if "paths" in table and "{compat}" in table["command"]:
-            table["paths"] += driver
+            table["paths"] += shared
     return [Suite(name, **table) for name, table in tables.items()]
 
 

@@ -67,8 +67,8 @@ pub async fn adopt_offload(
     // Only committed records are offloaded, so only uncommitted ones can differ from them.
     let is_committed = offset <= log.offset_after(log.last_committed());
     if is_committed || (offset <= log.end_offset() && log.term_of(offset.plus(-1)) == term) {
-        // A lost replica may have another entry at this index in the log's last term. A term of the
-        // refounding itself would make it seem complete.
+        // A lost replica may have another entry at this index in the log's last term. With a term
+        // of the refounding itself, `refound` would skip its work.
         let unused = Term(i32::from(count) * TERMS_PER_FOUNDING - 1).max(log.last_term());
         return log.writer().append(unused, LogEntry::Control { payload }).map(drop);
     }

@@ -59,8 +59,8 @@ pub enum SegmentError {
         /// The expected content.
         what: String,
     },
-    /// The files of this log were closed, or a write or flush failed. In that case their contents
-    /// are unknown until the log is opened again.
+    /// The files of this log were closed, or a write or flush failed. After a failure, their
+    /// contents are unknown until the log is opened again.
     #[error("the log in {} is offline: it was closed, or a write has failed", path.display())]
     Offline {
         /// The directory of the log.

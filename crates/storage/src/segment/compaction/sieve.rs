@@ -153,7 +153,7 @@ impl Sieve<'_> {
         match retain(batch, &Limits::STORED, &Background, horizon, self.batch_bytes_max, judge).await {
             Ok(Retained::Unchanged) => Sieved::Whole,
             Ok(Retained::Rewritten(part)) => Sieved::Part(part),
-            // A mirrored log may end with a batch without records. Consumers need it to get there.
+            // A mirrored log may end with an empty batch, which consumers need to reach the end.
             Ok(Retained::Emptied(_)) if header.records_count == 0 && header.next_offset() == self.below => {
                 Sieved::Whole
             }

@@ -38,20 +38,17 @@ fn group<'a>(tokens: &'a [&'a str]) -> &'a [&'a str] {
     &tokens[1..end.expect("a bracket is closed")]
 }
 
-/// Returns whether a type with these derives is encoded with postcard. `ToSchema` marks the JSON of
-/// the console's API.
-fn is_encoded(derives: &[&str]) -> bool {
-    derives.contains(&"Serialize") && !derives.contains(&"ToSchema")
-}
-
 /// Returns `TYPE NUMBER PART` for each field or variant of the types that are encoded.
 fn shapes(text: &str) -> Vec<String> {
     let (tokens, mut found) = (tokens(text), Vec::new());
-    for derive in (0..tokens.len()).filter(|at| tokens[*at] == "derive" && is_encoded(group(&tokens[at + 1..]))) {
+    for derive in
+        (0..tokens.len()).filter(|at| tokens[*at] == "derive" && group(&tokens[at + 1..]).contains(&"Serialize"))
+    {
         let item = &tokens[derive..];
         let name = item.iter().position(|token| ["struct", "enum"].contains(token)).expect("a type follows") + 1;
         let body = name + item[name..].iter().position(|token| ["(", "{", ";"].contains(token)).expect("a type ends");
-        if item[body] == ";" {
+        // `ToSchema` marks the JSON of the console's API. Other types are encoded with postcard.
+        if item[body] == ";" || item[..name].contains(&"ToSchema") {
             continue;
         }
         let parts = parts(group(&item[body..])).into_iter().enumerate();
@@ -80,7 +77,8 @@ fn each_encoded_type_is_listed_with_its_format_level() {
 
 #[test]
 fn fields_and_variants_are_found_in_their_order() {
-    let text = "#[derive(Debug)] struct A(u8); #[derive(Serialize, ToSchema)] struct Json(u8);
+    let text = "#[derive(Debug)] struct A(u8);
+        #[derive(Serialize)] #[cfg_attr(test, derive(utoipa::ToSchema))] struct Json(u8);
         #[derive(Serialize)] struct Unit;
         #[cfg_attr(feature = \"serde\", derive(serde::Serialize))] pub struct B { pub(crate) b: Map<u8, u8>, }
         #[derive(Serialize)] #[other] enum C { #[serde(skip)] D, E { e: u8, f: (u8, u8), }, }";

@@ -88,7 +88,7 @@ fn only_rt_is_built_differently_for_the_simulation() {
 /// The places where an effect (time, randomness, disk, network) may be used without `rt`, which
 /// `clippy.toml` forbids elsewhere. Tests, examples and development tasks may also do so. Each
 /// place states its reason.
-const EFFECTS_ALLOWED: [&str; 26] = [
+const EFFECTS_ALLOWED: &[&str] = &[
     "crates/rt/src/",
     "crates/base/src/hash.rs",
     // A thread beside the shards, and the tests of its server.
@@ -121,6 +121,8 @@ const EFFECTS_ALLOWED: [&str; 26] = [
     "sim/src/main.rs",
     "crates/cli/src/commands/produce/mod.rs",
     "xtask/",
+    // A test that writes the OpenAPI document.
+    "crates/console/src/api/document.rs",
     // It asks git for the commit, and is not part of the program.
     "crates/cli/build.rs",
 ];

@@ -1,4 +1,5 @@
-//! The parts of the OpenAPI document that all operations share.
+//! Generates the OpenAPI document from the handlers, and compares it with `openapi.json`, with the
+//! table of routes and with the list of the interface. Only tests contain this module.
 
 use utoipa::OpenApi as _;
 use utoipa::openapi::security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
@@ -22,10 +23,12 @@ const ERRORS: [(&str, &str); 8] = [
 #[openapi(components(schemas(ErrorBody)))]
 struct SharedSchemas;
 
-/// Adds the title, the errors and the ways to authenticate to the description of the routes.
-pub(super) fn complete(routes: OpenApi) -> OpenApi {
-    let mut document = routes.merge_from(SharedSchemas::openapi());
-    document.info = Info::new("Ailurus", env!("CARGO_PKG_VERSION"));
+/// Returns the descriptions of all routes, with the title, the errors and the ways to authenticate.
+fn generate(version: &str) -> OpenApi {
+    let routes =
+        super::routes().into_iter().map(|route| route.description).fold(OpenApi::default(), OpenApi::merge_from);
+    let mut document = SharedSchemas::openapi().nest(super::PREFIX, routes);
+    document.info = Info::new("Ailurus", version);
     for path in document.paths.paths.values_mut() {
         for operation in [&mut path.get, &mut path.post, &mut path.put, &mut path.patch, &mut path.delete] {
             let Some(operation) = operation else { continue };
@@ -51,7 +54,6 @@ pub(super) fn complete(routes: OpenApi) -> OpenApi {
     document
 }
 
-#[cfg(test)]
 #[path = "../../../ailurus/tests/support/interface.rs"]
 #[allow(dead_code, reason = "the binary checks the other entries")]
 mod list;
@@ -60,6 +62,8 @@ mod list;
 mod tests {
     use std::collections::BTreeSet;
 
+    use axum::http::Method;
+    use axum::routing::MethodFilter;
     use serde_json::{Value, json};
 
     use super::*;
@@ -155,7 +159,41 @@ mod tests {
     }
 
     fn document() -> Value {
-        serde_json::to_value(complete(crate::api::routes().into_openapi())).unwrap()
+        serde_json::to_value(generate(env!("CARGO_PKG_VERSION"))).unwrap()
+    }
+
+    /// Returns JSON with one line for each operation and each schema, which lie at depth 3.
+    fn in_lines(value: &Value, depth: usize) -> String {
+        if depth == 3 || !value.is_object() {
+            return value.to_string();
+        }
+        let indent = "  ".repeat(depth);
+        let line = |(name, field)| format!("{indent}  {}: {}", json!(name), in_lines(field, depth + 1));
+        format!("{{\n{}\n{indent}}}", fields(value).map(line).collect::<Vec<_>>().join(",\n"))
+    }
+
+    #[test]
+    fn the_served_document_is_the_generated_one() {
+        if std::env::var_os("AILURUS_WRITE_PAGES").is_some() {
+            let text = in_lines(&serde_json::to_value(generate("set by the broker")).unwrap(), 0) + "\n";
+            #[allow(clippy::disallowed_methods, reason = "a file of this repository")]
+            return std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/src/api/openapi.json"), text).unwrap();
+        }
+        assert!(crate::api::served_document() == document(), "`AILURUS_WRITE_PAGES=1 cargo test` updates openapi.json");
+    }
+
+    #[test]
+    fn each_route_has_the_method_and_the_path_that_its_handler_describes() {
+        for route in crate::api::routes() {
+            let (paths, mut described) = (serde_json::to_value(&route.description.paths).unwrap(), Vec::new());
+            for (path, operations) in fields(&paths) {
+                for (method, _) in fields(operations) {
+                    let method: Method = method.to_uppercase().parse().unwrap();
+                    described.push((MethodFilter::try_from(method).unwrap(), path.as_str()));
+                }
+            }
+            assert_eq!(described, [(route.method, route.path)]);
+        }
     }
 
     #[test]

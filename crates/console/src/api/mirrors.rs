@@ -9,27 +9,29 @@ use ailurus_wire::alter_mirror::AlterMirrorRequest;
 use ailurus_wire::describe_mirrors::{CopyFigures, DescribedMirror, MirroredTopic};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use super::cores::rights;
-use crate::http::{ApiCaller, ApiError, ApiRoutes, Json, JsonBody, Paging, Path, Query};
+use crate::http::{ApiCaller, ApiError, ApiRoute, Json, JsonBody, Paging, Path, Query, route_table};
 use crate::shard::WorkContext;
 
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new().routes(routes!(list)).routes(routes!(alter))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/mirrors" => list,
+        PATCH "/mirrors/{name}" => alter,
+    }
 }
 
 /// The condition that a listed mirror meets.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct MirrorQuery {
     /// Only the mirror with this name.
     name: Option<String>,
 }
 
 /// The mirrors, the oldest first.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MirrorList {
     /// Whether the caller has the right to pause and resume them.
     may_change: bool,
@@ -37,7 +39,8 @@ struct MirrorList {
 }
 
 /// A mirror with one page of its topics. Its figures leave out the promoted topics.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedMirror {
     name: String,
     /// `copying`, `paused` or `promoted`.
@@ -62,7 +65,8 @@ struct ListedMirror {
 }
 
 /// A topic of a mirror.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedMirrorTopic {
     name: String,
     promoted: bool,
@@ -72,7 +76,8 @@ struct ListedMirrorTopic {
 }
 
 /// The sums for some partitions. Records are counted by offsets.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MirrorFigures {
     partitions: i32,
     stopped_partitions: i32,
@@ -92,15 +97,16 @@ struct MirrorFigures {
 }
 
 /// A change of a mirror.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 struct MirrorSwitch {
     paused: bool,
 }
 
 /// Lists the mirrors. The search and the page apply to the topics of each.
-#[utoipa::path(get, path = "/mirrors", tag = "mirrors", operation_id = "list_mirrors",
-    params(MirrorQuery, Paging), responses((status = 200, description = "The mirrors.", body = MirrorList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/mirrors", tag = "mirrors", operation_id = "list_mirrors",
+    params(MirrorQuery, Paging), responses((status = 200, description = "The mirrors.", body = MirrorList))))]
 async fn list(
     caller: ApiCaller,
     Query(query): Query<MirrorQuery>,
@@ -115,8 +121,8 @@ async fn list(
 }
 
 /// Pauses or resumes a mirror.
-#[utoipa::path(patch, path = "/mirrors/{name}", tag = "mirrors", operation_id = "alter_mirror",
-    params(("name" = String, Path)), request_body = MirrorSwitch, responses((status = 204)))]
+#[cfg_attr(test, utoipa::path(patch, path = "/mirrors/{name}", tag = "mirrors", operation_id = "alter_mirror",
+    params(("name" = String, Path)), request_body = MirrorSwitch, responses((status = 204))))]
 async fn alter(
     caller: ApiCaller,
     Path(name): Path<String>,

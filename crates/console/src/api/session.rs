@@ -4,18 +4,22 @@ use ailurus_rt as rt;
 use axum::Extension;
 use axum::http::StatusCode;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use crate::auth::identify::CallerProof;
 use crate::auth::sessions::{ConsoleSession, ConsoleSessions};
-use crate::http::{ApiCaller, ApiError, ApiRoutes, Json};
+use crate::http::{ApiCaller, ApiError, ApiRoute, Json, route_table};
 
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new().routes(utoipa_axum::routes!(describe, open, close))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/session" => describe,
+        POST "/session" => open,
+        DELETE "/session" => close,
+    }
 }
 
 /// The caller, and the broker that serves the console.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct SessionDetails {
     /// The caller as ACLs name it, such as `User:alice`.
     principal: String,
@@ -29,7 +33,8 @@ struct SessionDetails {
 }
 
 /// A new session.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct OpenedSession {
     /// The secret for the header `Authorization: Session TOKEN`. Only this broker knows it.
     token: String,
@@ -38,8 +43,8 @@ struct OpenedSession {
 }
 
 /// Describes the caller.
-#[utoipa::path(get, path = "/session", tag = "session", operation_id = "describe_session",
-    responses((status = 200, description = "The caller.", body = SessionDetails)))]
+#[cfg_attr(test, utoipa::path(get, path = "/session", tag = "session", operation_id = "describe_session",
+    responses((status = 200, description = "The caller.", body = SessionDetails))))]
 async fn describe(caller: ApiCaller) -> Result<Json<SessionDetails>, ApiError> {
     let (principal, anonymous) = (caller.principal().to_string(), caller.principal().is_anonymous());
     let details = caller.run(async move |context| {
@@ -51,8 +56,8 @@ async fn describe(caller: ApiCaller) -> Result<Json<SessionDetails>, ApiError> {
 }
 
 /// Opens a session for the password or the token of this request.
-#[utoipa::path(post, path = "/session", tag = "session", operation_id = "open_session",
-    responses((status = 200, description = "The session.", body = OpenedSession)))]
+#[cfg_attr(test, utoipa::path(post, path = "/session", tag = "session", operation_id = "open_session",
+    responses((status = 200, description = "The session.", body = OpenedSession))))]
 async fn open(caller: ApiCaller, Extension(proof): Extension<CallerProof>) -> Result<Json<OpenedSession>, ApiError> {
     let CallerProof::Credentials(session) = proof else {
         return Err(ApiError::unauthenticated("a session needs a password or a bearer token"));
@@ -67,8 +72,8 @@ async fn open(caller: ApiCaller, Extension(proof): Extension<CallerProof>) -> Re
 }
 
 /// Ends the session of this request.
-#[utoipa::path(delete, path = "/session", tag = "session", operation_id = "close_session",
-    responses((status = 204, description = "The request has no session any more.")))]
+#[cfg_attr(test, utoipa::path(delete, path = "/session", tag = "session", operation_id = "close_session",
+    responses((status = 204, description = "The request has no session any more."))))]
 async fn close(caller: ApiCaller, Extension(proof): Extension<CallerProof>) -> Result<StatusCode, ApiError> {
     let closed = caller.run(async move |context| {
         if let CallerProof::Session(token) = proof {

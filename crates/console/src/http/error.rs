@@ -9,7 +9,6 @@ use axum::http::StatusCode;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use utoipa::ToSchema;
 
 /// A refusal or a failure of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,13 +18,15 @@ pub(crate) struct ApiError {
 }
 
 /// The body of every response with an error.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct ErrorBody {
     error: ErrorDetail,
 }
 
 /// The reason why a request has failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ErrorDetail {
     /// The kind of error, for programs.
     code: &'static str,

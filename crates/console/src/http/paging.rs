@@ -2,7 +2,6 @@
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
-use utoipa::IntoParams;
 
 /// The number of items in a page, unless the request names another.
 const LIMIT_DEFAULT: usize = 50;
@@ -12,19 +11,19 @@ const LIMIT_MAX: usize = 500;
 const SEARCH_CHARS_MAX: usize = 256;
 
 /// A search in the names of a list, and a page of its result.
-#[derive(Clone, Debug, Default, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(crate) struct Paging {
     /// Only names that contain this text, in any case.
     #[serde(default, deserialize_with = "search")]
-    #[param(max_length = 256)]
+    #[cfg_attr(test, param(max_length = 256))]
     search: String,
     /// The number of items to skip.
     #[serde(default)]
     offset: u32,
     /// The largest number of items to return.
     #[serde(default, deserialize_with = "limit")]
-    #[param(minimum = 1, maximum = 500, default = 50)]
+    #[cfg_attr(test, param(minimum = 1, maximum = 500, default = 50))]
     limit: Option<usize>,
 }
 

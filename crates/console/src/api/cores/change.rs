@@ -4,7 +4,6 @@ use ailurus_model::NodeId;
 use ailurus_security::acl::Operation;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::forecast::{self, ChangePlan};
 use super::rights;
@@ -12,18 +11,20 @@ use crate::http::{ApiCaller, ApiError, Json, JsonBody, Path};
 use crate::shard::WorkContext;
 
 /// A change of one broker.
-#[derive(Clone, Copy, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Copy, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct BrokerChange {
     action: BrokerAction,
     /// Only for the action `shards`, which needs it: the number of active shards, or 0 to follow
     /// the broker's setting `shards` again.
-    #[schema(maximum = 65535)]
+    #[cfg_attr(test, schema(maximum = 65535))]
     shards: Option<u16>,
 }
 
 /// The kind of a change.
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum BrokerAction {
     Drain,
@@ -33,9 +34,9 @@ enum BrokerAction {
 }
 
 /// Returns what a change of a broker would do. Changes nothing.
-#[utoipa::path(post, path = "/cores/brokers/{id}/change/preview", tag = "cores",
+#[cfg_attr(test, utoipa::path(post, path = "/cores/brokers/{id}/change/preview", tag = "cores",
     operation_id = "preview_broker_change", params(("id" = i32, Path, minimum = 0)), request_body = BrokerChange,
-    responses((status = 200, body = ChangePlan)))]
+    responses((status = 200, body = ChangePlan))))]
 pub(super) async fn preview(
     caller: ApiCaller,
     Path(id): Path<i32>,
@@ -56,9 +57,9 @@ pub(super) async fn preview(
 
 /// Stores a change of a broker, and returns it. The cluster then carries it out by itself. Needs
 /// the right Alter on the cluster.
-#[utoipa::path(post, path = "/cores/brokers/{id}/change", tag = "cores", operation_id = "change_broker",
+#[cfg_attr(test, utoipa::path(post, path = "/cores/brokers/{id}/change", tag = "cores", operation_id = "change_broker",
     params(("id" = i32, Path, minimum = 0)), request_body = BrokerChange,
-    responses((status = 200, body = BrokerChange)))]
+    responses((status = 200, body = BrokerChange))))]
 pub(super) async fn apply(
     caller: ApiCaller,
     Path(id): Path<i32>,

@@ -5,7 +5,6 @@ use ailurus_model::{NodeId, PartitionId};
 use ailurus_security::acl::Operation;
 use ailurus_wire::describe_balance::ReplicaBalance;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::leadership::LeaderCandidates;
 use super::map::percent;
@@ -14,7 +13,8 @@ use crate::http::{ApiCaller, ApiError, Json, Path};
 use crate::shard::WorkContext;
 
 /// The place of a partition, its load, and the reason why it moves or stays.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct PartitionExplanation {
     topic: String,
     partition: i32,
@@ -38,7 +38,8 @@ pub(super) struct PartitionExplanation {
 }
 
 /// One replica of an explained partition.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ExplainedReplica {
     broker: i32,
     shard: Option<u16>,
@@ -54,9 +55,9 @@ struct ExplainedReplica {
 }
 
 /// Explains why a partition moves or stays. Also needs the right Describe on the topic.
-#[utoipa::path(get, path = "/cores/partitions/{topic}/{partition}", tag = "cores", operation_id = "explain_partition",
-    params(("topic" = String, Path), ("partition" = i32, Path, minimum = 0)),
-    responses((status = 200, body = PartitionExplanation)))]
+#[cfg_attr(test, utoipa::path(get, path = "/cores/partitions/{topic}/{partition}", tag = "cores",
+    operation_id = "explain_partition", params(("topic" = String, Path), ("partition" = i32, Path, minimum = 0)),
+    responses((status = 200, body = PartitionExplanation))))]
 pub(super) async fn explain(
     caller: ApiCaller,
     Path((topic, partition)): Path<(String, i32)>,

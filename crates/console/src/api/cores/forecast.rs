@@ -13,7 +13,6 @@ use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_wire::describe_balance::PartitionBalance;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::groups::{MoveGroup, MoveGroups};
 use super::leadership::{LeaderCandidates, all_partitions};
@@ -22,7 +21,8 @@ use crate::http::ApiError;
 use crate::shard::WorkContext;
 
 /// The expected effect of a change. Load that changes meanwhile can lead to other moves.
-#[derive(Default, Serialize, ToSchema)]
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ChangePlan {
     /// The steps in sentences.
     steps: Vec<String>,
@@ -38,7 +38,8 @@ pub(super) struct ChangePlan {
 }
 
 /// The thing that a plan counts.
-#[derive(Default, Serialize, ToSchema)]
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum PlanMeasure {
     #[default]
@@ -48,7 +49,8 @@ enum PlanMeasure {
 }
 
 /// The count of one broker or shard, before and after a change.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct PlanCount {
     id: i32,
     before: usize,

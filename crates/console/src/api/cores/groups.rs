@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use ailurus_wire::describe_balance::PartitionBalance;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 /// Maximum number of partitions that a group names.
 const NAMED_MAX: usize = 12;
@@ -21,7 +20,8 @@ pub(super) const MOVED: &str = "moved";
 pub(super) const RELOCATED: &str = "relocated";
 
 /// Partitions that move, or have moved, for the same reason.
-#[derive(Default, Serialize, ToSchema)]
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct MoveGroup {
     /// `blocked`, `waiting`, `copying`, `switching` or `proposed` for a move between brokers;
     /// `substituted` while another broker leads than the preferred one; `moved` for a move that has
@@ -40,7 +40,8 @@ pub(super) struct MoveGroup {
 }
 
 /// One partition of a group.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct MovedPartition {
     pub(super) topic: String,
     pub(super) partition: i32,

@@ -16,7 +16,6 @@ use ailurus_model::{NodeId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::leadership::{all_partitions, presence};
 use super::rights;
@@ -31,12 +30,12 @@ const NAMED_PER_SHARD_MAX: usize = 120;
 const SEARCH_BYTES_MAX: usize = 249;
 
 /// The choice of the replicas that a map names.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 #[serde(deny_unknown_fields)]
 pub(super) struct MapFilter {
     /// Only topics whose name contains this text, in any case.
-    #[param(max_length = 249)]
+    #[cfg_attr(test, param(max_length = 249))]
     #[serde(default)]
     search: String,
     /// Also internal topics like `__consumer_offsets`.
@@ -45,7 +44,8 @@ pub(super) struct MapFilter {
 }
 
 /// The brokers, their shards, and the replicas on them.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct CoreMap {
     controller: Option<i32>,
     /// Whether the user has the right Alter on the cluster.
@@ -54,7 +54,8 @@ pub(super) struct CoreMap {
 }
 
 /// A broker with its shards.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MapBroker {
     id: i32,
     rack: Option<String>,
@@ -71,7 +72,8 @@ struct MapBroker {
 }
 
 /// A shard with its replicas.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MapShard {
     /// Null for the replicas of the broker that are not open on any shard.
     id: Option<u16>,
@@ -89,7 +91,8 @@ struct MapShard {
 }
 
 /// One replica of a partition.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MapReplica {
     topic: String,
     partition: i32,
@@ -101,7 +104,8 @@ struct MapReplica {
 }
 
 /// The part that a replica has in its partition.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum MapRole {
     Leader,
@@ -112,7 +116,8 @@ enum MapRole {
 }
 
 /// The part that a replica has in a move.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum ReplicaMotion {
     Arriving,
@@ -152,8 +157,8 @@ struct MapSurvey<'a> {
 }
 
 /// Returns the brokers, their shards, and the most important replicas of each shard.
-#[utoipa::path(get, path = "/cores", tag = "cores", operation_id = "describe_cores", params(MapFilter),
-    responses((status = 200, body = CoreMap)))]
+#[cfg_attr(test, utoipa::path(get, path = "/cores", tag = "cores", operation_id = "describe_cores", params(MapFilter),
+    responses((status = 200, body = CoreMap))))]
 pub(super) async fn describe(caller: ApiCaller, Query(filter): Query<MapFilter>) -> Result<Json<CoreMap>, ApiError> {
     if filter.search.len() > SEARCH_BYTES_MAX {
         return Err(ApiError::invalid(format!("a search has at most {SEARCH_BYTES_MAX} bytes")));

@@ -15,15 +15,14 @@ mod map;
 mod moves;
 pub(super) mod rights;
 
-use utoipa_axum::routes;
+use crate::http::{ApiRoute, route_table};
 
-use crate::http::ApiRoutes;
-
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new()
-        .routes(routes!(map::describe))
-        .routes(routes!(moves::list))
-        .routes(routes!(explanation::explain))
-        .routes(routes!(change::preview))
-        .routes(routes!(change::apply))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/cores" => map::describe,
+        GET "/cores/moves" => moves::list,
+        GET "/cores/partitions/{topic}/{partition}" => explanation::explain,
+        POST "/cores/brokers/{id}/change/preview" => change::preview,
+        POST "/cores/brokers/{id}/change" => change::apply,
+    }
 }

@@ -5,7 +5,6 @@ use ailurus_model::{NodeId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::groups::{MOVED, MoveGroup, MoveGroups, MovedPartition, RELOCATED, SUBSTITUTED};
 use super::leadership::{LeaderCandidates, all_partitions};
@@ -17,7 +16,8 @@ use crate::shard::WorkContext;
 const AGE_MAX_MS: u64 = 60 * 60 * 1000;
 
 /// The moves of the present and of the last hour.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct MoveList {
     /// At most 50 groups: first those of the present, then the latest.
     groups: Vec<MoveGroup>,
@@ -28,8 +28,8 @@ pub(super) struct MoveList {
 }
 
 /// Lists the moves of partitions, leaderships and replicas, grouped by their reason.
-#[utoipa::path(get, path = "/cores/moves", tag = "cores", operation_id = "list_moves",
-    responses((status = 200, body = MoveList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/cores/moves", tag = "cores", operation_id = "list_moves",
+    responses((status = 200, body = MoveList))))]
 pub(super) async fn list(caller: ApiCaller) -> Result<Json<MoveList>, ApiError> {
     let list = async move |context: WorkContext| {
         rights::require(&context, Operation::Describe).await?;

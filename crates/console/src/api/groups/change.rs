@@ -10,7 +10,6 @@ use ailurus_wire::alter_share_group_offsets::{
 };
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::found::{FoundGroup, GroupId, check_possible};
 use crate::api::offsets::position::{ChosenPosition, check_count, check_offset, partitions_of};
@@ -18,24 +17,26 @@ use crate::http::{ApiCaller, ApiError, Json, JsonBody, Query};
 use crate::shard::WorkContext;
 
 /// A reset of a group's offsets.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct ResetQuestion {
     /// The group's id.
-    #[schema(max_length = 32767)]
+    #[cfg_attr(test, schema(max_length = 32767))]
     id: String,
     to: ChosenPosition,
     /// Only this topic, which the group need not have read. The default is all partitions in which
     /// the group has offsets.
-    #[schema(min_length = 1, max_length = 249)]
+    #[cfg_attr(test, schema(min_length = 1, max_length = 249))]
     topic: Option<String>,
     /// Only these partitions of `topic`.
-    #[schema(min_items = 1, max_items = 10000)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 10000))]
     partitions: Option<Vec<i32>>,
 }
 
 /// The preview of a reset.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ResetPreview {
     /// The number of members. They must stop before the reset.
     members: usize,
@@ -43,7 +44,8 @@ pub(super) struct ResetPreview {
 }
 
 /// The effect of a reset on one partition.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ResetPartition {
     topic: String,
     partition: i32,
@@ -56,31 +58,34 @@ struct ResetPartition {
 }
 
 /// New offsets of a group.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewGroupOffsets {
     /// The group's id.
-    #[schema(max_length = 32767)]
+    #[cfg_attr(test, schema(max_length = 32767))]
     id: String,
-    #[schema(min_items = 1, max_items = 10000)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 10000))]
     offsets: Vec<NewGroupOffset>,
 }
 
 /// The next offset that a group reads in one partition.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 struct NewGroupOffset {
-    #[schema(min_length = 1, max_length = 249)]
+    #[cfg_attr(test, schema(min_length = 1, max_length = 249))]
     topic: String,
-    #[schema(minimum = 0)]
+    #[cfg_attr(test, schema(minimum = 0))]
     partition: i32,
-    #[schema(minimum = 0)]
+    #[cfg_attr(test, schema(minimum = 0))]
     offset: i64,
 }
 
 /// Shows the old and the new offsets of a reset. Changes nothing.
-#[utoipa::path(post, path = "/groups/offsets/preview", tag = "groups", operation_id = "preview_group_reset",
-    request_body = ResetQuestion, responses((status = 200, body = ResetPreview)))]
+#[cfg_attr(test, utoipa::path(post, path = "/groups/offsets/preview", tag = "groups",
+    operation_id = "preview_group_reset", request_body = ResetQuestion,
+    responses((status = 200, body = ResetPreview))))]
 pub(super) async fn preview(
     caller: ApiCaller,
     JsonBody(question): JsonBody<ResetQuestion>,
@@ -116,8 +121,8 @@ async fn plan(context: &WorkContext, question: ResetQuestion) -> Result<ResetPre
 }
 
 /// Sets offsets of an existing group that has no members.
-#[utoipa::path(put, path = "/groups/offsets", tag = "groups", operation_id = "set_group_offsets",
-    request_body = NewGroupOffsets, responses((status = 204)))]
+#[cfg_attr(test, utoipa::path(put, path = "/groups/offsets", tag = "groups", operation_id = "set_group_offsets",
+    request_body = NewGroupOffsets, responses((status = 204))))]
 pub(super) async fn set_offsets(
     caller: ApiCaller,
     JsonBody(new): JsonBody<NewGroupOffsets>,
@@ -180,8 +185,8 @@ async fn set_share_offsets(
 }
 
 /// Deletes a group that has no members, with its offsets.
-#[utoipa::path(delete, path = "/groups", tag = "groups", operation_id = "delete_group",
-    params(GroupId), responses((status = 204)))]
+#[cfg_attr(test, utoipa::path(delete, path = "/groups", tag = "groups", operation_id = "delete_group", params(GroupId),
+    responses((status = 204))))]
 pub(super) async fn delete(caller: ApiCaller, Query(group): Query<GroupId>) -> Result<StatusCode, ApiError> {
     let work = async move |context: WorkContext| {
         check_possible(&context, &group.id)?;

@@ -7,7 +7,6 @@ use ailurus_client::TopicPartition;
 use ailurus_client::admin::groups::{GroupDescription, GroupMember};
 use ailurus_rt as rt;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::ages::{AGES_MAX, RecordAges};
 use super::found::{FoundGroup, GroupId};
@@ -22,7 +21,8 @@ use crate::shard::WorkContext;
 const PARTITIONS_MAX: usize = 2_000;
 
 /// A group with its members and its lag.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct GroupDetails {
     id: String,
     /// `classic`, `consumer` or `share`.
@@ -53,7 +53,8 @@ pub(super) struct GroupDetails {
 }
 
 /// A topic that a group reads.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct GroupTopic {
     topic: String,
     /// Null if the group has no offset in the topic, or if the lag behind an offset is unknown.
@@ -61,7 +62,8 @@ struct GroupTopic {
 }
 
 /// The progress of a group in one partition.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct GroupPartition {
     topic: String,
     partition: i32,
@@ -79,7 +81,8 @@ struct GroupPartition {
 }
 
 /// A member of a group.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct GroupMemberDetails {
     id: String,
     /// The static id, if the member has one.
@@ -91,7 +94,8 @@ struct GroupMemberDetails {
 }
 
 /// The lag of a group in the last hour, as far as its coordinator has sampled it.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct LagHistory {
     /// The times of the samples, 30 s apart.
     timestamps_ms: Vec<i64>,
@@ -100,8 +104,8 @@ struct LagHistory {
 }
 
 /// Describes a group of any type.
-#[utoipa::path(get, path = "/groups/details", tag = "groups", operation_id = "describe_group",
-    params(GroupId), responses((status = 200, body = GroupDetails)))]
+#[cfg_attr(test, utoipa::path(get, path = "/groups/details", tag = "groups", operation_id = "describe_group",
+    params(GroupId), responses((status = 200, body = GroupDetails))))]
 pub(super) async fn describe(caller: ApiCaller, Query(group): Query<GroupId>) -> Result<Json<GroupDetails>, ApiError> {
     caller.run(async move |context: WorkContext| gather(&context, group.id).await).await.map(Json)
 }

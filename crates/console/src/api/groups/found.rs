@@ -7,7 +7,6 @@ use ailurus_client::{Client, ClientError, TopicPartition};
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_wire::ErrorCode;
 use serde::Deserialize;
-use utoipa::IntoParams;
 
 use crate::http::ApiError;
 use crate::shard::WorkContext;
@@ -16,11 +15,11 @@ use crate::shard::WorkContext;
 const ID_BYTES_MAX: usize = 32_767;
 
 /// The group that a request is about.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct GroupId {
     /// The group's id.
-    #[param(max_length = 32767)]
+    #[cfg_attr(test, param(max_length = 32767))]
     pub(super) id: String,
 }
 

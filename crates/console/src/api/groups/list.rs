@@ -9,7 +9,6 @@ use ailurus_cluster::controller::topics::check_name;
 use ailurus_rt as rt;
 use ailurus_wire::list_groups::{self, ListGroupsRequest};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use crate::api::offsets::lags::{Lag, visible_lags};
 use crate::api::offsets::logs::ClusterLogs;
@@ -23,26 +22,27 @@ const LIST_TIME_MAX: Duration = Duration::from_secs(2);
 const TOPICS_NAMED_MAX: usize = 3;
 
 /// Which groups are listed, and in which order.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct GroupChoice {
     /// The column to sort by. Unknown values count as the smallest.
     #[serde(default)]
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     sort: GroupOrder,
     /// Whether the largest values come first.
     #[serde(default)]
     descending: bool,
     /// Only groups of this type.
     #[serde(rename = "type")]
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     group_type: Option<GroupKind>,
     /// Only groups with offsets in this topic. The lag is then that in this topic.
-    #[param(min_length = 1, max_length = 249)]
+    #[cfg_attr(test, param(min_length = 1, max_length = 249))]
     topic: Option<String>,
 }
 
-#[derive(Clone, Copy, Default, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum GroupOrder {
     #[default]
@@ -53,7 +53,8 @@ enum GroupOrder {
     Lag,
 }
 
-#[derive(Clone, Copy, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum GroupKind {
     Classic,
@@ -62,7 +63,8 @@ enum GroupKind {
 }
 
 /// One page of the groups.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct GroupList {
     /// The number of groups that match.
     total: usize,
@@ -72,7 +74,8 @@ pub(super) struct GroupList {
 }
 
 /// A group in the list.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedGroup {
     id: String,
     /// `classic`, `consumer` or `share`.
@@ -91,8 +94,8 @@ struct ListedGroup {
 }
 
 /// Lists the groups that the user may see, with their lag.
-#[utoipa::path(get, path = "/groups", tag = "groups", operation_id = "list_groups",
-    params(Paging, GroupChoice), responses((status = 200, body = GroupList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/groups", tag = "groups", operation_id = "list_groups",
+    params(Paging, GroupChoice), responses((status = 200, body = GroupList))))]
 pub(super) async fn list(
     caller: ApiCaller,
     Query(paging): Query<Paging>,

@@ -7,14 +7,14 @@ mod found;
 pub(super) mod history;
 mod list;
 
-use utoipa_axum::routes;
+use crate::http::{ApiRoute, route_table};
 
-use crate::http::ApiRoutes;
-
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new()
-        .routes(routes!(list::list, change::delete))
-        .routes(routes!(describe::describe))
-        .routes(routes!(change::preview))
-        .routes(routes!(change::set_offsets))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/groups" => list::list,
+        DELETE "/groups" => change::delete,
+        GET "/groups/details" => describe::describe,
+        POST "/groups/offsets/preview" => change::preview,
+        PUT "/groups/offsets" => change::set_offsets,
+    }
 }

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use ailurus_client::{Client, Isolation, TopicPartition, When};
 use serde::Deserialize;
-use utoipa::ToSchema;
 
 use crate::http::ApiError;
 
@@ -13,7 +12,8 @@ use crate::http::ApiError;
 const PARTITIONS_MAX: usize = 10_000;
 
 /// A position in each of several partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum ChosenPosition {
     /// The first record that is retained.
@@ -23,13 +23,13 @@ pub(crate) enum ChosenPosition {
     /// The first record from a time on, or the end if there is none.
     Time {
         /// Milliseconds since 1970.
-        #[schema(minimum = 0)]
+        #[cfg_attr(test, schema(minimum = 0))]
         timestamp_ms: i64,
     },
     /// An offset.
     Offset {
         /// The offset.
-        #[schema(minimum = 0)]
+        #[cfg_attr(test, schema(minimum = 0))]
         offset: i64,
     },
     /// A distance from the present position: a group's offset, or the start of a trimmed log.

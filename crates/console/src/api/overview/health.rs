@@ -3,7 +3,6 @@
 use ailurus_cluster::ClusterShard;
 use ailurus_wire::describe_health::{BrokerHealth, DescribeHealthResponse, Finding};
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use crate::http::{ApiCaller, ApiError, Json};
 use crate::shard::WorkContext;
@@ -12,7 +11,8 @@ use crate::shard::WorkContext;
 const FINDINGS_MAX: usize = 50;
 
 /// The cluster as the broker that answers sees it.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ClusterOverview {
     cluster_id: String,
     /// The release of the broker that answers.
@@ -35,7 +35,8 @@ pub(super) struct ClusterOverview {
 }
 
 /// A problem, or a risk in a cluster that is healthy.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct HealthFinding {
     problem: bool,
     /// The effect.
@@ -51,7 +52,8 @@ struct HealthFinding {
 }
 
 /// A member of the cluster.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct OverviewBroker {
     id: i32,
     /// `starting`, `serving`, `out of disk space`, `stopping` or `unreachable`.
@@ -66,8 +68,8 @@ struct OverviewBroker {
 }
 
 /// Describes the health of the cluster. Needs the right Describe on the cluster.
-#[utoipa::path(get, path = "/overview", tag = "overview", operation_id = "describe_overview",
-    responses((status = 200, body = ClusterOverview)))]
+#[cfg_attr(test, utoipa::path(get, path = "/overview", tag = "overview", operation_id = "describe_overview",
+    responses((status = 200, body = ClusterOverview))))]
 pub(super) async fn describe(caller: ApiCaller) -> Result<Json<ClusterOverview>, ApiError> {
     let describe = async move |context: WorkContext| {
         let health = context.client.describe_health(None).await?;

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::sample::{ActivitySample, INTERVAL_MS, SAMPLES_MAX, interval_start};
 use super::sampler::{BrokerHour, LastHour};
@@ -22,7 +21,8 @@ const CURRENT_AGE_MIN_MS: i64 = 2000;
 const CLOCK_DIFFERENCE_MAX_MS: i64 = 2 * INTERVAL_MS;
 
 /// The activity of the cluster during the last hour. Each broker keeps its part in memory.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ClusterHistory {
     /// The time of the answer.
     timestamp_ms: i64,
@@ -37,7 +37,8 @@ pub(super) struct ClusterHistory {
 }
 
 /// The activity of the cluster in one interval.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct HistoryPoint {
     /// The beginning of the interval.
     timestamp_ms: i64,
@@ -59,7 +60,8 @@ struct HistoryPoint {
 }
 
 /// The present activity of one broker.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct BrokerActivity {
     id: i32,
     bytes_in_per_second: u64,
@@ -72,8 +74,8 @@ struct BrokerActivity {
 
 /// Returns throughput, latency, CPU and disk of the last hour. Needs the right Describe on the
 /// cluster.
-#[utoipa::path(get, path = "/overview/history", tag = "overview", operation_id = "describe_history",
-    responses((status = 200, body = ClusterHistory)))]
+#[cfg_attr(test, utoipa::path(get, path = "/overview/history", tag = "overview", operation_id = "describe_history",
+    responses((status = 200, body = ClusterHistory))))]
 pub(super) async fn describe(caller: ApiCaller) -> Result<Json<ClusterHistory>, ApiError> {
     let describe = async move |context: WorkContext| {
         rights::require(&context, Operation::Describe).await?;

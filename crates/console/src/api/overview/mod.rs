@@ -8,8 +8,11 @@ mod history;
 mod sample;
 pub(super) mod sampler;
 
-use crate::http::ApiRoutes;
+use crate::http::{ApiRoute, route_table};
 
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new().routes(utoipa_axum::routes!(health::describe)).routes(utoipa_axum::routes!(history::describe))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/overview" => health::describe,
+        GET "/overview/history" => history::describe,
+    }
 }

@@ -30,25 +30,29 @@ mod write;
 use ailurus_client::Isolation;
 use ailurus_registry_client::Registry;
 use ailurus_rt as rt;
-use utoipa_axum::routes;
 
 use self::query::{RecordReading, RecordSearch, RecordSearchPage};
 use self::shown::{ShownExtent, ShownRecord};
 use self::source::{ReaderQueue, TopicReader};
 use self::write::{NewRecord, RecordPlace, Replay, Replayed};
-use crate::http::{ApiCaller, ApiError, ApiRoutes, Json, JsonBody, Path, Query};
+use crate::http::{ApiCaller, ApiError, ApiRoute, Json, JsonBody, Path, Query, route_table};
 use crate::shard::WorkContext;
 
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new().routes(routes!(find)).routes(routes!(read)).routes(routes!(produce)).routes(routes!(replay))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        POST "/topics/{name}/records/search" => find,
+        GET "/topics/{name}/records/{partition}/{offset}" => read,
+        POST "/topics/{name}/records" => produce,
+        POST "/topics/{name}/records/replay" => replay,
+    }
 }
 
 /// Searches the records of a topic.
 ///
 /// One request scans for about half a second. To continue, send it again with the returned cursor.
-#[utoipa::path(post, path = "/topics/{name}/records/search", tag = "records", operation_id = "search_records",
-    params(("name" = String, Path)), request_body = RecordSearch,
-    responses((status = 200, description = "The next matches.", body = RecordSearchPage)))]
+#[cfg_attr(test, utoipa::path(post, path = "/topics/{name}/records/search", tag = "records",
+    operation_id = "search_records", params(("name" = String, Path)), request_body = RecordSearch,
+    responses((status = 200, description = "The next matches.", body = RecordSearchPage))))]
 async fn find(
     caller: ApiCaller,
     Path(name): Path<String>,
@@ -60,11 +64,11 @@ async fn find(
 }
 
 /// Returns one whole record, also if its transaction is open or was aborted.
-#[utoipa::path(get, path = "/topics/{name}/records/{partition}/{offset}", tag = "records",
+#[cfg_attr(test, utoipa::path(get, path = "/topics/{name}/records/{partition}/{offset}", tag = "records",
     operation_id = "read_record",
     params(("name" = String, Path), ("partition" = i32, Path, minimum = 0), ("offset" = i64, Path, minimum = 0),
         RecordReading),
-    responses((status = 200, description = "The record.", body = ShownRecord)))]
+    responses((status = 200, description = "The record.", body = ShownRecord))))]
 async fn read(
     caller: ApiCaller,
     Path((name, partition, offset)): Path<(String, i32, i64)>,
@@ -86,9 +90,9 @@ async fn read(
 }
 
 /// Writes one record.
-#[utoipa::path(post, path = "/topics/{name}/records", tag = "records", operation_id = "produce_record",
+#[cfg_attr(test, utoipa::path(post, path = "/topics/{name}/records", tag = "records", operation_id = "produce_record",
     params(("name" = String, Path)), request_body = NewRecord,
-    responses((status = 200, description = "Where the record was stored.", body = RecordPlace)))]
+    responses((status = 200, description = "Where the record was stored.", body = RecordPlace))))]
 async fn produce(
     caller: ApiCaller,
     Path(name): Path<String>,
@@ -106,9 +110,9 @@ async fn produce(
 /// Writes copies of records to the same or another topic.
 ///
 /// Keys, values and headers are copied byte for byte. Nothing is written unless all records exist.
-#[utoipa::path(post, path = "/topics/{name}/records/replay", tag = "records", operation_id = "replay_records",
-    params(("name" = String, Path)), request_body = Replay,
-    responses((status = 200, description = "Where the copies were stored.", body = Replayed)))]
+#[cfg_attr(test, utoipa::path(post, path = "/topics/{name}/records/replay", tag = "records",
+    operation_id = "replay_records", params(("name" = String, Path)), request_body = Replay,
+    responses((status = 200, description = "Where the copies were stored.", body = Replayed))))]
 async fn replay(
     caller: ApiCaller,
     Path(name): Path<String>,

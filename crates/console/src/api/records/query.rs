@@ -6,7 +6,6 @@ use std::time::Duration;
 use ailurus_client::Isolation;
 use ailurus_filter::Filter;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::cursor::SearchCursor;
 use super::shown::{ShownExtent, ShownRecord};
@@ -18,23 +17,24 @@ const LIMIT_MAX: usize = 500;
 const WAIT_MS_MAX: u64 = 10_000;
 
 /// A search for records. Partitions are merged by timestamp; each keeps the order of its offsets.
-#[derive(Debug, Default, Deserialize, ToSchema)]
+#[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct RecordSearch {
     #[serde(default)]
     start: SearchStart,
     /// The first offset in each partition. Required with `start: offset`.
-    #[schema(minimum = 0)]
+    #[cfg_attr(test, schema(minimum = 0))]
     offset: Option<i64>,
     /// The first time, in milliseconds since 1970. Required with `start: time`.
-    #[schema(minimum = 0)]
+    #[cfg_attr(test, schema(minimum = 0))]
     timestamp_ms: Option<i64>,
     /// The partitions to search. All, if absent or empty.
     partitions: Option<Vec<i32>>,
     /// A condition in the language of `ailurus consume --filter`. Without it, all records match.
     filter: Option<String>,
     /// The largest number of records to return; 50 by default.
-    #[schema(minimum = 1, maximum = 500)]
+    #[cfg_attr(test, schema(minimum = 1, maximum = 500))]
     limit: Option<usize>,
     #[serde(default)]
     isolation: SearchIsolation,
@@ -45,15 +45,15 @@ pub(super) struct RecordSearch {
     #[serde(default)]
     decode: bool,
     /// Makes the search follow new records, and wait this long for a match. Not with `newest`.
-    #[schema(minimum = 0, maximum = 10000)]
+    #[cfg_attr(test, schema(minimum = 0, maximum = 10000))]
     wait_ms: Option<u64>,
     /// The cursor of the previous response.
     cursor: Option<String>,
 }
 
 /// The way in which one record is read.
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct RecordReading {
     /// Whether a key or a value that names a schema is decoded.
     #[serde(default)]
@@ -61,7 +61,8 @@ pub(super) struct RecordReading {
 }
 
 /// Where a search starts. From `newest` it reads backwards; from all others it reads forwards.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum SearchStart {
     #[default]
@@ -73,7 +74,8 @@ enum SearchStart {
 }
 
 /// `read_committed` hides aborted transactions, and ends before the first open transaction.
-#[derive(Clone, Copy, Debug, Default, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum SearchIsolation {
     #[default]
@@ -82,7 +84,8 @@ enum SearchIsolation {
 }
 
 /// The next matches of a search.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct RecordSearchPage {
     pub(super) records: Vec<ShownRecord>,
     pub(super) outcome: SearchOutcome,
@@ -95,7 +98,8 @@ pub(super) struct RecordSearchPage {
 
 /// Why a request has ended: the response is full (`limit`), its time is up (`budget`), all records
 /// were read (`end`), or only partitions that cannot be read at present are left (`unavailable`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub(super) enum SearchOutcome {
     Limit,
@@ -105,7 +109,8 @@ pub(super) enum SearchOutcome {
 }
 
 /// The progress of a search.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct SearchProgress {
     /// Records that this request has compared with the filter.
     pub(super) scanned_records: u64,

@@ -6,7 +6,6 @@ use ailurus_schema::SchemaKey;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 /// Bytes of a key or value that a list shows.
 const LISTED_FIELD_BYTES_MAX: usize = 4096;
@@ -27,7 +26,8 @@ pub(super) enum ShownExtent {
 }
 
 /// A record.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ShownRecord {
     pub(super) partition: i32,
     pub(super) offset: i64,
@@ -50,7 +50,8 @@ pub(super) struct ShownRecord {
 }
 
 /// A key or a value as its schema reads it. It has either `json` or `error`.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ShownDecoding {
     /// The id of the schema; null if a header names it by its GUID.
     schema_id: Option<i32>,
@@ -60,14 +61,16 @@ struct ShownDecoding {
 }
 
 /// A header of a record.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct RecordHeader {
     key: RecordField,
     value: Option<RecordField>,
 }
 
 /// A key or a value. It has `text` if its bytes are UTF-8, and `base64` otherwise.
-#[derive(Clone, Debug, Serialize, ToSchema)]
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct RecordField {
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<String>,

@@ -13,7 +13,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::source::TopicReader;
 use crate::http::ApiError;
@@ -26,18 +25,19 @@ const BATCH_BYTES_MAX: usize = 16 << 10;
 const COMPRESSED_FROM_BYTES: usize = 1 << 20;
 
 /// A record to write.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewRecord {
     key: Option<NewField>,
     /// Required, because null is a tombstone, which deletes the key on a compacted topic.
     #[serde(deserialize_with = "Option::deserialize")]
-    #[schema(required = true)]
+    #[cfg_attr(test, schema(required = true))]
     value: Option<NewField>,
     #[serde(default)]
     headers: Vec<NewHeader>,
     /// By default, the partition that Java's producer chooses for the key, or any without a key.
-    #[schema(minimum = 0)]
+    #[cfg_attr(test, schema(minimum = 0))]
     partition: Option<i32>,
     /// If present, the key is JSON, and is encoded with this schema.
     pub(super) key_schema: Option<WritingSchema>,
@@ -46,20 +46,22 @@ pub(super) struct NewRecord {
 }
 
 /// A schema of the registry with which a key or a value is written.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct WritingSchema {
-    #[schema(min_length = 1)]
+    #[cfg_attr(test, schema(min_length = 1))]
     subject: String,
     /// By default, the latest.
-    #[schema(minimum = 1)]
+    #[cfg_attr(test, schema(minimum = 1))]
     version: Option<i32>,
     /// The name of a Protobuf message. By default, the first of the schema.
     message: Option<String>,
 }
 
 /// A header of a record to write.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 struct NewHeader {
     key: String,
@@ -67,7 +69,8 @@ struct NewHeader {
 }
 
 /// The bytes of a key or a value: `{"text": "..."}` or `{"base64": "..."}`.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum NewField {
     Text(String),
@@ -75,11 +78,12 @@ enum NewField {
 }
 
 /// Records to write again.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct Replay {
     /// The records, with at most 8 MiB together. The copies of one partition keep their order.
-    #[schema(min_items = 1, max_items = 500)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 500))]
     records: Vec<RecordPlace>,
     /// An existing topic for the copies. By default, the topic of the records.
     target_topic: Option<String>,
@@ -92,14 +96,16 @@ pub(super) struct Replay {
 }
 
 /// The result of a replay.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct Replayed {
     /// The copies, in the order of the request.
     written: Vec<RecordPlace>,
 }
 
 /// The partition and the offset of a record.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct RecordPlace {
     partition: i32,

@@ -6,14 +6,13 @@
 mod subjects;
 mod versions;
 
-use utoipa_axum::routes;
+use crate::http::{ApiRoute, route_table};
 
-use crate::http::ApiRoutes;
-
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new()
-        .routes(routes!(subjects::list))
-        .routes(routes!(subjects::describe))
-        .routes(routes!(versions::show))
-        .routes(routes!(versions::compare))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/schemas/subjects" => subjects::list,
+        GET "/schemas/subject" => subjects::describe,
+        GET "/schemas/version" => versions::show,
+        GET "/schemas/difference" => versions::compare,
+    }
 }

@@ -8,14 +8,13 @@ use ailurus_registry_client::{
 };
 use ailurus_rt as rt;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use crate::http::{ApiCaller, ApiError, Json, Paging, Query};
 use crate::shard::WorkContext;
 
 /// The conditions that a listed subject meets.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct SubjectConditions {
     /// The topic whose context applies. Without `id`, only the subjects `TOPIC-key` and
     /// `TOPIC-value`.
@@ -27,7 +26,8 @@ pub(super) struct SubjectConditions {
 }
 
 /// A page of subjects, sorted by name.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct SubjectList {
     /// The number of subjects that match the search and the conditions.
     total: usize,
@@ -35,7 +35,8 @@ pub(super) struct SubjectList {
 }
 
 /// A subject with its latest version, whose fields are null if the caller may not read it.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedSubject {
     name: String,
     version: Option<i32>,
@@ -45,15 +46,16 @@ struct ListedSubject {
 }
 
 /// The name of a subject.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct SubjectQuery {
-    #[param(min_length = 1)]
+    #[cfg_attr(test, param(min_length = 1))]
     subject: String,
 }
 
 /// A subject.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct SubjectDetails {
     /// The compatibility level that applies to it.
     compatibility: String,
@@ -62,7 +64,8 @@ pub(super) struct SubjectDetails {
 }
 
 /// A version of a subject.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct VersionState {
     version: i32,
     /// Whether it is soft-deleted. Its records can still be decoded.
@@ -70,9 +73,9 @@ struct VersionState {
 }
 
 /// Lists the subjects that the caller may describe.
-#[utoipa::path(get, path = "/schemas/subjects", tag = "schemas", operation_id = "list_subjects",
+#[cfg_attr(test, utoipa::path(get, path = "/schemas/subjects", tag = "schemas", operation_id = "list_subjects",
     params(Paging, SubjectConditions),
-    responses((status = 200, description = "A page of subjects.", body = SubjectList)))]
+    responses((status = 200, description = "A page of subjects.", body = SubjectList))))]
 pub(super) async fn list(
     caller: ApiCaller,
     Query(paging): Query<Paging>,
@@ -115,8 +118,8 @@ impl SubjectConditions {
 }
 
 /// Returns the versions and the compatibility level of a subject.
-#[utoipa::path(get, path = "/schemas/subject", tag = "schemas", operation_id = "describe_subject",
-    params(SubjectQuery), responses((status = 200, description = "The subject.", body = SubjectDetails)))]
+#[cfg_attr(test, utoipa::path(get, path = "/schemas/subject", tag = "schemas", operation_id = "describe_subject",
+    params(SubjectQuery), responses((status = 200, description = "The subject.", body = SubjectDetails))))]
 pub(super) async fn describe(
     caller: ApiCaller,
     Query(SubjectQuery { subject }): Query<SubjectQuery>,

@@ -3,25 +3,25 @@
 use ailurus_registry_client::{Registry, SchemaReference, context_of, qualified};
 use ailurus_rt as rt;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::subjects::check_name;
 use crate::http::{ApiCaller, ApiError, Json, Query};
 use crate::shard::WorkContext;
 
 /// A version of a subject.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct VersionQuery {
-    #[param(min_length = 1)]
+    #[cfg_attr(test, param(min_length = 1))]
     subject: String,
     /// By default, the latest.
-    #[param(minimum = 1)]
+    #[cfg_attr(test, param(minimum = 1))]
     version: Option<i32>,
 }
 
 /// A version with its schema.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ShownVersion {
     version: i32,
     id: i32,
@@ -35,7 +35,8 @@ pub(super) struct ShownVersion {
 }
 
 /// A schema that another one uses under a name.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ShownReference {
     name: String,
     subject: String,
@@ -43,19 +44,20 @@ struct ShownReference {
 }
 
 /// Two versions of a subject.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct VersionPair {
-    #[param(min_length = 1)]
+    #[cfg_attr(test, param(min_length = 1))]
     subject: String,
-    #[param(minimum = 1)]
+    #[cfg_attr(test, param(minimum = 1))]
     old: i32,
-    #[param(minimum = 1)]
+    #[cfg_attr(test, param(minimum = 1))]
     new: i32,
 }
 
 /// The differences between two versions.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ShownDifference {
     /// All lines of both schemas, followed by their references.
     lines: Vec<ShownLine>,
@@ -66,7 +68,8 @@ pub(super) struct ShownDifference {
 }
 
 /// A line of one or both schemas.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ShownLine {
     /// `same`, `removed` or `added`.
     change: &'static str,
@@ -74,8 +77,8 @@ struct ShownLine {
 }
 
 /// Returns a version of a subject. Needs Read on the subject.
-#[utoipa::path(get, path = "/schemas/version", tag = "schemas", operation_id = "show_schema",
-    params(VersionQuery), responses((status = 200, description = "The version.", body = ShownVersion)))]
+#[cfg_attr(test, utoipa::path(get, path = "/schemas/version", tag = "schemas", operation_id = "show_schema",
+    params(VersionQuery), responses((status = 200, description = "The version.", body = ShownVersion))))]
 pub(super) async fn show(
     caller: ApiCaller,
     Query(VersionQuery { subject, version }): Query<VersionQuery>,
@@ -108,8 +111,8 @@ pub(super) async fn show(
 }
 
 /// Compares two versions of a subject. Needs Read on it, and on the subjects that they refer to.
-#[utoipa::path(get, path = "/schemas/difference", tag = "schemas", operation_id = "compare_schemas",
-    params(VersionPair), responses((status = 200, description = "The differences.", body = ShownDifference)))]
+#[cfg_attr(test, utoipa::path(get, path = "/schemas/difference", tag = "schemas", operation_id = "compare_schemas",
+    params(VersionPair), responses((status = 200, description = "The differences.", body = ShownDifference))))]
 pub(super) async fn compare(
     caller: ApiCaller,
     Query(VersionPair { subject, old, new }): Query<VersionPair>,

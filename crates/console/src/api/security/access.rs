@@ -5,33 +5,34 @@ use std::net::{IpAddr, Ipv4Addr};
 use ailurus_security::acl::Operation::Describe;
 use ailurus_security::acl::{self, AccessReason, AclFilter, CLUSTER_NAME, Operation, PatternFilter, ResourceType};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
-use super::acl_entry::{AclEntry, check_operation, operations, resource_types};
+use super::acl_entry::{AclEntry, check_operation};
 use super::refusals::{check_principal, needs};
 use crate::http::{ApiCaller, ApiError, Json, Query};
 use crate::shard::WorkContext;
 
 /// An operation of a client on one resource.
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct AccessQuestion {
     /// The principal, like `User:alice`.
     principal: String,
-    #[param(schema_with = operations, required = true)]
+    #[cfg_attr(test, param(schema_with = super::acl_schemas::operations, required = true))]
     operation: Operation,
-    #[param(schema_with = resource_types, required = true)]
+    #[cfg_attr(test, param(schema_with = super::acl_schemas::resource_types, required = true))]
     resource_type: ResourceType,
     /// The name of the resource. The cluster needs none.
     name: Option<String>,
     /// The IP address from which the client connects. The default is `0.0.0.0`.
-    #[param(value_type = Option<String>)]
+    #[cfg_attr(test, param(value_type = Option<String>))]
     host: Option<IpAddr>,
 }
 
 /// The decision of the authorizer.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct AccessAnswer {
     allowed: bool,
     /// False with `authorizer.mode=observe`, where denied operations are carried out.
@@ -45,8 +46,8 @@ pub(super) struct AccessAnswer {
 }
 
 /// Tells whether a principal has a right, and which rule decides. Needs Describe on the cluster.
-#[utoipa::path(get, path = "/security/access", tag = "security", operation_id = "check_access",
-    params(AccessQuestion), responses((status = 200, description = "The decision.", body = AccessAnswer)))]
+#[cfg_attr(test, utoipa::path(get, path = "/security/access", tag = "security", operation_id = "check_access",
+    params(AccessQuestion), responses((status = 200, description = "The decision.", body = AccessAnswer))))]
 pub(super) async fn check(
     caller: ApiCaller,
     Query(AccessQuestion { principal, operation, resource_type, name, host }): Query<AccessQuestion>,

@@ -2,28 +2,27 @@
 
 use ailurus_security::acl::{Acl, AddressRange, Operation, ResourceType, WILDCARD};
 use serde::{Deserialize, Serialize};
-use utoipa::openapi::{Object, ObjectBuilder, Type};
-use utoipa::{IntoParams, ToSchema};
 
 use super::refusals::check_principal;
 use crate::http::ApiError;
 
 /// One rule that allows or denies an operation.
-#[derive(Deserialize, Serialize, ToSchema, IntoParams)]
+#[derive(Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct AclEntry {
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     permission: AclPermission,
     /// `User:NAME`, `Role:NAME` or `User:*`.
     principal: String,
-    #[schema(schema_with = operations)]
-    #[param(schema_with = operations)]
+    #[cfg_attr(test, schema(schema_with = super::acl_schemas::operations))]
+    #[cfg_attr(test, param(schema_with = super::acl_schemas::operations))]
     operation: Operation,
-    #[schema(schema_with = resource_types)]
-    #[param(schema_with = resource_types)]
+    #[cfg_attr(test, schema(schema_with = super::acl_schemas::resource_types))]
+    #[cfg_attr(test, param(schema_with = super::acl_schemas::resource_types))]
     resource_type: ResourceType,
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     pattern: AclPattern,
     /// The name of the resource, a prefix, or `*`. The name of the cluster is `kafka-cluster`.
     name: String,
@@ -32,7 +31,8 @@ pub(super) struct AclEntry {
 }
 
 /// Whether an ACL allows or denies. A denial wins.
-#[derive(Clone, Copy, PartialEq, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum AclPermission {
     Allow,
@@ -40,25 +40,12 @@ enum AclPermission {
 }
 
 /// Whether the name in an ACL is a whole name or a prefix.
-#[derive(Clone, Copy, PartialEq, Deserialize, Serialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum AclPattern {
     Literal,
     Prefixed,
-}
-
-/// Returns the schema of an [`Operation`].
-pub(super) fn operations() -> Object {
-    one_of(&Operation::EACH)
-}
-
-/// Returns the schema of a [`ResourceType`].
-pub(super) fn resource_types() -> Object {
-    one_of(&ResourceType::EACH)
-}
-
-fn one_of(values: &[impl ToString]) -> Object {
-    ObjectBuilder::new().schema_type(Type::String).enum_values(Some(values.iter().map(ToString::to_string))).build()
 }
 
 impl From<Acl> for AclEntry {

@@ -5,9 +5,8 @@ use ailurus_security::acl::Operation::{Alter, Describe};
 use ailurus_security::acl::{Acl, AclFilter, PatternFilter, ResourceType};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
-use super::acl_entry::{AclEntry, check_effect, resource_types};
+use super::acl_entry::{AclEntry, check_effect};
 use super::refusals::needs;
 use crate::http::{ApiCaller, ApiError, Json, JsonBody, Paging, Query};
 use crate::shard::WorkContext;
@@ -16,7 +15,8 @@ use crate::shard::WorkContext;
 const CREATED_MAX: usize = 250;
 
 /// A page of ACLs, sorted by resource.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct AclList {
     /// The number of ACLs that match the search and the filters.
     total: usize,
@@ -24,26 +24,27 @@ pub(super) struct AclList {
 }
 
 /// The conditions that a listed ACL meets.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct AclConditions {
     /// Only the ACLs that name exactly this principal.
     principal: Option<String>,
-    #[param(schema_with = resource_types, required = false)]
+    #[cfg_attr(test, param(schema_with = super::acl_schemas::resource_types, required = false))]
     resource_type: Option<ResourceType>,
 }
 
 /// ACLs that are created together.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewAcls {
-    #[schema(min_items = 1, max_items = 250)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 250))]
     acls: Vec<AclEntry>,
 }
 
 /// Lists the ACLs. The search looks at principals and names. Needs Describe on the cluster.
-#[utoipa::path(get, path = "/security/acls", tag = "security", operation_id = "list_acls",
-    params(Paging, AclConditions), responses((status = 200, description = "A page of ACLs.", body = AclList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/security/acls", tag = "security", operation_id = "list_acls",
+    params(Paging, AclConditions), responses((status = 200, description = "A page of ACLs.", body = AclList))))]
 pub(super) async fn list(
     caller: ApiCaller,
     Query(paging): Query<Paging>,
@@ -63,8 +64,8 @@ pub(super) async fn list(
 }
 
 /// Creates the ACLs that do not exist yet, or none if one is invalid. Needs Alter on the cluster.
-#[utoipa::path(post, path = "/security/acls", tag = "security", operation_id = "create_acls",
-    request_body = NewAcls, responses((status = 204, description = "The ACLs exist.")))]
+#[cfg_attr(test, utoipa::path(post, path = "/security/acls", tag = "security", operation_id = "create_acls",
+    request_body = NewAcls, responses((status = 204, description = "The ACLs exist."))))]
 pub(super) async fn create(caller: ApiCaller, JsonBody(new): JsonBody<NewAcls>) -> Result<StatusCode, ApiError> {
     if !(1..=CREATED_MAX).contains(&new.acls.len()) {
         return Err(ApiError::invalid(format!("one request creates 1 to {CREATED_MAX} ACLs")));
@@ -81,8 +82,8 @@ pub(super) async fn create(caller: ApiCaller, JsonBody(new): JsonBody<NewAcls>) 
 }
 
 /// Deletes exactly this ACL. Needs Alter on the cluster.
-#[utoipa::path(delete, path = "/security/acls", tag = "security", operation_id = "delete_acl",
-    params(AclEntry), responses((status = 204, description = "The ACL was deleted.")))]
+#[cfg_attr(test, utoipa::path(delete, path = "/security/acls", tag = "security", operation_id = "delete_acl",
+    params(AclEntry), responses((status = 204, description = "The ACL was deleted."))))]
 pub(super) async fn delete(caller: ApiCaller, Query(entry): Query<AclEntry>) -> Result<StatusCode, ApiError> {
     let acl = Acl::from(entry);
     let delete = async move |context: WorkContext| {

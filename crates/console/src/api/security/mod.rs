@@ -3,6 +3,8 @@
 
 mod access;
 mod acl_entry;
+#[cfg(test)]
+mod acl_schemas;
 mod acls;
 mod creation;
 mod quotas;
@@ -12,27 +14,35 @@ mod throttling;
 mod users;
 
 use serde::Serialize;
-use utoipa::ToSchema;
-use utoipa_axum::routes;
 
-use crate::http::{ApiCaller, ApiError, ApiRoutes, Json};
+use crate::http::{ApiCaller, ApiError, ApiRoute, Json, route_table};
 use crate::shard::WorkContext;
 
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new()
-        .routes(routes!(status))
-        .routes(routes!(users::list, users::create, users::delete))
-        .routes(routes!(users::change_password))
-        .routes(routes!(roles::list, roles::delete))
-        .routes(routes!(roles::add_members, roles::remove_member))
-        .routes(routes!(acls::list, acls::create, acls::delete))
-        .routes(routes!(access::check))
-        .routes(routes!(quotas::list, quotas::set, quotas::delete))
-        .routes(routes!(throttling::list))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/security" => status,
+        GET "/security/users" => users::list,
+        POST "/security/users" => users::create,
+        DELETE "/security/users" => users::delete,
+        PUT "/security/users/password" => users::change_password,
+        GET "/security/roles" => roles::list,
+        DELETE "/security/roles" => roles::delete,
+        POST "/security/roles/members" => roles::add_members,
+        DELETE "/security/roles/members" => roles::remove_member,
+        GET "/security/acls" => acls::list,
+        POST "/security/acls" => acls::create,
+        DELETE "/security/acls" => acls::delete,
+        GET "/security/access" => access::check,
+        GET "/security/quotas" => quotas::list,
+        PUT "/security/quotas" => quotas::set,
+        DELETE "/security/quotas" => quotas::delete,
+        GET "/security/throttling" => throttling::list,
+    }
 }
 
 /// The security features of the broker that answers.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct SecurityStatus {
     authorizer: AuthorizerMode,
     /// Whether the broker records events in the topic `__audit_log`.
@@ -40,7 +50,8 @@ struct SecurityStatus {
 }
 
 /// The effect of ACLs. With `observe`, denied operations are logged and carried out.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum AuthorizerMode {
     Off,
@@ -49,8 +60,8 @@ enum AuthorizerMode {
 }
 
 /// Tells whether the authorizer and the audit log are on.
-#[utoipa::path(get, path = "/security", tag = "security", operation_id = "describe_security",
-    responses((status = 200, description = "The state of each feature.", body = SecurityStatus)))]
+#[cfg_attr(test, utoipa::path(get, path = "/security", tag = "security", operation_id = "describe_security",
+    responses((status = 200, description = "The state of each feature.", body = SecurityStatus))))]
 async fn status(caller: ApiCaller) -> Result<Json<SecurityStatus>, ApiError> {
     let describe = async move |context: WorkContext| {
         let cluster = context.shard.cluster();

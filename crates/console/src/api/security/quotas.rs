@@ -5,7 +5,6 @@ use ailurus_security::acl::Operation::{AlterConfigs, DescribeConfigs};
 use ailurus_security::quota::{CLIENT_ID, Entity, IP, Key, USER};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::creation::CreationChoice;
 use super::refusals::needs;
@@ -13,7 +12,8 @@ use crate::http::{ApiCaller, ApiError, Json, JsonBody, Paging, Query};
 use crate::shard::WorkContext;
 
 /// A page of entities with their quotas.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct QuotaList {
     /// The number of entities that match the search.
     total: usize,
@@ -21,7 +21,8 @@ pub(super) struct QuotaList {
 }
 
 /// All quotas of one entity.
-#[derive(Deserialize, Serialize, ToSchema)]
+#[derive(Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct EntityQuotas {
     entity: QuotaClients,
@@ -29,9 +30,10 @@ pub(super) struct EntityQuotas {
 }
 
 /// The clients to which quotas apply: a user, a client id, both of them, or an address.
-#[derive(Default, Deserialize, Serialize, ToSchema, IntoParams)]
+#[derive(Default, Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema, utoipa::IntoParams))]
 #[serde(deny_unknown_fields, default)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct QuotaClients {
     /// The name of a user, without `User:`.
     user: Option<String>,
@@ -48,7 +50,8 @@ pub(super) struct QuotaClients {
 }
 
 /// The limits on each broker. Each is above 0, or null if there is none.
-#[derive(Deserialize, Serialize, ToSchema)]
+#[derive(Deserialize, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 struct QuotaLimits {
     /// Bytes that are produced per second.
@@ -118,8 +121,8 @@ impl QuotaLimits {
 }
 
 /// Lists the quotas. The search looks at names. Needs DescribeConfigs on the cluster.
-#[utoipa::path(get, path = "/security/quotas", tag = "security", operation_id = "list_quotas", params(Paging),
-    responses((status = 200, description = "A page of quotas.", body = QuotaList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/security/quotas", tag = "security", operation_id = "list_quotas",
+    params(Paging), responses((status = 200, description = "A page of quotas.", body = QuotaList))))]
 pub(super) async fn list(caller: ApiCaller, Query(paging): Query<Paging>) -> Result<Json<QuotaList>, ApiError> {
     let list = async move |context: WorkContext| {
         let all = context.client.describe_quotas().await.map_err(needs(DescribeConfigs))?;
@@ -134,9 +137,9 @@ pub(super) async fn list(caller: ApiCaller, Query(paging): Query<Paging>) -> Res
 }
 
 /// Replaces all quotas of an entity. Needs AlterConfigs on the cluster.
-#[utoipa::path(put, path = "/security/quotas", tag = "security", operation_id = "set_quotas",
+#[cfg_attr(test, utoipa::path(put, path = "/security/quotas", tag = "security", operation_id = "set_quotas",
     params(CreationChoice), request_body = EntityQuotas,
-    responses((status = 204, description = "The entity has exactly these quotas.")))]
+    responses((status = 204, description = "The entity has exactly these quotas."))))]
 pub(super) async fn set(
     caller: ApiCaller,
     Query(choice): Query<CreationChoice>,
@@ -159,8 +162,8 @@ pub(super) async fn set(
 }
 
 /// Removes all quotas of an entity. Needs AlterConfigs on the cluster.
-#[utoipa::path(delete, path = "/security/quotas", tag = "security", operation_id = "delete_quotas",
-    params(QuotaClients), responses((status = 204, description = "The quotas were removed.")))]
+#[cfg_attr(test, utoipa::path(delete, path = "/security/quotas", tag = "security", operation_id = "delete_quotas",
+    params(QuotaClients), responses((status = 204, description = "The quotas were removed."))))]
 pub(super) async fn delete(caller: ApiCaller, Query(clients): Query<QuotaClients>) -> Result<StatusCode, ApiError> {
     let delete = async move |context: WorkContext| {
         let entity = clients.entity(&context)?;

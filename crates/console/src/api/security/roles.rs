@@ -5,7 +5,6 @@ use ailurus_security::acl::Operation::{Alter, Describe};
 use ailurus_wire::describe_roles::DescribedRole;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::creation::CreationChoice;
 use super::refusals::needs;
@@ -19,7 +18,8 @@ const MEMBERS_LISTED_MAX: usize = 100;
 const MEMBERS_ADDED_MAX: usize = 1000;
 
 /// A page of roles, sorted by name.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct RoleList {
     /// The number of roles whose name, or one of whose members, matches the search.
     total: usize,
@@ -27,7 +27,8 @@ pub(super) struct RoleList {
 }
 
 /// A role with its members.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedRole {
     name: String,
     member_count: usize,
@@ -36,30 +37,33 @@ struct ListedRole {
 }
 
 /// New members of a role.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct NewRoleMembers {
     /// The name without `Role:`. It has no `:`, `,`, `*` or control characters.
-    #[schema(min_length = 1)]
+    #[cfg_attr(test, schema(min_length = 1))]
     role: String,
     /// Principals, like `User:alice`.
-    #[schema(min_items = 1, max_items = 1000)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 1000))]
     members: Vec<String>,
 }
 
 /// The selection of one role.
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct RoleSelection {
     /// The name of the role.
     role: String,
 }
 
 /// The selection of one member of a role.
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct MemberSelection {
     /// The name of the role.
     role: String,
@@ -68,8 +72,8 @@ pub(super) struct MemberSelection {
 }
 
 /// Lists the roles. Needs Describe on the cluster.
-#[utoipa::path(get, path = "/security/roles", tag = "security", operation_id = "list_roles", params(Paging),
-    responses((status = 200, description = "A page of roles.", body = RoleList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/security/roles", tag = "security", operation_id = "list_roles",
+    params(Paging), responses((status = 200, description = "A page of roles.", body = RoleList))))]
 pub(super) async fn list(caller: ApiCaller, Query(paging): Query<Paging>) -> Result<Json<RoleList>, ApiError> {
     let list = async move |context: WorkContext| {
         let roles = context.client.describe_roles(None).await.map_err(needs(Describe))?;
@@ -87,9 +91,9 @@ fn listed(role: &DescribedRole, paging: &Paging) -> Option<ListedRole> {
 }
 
 /// Adds members to a new or an existing role. Needs Alter on the cluster.
-#[utoipa::path(post, path = "/security/roles/members", tag = "security", operation_id = "add_role_members",
-    params(CreationChoice), request_body = NewRoleMembers,
-    responses((status = 204, description = "The role has these members.")))]
+#[cfg_attr(test, utoipa::path(post, path = "/security/roles/members", tag = "security",
+    operation_id = "add_role_members", params(CreationChoice), request_body = NewRoleMembers,
+    responses((status = 204, description = "The role has these members."))))]
 pub(super) async fn add_members(
     caller: ApiCaller,
     Query(choice): Query<CreationChoice>,
@@ -111,8 +115,9 @@ pub(super) async fn add_members(
 }
 
 /// Removes a member from a role. Needs Alter on the cluster.
-#[utoipa::path(delete, path = "/security/roles/members", tag = "security", operation_id = "remove_role_member",
-    params(MemberSelection), responses((status = 204, description = "The member was removed.")))]
+#[cfg_attr(test, utoipa::path(delete, path = "/security/roles/members", tag = "security",
+    operation_id = "remove_role_member", params(MemberSelection),
+    responses((status = 204, description = "The member was removed."))))]
 pub(super) async fn remove_member(
     caller: ApiCaller,
     Query(MemberSelection { role, member }): Query<MemberSelection>,
@@ -128,8 +133,8 @@ pub(super) async fn remove_member(
 }
 
 /// Removes all members from a role. The ACLs that name it remain. Needs Alter on the cluster.
-#[utoipa::path(delete, path = "/security/roles", tag = "security", operation_id = "delete_role",
-    params(RoleSelection), responses((status = 204, description = "The role was deleted.")))]
+#[cfg_attr(test, utoipa::path(delete, path = "/security/roles", tag = "security", operation_id = "delete_role",
+    params(RoleSelection), responses((status = 204, description = "The role was deleted."))))]
 pub(super) async fn delete(
     caller: ApiCaller,
     Query(RoleSelection { role }): Query<RoleSelection>,

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use ailurus_security::acl::Operation::DescribeConfigs;
 use ailurus_wire::describe_throttling::ThrottledClient;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::refusals::needs;
 use crate::api::each_node::{NodeAnswers, gather, nodes};
@@ -14,7 +13,8 @@ use crate::http::{ApiCaller, ApiError, Json, Paging, Query};
 use crate::shard::WorkContext;
 
 /// A page of the clients that have waited within the last 30 seconds, longest waits first.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct ThrottlingList {
     /// The number of entries that match the search.
     total: usize,
@@ -24,7 +24,8 @@ pub(super) struct ThrottlingList {
 }
 
 /// The waits of one client for one quota on one broker.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ThrottlingEntry {
     broker: i32,
     /// The clients that share the budget, like `user=alice`. Empty for all clients of the broker.
@@ -47,8 +48,9 @@ struct ThrottlingEntry {
 }
 
 /// Lists the throttled clients of all brokers. Needs DescribeConfigs on the cluster.
-#[utoipa::path(get, path = "/security/throttling", tag = "security", operation_id = "list_throttled_clients",
-    params(Paging), responses((status = 200, description = "A page of throttled clients.", body = ThrottlingList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/security/throttling", tag = "security",
+    operation_id = "list_throttled_clients", params(Paging),
+    responses((status = 200, description = "A page of throttled clients.", body = ThrottlingList))))]
 pub(super) async fn list(caller: ApiCaller, Query(paging): Query<Paging>) -> Result<Json<ThrottlingList>, ApiError> {
     let list = async move |WorkContext { client, .. }: WorkContext| {
         let ask = |node| {

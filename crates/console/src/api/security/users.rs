@@ -14,7 +14,6 @@ use ailurus_wire::alter_user_scram_credentials::{
 use axum::http::StatusCode;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
-use utoipa::{IntoParams, ToSchema};
 use zeroize::Zeroizing;
 
 use super::refusals::needs;
@@ -25,7 +24,8 @@ use crate::shard::WorkContext;
 const PASSWORD_BYTES_MAX: usize = 1024;
 
 /// A page of users, sorted by name.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct UserList {
     /// The number of users that match the search.
     total: usize,
@@ -33,7 +33,8 @@ pub(super) struct UserList {
 }
 
 /// A user, without anything secret.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedUser {
     name: String,
     credentials: Vec<UserCredential>,
@@ -42,7 +43,8 @@ struct ListedUser {
 }
 
 /// The parameters with which a password is stored.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct UserCredential {
     /// `SCRAM-SHA-256` or `SCRAM-SHA-512`.
     mechanism: &'static str,
@@ -50,22 +52,24 @@ struct UserCredential {
 }
 
 /// The name of a user with its new password.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct UserPassword {
     /// The name without `User:`. It has at most `max.name.bytes` bytes, and no control characters.
-    #[schema(min_length = 1)]
+    #[cfg_attr(test, schema(min_length = 1))]
     name: String,
     /// At most 1,024 bytes.
     #[serde(deserialize_with = "password")]
-    #[schema(value_type = String, format = Password, write_only, min_length = 1, max_length = 1024)]
+    #[cfg_attr(test, schema(value_type = String, format = Password, write_only, min_length = 1, max_length = 1024))]
     password: Zeroizing<String>,
 }
 
 /// The selection of one user.
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct UserSelection {
     /// The name of the user.
     name: String,
@@ -80,8 +84,8 @@ fn password<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Zeroizing<Stri
 }
 
 /// Lists the users. Needs Describe on the cluster.
-#[utoipa::path(get, path = "/security/users", tag = "security", operation_id = "list_users", params(Paging),
-    responses((status = 200, description = "A page of users.", body = UserList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/security/users", tag = "security", operation_id = "list_users",
+    params(Paging), responses((status = 200, description = "A page of users.", body = UserList))))]
 pub(super) async fn list(caller: ApiCaller, Query(paging): Query<Paging>) -> Result<Json<UserList>, ApiError> {
     let list = async move |context: WorkContext| {
         let mut users = context.client.users(None).await.map_err(needs(Describe))?;
@@ -114,8 +118,8 @@ async fn roles_by_user(context: &WorkContext) -> Result<BTreeMap<String, Vec<Str
 }
 
 /// Creates a user for SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN. Needs Alter on the cluster.
-#[utoipa::path(post, path = "/security/users", tag = "security", operation_id = "create_user",
-    request_body = UserPassword, responses((status = 204, description = "The user was created.")))]
+#[cfg_attr(test, utoipa::path(post, path = "/security/users", tag = "security", operation_id = "create_user",
+    request_body = UserPassword, responses((status = 204, description = "The user was created."))))]
 pub(super) async fn create(caller: ApiCaller, JsonBody(user): JsonBody<UserPassword>) -> Result<StatusCode, ApiError> {
     if user.name.split_once(':').is_some_and(|(kind, _)| kind.eq_ignore_ascii_case("User")) {
         return Err(ApiError::invalid("write the name without `User:`, or the user's ACLs will not apply to it"));
@@ -130,8 +134,9 @@ pub(super) async fn create(caller: ApiCaller, JsonBody(user): JsonBody<UserPassw
 }
 
 /// Changes the password for all mechanisms of a user at once. Needs Alter on the cluster.
-#[utoipa::path(put, path = "/security/users/password", tag = "security", operation_id = "change_password",
-    request_body = UserPassword, responses((status = 204, description = "The password was changed.")))]
+#[cfg_attr(test, utoipa::path(put, path = "/security/users/password", tag = "security",
+    operation_id = "change_password", request_body = UserPassword,
+    responses((status = 204, description = "The password was changed."))))]
 pub(super) async fn change_password(
     caller: ApiCaller,
     JsonBody(user): JsonBody<UserPassword>,
@@ -144,8 +149,8 @@ pub(super) async fn change_password(
 }
 
 /// Deletes a user. Its ACLs, roles and quotas remain. Needs Alter on the cluster.
-#[utoipa::path(delete, path = "/security/users", tag = "security", operation_id = "delete_user",
-    params(UserSelection), responses((status = 204, description = "The user was deleted.")))]
+#[cfg_attr(test, utoipa::path(delete, path = "/security/users", tag = "security", operation_id = "delete_user",
+    params(UserSelection), responses((status = 204, description = "The user was deleted."))))]
 pub(super) async fn delete(caller: ApiCaller, Query(user): Query<UserSelection>) -> Result<StatusCode, ApiError> {
     let delete = async move |context: WorkContext| {
         let User { name, credentials } = existing(&context, &user.name).await?;

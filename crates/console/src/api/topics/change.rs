@@ -6,7 +6,6 @@ use ailurus_client::admin::{NamedResult, TopicSpec};
 use ailurus_cluster::controller::topics::check_name;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::expected::ExpectedTopic;
 use super::settings::{check_count, plain_value};
@@ -14,16 +13,17 @@ use crate::http::{ApiCaller, ApiError, Json, JsonBody, Path, Query};
 use crate::shard::WorkContext;
 
 /// A topic to create.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct TopicToCreate {
-    #[schema(min_length = 1, max_length = 249, pattern = "^[A-Za-z0-9._-]+$")]
+    #[cfg_attr(test, schema(min_length = 1, max_length = 249, pattern = "^[A-Za-z0-9._-]+$"))]
     name: String,
     /// The number of partitions. The default is the broker's `num.partitions`.
-    #[schema(minimum = 1)]
+    #[cfg_attr(test, schema(minimum = 1))]
     partitions: Option<i32>,
     /// The replicas of each partition. The default is the broker's `default.replication.factor`.
-    #[schema(minimum = 1, maximum = 32767)]
+    #[cfg_attr(test, schema(minimum = 1, maximum = 32767))]
     replicas: Option<i16>,
     /// At most 200 values by name. Times and sizes may have a unit: `7d`, `64MiB`.
     #[serde(default)]
@@ -31,7 +31,8 @@ pub(super) struct TopicToCreate {
 }
 
 /// A topic that was created.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct CreatedTopic {
     name: String,
     /// Null without the right DescribeConfigs on the topic.
@@ -41,17 +42,18 @@ pub(super) struct CreatedTopic {
 }
 
 /// The growth of a topic.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct TopicGrowth {
     /// The number of partitions afterwards. It must be larger than before.
-    #[schema(minimum = 1)]
+    #[cfg_attr(test, schema(minimum = 1))]
     total: i32,
 }
 
 /// Creates a topic.
-#[utoipa::path(post, path = "/topics", tag = "topics", operation_id = "create_topic",
-    request_body = TopicToCreate, responses((status = 201, body = CreatedTopic)))]
+#[cfg_attr(test, utoipa::path(post, path = "/topics", tag = "topics", operation_id = "create_topic",
+    request_body = TopicToCreate, responses((status = 201, body = CreatedTopic))))]
 pub(super) async fn create(
     caller: ApiCaller,
     JsonBody(topic): JsonBody<TopicToCreate>,
@@ -84,8 +86,8 @@ impl TopicToCreate {
 }
 
 /// Deletes a topic with all its records.
-#[utoipa::path(delete, path = "/topics/{name}", tag = "topics", operation_id = "delete_topic",
-    params(("name" = String, Path), ExpectedTopic), responses((status = 204)))]
+#[cfg_attr(test, utoipa::path(delete, path = "/topics/{name}", tag = "topics", operation_id = "delete_topic",
+    params(("name" = String, Path), ExpectedTopic), responses((status = 204))))]
 pub(super) async fn delete(
     caller: ApiCaller,
     Path(name): Path<String>,
@@ -100,8 +102,9 @@ pub(super) async fn delete(
 }
 
 /// Adds partitions to a topic.
-#[utoipa::path(post, path = "/topics/{name}/partitions", tag = "topics", operation_id = "add_topic_partitions",
-    params(("name" = String, Path)), request_body = TopicGrowth, responses((status = 204)))]
+#[cfg_attr(test, utoipa::path(post, path = "/topics/{name}/partitions", tag = "topics",
+    operation_id = "add_topic_partitions", params(("name" = String, Path)), request_body = TopicGrowth,
+    responses((status = 204))))]
 pub(super) async fn add_partitions(
     caller: ApiCaller,
     Path(name): Path<String>,

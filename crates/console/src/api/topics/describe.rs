@@ -4,7 +4,6 @@ use ailurus_client::PartitionMetadata;
 use ailurus_cluster::controller::topics::check_name;
 use ailurus_cluster::metadata::state::Topic;
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::totals::{LogFigures, PartitionCounts};
 use crate::api::offsets::logs::{ClusterLogs, LedLog};
@@ -14,7 +13,8 @@ use crate::http::{ApiCaller, ApiError, Json, Paging, Path, Query};
 use crate::shard::WorkContext;
 
 /// A topic with one page of its partitions.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TopicDetails {
     name: String,
     id: String,
@@ -33,7 +33,8 @@ pub(super) struct TopicDetails {
 }
 
 /// A partition of a topic.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct TopicPartitionDetails {
     partition: i32,
     leader: Option<i32>,
@@ -48,8 +49,8 @@ struct TopicPartitionDetails {
 }
 
 /// Describes a topic and its partitions.
-#[utoipa::path(get, path = "/topics/{name}", tag = "topics", operation_id = "describe_topic",
-    params(("name" = String, Path), Paging), responses((status = 200, body = TopicDetails)))]
+#[cfg_attr(test, utoipa::path(get, path = "/topics/{name}", tag = "topics", operation_id = "describe_topic",
+    params(("name" = String, Path), Paging), responses((status = 200, body = TopicDetails))))]
 pub(super) async fn describe(
     caller: ApiCaller,
     Path(name): Path<String>,

@@ -2,14 +2,14 @@
 
 use ailurus_client::Client;
 use serde::Deserialize;
-use utoipa::IntoParams;
 
 use crate::http::ApiError;
 
 /// The topic that the caller means.
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 pub(super) struct ExpectedTopic {
     /// If set, the request is refused unless the topic has this id.
     topic_id: Option<String>,

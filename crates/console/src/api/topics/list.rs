@@ -5,7 +5,6 @@ use std::cmp::Ordering;
 use ailurus_base::HashMap;
 use ailurus_rt as rt;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::totals::{LogFigures, PartitionCounts};
 use crate::api::offsets::lags::{Lag, visible_lags};
@@ -16,12 +15,12 @@ use crate::http::{ApiCaller, ApiError, Json, Paging, Query};
 use crate::shard::WorkContext;
 
 /// Which topics are listed, and in which order.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 pub(super) struct TopicChoice {
     /// The column to sort by. Unknown values count as the smallest.
     #[serde(default)]
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     sort: TopicOrder,
     /// Whether the largest values come first.
     #[serde(default)]
@@ -31,7 +30,8 @@ pub(super) struct TopicChoice {
     internal: bool,
 }
 
-#[derive(Clone, Copy, Default, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum TopicOrder {
     #[default]
@@ -45,7 +45,8 @@ enum TopicOrder {
 }
 
 /// One page of the topics.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TopicList {
     /// The number of topics that match.
     total: usize,
@@ -55,7 +56,8 @@ pub(super) struct TopicList {
 }
 
 /// A topic in the list.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedTopic {
     name: String,
     internal: bool,
@@ -70,8 +72,8 @@ struct ListedTopic {
 }
 
 /// Lists the topics that the user may describe, with their size, rate and lag.
-#[utoipa::path(get, path = "/topics", tag = "topics", operation_id = "list_topics",
-    params(Paging, TopicChoice), responses((status = 200, body = TopicList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/topics", tag = "topics", operation_id = "list_topics",
+    params(Paging, TopicChoice), responses((status = 200, body = TopicList))))]
 pub(super) async fn list(
     caller: ApiCaller,
     Query(paging): Query<Paging>,

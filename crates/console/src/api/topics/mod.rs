@@ -8,17 +8,19 @@ mod settings;
 mod totals;
 mod trim;
 
-use utoipa_axum::routes;
+use crate::http::{ApiRoute, route_table};
 
-use crate::http::ApiRoutes;
-
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new()
-        .routes(routes!(list::list, change::create))
-        .routes(routes!(describe::describe, change::delete))
-        .routes(routes!(change::add_partitions))
-        .routes(routes!(settings::catalog))
-        .routes(routes!(settings::describe, settings::alter))
-        .routes(routes!(trim::preview))
-        .routes(routes!(trim::trim))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/topics" => list::list,
+        POST "/topics" => change::create,
+        GET "/topics/{name}" => describe::describe,
+        DELETE "/topics/{name}" => change::delete,
+        POST "/topics/{name}/partitions" => change::add_partitions,
+        GET "/topic-settings" => settings::catalog,
+        GET "/topics/{name}/settings" => settings::describe,
+        PATCH "/topics/{name}/settings" => settings::alter,
+        POST "/topics/{name}/trim/preview" => trim::preview,
+        POST "/topics/{name}/trim" => trim::trim,
+    }
 }

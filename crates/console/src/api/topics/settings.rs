@@ -6,7 +6,6 @@ use ailurus_client::admin::{ConfigUpdate, DescribedConfig, DescribedSource, Reso
 use ailurus_cluster::controller::topics::check_name;
 use ailurus_settings::{ConfigType, NoEffect, Setting, Unit, Valid, registry};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::http::{ApiCaller, ApiError, Json, JsonBody, Path};
 use crate::shard::WorkContext;
@@ -17,7 +16,8 @@ const SETTINGS_MAX: usize = 200;
 const TEXT_BYTES_MAX: usize = 32_767;
 
 /// The help for a setting of topics.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TopicSettingHelp {
     name: String,
     /// Sentences with names and values between backticks.
@@ -35,7 +35,8 @@ pub(super) struct TopicSettingHelp {
 }
 
 /// A setting of one topic.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct TopicSetting {
     #[serde(flatten)]
     help: TopicSettingHelp,
@@ -45,19 +46,22 @@ struct TopicSetting {
 }
 
 /// The settings of one topic, by name.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TopicSettings {
     settings: Vec<TopicSetting>,
 }
 
 /// The settings that topics can have, by name.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TopicSettingCatalog {
     settings: Vec<TopicSettingHelp>,
 }
 
 /// Changes of a topic's settings. They are applied together or not at all.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct TopicSettingChanges {
     /// At most 200 new values by name. Null removes the topic's own value.
@@ -65,15 +69,16 @@ pub(super) struct TopicSettingChanges {
 }
 
 /// Lists the settings that topics can have.
-#[utoipa::path(get, path = "/topic-settings", tag = "topics", operation_id = "list_topic_settings",
-    responses((status = 200, body = TopicSettingCatalog)))]
+#[cfg_attr(test, utoipa::path(get, path = "/topic-settings", tag = "topics", operation_id = "list_topic_settings",
+    responses((status = 200, body = TopicSettingCatalog))))]
 pub(super) async fn catalog(_signed_in: ApiCaller) -> Json<TopicSettingCatalog> {
     Json(TopicSettingCatalog { settings: registry::topic_settings().map(help).collect() })
 }
 
 /// Returns the settings of a topic with their help.
-#[utoipa::path(get, path = "/topics/{name}/settings", tag = "topics", operation_id = "describe_topic_settings",
-    params(("name" = String, Path)), responses((status = 200, body = TopicSettings)))]
+#[cfg_attr(test, utoipa::path(get, path = "/topics/{name}/settings", tag = "topics",
+    operation_id = "describe_topic_settings", params(("name" = String, Path)),
+    responses((status = 200, body = TopicSettings))))]
 pub(super) async fn describe(caller: ApiCaller, Path(name): Path<String>) -> Result<Json<TopicSettings>, ApiError> {
     check_name(&name).map_err(ApiError::invalid)?;
     let work = async move |context: WorkContext| {
@@ -85,8 +90,9 @@ pub(super) async fn describe(caller: ApiCaller, Path(name): Path<String>) -> Res
 }
 
 /// Changes settings of a topic, and keeps the others.
-#[utoipa::path(patch, path = "/topics/{name}/settings", tag = "topics", operation_id = "alter_topic_settings",
-    params(("name" = String, Path)), request_body = TopicSettingChanges, responses((status = 204)))]
+#[cfg_attr(test, utoipa::path(patch, path = "/topics/{name}/settings", tag = "topics",
+    operation_id = "alter_topic_settings", params(("name" = String, Path)), request_body = TopicSettingChanges,
+    responses((status = 204))))]
 pub(super) async fn alter(
     caller: ApiCaller,
     Path(name): Path<String>,

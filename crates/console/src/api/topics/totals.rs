@@ -2,12 +2,12 @@
 
 use ailurus_client::{PartitionMetadata, TopicMetadata};
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use crate::api::offsets::logs::LedLog;
 
 /// The contents and the traffic of one or more logs. A figure is null if no leader has told it.
-#[derive(Debug, Default, PartialEq, Serialize, ToSchema)]
+#[derive(Debug, Default, PartialEq, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct LogFigures {
     /// The offsets between start and end. Compaction and transaction markers make this more than
     /// the number of records.
@@ -50,7 +50,8 @@ impl LogFigures {
 }
 
 /// The partitions of a topic, counted.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct PartitionCounts {
     /// The number of partitions.
     pub(super) partition_count: usize,

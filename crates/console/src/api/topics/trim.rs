@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use ailurus_client::{Client, TopicPartition};
 use ailurus_wire::ErrorCode;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::expected::ExpectedTopic;
 use crate::api::offsets::position::{ChosenPosition, check_offset, partitions_of};
@@ -20,24 +19,27 @@ const WRONG_POLICY: &str = "records can be deleted only if the topic's cleanup.p
 const INTERNAL: &str = "an internal topic cannot be trimmed";
 
 /// The records to delete.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct TrimQuestion {
     /// The first record to keep.
     before: ChosenPosition,
     /// Only these partitions. The default is all.
-    #[schema(min_items = 1, max_items = 10000)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 10000))]
     partitions: Option<Vec<i32>>,
 }
 
 /// The preview of a trim.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TrimPreview {
     partitions: Vec<TrimmedPartition>,
 }
 
 /// The effect of a trim on one partition.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct TrimmedPartition {
     partition: i32,
     start_offset: i64,
@@ -46,32 +48,36 @@ struct TrimmedPartition {
 }
 
 /// The new starts of partitions.
-#[derive(Deserialize, ToSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct TrimOrder {
-    #[schema(min_items = 1, max_items = 10000)]
+    #[cfg_attr(test, schema(min_items = 1, max_items = 10000))]
     offsets: Vec<PartitionStart>,
 }
 
 /// The starts of the partitions after a trim.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TrimResult {
     offsets: Vec<PartitionStart>,
 }
 
 /// The first offset that a partition keeps.
-#[derive(Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 struct PartitionStart {
-    #[schema(minimum = 0)]
+    #[cfg_attr(test, schema(minimum = 0))]
     partition: i32,
-    #[schema(minimum = 0)]
+    #[cfg_attr(test, schema(minimum = 0))]
     offset: i64,
 }
 
 /// Shows which records a trim would delete. Changes nothing.
-#[utoipa::path(post, path = "/topics/{name}/trim/preview", tag = "topics", operation_id = "preview_topic_trim",
-    params(("name" = String, Path)), request_body = TrimQuestion, responses((status = 200, body = TrimPreview)))]
+#[cfg_attr(test, utoipa::path(post, path = "/topics/{name}/trim/preview", tag = "topics",
+    operation_id = "preview_topic_trim", params(("name" = String, Path)), request_body = TrimQuestion,
+    responses((status = 200, body = TrimPreview))))]
 pub(super) async fn preview(
     caller: ApiCaller,
     Path(name): Path<String>,
@@ -96,9 +102,9 @@ pub(super) async fn preview(
 }
 
 /// Deletes the records before the given offsets.
-#[utoipa::path(post, path = "/topics/{name}/trim", tag = "topics", operation_id = "trim_topic",
+#[cfg_attr(test, utoipa::path(post, path = "/topics/{name}/trim", tag = "topics", operation_id = "trim_topic",
     params(("name" = String, Path), ExpectedTopic), request_body = TrimOrder,
-    responses((status = 200, body = TrimResult)))]
+    responses((status = 200, body = TrimResult))))]
 pub(super) async fn trim(
     caller: ApiCaller,
     Path(name): Path<String>,

@@ -9,7 +9,6 @@ use ailurus_security::acl::Operation;
 use ailurus_wire::describe_producers::{DescribeProducersRequest, ProducerState, TopicRequest};
 use ailurus_wire::metadata::{MetadataRequest, MetadataResponseTopic};
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use super::open::listed;
 use super::unstable::{REPORTED_MAX, UnstablePartition, UnstablePartitions};
@@ -18,7 +17,8 @@ use crate::http::{ApiCaller, ApiError, Json, Paging, Query};
 use crate::shard::WorkContext;
 
 /// A page of partitions, those that are held back longest first.
-#[derive(Default, Serialize, ToSchema)]
+#[derive(Default, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct HeldPartitionList {
     /// The number of partitions whose topic matches the search.
     total: usize,
@@ -28,7 +28,8 @@ pub(super) struct HeldPartitionList {
 }
 
 /// A partition in which consumers with `read_committed` wait for the end of a transaction.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct HeldPartition {
     topic: String,
     partition: i32,
@@ -46,9 +47,9 @@ struct HeldPartition {
 
 /// Lists the partitions whose last stable offset is before their high watermark, in the topics that
 /// the caller may describe.
-#[utoipa::path(get, path = "/transactions/held-partitions", tag = "transactions",
+#[cfg_attr(test, utoipa::path(get, path = "/transactions/held-partitions", tag = "transactions",
     operation_id = "list_held_partitions", params(Paging),
-    responses((status = 200, description = "A page of partitions.", body = HeldPartitionList)))]
+    responses((status = 200, description = "A page of partitions.", body = HeldPartitionList))))]
 pub(super) async fn list(caller: ApiCaller, Query(paging): Query<Paging>) -> Result<Json<HeldPartitionList>, ApiError> {
     let list = async move |context: WorkContext| {
         let topics = visible_topics(&context.client).await?;

@@ -4,11 +4,12 @@ mod held;
 mod open;
 mod unstable;
 
-use utoipa_axum::routes;
-
 pub(super) use self::unstable::UnstablePartitions;
-use crate::http::ApiRoutes;
+use crate::http::{ApiRoute, route_table};
 
-pub(super) fn routes() -> ApiRoutes {
-    ApiRoutes::new().routes(routes!(open::list)).routes(routes!(held::list))
+pub(super) fn routes() -> Vec<ApiRoute> {
+    route_table! {
+        GET "/transactions" => open::list,
+        GET "/transactions/held-partitions" => held::list,
+    }
 }

@@ -8,7 +8,6 @@ use ailurus_wire::Str;
 use ailurus_wire::describe_transactions::{DescribeTransactionsRequest, TopicData, TransactionState};
 use ailurus_wire::list_transactions::{self, ListTransactionsRequest};
 use serde::Serialize;
-use utoipa::ToSchema;
 
 use crate::api::each_node::{NodeAnswers, gather, nodes};
 use crate::http::{ApiCaller, ApiError, Json, Paging, Query};
@@ -24,7 +23,8 @@ const DESCRIBED_MAX: usize = 1000;
 const LISTED_MAX: usize = 100;
 
 /// A page of open transactions, oldest first.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct TransactionList {
     /// The number of open transactions that match the search.
     total: usize,
@@ -34,7 +34,8 @@ pub(super) struct TransactionList {
 }
 
 /// A transaction that has begun, and of which some partition has no marker yet.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct OpenTransaction {
     transactional_id: String,
     /// `Ongoing`, or `PrepareCommit`, `PrepareAbort` or `PrepareEpochFence` while it ends.
@@ -53,7 +54,8 @@ struct OpenTransaction {
 }
 
 /// The partitions of one topic in a transaction.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct TransactionTopic {
     name: String,
     /// Up to 100 partitions.
@@ -61,8 +63,8 @@ struct TransactionTopic {
 }
 
 /// Lists the open transactions whose transactional ids the caller may describe.
-#[utoipa::path(get, path = "/transactions", tag = "transactions", operation_id = "list_transactions", params(Paging),
-    responses((status = 200, description = "A page of open transactions.", body = TransactionList)))]
+#[cfg_attr(test, utoipa::path(get, path = "/transactions", tag = "transactions", operation_id = "list_transactions",
+    params(Paging), responses((status = 200, description = "A page of open transactions.", body = TransactionList))))]
 pub(super) async fn list(caller: ApiCaller, Query(paging): Query<Paging>) -> Result<Json<TransactionList>, ApiError> {
     let list = async move |WorkContext { client, shard, .. }: WorkContext| {
         let questions = nodes(&client).await?.into_iter().map(|node| (node, described(client.clone(), node)));

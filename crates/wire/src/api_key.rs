@@ -56,6 +56,12 @@ impl ApiKey {
         min..=max
     }
 
+    /// Returns whether only Ailurus has this API. Brokers do not advertise it: only Ailurus's own
+    /// client knows its key, and sends it without asking for the versions.
+    pub const fn is_private(self) -> bool {
+        self.facts().is_private
+    }
+
     /// Returns the first version with compact encodings and tagged fields (KIP-482), or `None` if
     /// there is none.
     pub const fn flexible_from(self) -> Option<i16> {

@@ -144,6 +144,8 @@ pub struct Api {
     pub advertised: Versions,
     /// The first flexible version. `i16::MAX` if there is none.
     pub flexible: i16,
+    /// Whether only Ailurus has this API.
+    pub is_private: bool,
     /// The documentation.
     pub doc: String,
     /// The structs of the request, beginning with the message itself.
@@ -324,6 +326,7 @@ fn header(line: &str) -> Option<Api> {
         versions: Versions::parse(facts.get("versions")?)?,
         advertised: Versions::parse(facts.get("advertised")?)?,
         flexible,
+        is_private: facts.get("private").map_or(Ok(false), |it| it.parse()).ok()?,
         doc: String::new(),
         request: Vec::new(),
         response: Vec::new(),
@@ -408,6 +411,13 @@ mod tests {
             ("name string 7+ | x", " ThingRequest.name is in no version"),
         ] {
             assert_eq!(thing(fields).unwrap_err(), reason);
+        }
+    }
+
+    #[test]
+    fn the_private_requests_are_those_beyond_the_keys_of_kafka() {
+        for api in load(&crate::codegen::wire_crate().join("messages")).unwrap() {
+            assert_eq!(api.is_private, api.key >= 30_000, "{}", api.name);
         }
     }
 

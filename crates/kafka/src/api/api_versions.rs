@@ -12,36 +12,13 @@ use crate::connection::client_context::ClientContext;
 use crate::request::RequestContext;
 use crate::shard::KafkaShard;
 
-/// Returns the APIs that the response lists. The requests that only Ailurus has are left out: only
-/// Ailurus's own client knows their keys, and it sends them without asking for the versions.
+/// Returns the APIs that the response may list.
 fn served() -> Vec<ApiVersion> {
-    let apis = ApiKey::ALL.iter().filter(|api| {
-        !matches!(
-            api,
-            ApiKey::DescribeRoles
-                | ApiKey::AlterRoles
-                | ApiKey::ExplainAccess
-                | ApiKey::SkipDamage
-                | ApiKey::DescribeHealth
-                | ApiKey::RecoverPartition
-                | ApiKey::DescribeBalance
-                | ApiKey::AlterBalance
-                | ApiKey::DescribeThrottling
-                | ApiKey::DescribeUpgrade
-                | ApiKey::UploadStore
-                | ApiKey::VerifyStore
-                | ApiKey::RestoreStore
-                | ApiKey::SchemaRegistry
-                | ApiKey::AlterMirror
-                | ApiKey::DescribeMirrors
-                | ApiKey::VerifyMirror
-        )
-    });
     let version = |api: &ApiKey| {
         let range = api.advertised();
         ApiVersion { api_key: api.code(), min_version: *range.start(), max_version: *range.end() }
     };
-    apis.map(version).collect()
+    ApiKey::ALL.iter().filter(|api| !api.is_private()).map(version).collect()
 }
 
 /// Returns the APIs that this broker offers with its settings. Clients send telemetry to every

@@ -1,7 +1,7 @@
 //! Converts requests to responses without any I/O. [`need`] returns which data must be gathered,
 //! and [`answer`] builds the response from that data.
 
-use crate::metric::Family;
+use crate::Family;
 use crate::text::{self, MetricsFormat};
 
 /// The parts of an HTTP request that affect the response.

@@ -16,14 +16,13 @@
 //!
 //! # Reading order
 //!
-//! `metric` (the data that a source returns), `text` (its text formats), `http` (from request
-//! to response), `server` (the requests).
+//! `text` (the text formats of metrics), `http` (from request to response), `server` (the
+//! requests).
 
 mod http;
-mod metric;
 mod server;
 mod text;
 
+pub use ailurus_service::metric::{Family, HistogramSample, MetricKind, Number, Sample};
 pub use http::{Admission, Gathered, HttpRequest, HttpResponse, NeededData, ProbeResult, answer, need};
-pub use metric::{Family, HistogramSample, MetricKind, Number, Sample};
 pub use server::{Admin, AdminProtection, Gather, HealthCheck, Probe, Source, Sources, Unanswered, VisitCheck};

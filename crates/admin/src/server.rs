@@ -29,11 +29,11 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, Semaphore, watch};
 
+use crate::Family;
 use crate::http::{
     Admission, Gathered, HttpRequest, HttpResponse, NeededData, PLAIN, ProbeResult, answer, for_stranger,
     is_for_console, known_path, need, refusal, unavailable,
 };
-use crate::metric::Family;
 
 /// Time limit for gathering data. A scrape that took longer would overlap with the next one.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,11 +3,13 @@
 //! The two differ little: OpenMetrics names a counter without `_total` in its `HELP` and `TYPE`
 //! lines, escapes quotes in help texts, and ends with `# EOF`.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use ailurus_base::text::needs_escape;
 
-use crate::metric::{Family, HistogramSample, MetricKind, Number, Sample, merge};
+use ailurus_service::metric::{Family, HistogramSample, MetricKind, Number, Sample};
 
 /// A text format for metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,6 +135,24 @@ fn write_label_value(out: &mut String, value: &str) -> fmt::Result {
         }
     }
     Ok(())
+}
+
+/// Merges families of the same name from several shards or sources, as the text format requires,
+/// and sorts the families by name.
+fn merge(families: Vec<Family>) -> Vec<Family> {
+    let mut by_name: BTreeMap<Cow<'static, str>, Family> = BTreeMap::new();
+    for family in families {
+        match by_name.get_mut(&family.name) {
+            Some(known) => {
+                assert_eq!(known.kind, family.kind, "two sources disagree about what {} is", family.name);
+                known.samples.extend(family.samples);
+            }
+            None => {
+                by_name.insert(family.name.clone(), family);
+            }
+        }
+    }
+    by_name.into_values().collect()
 }
 
 #[cfg(test)]

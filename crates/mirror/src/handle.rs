@@ -11,7 +11,7 @@ use ailurus_cluster::metadata::mirrors::{Mirror, MirrorId};
 use ailurus_coordinator::{CommitRequest, Groups};
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, BorrowingFuture, Lane, LocalBoxFuture, Sharded};
-use ailurus_stm::routing::{self, LeaderService};
+use ailurus_service::routing::{self, LeaderService};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::alter_mirror::{AlterMirrorRequest, AlterMirrorResponse};
 use ailurus_wire::describe_mirrors::DescribedMirror;

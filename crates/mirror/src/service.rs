@@ -15,7 +15,7 @@ use ailurus_model::{Offset, Term, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
-use ailurus_stm::routing::{self, LeaderService};
+use ailurus_service::routing::{self, LeaderService};
 
 use crate::copied_offsets::CopiedOffsets;
 use crate::copy::bandwidth::{self, BandwidthAccount, BandwidthGate};

@@ -7,8 +7,8 @@ use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
 use ailurus_record::{Limits, VerifiedBatch, Workspace, verify_and_show};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
+use ailurus_service::routing::{self, LeaderService};
 use ailurus_stm::StmError;
-use ailurus_stm::routing::{self, LeaderService};
 use bytes::Bytes;
 
 use crate::api;

@@ -9,7 +9,7 @@ use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::Partition;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
-use ailurus_stm::routing::{self, LeaderService};
+use ailurus_service::routing::{self, LeaderService};
 use ailurus_stm::{Runtimes, StmError};
 
 use crate::copying;

@@ -44,16 +44,16 @@
 //! 6. Serve a request on the shard that leads [`Runtimes::partition_of`] its key: wait for memory
 //!    with [`until_space`], then call [`Runtime::ask`]. A leader may have been replaced without
 //!    knowing it, so a reply that has appended nothing and must be current also needs
-//!    [`Runtime::confirm_leadership`]. With [`routing`], any broker can reach that shard.
+//!    [`Runtime::confirm_leadership`]. With `ailurus_service::routing`, any broker can reach that
+//!    shard.
 //!
 //! Reading order: `clock`: the time in decisions; `error`: errors and refusals; `log`: reads and
 //! appends records; `runtime`: runs one state machine; `runtimes`: all runtimes of a topic on one
-//! shard; [`routing`]: calls to the leader of a partition on any broker.
+//! shard.
 
 mod clock;
 mod error;
 mod log;
-pub mod routing;
 mod runtime;
 mod runtimes;
 #[cfg(test)]

@@ -12,7 +12,7 @@ use std::rc::Rc;
 use ailurus_cluster::ClusterShard;
 use ailurus_model::{FormatLevel, PartitionId, Revision, ShardId, TopicIdPartition};
 use ailurus_rt::{Lane, Sharded};
-use ailurus_stm::routing;
+use ailurus_service::routing;
 use ailurus_stm::{Now, Refuse};
 
 use crate::error::CoordinatorError;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ailurus_model::{Term, TopicIdPartition};
 use ailurus_rt::{self as rt, Sharded};
-use ailurus_stm::routing;
+use ailurus_service::routing;
 
 use super::error::ShareError;
 use super::progress::ShareProgress;

@@ -6,7 +6,7 @@ use ailurus_cluster::ClusterShard;
 use ailurus_model::{Revision, TopicIdPartition};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture};
-use ailurus_stm::routing::LeaderService;
+use ailurus_service::routing::LeaderService;
 
 use super::progress::PROGRESS_BYTES_MAX;
 use super::request::{Claimed, LeaderRequest, LeaderVerb};

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::TransactionOutcome;
 use ailurus_rt::{self as rt, Instant, Lane, Sharded};
-use ailurus_stm::routing;
+use ailurus_service::routing;
 
 use super::driver::{self, TransactionRuntime};
 use super::messages::{MarkerError, MarkerRequest, TransactionRequest, TransactionResponse};

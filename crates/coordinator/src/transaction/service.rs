@@ -10,8 +10,8 @@ use ailurus_model::{Offset, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::{Partition, TransactionOutcome};
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, Instant, Lane, LocalBoxFuture, Sharded};
+use ailurus_service::routing::{self, LeaderService};
 use ailurus_stm::Runtime;
-use ailurus_stm::routing::{self, LeaderService};
 
 use super::driver::{self, TransactionEffectSink, TransactionRuntime};
 use super::markers;

@@ -13,7 +13,7 @@ use ailurus_replica::AckOutcome;
 use ailurus_rpc::Channel;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_security::audit::{AuditRecord, TOPIC};
-use ailurus_stm::routing::{self, LeaderService};
+use ailurus_service::routing::{self, LeaderService};
 
 use crate::errors;
 

@@ -5,7 +5,6 @@
 //! of a counter ends in `_total`.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 /// One metric with the samples of all its label values.
 #[derive(Clone, Debug, PartialEq)]
@@ -122,22 +121,4 @@ impl Family {
 
 fn owned(labels: &[(&'static str, &dyn ToString)]) -> Vec<(Cow<'static, str>, String)> {
     labels.iter().map(|(name, value)| (Cow::Borrowed(*name), value.to_string())).collect()
-}
-
-/// Merges families of the same name from several shards or sources, as the text format requires,
-/// and sorts the families by name.
-pub(crate) fn merge(families: Vec<Family>) -> Vec<Family> {
-    let mut by_name: BTreeMap<Cow<'static, str>, Family> = BTreeMap::new();
-    for family in families {
-        match by_name.get_mut(&family.name) {
-            Some(known) => {
-                assert_eq!(known.kind, family.kind, "two sources disagree about what {} is", family.name);
-                known.samples.extend(family.samples);
-            }
-            None => {
-                by_name.insert(family.name.clone(), family);
-            }
-        }
-    }
-    by_name.into_values().collect()
 }

@@ -1,6 +1,5 @@
 //! Starts the parts of the broker in order: admin HTTP server, data directory and storage, cluster,
-//! coordinators, tiered storage, registry, mirrors, audit log, Kafka API. A stop hands the
-//! leaderships over first.
+//! coordinators, services, audit log, Kafka API. A stop hands the leaderships over first.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -12,9 +11,8 @@ use ailurus_coordinator::transaction::Transactions;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::Relay;
 use ailurus_kafka::{AuditLog, KafkaServer, KafkaServices};
-use ailurus_mirror::Mirrors;
-use ailurus_registry::SchemaRegistry;
 use ailurus_rt as rt;
+use ailurus_service::ServiceList;
 
 use crate::admin::{self, AdminServer, Console, RestListeners};
 use crate::data_dir::{self, SegmentFileAccess};
@@ -22,6 +20,7 @@ use crate::error::{StartError, cannot_listen};
 use crate::listen::certificates::Certificates;
 use crate::options::BrokerOptions;
 use crate::prepare::{Prepared, have_ids, prepare};
+use crate::services::{self, BrokerCore};
 
 /// Time that connections have to end when the broker stops, and each batch of audit records.
 const GOODBYE: Duration = Duration::from_secs(3);
@@ -42,7 +41,8 @@ pub(crate) enum StoppingBrokers {
 /// A running broker.
 pub struct Broker {
     cluster: rt::Sharded<ClusterShard>,
-    services: KafkaServices,
+    parts: KafkaServices,
+    services: ServiceList,
     kafka: KafkaServer,
     /// See [`BrokerOptions::companion`].
     companion: Option<rt::Task<()>>,
@@ -84,13 +84,10 @@ impl Broker {
                 return Err(cannot_listen(addr, &error, "--kafka-addr"));
             }
             let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
-            let tiering = ailurus_tiering::start(cluster).await;
-            groups.save_offsets(tiering).await;
             let transactions = Transactions::start(groups).await;
-            let registry = SchemaRegistry::start(cluster).await;
-            let (mirrors, audit) = (Mirrors::start(cluster, groups).await, AuditLog::start(cluster).await);
-            let services = KafkaServices { groups, transactions, registry, mirrors, tiering, audit };
-            let kafka = KafkaServer::start(cluster, services, listeners, config.shard_direct).await;
+            let services = services::start(&options.services, BrokerCore { cluster, groups }).await;
+            let parts = KafkaServices { groups, transactions, audit: AuditLog::start(cluster).await };
+            let kafka = KafkaServer::start(cluster, parts, services.clone(), listeners, config.shard_direct).await;
             kafka.load_token_keys(admin::download);
             let files = data_dir::files(config, &data_dir).await;
             let relays = Relay::start(kafka.shards()).await;
@@ -101,6 +98,7 @@ impl Broker {
             }
             Ok(Broker {
                 cluster,
+                parts,
                 services,
                 kafka,
                 companion,
@@ -128,7 +126,7 @@ impl Broker {
         // Start flushing the records that `write.caching` acknowledged from memory before waiting
         // for clients and scrapes. A second signal in that time would otherwise lose them.
         node::flush_now(self.cluster);
-        self.services.audit.flush_now().await;
+        self.parts.audit.flush_now().await;
         // The consumers of the proxy leave their groups while the coordinators are in place.
         self.rest.stop().await;
         if departure == StoppingBrokers::Alone {
@@ -140,16 +138,14 @@ impl Broker {
         Relay::stop(self.relays).await;
         self.console.stop().await;
         self.kafka.close(GOODBYE).await;
-        self.services.audit.stop(GOODBYE).await;
-        self.services.mirrors.stop().await;
-        self.services.registry.stop().await;
-        self.services.transactions.stop().await;
+        self.parts.audit.stop(GOODBYE).await;
+        self.services.stop().await;
+        self.parts.transactions.stop().await;
         self.kafka.stop().await;
         if let Some(companion) = self.companion {
             companion.cancel().await;
         }
-        self.services.groups.stop().await;
-        ailurus_tiering::stop(self.services.tiering).await;
+        self.parts.groups.stop().await;
         node::stop(self.cluster).await;
     }
 
@@ -160,7 +156,7 @@ impl Broker {
 
     /// Returns the coordinators and the audit log.
     pub fn services(&self) -> KafkaServices {
-        self.services
+        self.parts
     }
 
     /// Returns the Kafka server.

@@ -13,6 +13,7 @@
 //! Reading order:
 //! - `options`: the input of a start; `memory`: the division of `memory.bytes`.
 //! - `broker`: the start and the stop; `prepare`: the first half of a start; `error`: its failures.
+//! - `services`: the list of the features that the broker starts.
 //! - `listen`: ports and certificates; `data_dir`: the checks of the data directory.
 //! - `admin`: the HTTP server for operators; `metrics`: the names of all metrics.
 //! - [`embedded`]: brokers in the process of another program; `ephemeral`: the defaults of all
@@ -33,6 +34,7 @@ pub mod memory;
 mod metrics;
 mod options;
 mod prepare;
+mod services;
 mod store;
 
 #[doc(hidden)]
@@ -43,4 +45,5 @@ pub use self::{
     error::{StartError, cannot_listen},
     options::{BrokerOptions, Mode},
     prepare::{Prepared, check, prepare},
+    services::{BrokerCore, ServiceRow},
 };

@@ -14,6 +14,7 @@ use crate::error::StartError;
 use crate::memory::plan::Chosen;
 use crate::memory::shortfall::divide_or_raise;
 use crate::memory::{self, MemoryPlan, Part};
+use crate::services::{self, ServiceRow};
 
 /// The memory in bytes of a broker on a simulated machine. It is so large that it limits nothing.
 const SIMULATED_MEMORY_BYTES: u64 = 64 << 30;
@@ -34,6 +35,9 @@ pub struct BrokerOptions {
     pub mode: Mode,
     /// The program, as the broker announces it to its cluster.
     pub release: Release,
+    /// The services, in the order of their start. Tests change the list; the memory plan covers
+    /// those of the build.
+    pub services: Vec<ServiceRow>,
     /// A task of the caller, which runs on shard 0 for as long as clients can be connected.
     pub companion: Option<Companion>,
     /// Changes the options of the cluster service after they were derived from the settings. Tests
@@ -83,6 +87,7 @@ impl BrokerOptions {
             memory,
             mode,
             release,
+            services: services::built_in(),
             companion: None,
             adjust: Arc::new(|_| ()),
         }

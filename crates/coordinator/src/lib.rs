@@ -34,5 +34,6 @@ pub use group::handle::{Groups, ListReply};
 pub use group::offsets::lag::{GroupLag, Readable, TopicLag};
 pub use group::request::consumer::*;
 pub use group::request::*;
+pub use group::served::OffsetsPartition;
 pub use group::stm::GroupStm;
 pub use pattern::RegexPattern;

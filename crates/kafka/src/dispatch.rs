@@ -5,11 +5,11 @@ use std::pin::pin;
 use ailurus_rt as rt;
 use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
-use crate::api::cluster::{balance, configs, features, health, metadata, mirrors, quorum, reassignments, topics};
+use crate::api::cluster::{balance, configs, features, health, metadata, quorum, reassignments, topics};
 use crate::api::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
-use crate::api::logs::{damage, delete_records, list_offsets, log_dirs, store, upload};
+use crate::api::logs::{damage, delete_records, list_offsets, log_dirs};
 use crate::api::security::{acls, quotas, sasl, users};
-use crate::api::{api_versions, fetch, produce, share, telemetry};
+use crate::api::{api_versions, fetch, produce, services, share, telemetry};
 use crate::request::{Answer, RequestContext};
 use crate::sasl::exchange;
 use crate::throttling::payer::paid_by;
@@ -77,8 +77,6 @@ fn reads_latest_state(api: ApiKey) -> bool {
             | ApiKey::DescribeBalance
             | ApiKey::AlterBalance
             | ApiKey::DescribeUpgrade
-            | ApiKey::AlterMirror
-            | ApiKey::DescribeMirrors
             | ApiKey::DescribeUserScramCredentials
             | ApiKey::DescribeAcls
             | ApiKey::DescribeRoles
@@ -174,13 +172,6 @@ async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, Wir
         ApiKey::UpdateFeatures => handle!(features::update_features),
         ApiKey::DescribeUpgrade => handle!(features::describe_upgrade),
         ApiKey::SkipDamage => handle!(damage::skip_damage),
-        ApiKey::UploadStore => handle!(upload::upload_store),
-        ApiKey::VerifyStore => handle!(store::verify_store),
-        ApiKey::RestoreStore => handle!(store::restore_store),
-        ApiKey::AlterMirror => handle!(mirrors::alter_mirror),
-        ApiKey::DescribeMirrors => handle!(mirrors::describe_mirrors),
-        ApiKey::VerifyMirror => handle!(mirrors::verify_mirror),
-        ApiKey::SchemaRegistry => handle!(crate::api::registry::schema_registry),
         ApiKey::ElectLeaders => handle!(reassignments::elect_leaders),
         ApiKey::AlterPartitionReassignments => handle!(reassignments::alter_partition_reassignments),
         ApiKey::ListPartitionReassignments => handle!(reassignments::list_partition_reassignments),
@@ -232,5 +223,6 @@ async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, Wir
         ApiKey::DescribeShareGroupOffsets => handle!(share::offsets::describe_share_group_offsets),
         ApiKey::AlterShareGroupOffsets => handle!(share::offsets::alter_share_group_offsets),
         ApiKey::DeleteShareGroupOffsets => handle!(share::offsets::delete_share_group_offsets),
+        _ => Box::pin(services::serve(api, request)).await,
     }
 }

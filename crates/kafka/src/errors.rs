@@ -4,13 +4,13 @@
 
 use ailurus_cluster::controller::command::ConfigRefusal;
 use ailurus_cluster::controller::features::FeatureRefusal;
-use ailurus_cluster::controller::topics::TopicRefusal;
 use ailurus_coordinator::CoordinatorError;
 use ailurus_coordinator::share::ShareError;
 use ailurus_coordinator::transaction::{MarkerError, TransactionError};
 use ailurus_partition::{AppendRefusal, EpochMismatch, PartitionReadError, ProposeError};
 use ailurus_record::RecordError;
 use ailurus_replica::AckOutcome;
+pub(crate) use ailurus_service::protocol::of_topic;
 use ailurus_settings::AlterError;
 use ailurus_wire::{ErrorCode, Str};
 
@@ -239,28 +239,6 @@ pub(crate) fn of_ack(outcome: AckOutcome) -> Result<(), ErrorCode> {
         // It is unknown whether the batch survives, which is the meaning of this error. An
         // idempotent producer sends the batch again.
         AckOutcome::Unknown => Err(ErrorCode::RequestTimedOut),
-    }
-}
-
-/// Returns the code for a refused change of topics, and an explanation if the code alone is not
-/// enough.
-pub(crate) fn of_topic(refusal: &TopicRefusal) -> (ErrorCode, Option<String>) {
-    use TopicRefusal::*;
-    let text = |text: &String| Some(text.clone());
-    match refusal {
-        Exists => (ErrorCode::TopicAlreadyExists, Some("the topic exists already".into())),
-        InvalidName(why) => (ErrorCode::InvalidTopicException, text(why)),
-        InvalidPartitions(why) => (ErrorCode::InvalidPartitions, text(why)),
-        InvalidReplicationFactor(why) => (ErrorCode::InvalidReplicationFactor, text(why)),
-        InvalidAssignment(why) => (ErrorCode::InvalidReplicaAssignment, text(why)),
-        InvalidConfig(why) => (ErrorCode::InvalidConfig, text(why)),
-        InvalidRequest(why) => (ErrorCode::InvalidRequest, text(why)),
-        PolicyViolation(why) => (ErrorCode::PolicyViolation, text(why)),
-        UnknownTopic => (ErrorCode::UnknownTopicOrPartition, None),
-        UnknownTopicId => (ErrorCode::UnknownTopicId, None),
-        Throttled => (ErrorCode::ThrottlingQuotaExceeded, Some("the controller_mutation_rate is exceeded".into())),
-        NotMoving => (ErrorCode::NoReassignmentInProgress, None),
-        Unavailable => (ErrorCode::RequestTimedOut, Some("the controller could not write the change".into())),
     }
 }
 

@@ -10,6 +10,7 @@
 //! - Responses leave a connection in the order of its requests.
 //! - Memory for a frame is granted before the frame is read.
 //! - An API that is not served is not advertised.
+//! - Features are known only as items of an [`ailurus_service::ServiceList`].
 //! - No input makes this crate panic.
 //!
 //! Reading order:

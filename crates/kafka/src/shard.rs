@@ -9,12 +9,10 @@ use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::share::SharePartitions;
 use ailurus_coordinator::transaction::{TransactionCounts, Transactions};
 use ailurus_coordinator::{GroupLag, Groups, Readable};
-use ailurus_mirror::Mirrors;
-use ailurus_registry::SchemaRegistry;
 use ailurus_rt::{self as rt, Sharded};
 use ailurus_security::quota::Ledger;
+use ailurus_service::ServiceList;
 use ailurus_settings::BrokerConfig;
-use ailurus_tiering::TieringShard;
 
 use crate::api::fetch::session::Sessions;
 use crate::api::fetch::waits::Waits;
@@ -35,20 +33,14 @@ use crate::stats::KafkaStats;
 use crate::telemetry::{self, Instances};
 use crate::throttling::accounts::Accounts;
 
-/// The services that handlers call beside the cluster. They start before the server, and stop after
-/// it is closed.
+/// The parts of the Kafka API that have their own start and stop. They start before the server, and
+/// stop after it is closed.
 #[derive(Clone, Copy)]
 pub struct KafkaServices {
     /// The coordinator of groups.
     pub groups: Groups,
     /// The coordinator of transactions.
     pub transactions: Transactions,
-    /// The schema registry.
-    pub registry: SchemaRegistry,
-    /// The mirrors of other clusters.
-    pub mirrors: Mirrors,
-    /// Tiered storage.
-    pub tiering: Sharded<TieringShard>,
     /// The audit log.
     pub audit: AuditLog,
 }
@@ -58,9 +50,7 @@ pub struct KafkaShard {
     cluster: Rc<ClusterShard>,
     groups: Groups,
     transactions: Transactions,
-    registry: SchemaRegistry,
-    mirrors: Mirrors,
-    tiering: Sharded<TieringShard>,
+    services: ServiceList,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
     handle: OnceCell<Sharded<KafkaShard>>,
@@ -87,7 +77,8 @@ pub struct KafkaShard {
 impl KafkaShard {
     pub(crate) fn new(
         cluster: Rc<ClusterShard>,
-        KafkaServices { groups, transactions, registry, mirrors, tiering, audit }: KafkaServices,
+        KafkaServices { groups, transactions, audit }: KafkaServices,
+        services: ServiceList,
         nodes: Arc<Nodes>,
         listeners: Vec<Arc<ClientListener>>,
         all_accounts: Sharded<Accounts>,
@@ -108,9 +99,7 @@ impl KafkaShard {
             cluster,
             groups,
             transactions,
-            registry,
-            mirrors,
-            tiering,
+            services,
             nodes,
             listeners,
             handle: OnceCell::new(),
@@ -242,19 +231,9 @@ impl KafkaShard {
         self.transactions
     }
 
-    /// Returns the handle to the schema registry.
-    pub fn registry(&self) -> SchemaRegistry {
-        self.registry
-    }
-
-    /// Returns the handle to the mirrors.
-    pub fn mirrors(&self) -> Mirrors {
-        self.mirrors
-    }
-
-    /// Returns this shard's part of tiered storage.
-    pub fn tiering(&self) -> Rc<TieringShard> {
-        self.tiering.local()
+    /// Returns the services of the broker.
+    pub fn services(&self) -> &ServiceList {
+        &self.services
     }
 
     pub(crate) fn sasl(&self) -> &SaslState {

@@ -14,8 +14,8 @@
 //! - A fault stops only its partitions, and the status names it.
 //!
 //! Reading order:
-//! - [`Mirrors`]: the entry for the Kafka API; `service`: the part on one shard; `messages`: the
-//!   calls between brokers.
+//! - `hooks`: the mirrors as a service of the broker; `service`: the part on one shard;
+//!   `messages`: the calls between brokers.
 //! - `source`: the client of the other cluster, and its credentials.
 //! - `copy`: the records; `follow`: topics, settings, committed offsets and ACLs;
 //!   `copied_offsets`: which of these offsets are later than the commits of clients.
@@ -28,13 +28,11 @@ mod check;
 mod copied_offsets;
 mod copy;
 mod follow;
-mod handle;
+mod hooks;
 mod messages;
 mod service;
 mod source;
 mod status;
 mod verify;
 
-pub use actions::{MirrorActionError, OrderSender};
-pub use handle::Mirrors;
-pub use status::TopicCopyMetrics;
+pub use hooks::Mirrors;

@@ -97,6 +97,13 @@ impl MirrorService {
         self.sources.take();
     }
 
+    /// Returns the id of the mirror with this name, or those of all mirrors.
+    pub(crate) fn ids(&self, name: Option<&str>) -> Vec<MirrorId> {
+        let state = self.cluster.state();
+        let wanted = state.mirrors().iter().filter(|(_, it)| name.is_none_or(|name| it.definition.name == name));
+        wanted.map(|(id, _)| id).collect()
+    }
+
     /// Returns the definition of a mirror, unless it was removed.
     pub(crate) fn definition(&self, mirror: MirrorId) -> Option<MirrorDefinition> {
         self.cluster.state().mirrors().get(mirror).map(|mirror| mirror.definition.clone())

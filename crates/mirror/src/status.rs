@@ -24,7 +24,7 @@ pub(crate) type CopyStatuses = BTreeMap<TopicIdPartition, CopyStatus>;
 
 /// The sums for some partitions.
 #[derive(Clone, Default, Debug)]
-pub struct TopicCopyMetrics {
+pub(crate) struct TopicCopyMetrics {
     figures: CopyFigures,
     gain_per_second: f32,
 }
@@ -45,7 +45,7 @@ impl TopicCopyMetrics {
     }
 
     /// Adds the partitions of `other`.
-    pub fn join(&mut self, other: &TopicCopyMetrics) {
+    pub(crate) fn join(&mut self, other: &TopicCopyMetrics) {
         let (sum, part) = (&mut self.figures, &other.figures);
         sum.partitions += part.partitions;
         sum.stopped_partitions += part.stopped_partitions;
@@ -60,7 +60,7 @@ impl TopicCopyMetrics {
     }
 
     /// Returns the sums, with the expected time until nothing is missing.
-    pub fn figures(&self) -> CopyFigures {
+    pub(crate) fn figures(&self) -> CopyFigures {
         let CopyFigures { lag_offsets, stopped_partitions, unknown_partitions, .. } = self.figures;
         let remaining_ms = match lag_offsets {
             _ if stopped_partitions + unknown_partitions > 0 => -1,

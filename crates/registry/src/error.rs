@@ -39,7 +39,7 @@ pub(crate) enum RefusalCode {
 
 /// The final answer that a request is not carried out.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RegistryRefusal {
+pub(crate) struct RegistryRefusal {
     pub(crate) code: RefusalCode,
     pub(crate) message: String,
 }
@@ -51,18 +51,18 @@ impl RegistryRefusal {
     }
 
     /// Returns the refusal of a registry that cannot be used, for this reason.
-    pub fn off(reason: impl Display) -> Self {
+    pub(crate) fn off(reason: impl Display) -> Self {
         RefusalCode::Off.because(reason)
     }
 
     /// Returns the HTTP status.
-    pub fn status(&self) -> u16 {
+    pub(crate) fn status(&self) -> u16 {
         let code = self.code as u16;
         if code < 1000 { code } else { code / 100 }
     }
 
     /// Returns the body of the HTTP response.
-    pub fn body(&self) -> Bytes {
+    pub(crate) fn body(&self) -> Bytes {
         json!({ "error_code": self.code as u16, "message": self.message }).to_string().into()
     }
 }

@@ -1,13 +1,14 @@
-//! Access to the registry from any shard, for the Kafka API.
+//! Access to the registry from any shard.
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
-use ailurus_record::{Limits, VerifiedBatch, Workspace, verify_and_show};
+use ailurus_record::{Limits, VerifiedBatch, verify_and_show};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 use ailurus_service::routing::{self, LeaderService};
+use ailurus_service::{ForProducer, ValidationFailure};
 use ailurus_stm::StmError;
 use bytes::Bytes;
 
@@ -16,10 +17,9 @@ use crate::api::call::RegistryCall;
 use crate::error::{RegistryError, RegistryRefusal};
 use crate::service::RegistryService;
 use crate::session::{RegistrySession, RegistryUser};
-use crate::state::RegistryCounts;
 use crate::validation::batch::{self, FirstLook};
 use crate::validation::lookup::{LookupAnswer, SchemaLookup};
-use crate::validation::rules::{SchemaRules, ValidationFailure};
+use crate::validation::rules::SchemaRules;
 
 /// Longest time for which the batches of a request wait for the registry. It is longer than a
 /// failover usually takes.
@@ -27,19 +27,19 @@ const LOOKUP_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The registry's answer to a request.
 #[derive(Debug)]
-pub struct RegistryAnswer {
+pub(crate) struct RegistryAnswer {
     /// The body of the response, or the refusal.
-    pub result: Result<Bytes, RegistryRefusal>,
+    pub(crate) result: Result<Bytes, RegistryRefusal>,
     /// A subject that the request does not name, and on which the right to read was decisive. The
     /// caller audits that decision.
-    pub read_subject: Option<String>,
+    pub(crate) read_subject: Option<String>,
 }
 
 /// A handle to the schema registry of the whole broker. It can be copied freely and used on any
 /// shard.
 #[derive(Clone, Copy)]
 pub struct SchemaRegistry {
-    parts: Sharded<RegistryService>,
+    pub(crate) parts: Sharded<RegistryService>,
 }
 
 impl SchemaRegistry {
@@ -52,17 +52,9 @@ impl SchemaRegistry {
         })
     }
 
-    /// Stops the registry. Must be called before the cluster service is stopped.
-    pub fn stop(self) -> LocalBoxFuture<()> {
-        Box::pin(async move {
-            self.parts.map_async(Lane::Cluster, async |part: Rc<RegistryService>| part.close().await).await;
-            routing::stop(self.parts).await;
-        })
-    }
-
     /// Returns the partition whose leader answers requests. `None` if `_schemas` does not exist, or
     /// belongs to another registry.
-    pub fn partition(&self) -> Option<TopicIdPartition> {
+    pub(crate) fn partition(&self) -> Option<TopicIdPartition> {
         self.parts.local().partition()
     }
 
@@ -72,7 +64,7 @@ impl SchemaRegistry {
     ///
     /// # Errors
     /// This broker does not lead the partition, or cannot answer at present.
-    pub fn call(
+    pub(crate) fn call(
         self,
         partition: Option<TopicIdPartition>,
         call: RegistryCall,
@@ -99,20 +91,19 @@ impl SchemaRegistry {
     ///
     /// # Errors
     /// [`ValidationFailure`]
-    pub async fn verify(
+    pub(crate) async fn verify(
         self,
         rules: &SchemaRules,
         records: Bytes,
-        limits: &Limits,
+        limits: Limits,
         received: rt::Instant,
-        workspace: &impl Workspace,
     ) -> Result<VerifiedBatch, ValidationFailure> {
         let local = self.parts.local();
         let mut look = FirstLook::new(&local.accepted, rules);
-        let batch = verify_and_show(records, limits, workspace, |record| look.at(record)).await?;
+        let batch = verify_and_show(records, &limits, &ForProducer, |record| look.at(record)).await?;
         if !look.has_cleared(&batch) {
             let (ask, deadline) = (move |lookup| self.ask_leader(lookup), received + LOOKUP_TIME_MAX);
-            Box::pin(batch::check(&local.accepted, &ask, rules, &batch, deadline, workspace)).await?;
+            Box::pin(batch::check(&local.accepted, &ask, rules, &batch, deadline, &ForProducer)).await?;
         }
         Ok(batch)
     }
@@ -131,11 +122,6 @@ impl SchemaRegistry {
             };
             routing::ask_leader(self.parts, partition, lookup).await.unwrap_or(LookupAnswer::Unavailable)
         })
-    }
-
-    /// Returns the size of the registry, if this shard has its state.
-    pub fn counts_here(&self) -> Option<RegistryCounts> {
-        self.parts.local().counts()
     }
 }
 

@@ -23,13 +23,15 @@
 //! - `driver`: the state machine on a log; `session`: one request's access to it; `worker`:
 //!   the thread pool.
 //! - `api`: the routes and their handlers; `validation`: the check of produced records.
-//! - `service`: the part on each shard; `handle`: the interface for the Kafka API.
+//! - `service`: the part on each shard; `handle`: the access from any shard; `hooks`: the
+//!   registry as a service of the broker.
 
 mod api;
 mod copying;
 mod driver;
 mod error;
 mod handle;
+mod hooks;
 mod service;
 mod session;
 mod state;
@@ -38,9 +40,4 @@ mod subject;
 mod validation;
 mod worker;
 
-pub use api::call::{RegistryCall, Right};
-pub use error::RegistryRefusal;
-pub use handle::{RegistryAnswer, SchemaRegistry};
-pub use session::RegistryUser;
-pub use state::RegistryCounts;
-pub use validation::rules::{SchemaRules, ValidationFailure};
+pub use handle::SchemaRegistry;

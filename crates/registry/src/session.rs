@@ -22,11 +22,11 @@ use crate::worker::SchemaWorker;
 
 /// The client of a request.
 #[derive(Clone, Debug)]
-pub struct RegistryUser {
+pub(crate) struct RegistryUser {
     /// The client's identity.
-    pub principal: Principal,
+    pub(crate) principal: Principal,
     /// The client's address.
-    pub host: IpAddr,
+    pub(crate) host: IpAddr,
 }
 
 /// One request on the shard that leads `_schemas`.

@@ -6,8 +6,8 @@
 //! - An object is deleted only with evidence that this cluster has retired it, and after a delay.
 //! - No task holds anything that a producer or a reader of local records waits for.
 //!
-//! A broker passes the [`opener`] to the cluster, because replicas need the store as they open. It
-//! calls [`start`] after the start of the cluster, and [`stop`] before its stop. The settings of
+//! A broker passes the [`opener`] to the cluster, because replicas need the store as they open.
+//! Later it starts the service [`TieredStorage`], whose methods are in `hooks`. The settings of
 //! topics and the requests between brokers are in [`ailurus_cluster::store`].
 //!
 //! Reading order: `lifecycle`, and `shard` with one shard's state. `upkeep`, `uploads`, `retention`
@@ -23,6 +23,7 @@ mod compaction;
 pub mod concerns;
 pub mod damage;
 pub mod findings;
+mod hooks;
 mod lifecycle;
 mod lists;
 pub mod manifests;
@@ -39,6 +40,6 @@ mod uploads;
 pub mod verify;
 
 pub use ailurus_tier::ObjectSizes;
-pub use lifecycle::{start, stop};
+pub use hooks::TieredStorage;
 pub use resumption::opener;
 pub use shard::{TieringOptions, TieringShard, TieringStats};

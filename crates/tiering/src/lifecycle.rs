@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::store::{StoreQuery, encode};
+use ailurus_coordinator::Groups;
 use ailurus_model::ShardId;
 use ailurus_rpc::Content;
 use ailurus_rt::{self as rt, Lane, Sharded};
@@ -14,7 +15,7 @@ use crate::{admission, compaction, concerns, damage, manifests, pending, rates};
 use crate::{resumption, retention, status, sweep, upkeep, uploads};
 
 /// Starts tiered storage on all shards. Must be called on shard 0.
-pub fn start(cluster: Sharded<ClusterShard>) -> rt::LocalBoxFuture<Sharded<TieringShard>> {
+pub(crate) fn start(cluster: Sharded<ClusterShard>, groups: Groups) -> rt::LocalBoxFuture<Sharded<TieringShard>> {
     Box::pin(async move {
         let shards = Sharded::start(move |_| TieringShard {
             cluster: cluster.local(),
@@ -26,7 +27,7 @@ pub fn start(cluster: Sharded<ClusterShard>) -> rt::LocalBoxFuture<Sharded<Tieri
         .await;
         let begin = move |shard: &Rc<TieringShard>| {
             assert!(shard.handle.set(shards).is_ok(), "a service starts once");
-            shard.tasks.replace(spawn_tasks(shard));
+            shard.tasks.replace(spawn_tasks(shard, groups));
         };
         shards.map(Lane::Cluster, begin).await;
         cluster.local().set_store_server(Some(Rc::new(move |request| Box::pin(serve(shards.local(), request)))));
@@ -35,8 +36,8 @@ pub fn start(cluster: Sharded<ClusterShard>) -> rt::LocalBoxFuture<Sharded<Tieri
 }
 
 /// Stops tiered storage, and warns if the store lacks records or offsets of this broker. Must be
-/// called on shard 0, after the coordinator of groups has stopped.
-pub fn stop(shards: Sharded<TieringShard>) -> rt::LocalBoxFuture<()> {
+/// called on shard 0, before the coordinator of groups stops.
+pub(crate) fn stop(shards: Sharded<TieringShard>) -> rt::LocalBoxFuture<()> {
     Box::pin(async move {
         if let Some(lacking) = pending::left_behind(&shards.local()).await {
             tracing::warn!(
@@ -73,7 +74,7 @@ async fn serve(shard: Rc<TieringShard>, request: StoreQuery) -> Content {
 }
 
 /// Starts the tasks of this shard, if the broker has a store.
-fn spawn_tasks(shard: &Rc<TieringShard>) -> Vec<rt::Task<()>> {
+fn spawn_tasks(shard: &Rc<TieringShard>, groups: Groups) -> Vec<rt::Task<()>> {
     let Some(tiering) = shard.tiering() else { return Vec::new() };
     let is_first = rt::this_shard() == ShardId(0);
     // These tasks change only the lists in this cluster's logs, and the rates.
@@ -92,6 +93,7 @@ fn spawn_tasks(shard: &Rc<TieringShard>) -> Vec<rt::Task<()>> {
         rt::spawn(rt::TaskClass::Compaction, uploads::run(shard.cluster.clone(), tiering.clone())),
         rt::spawn(rt::TaskClass::Compaction, compaction::run(shard.cluster.clone(), tiering.clone())),
         rt::spawn(rt::TaskClass::Compaction, manifests::saving::save_roots(shard.clone())),
+        rt::spawn(rt::TaskClass::Compaction, manifests::groups::run(shard.clone(), tiering.clone(), groups)),
     ]);
     tasks.extend(damage::start(shard, tiering));
     if is_first {

@@ -158,6 +158,22 @@ fn crates_import_only_lower_layers() {
     no_complaints("a crate may import only crates of lower layers", &complaints);
 }
 
+/// A change to a service must not rebuild the Kafka API, and a broker must build without it.
+#[test]
+fn the_kafka_api_imports_no_service() {
+    let (mut reached, mut next) = (BTreeSet::new(), vec!["kafka".to_owned()]);
+    while let Some(importer) = next.pop() {
+        let imported =
+            dependencies_of(&importer).into_iter().filter_map(|it| Some(it.strip_prefix(PREFIX)?.to_owned()));
+        next.extend(imported.filter(|name| reached.insert(name.clone())));
+    }
+    assert!(reached.contains("service") && reached.contains("storage"), "the test reads the manifests wrongly");
+    let features = ["mirror", "registry", "schema", "tiering"];
+    assert!(features.iter().all(|name| crates().contains(*name)), "the test names a crate that does not exist");
+    let complaints: Vec<String> = reached.into_iter().filter(|name| features.contains(&name.as_str())).collect();
+    no_complaints("kafka reaches features only through the crate service, also by way of other crates", &complaints);
+}
+
 #[test]
 fn only_listed_crates_use_restricted_dependencies() {
     let only = rules().only;

@@ -7,8 +7,10 @@
 pub mod plan;
 pub mod shortfall;
 
+use ailurus_service::{MemoryGrant, MemoryPart, MemoryRule};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
 
+use crate::services;
 use plan::{Chosen, JOURNAL_COMMITS, TooLittle, partition_bytes, requests_part};
 pub use plan::{MemoryPlan, Part};
 
@@ -33,15 +35,6 @@ const TELEMETRY_PART: u64 = 64;
 /// The memory of telemetry as a multiple of `telemetry.memory.bytes`. A scrape copies the series
 /// and writes them as text, which takes up to three times their size.
 const TELEMETRY_COPIES: u64 = 4;
-/// By default, the shards share the limit divided by this number for the object store.
-const TIERING_PART: u64 = 6;
-/// The least memory of a shard for the object store, in bytes.
-const TIERING_SHARD_MIN: u64 = 4 << 20;
-/// By default, `registry.memory.bytes` is at most the limit divided by this number.
-const REGISTRY_PART: u64 = 16;
-/// The least default of `registry.memory.bytes`. If nothing is spare, it comes out of the
-/// allocator's share.
-const REGISTRY_BYTES_MIN: u64 = 1 << 20;
 /// The HTTP listeners for applications get the limit divided by this number, or half as much
 /// without the proxy.
 const HTTP_PART: u64 = 8;
@@ -94,12 +87,11 @@ pub fn divide(
         (shards, most) => shards.max(most.unwrap_or(0)) as u64,
     };
     let plan = MemoryPlan::new(limit, shards, &chosen(settings, limit, shards))?;
-    // A broker without a listener for the registry may still come to lead its topic.
-    let registry = if config.registry_listener.is_some() {
-        plan.size(Part::Registry)
-    } else {
-        registry_part(settings, limit, limit)
+    let default = |part: MemoryPart| {
+        let grant = MemoryGrant { bytes: plan.size(Part::Service(part.name)), limit, shards };
+        Some((part.setting, (part.default)(settings, grant)?))
     };
+    let of_services: Vec<_> = services::memory_parts().into_iter().filter_map(default).collect();
     let mut derive = |name: &str, value: u64| {
         if settings.chosen(name).is_none() {
             settings
@@ -121,10 +113,7 @@ pub fn divide(
     if config.telemetry_enable {
         derive("telemetry.memory.bytes", plan.size(Part::Telemetry) / TELEMETRY_COPIES);
     }
-    if config.remote_storage_url.is_some() {
-        derive("remote.storage.memory.bytes", plan.per_shard(Part::Tiering));
-    }
-    derive("registry.memory.bytes", (registry / 5 * 4).max(REGISTRY_BYTES_MIN));
+    of_services.into_iter().for_each(|(name, value)| derive(name, value));
     if let Some(disk) = config.storage_max_bytes {
         let journal = (disk as u64 / JOURNALS_PART / shards).clamp(4 << 20, config.journal_max_bytes as u64);
         derive("journal.max.bytes", journal);
@@ -145,7 +134,6 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
         (Part::Telemetry, telemetry_part(settings, limit)),
         (Part::Audit, audit_part(settings, shards)),
         (Part::Acls, acls_part(settings, limit, shards)),
-        (Part::Tiering, tiering_part(settings, limit, shards)),
         (Part::Tails, each("storage.tail.max.bytes")),
         (Part::ExtraTails, each("storage.tail.extra.bytes").or(has_fixed_limit.then_some(0))),
         (Part::Cache, each("storage.cache.bytes")),
@@ -156,10 +144,18 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
             value("max.partitions").map(|count| (count + reserve).saturating_mul(partition_bytes(shards))),
         ),
     ];
-    let parts = parts.into_iter().filter_map(|(part, bytes)| Some((part, bytes?)));
-    let spare = parts.clone().collect::<Chosen>().spare_bytes(limit, shards);
-    let registry = settings.config().registry_listener.map(|_| (Part::Registry, registry_part(settings, limit, spare)));
-    parts.chain(registry).chain(http_part(settings, limit, spare).map(|bytes| (Part::Http, bytes))).collect()
+    let (mut parts, mut of_spare) = (Vec::from(parts), Vec::new());
+    for MemoryPart { name, rule, .. } in services::memory_parts() {
+        match rule {
+            MemoryRule::Required(size) => parts.push((Part::Service(name), size(settings, limit, shards))),
+            MemoryRule::OfSpare(size) => of_spare.push((Part::Service(name), size)),
+        }
+    }
+    of_spare.push((Part::Http, http_part));
+    let present = |(part, bytes): (Part, Option<u64>)| Some((part, bytes?));
+    let spare = parts.iter().copied().filter_map(present).collect::<Chosen>().spare_bytes(limit, shards);
+    parts.extend(of_spare.into_iter().map(|(part, size)| (part, size(settings, limit, spare))));
+    parts.into_iter().filter_map(present).collect()
 }
 
 /// Returns the memory for the listeners of the registry and the proxy, if one is on. It is at most
@@ -194,27 +190,6 @@ fn audit_part(settings: &BrokerSettings, shards: u64) -> Option<u64> {
 fn acls_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> {
     let config = settings.config();
     (!config.authorizer_class_name.is_empty()).then(|| ailurus_cluster::acl_bytes(&config, limit, shards))
-}
-
-/// Returns the memory for the registry: that for its state, and a quarter as much for the schemas
-/// with which records are checked. By default it is at most a quarter of the `spare` memory.
-fn registry_part(settings: &BrokerSettings, limit: u64, spare: u64) -> u64 {
-    let with_checks = |bytes: u64| bytes + bytes / 4;
-    let configured = settings.config().registry_memory_bytes as u64;
-    match settings.chosen("registry.memory.bytes") {
-        Some(_) => with_checks(configured),
-        None => with_checks(configured.min(limit / REGISTRY_PART)).min(spare / 4),
-    }
-}
-
-/// Returns the memory for the object store if the broker has one.
-fn tiering_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64> {
-    let config = settings.config();
-    let each = match settings.chosen("remote.storage.memory.bytes") {
-        Some(_) => config.remote_storage_memory_bytes as u64,
-        None => (limit / TIERING_PART / shards).clamp(TIERING_SHARD_MIN, config.remote_storage_memory_bytes as u64),
-    };
-    config.remote_storage_url.map(|_| each.saturating_mul(shards))
 }
 
 /// Returns the memory for the metrics of clients if telemetry is enabled.

@@ -14,6 +14,8 @@ use std::fmt;
 
 use ailurus_base::text::show_bytes;
 
+use crate::services;
+
 const MIB: u64 = 1 << 20;
 
 /// Memory of the program, its threads for blocking work, and the admin server. An idle broker with
@@ -104,20 +106,16 @@ pub enum Part {
     /// More such entries as in [`Part::Tails`], while thousands of partitions get records quickly:
     /// `storage.tail.extra.bytes`. Only a broker with much memory has it.
     ExtraTails,
-    /// Uploads, and what was read from the object store: `remote.storage.memory.bytes`. Only a
-    /// broker with `remote.storage.url` has it.
-    Tiering,
-    /// The schemas of the registry, and those with which records are checked:
-    /// `registry.memory.bytes`. Only a broker with `registry.listener` has it.
-    Registry,
+    /// The part of the service with this name; see [`ailurus_service::MemoryPart`].
+    Service(&'static str),
     /// The connections, requests and consumers of the HTTP listeners for applications. Only a
     /// broker with `registry.listener` or `proxy.listener` has it.
     Http,
 }
 
 impl Part {
-    /// All parts, in display order.
-    pub const ALL: [Part; 21] = [
+    /// The parts before those of the services, in display order.
+    const CORE: [Part; 18] = [
         Part::Program,
         Part::Partitions,
         Part::Connections,
@@ -136,10 +134,15 @@ impl Part {
         Part::Audit,
         Part::Acls,
         Part::ExtraTails,
-        Part::Tiering,
-        Part::Registry,
-        Part::Http,
     ];
+
+    /// Returns all parts of this build, in display order.
+    pub fn all() -> Vec<Part> {
+        let of_services = services::memory_parts().into_iter().map(|part| Part::Service(part.name));
+        let all: Vec<Part> = Part::CORE.into_iter().chain(of_services).chain([Part::Http]).collect();
+        assert!(all.len() <= PARTS_MAX, "the sum of all parts must fit a u64");
+        all
+    }
 
     /// Returns the name of the part in reports and in JSON output.
     pub fn name(self) -> &'static str {
@@ -161,8 +164,7 @@ impl Part {
             Part::Telemetry => "telemetry",
             Part::Audit => "audit",
             Part::Acls => "acls",
-            Part::Tiering => "tiering",
-            Part::Registry => "registry",
+            Part::Service(name) => name,
             Part::Http => "http",
             Part::Partitions => "partitions",
         }
@@ -195,8 +197,7 @@ impl Part {
             | Part::Audit
             | Part::Acls
             | Part::ExtraTails
-            | Part::Tiering
-            | Part::Registry
+            | Part::Service(_)
             | Part::Http => [0; 4],
             // This part also receives memory that no other part can use.
             Part::Partitions => [3, 32, 256, 512].map(|mib| mib * MIB),
@@ -207,7 +208,9 @@ impl Part {
 /// The maximum size of a part in bytes. It ensures that the sum of all parts fits a `u64`. No
 /// machine has that much memory.
 const PART_MAX: u64 = 1 << 56;
-const _: () = assert!(PART_MAX.checked_mul(Part::ALL.len() as u64 * 2).is_some());
+/// The maximum number of parts.
+const PARTS_MAX: usize = 64;
+const _: () = assert!(PART_MAX.checked_mul(PARTS_MAX as u64 * 2).is_some());
 
 /// The configured sizes of parts, in bytes for the whole process. None is larger than [`PART_MAX`].
 #[derive(Clone, Default, Debug)]
@@ -223,7 +226,7 @@ impl Chosen {
     /// Returns the bytes of `limit` that are left if all other parts have their minimum sizes.
     pub(super) fn spare_bytes(&self, limit: u64, shards: u64) -> u64 {
         let least = |part: Part| self.size(part).unwrap_or_else(|| part.sizes(limit, shards)[0]);
-        limit.saturating_sub(Part::ALL.into_iter().map(least).sum())
+        limit.saturating_sub(Part::all().into_iter().map(least).sum())
     }
 
     fn size(&self, part: Part) -> Option<u64> {
@@ -236,8 +239,8 @@ impl Chosen {
 pub struct MemoryPlan {
     limit: u64,
     shards: u64,
-    /// The sizes in bytes, in the order of [`Part::ALL`].
-    sizes: [u64; Part::ALL.len()],
+    /// The parts with their sizes in bytes, in the order of [`Part::all`].
+    sizes: Vec<(Part, u64)>,
 }
 
 /// The error for a limit that is too small for the minimum sizes or the configured sizes.
@@ -254,17 +257,15 @@ impl MemoryPlan {
     /// # Errors
     /// [`TooLittle`] if the minimum sizes and the configured sizes together exceed the limit.
     pub fn new(limit: u64, shards: u64, chosen: &Chosen) -> Result<MemoryPlan, Box<TooLittle>> {
-        let sizes = Part::ALL.map(|part| match chosen.size(part) {
-            Some(bytes) => [bytes; 4],
-            None => part.sizes(limit, shards),
-        });
-        let mut plan = MemoryPlan { limit, shards, sizes: sizes.map(|[least, ..]| least) };
+        let size = |part: Part, step: usize| chosen.size(part).unwrap_or_else(|| part.sizes(limit, shards)[step]);
+        let sizes = Part::all().into_iter().map(|part| (part, size(part, 0))).collect();
+        let mut plan = MemoryPlan { limit, shards, sizes };
         if plan.total() > limit {
             let chosen = chosen.0.iter().filter(|(_, bytes)| *bytes > 0).map(|(part, _)| part.name()).collect();
             return Err(Box::new(TooLittle { least: plan, chosen }));
         }
         for next in 1..4 {
-            plan.grow_towards(sizes.map(|sizes| sizes[next]));
+            plan.grow_towards(|part| size(part, next));
         }
         let rest = limit - plan.total();
         for (part, divisor) in SHARES_OF_REST {
@@ -289,18 +290,18 @@ impl MemoryPlan {
         let modest = |shards: u64| {
             let chosen = chosen(shards);
             let size = |part: Part| chosen.size(part).unwrap_or_else(|| part.sizes(limit, shards)[1]);
-            Part::ALL.into_iter().map(size).sum::<u64>()
+            Part::all().into_iter().map(size).sum::<u64>()
         };
         (1..=shards).rev().find(|shards| modest(*shards) <= limit).unwrap_or(1)
     }
 
-    /// Grows every part towards `sizes`, each by the same fraction of the difference, as far as the
-    /// limit allows.
-    fn grow_towards(&mut self, sizes: [u64; Part::ALL.len()]) {
+    /// Grows every part towards its `size`, each by the same fraction of the difference, as far as
+    /// the limit allows.
+    fn grow_towards(&mut self, size: impl Fn(Part) -> u64) {
         let rest = u128::from(self.limit - self.total());
-        let wanted: u128 = self.sizes.iter().zip(&sizes).map(|(now, next)| u128::from(next - now)).sum();
-        for (now, next) in self.sizes.iter_mut().zip(sizes) {
-            let way = u128::from(next - *now);
+        let wanted: u128 = self.parts().map(|(part, now)| u128::from(size(part) - now)).sum();
+        for (part, now) in &mut self.sizes {
+            let way = u128::from(size(*part) - *now);
             *now += if wanted <= rest { way } else { way * rest / wanted } as u64;
         }
     }
@@ -317,7 +318,7 @@ impl MemoryPlan {
 
     /// Returns the sum of all parts in bytes.
     pub fn total(&self) -> u64 {
-        self.sizes.iter().sum()
+        self.parts().map(|(_, bytes)| bytes).sum()
     }
 
     /// Returns the size of one part in bytes, for all shards together.
@@ -355,12 +356,11 @@ impl MemoryPlan {
 
     /// Returns all parts with their sizes in bytes.
     pub fn parts(&self) -> impl Iterator<Item = (Part, u64)> {
-        Part::ALL.into_iter().zip(self.sizes)
+        self.sizes.iter().copied()
     }
 
     fn size_mut(&mut self, part: Part) -> &mut u64 {
-        let place = Part::ALL.iter().position(|each| *each == part).expect("every part is listed");
-        &mut self.sizes[place]
+        &mut self.sizes.iter_mut().find(|(each, _)| *each == part).expect("every part is listed").1
     }
 }
 
@@ -428,10 +428,10 @@ mod tests {
             limit in 0..1u64 << 40,
             halvings in 0..14u32,
             shards in 1..1025u64,
-            fixed in prop::collection::vec((0..Part::ALL.len(), prop_oneof![0..1u64 << 34, Just(u64::MAX)]), 0..4),
+            fixed in prop::collection::vec((0..Part::all().len(), prop_oneof![0..1u64 << 34, Just(u64::MAX)]), 0..4),
         ) {
             let limit = limit >> halvings;
-            let chosen: Chosen = fixed.into_iter().map(|(part, bytes)| (Part::ALL[part], bytes)).collect();
+            let chosen: Chosen = fixed.into_iter().map(|(part, bytes)| (Part::all()[part], bytes)).collect();
             match MemoryPlan::new(limit, shards, &chosen) {
                 Ok(plan) => {
                     prop_assert!(plan.total() <= limit);

@@ -7,19 +7,18 @@
 //!
 //! Reading order: [`sources`] lists all subjects, and each subject has one file. `shard` has
 //! topics, runtime and storage, which are collected together. `clients` and `security` group the
-//! subjects that concern clients and their access.
+//! subjects that concern clients and their access. Services name their own metrics.
 
 mod clients;
 mod cluster;
 mod histogram;
-mod mirrors;
 mod process;
-mod registry;
 mod security;
 mod shard;
 #[cfg(test)]
 mod tests;
-mod tiering;
+
+use std::rc::Rc;
 
 use ailurus_admin::{Family, Source, Sources};
 use ailurus_cluster::ClusterShard;
@@ -34,7 +33,7 @@ use self::shard::runtime::{disk_families, reactor_families, waiting_families};
 use self::shard::storage::{journal_families, log_families, scrub_families};
 use self::shard::topics::{damage_family, topic_families, transaction_families};
 use self::shard::{ShardMetrics, ask_shard};
-use crate::admin::gather::gather;
+use crate::admin::gather::{ask_first, gather};
 use crate::admin::{guard, probes};
 use crate::listen::certificates::Certificates;
 
@@ -70,9 +69,7 @@ pub(crate) fn sources(
             ("quotas", Box::new(move || quotas::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
             ("http", http::source(http_counts)),
-            ("tiering", tiering::source(kafka)),
-            ("mirrors", mirrors::source(kafka)),
-            ("registry", registry::source(kafka)),
+            ("services", of_services(kafka)),
             ("audit", audit::source(kafka)),
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),
         ],
@@ -82,6 +79,18 @@ pub(crate) fn sources(
         restart: probes::restart(cluster, kafka),
         guard: guard::guard(kafka),
     }
+}
+
+fn of_services(kafka: Sharded<KafkaShard>) -> Source {
+    let ask = async |shard: Rc<KafkaShard>| {
+        let mut families = Vec::new();
+        for service in shard.services().iter() {
+            families.extend(service.metrics().await);
+        }
+        families
+    };
+    let outside = Outside::get();
+    Box::new(move || ask_first(outside.clone(), kafka, ask))
 }
 
 fn shard_families(shards: Vec<ShardMetrics>) -> Vec<Family> {

@@ -42,12 +42,7 @@ fn all_families() -> Vec<Family> {
     families.extend(acls::families(Vec::new()));
     let audited = audit::ShardAuditMetrics { outputs: vec![("topic", Default::default())], refused: 0 };
     families.extend(audit::families(vec![Some(audited)]));
-    let topics = [("t".to_owned(), Default::default())].into();
-    families.extend(tiering::families(vec![Some(tiering::ShardTierMetrics { topics, ..Default::default() })]));
-    let (topics, bytes) = ([(("m".into(), "t".into()), Default::default())].into(), [("m".into(), 0)].into());
-    let states = [("m".into(), (false, 0))].into();
-    families.extend(mirrors::families(vec![mirrors::ShardMirrorMetrics { topics, bytes, states }]));
-    families.extend(registry::families(vec![Some(Default::default())]));
+    families.extend(crate::services::built_in().iter().flat_map(|row| (row.example_metrics)()));
     let ended = vec![("SSL".to_owned(), ailurus_kafka::stats::Handshake::Succeeded, 0)];
     families.extend(listeners::families(vec![listeners::Handshakes { in_progress: 0, ended }]));
     let authentication = Counted::Authentication { mechanism: None, is_repeated: false, succeeded: false };
@@ -121,7 +116,7 @@ const PAGE_HEAD: &str = "\
 The broker serves all metrics at `http://<admin address>/metrics`, in the text format of Prometheus or, if a client asks for it, of
 OpenMetrics. Metrics that Kafka has, too, have the names that jmx_exporter commonly gives them, and metrics of consumer groups have those
 of kafka_exporter. All other names begin with `ailurus_`. Counters begin at 0 when the process starts. This page is written by
-`AILURUS_WRITE_PAGES=1 cargo test -p ailurus-broker --lib`. The texts are in `crates/broker/src/metrics`.
+`AILURUS_WRITE_PAGES=1 cargo test -p ailurus-broker --lib`. The texts are in `crates/broker/src/metrics` and in the services.
 
 | name | kind | labels | what it says |
 |---|---|---|---|

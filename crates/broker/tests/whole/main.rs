@@ -205,6 +205,11 @@ impl Broker {
         assert_eq!(response.responses[0].partition_responses[0].error_code, ErrorCode::None);
     }
 
+    /// Returns this shard's part of tiered storage.
+    fn tiering(self) -> Rc<ailurus_tiering::TieringShard> {
+        self.shards.local().services().find::<ailurus_tiering::TieredStorage>().unwrap().local()
+    }
+
     fn target(self, topic: &str, partition: i32) -> TopicIdPartition {
         self.cluster.local().state().topic(topic).unwrap().partition(PartitionId(partition))
     }

@@ -416,7 +416,7 @@ mod tests {
         let brokers = voters.iter().map(|broker| (*broker, (Presence::Serving, Duration::ZERO))).collect();
         let (modes, relays, emptied) = Default::default();
         let (own, controller, level) = (NodeId(1), Some(NodeId(2)), FormatLevel::NEWEST);
-        let upgrade = UpgradeStatus { level, newest: level, gains: vec![], obstacles: vec![] };
+        let upgrade = UpgradeStatus { level, newest: level, obstacles: vec![] };
         Health { own, brokers, modes, relays, controller, voters, partitions, emptied, upgrade }
     }
 

@@ -11,7 +11,6 @@ use ailurus_partition::Partition;
 use ailurus_rt as rt;
 use ailurus_settings::BrokerConfig;
 use ailurus_stm::{Runtimes, until_space};
-use ailurus_tiering::TieringShard;
 
 use crate::error::CoordinatorError;
 use crate::group::assignor::Assignor;
@@ -19,7 +18,6 @@ use crate::group::config::GroupCoordinatorConfig;
 use crate::group::driver::{self, GroupRuntime, is_there};
 use crate::group::event_log::GroupEventLog;
 use crate::group::request::CommitRequest;
-use crate::group::saving;
 use crate::group::stm::GroupStm;
 use crate::share::budget::GroupBudget;
 
@@ -36,8 +34,6 @@ pub struct GroupCoordinator {
     held: Rc<Cell<u64>>,
     events: Rc<GroupEventLog>,
     reconciler: Cell<Option<rt::Task<()>>>,
-    /// Saves the committed offsets, if the broker has an object store.
-    saver: Cell<Option<rt::Task<()>>>,
     gate: rt::Gate,
 }
 
@@ -49,7 +45,6 @@ impl GroupCoordinator {
             held: Rc::default(),
             events: Rc::new(GroupEventLog::new()),
             reconciler: Cell::new(None),
-            saver: Cell::new(None),
             gate: rt::Gate::new(),
         }
     }
@@ -59,20 +54,10 @@ impl GroupCoordinator {
         self.reconciler.set(Some(reconciler));
     }
 
-    pub(crate) fn start_saving(self: &Rc<Self>, tiering: Rc<TieringShard>) {
-        if tiering.stats().is_some() {
-            let part = self.clone();
-            self.saver.set(Some(rt::spawn(rt::TaskClass::Compaction, saving::run(tiering, move || part.runtimes()))));
-        }
-    }
-
     /// Answers all parked requests and releases the partitions.
     pub(crate) async fn close(&self) {
         self.reconciler.set(None);
         self.runtimes.close();
-        if let Some(saver) = self.saver.take() {
-            saver.cancel().await;
-        }
         self.gate.close().await;
     }
 

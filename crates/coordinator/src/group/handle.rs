@@ -27,6 +27,7 @@ use crate::group::request::{
     CommitRequest, FetchRequest, FetchedTopics, GroupOverview, GroupSummary, HeartbeatRequest, JoinReply, JoinRequest,
     LeaveReply, LeaveRequest, ListFilter, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
 };
+use crate::group::served::OffsetsPartition;
 use crate::group::stm::GroupStm;
 use crate::pattern::RegexPattern;
 
@@ -57,9 +58,11 @@ impl Groups {
         })
     }
 
-    /// Keeps the committed offsets in the object store until the stop, if the broker has a store.
-    pub async fn save_offsets(self, tiering: Sharded<ailurus_tiering::TieringShard>) {
-        self.parts.map(Lane::Cluster, move |part: &Rc<GroupCoordinator>| part.start_saving(tiering.local())).await;
+    /// Returns the partitions of `__consumer_offsets` that this shard serves.
+    pub fn partitions_here(self) -> Vec<OffsetsPartition> {
+        let local = self.parts.local();
+        let serving = local.runtimes().into_iter().filter(|runtime| runtime.check_serving().is_ok());
+        serving.map(|runtime| OffsetsPartition { cluster: local.cluster().clone(), runtime }).collect()
     }
 
     /// Stops the coordinator and answers all parked requests with NOT_COORDINATOR. Must be called

@@ -22,7 +22,7 @@
 //!   group, made of these parts
 //! - `stm`: all groups of a partition, with one timer; `deletions`: the topics that it must forget
 //! - `event_log`: log lines about groups; `driver`: runs the state machine, with parked requests;
-//!   `coordinator`: all state machines of a shard; `saving`: their offsets in the object store
+//!   `coordinator`: all state machines of a shard; `served`: their offsets for services
 //! - `handle`: the interface for the Kafka API and the admin HTTP server
 
 pub(crate) mod assignor;
@@ -40,7 +40,7 @@ pub mod format;
 pub(crate) mod handle;
 pub(crate) mod offsets;
 pub(crate) mod request;
-mod saving;
+pub(crate) mod served;
 mod state;
 pub(crate) mod stm;
 mod subscription;

@@ -7,6 +7,7 @@
 //! - [`coordinator`] serves groups and transactions.
 //! - [`cluster`] reads and changes the metadata; [`security`] has users, ACLs and quotas.
 //! - [`api_versions`] and [`telemetry`] concern the client itself.
+//! - [`services`] passes all other requests to the services of the broker.
 
 pub(crate) mod api_versions;
 pub(crate) mod cluster;
@@ -14,7 +15,7 @@ pub(crate) mod coordinator;
 pub(crate) mod fetch;
 pub(crate) mod logs;
 pub(crate) mod produce;
-pub(crate) mod registry;
 pub(crate) mod security;
+pub(crate) mod services;
 pub(crate) mod share;
 pub(crate) mod telemetry;

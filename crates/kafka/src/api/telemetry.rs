@@ -5,12 +5,12 @@ use std::rc::Rc;
 
 use ailurus_record::{Codec, Limits, RecordError};
 use ailurus_rt::{self as rt, Lane};
+use ailurus_service::ForProducer;
 use ailurus_settings::ClientProperty;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::get_telemetry_subscriptions::{GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse};
 use ailurus_wire::push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
 
-use crate::api::produce::verify::ForProducer;
 use crate::connection::client_context::shortened;
 use crate::request::RequestContext;
 use crate::shard::KafkaShard;

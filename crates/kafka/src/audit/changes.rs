@@ -1,27 +1,21 @@
 //! Describes the items of a command to the controller, and their outcomes, without secrets.
 
 use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource, HowToAlter, Reply, TopicRef};
-use ailurus_cluster::controller::mirrors::{MirrorAlteration, MirrorOrder};
 use ailurus_cluster::controller::orders::Order;
-use ailurus_cluster::controller::restore::RestoreOrder;
-use ailurus_cluster::controller::topics::NewTopic;
-use ailurus_cluster::metadata::mirrors::MirrorId;
 use ailurus_cluster::metadata::moves::BrokerMode;
 use ailurus_cluster::metadata::resource_configs::NamedKind;
 use ailurus_cluster::metadata::state::ClusterState;
-use ailurus_model::{NodeId, TopicId, TopicIdPartition};
-use ailurus_security::acl::{self, Acl};
+use ailurus_model::NodeId;
+use ailurus_security::acl;
 use ailurus_security::audit::AuditedChange;
 use ailurus_security::{self as security, quota, users};
+use ailurus_service::ServiceList;
+use ailurus_service::audit::{change, created, name_by_id, of_acl, of_partition, shown};
 use ailurus_settings::{AlterOperation, Setting, registry};
 use serde_json::{Map, Value, json};
 
 use crate::errors;
 use crate::loggers::{LogLevel, LogLevelChange};
-
-/// The part of a setting's value that is recorded, in bytes. A long value must not crowd out the
-/// other settings of its change.
-const VALUE_BYTES_MAX: usize = 1024;
 
 /// A copy of a command. Its items are described one at a time, which takes far less memory.
 pub(super) struct CommandItems(Command);
@@ -61,7 +55,7 @@ impl CommandItems {
         }
     }
 
-    pub(super) fn describe(&self, place: usize, state: &ClusterState) -> AuditedChange {
+    pub(super) fn describe(&self, place: usize, state: &ClusterState, services: &ServiceList) -> AuditedChange {
         match &self.0 {
             Command::CreateTopics(all) => created(&all[place]),
             Command::DeleteTopics(all) => change("Delete", "Topic", name_of(&all[place], state), Value::Null),
@@ -75,20 +69,10 @@ impl CommandItems {
             Command::UpdateFeatures(all) => {
                 change("UpdateFeature", "Feature", &all[place].name, json!({ "level": all[place].level }))
             }
-            Command::Restore(RestoreOrder::View(topic, ..)) => AuditedChange { operation: "Restore", ..created(topic) },
-            Command::Restore(
-                RestoreOrder::Topic(topic, _, _, until_ms) | RestoreOrder::Undelete(topic, _, _, until_ms),
-            ) => {
-                let mut restored = AuditedChange { operation: "Restore", ..created(topic) };
-                restored.details["until_ms"] = json!(until_ms);
-                restored
+            other => {
+                let described = services.iter().find_map(|service| service.describe(other, place, state));
+                described.expect("the other commands with items come from the services that describe them")
             }
-            Command::Restore(RestoreOrder::Begin { .. }) => {
-                change("BeginRestore", "Cluster", acl::CLUSTER_NAME, Value::Null)
-            }
-            Command::Restore(RestoreOrder::End) => change("FinishRestore", "Cluster", acl::CLUSTER_NAME, Value::Null),
-            Command::Mirror(all) => mirrored(&all[place], state),
-            _ => unreachable!("only brokers send the other commands, which have no items"),
         }
     }
 }
@@ -109,27 +93,11 @@ pub(super) fn outcome(reply: &Reply, place: usize) -> Option<Result<(), String>>
     })
 }
 
-fn change(operation: &'static str, resource_type: &'static str, name: impl ToString, details: Value) -> AuditedChange {
-    AuditedChange { operation, resource_type, resource: name.to_string(), details }
-}
-
 fn name_of(topic: &TopicRef, state: &ClusterState) -> String {
     match topic {
         TopicRef::Name(name) => name.clone(),
         TopicRef::Id(id) => name_by_id(*id, state),
     }
-}
-
-fn name_by_id(id: TopicId, state: &ClusterState) -> String {
-    state.topic_by_id(id).map_or_else(|| id.to_string(), |topic| topic.name.to_string())
-}
-
-fn created(topic: &NewTopic) -> AuditedChange {
-    let partitions = topic.partitions.or((!topic.assignments.is_empty()).then_some(topic.assignments.len() as i32));
-    let shown = |(name, value): (&String, &String)| (name.clone(), shown(registry::topic(name), Some(value)));
-    let settings: Map<_, _> = topic.configs.iter().map(shown).collect();
-    let details = json!({ "partitions": partitions, "replication_factor": topic.replication_factor, "set": settings });
-    change("Create", "Topic", &topic.name, details)
 }
 
 fn configured(ConfigChange { resource, how }: &ConfigChange) -> AuditedChange {
@@ -173,16 +141,6 @@ fn verb(operation: AlterOperation) -> &'static str {
     }
 }
 
-/// Returns the value of a setting as it is recorded. An unknown name may be that of a secret with a
-/// typing error, or of a secret of Kafka.
-fn shown(row: Option<&Setting>, value: Option<&String>) -> Value {
-    match (value, row) {
-        (None, _) => Value::Null,
-        (Some(value), Some(row)) if !row.is_sensitive() => value[..value.floor_char_boundary(VALUE_BYTES_MAX)].into(),
-        (Some(_), _) => "[hidden]".into(),
-    }
-}
-
 fn ordered(order: &Order, state: &ClusterState) -> AuditedChange {
     let of_broker = |operation, broker: &NodeId| change(operation, "Broker", broker, Value::Null);
     match order {
@@ -200,49 +158,6 @@ fn ordered(order: &Order, state: &ClusterState) -> AuditedChange {
     }
 }
 
-fn mirrored(order: &MirrorOrder, state: &ClusterState) -> AuditedChange {
-    let of_mirror = |operation, id: &MirrorId, details| match state.mirrors().get(*id) {
-        Some(mirror) => change(operation, "Mirror", &mirror.definition.name, details),
-        None => change(operation, "Mirror", id.0, details),
-    };
-    match order {
-        MirrorOrder::Create(mirror) => {
-            let details = json!({ "source": mirror.source.addresses, "topics": mirror.selection.included });
-            change("Create", "Mirror", &mirror.name, details)
-        }
-        MirrorOrder::Alter(id, alteration) => {
-            let details = match alteration {
-                MirrorAlteration::Source(source) => json!({ "source": source.addresses }),
-                MirrorAlteration::Selection(it) => json!({ "topics": it.included, "excluded": it.excluded }),
-                MirrorAlteration::Limit(bytes_per_second) => json!({ "limit": bytes_per_second }),
-                MirrorAlteration::Paused(is_paused) => json!({ "paused": is_paused }),
-            };
-            of_mirror("Alter", id, details)
-        }
-        MirrorOrder::Follow(_, followed) => AuditedChange { operation: "Mirror", ..created(&followed.topic) },
-        MirrorOrder::FollowAcl(_, acl, is_present) => of_acl(if *is_present { "Create" } else { "Delete" }, acl),
-        MirrorOrder::Note(id, _) => of_mirror("Alter", id, Value::Null),
-        MirrorOrder::Promote(id, promotion) => {
-            let topics: Vec<_> = promotion.topics.iter().map(|(topic, _)| name_by_id(*topic, state)).collect();
-            of_mirror("Promote", id, json!({ "forced": promotion.is_forced, "topics": topics }))
-        }
-        MirrorOrder::Recopy(_, partition) => of_partition("Recopy", *partition, &[], state),
-        MirrorOrder::Remove { name, deletes_topics, .. } => {
-            change("Delete", "Mirror", name, json!({ "deletes_topics": deletes_topics }))
-        }
-    }
-}
-
-fn of_partition(
-    operation: &'static str,
-    at: TopicIdPartition,
-    brokers: &[NodeId],
-    state: &ClusterState,
-) -> AuditedChange {
-    let brokers: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
-    change(operation, "Topic", name_by_id(at.topic, state), json!({ "partition": at.partition.0, "brokers": brokers }))
-}
-
 fn secured(command: &security::SecurityCommand) -> AuditedChange {
     match command {
         security::SecurityCommand::Acl(command) => match command {
@@ -254,18 +169,6 @@ fn secured(command: &security::SecurityCommand) -> AuditedChange {
         security::SecurityCommand::User(command) => of_user(command),
         security::SecurityCommand::Quota(command) => of_quota(command),
     }
-}
-
-fn of_acl(operation: &'static str, acl: &Acl) -> AuditedChange {
-    let details = json!({
-        "permission": if acl.allows { "Allow" } else { "Deny" },
-        "principal": acl.principal,
-        "host": acl.host,
-        "operation": acl.operation,
-        "resource_type": acl.resource_type,
-        "pattern_type": if acl.is_prefix { "Prefixed" } else { "Literal" },
-    });
-    change(operation, "Acl", &acl.name, details)
 }
 
 fn of_user(command: &users::UserAlteration) -> AuditedChange {

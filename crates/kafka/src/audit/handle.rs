@@ -11,6 +11,7 @@ use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_rt as rt;
 use ailurus_security::Principal;
 use ailurus_security::audit::{Actor, AuditAction, AuditEvent, AuditedChange, ChangeStage};
+use ailurus_service::ServiceList;
 use ailurus_wire::{ApiKey, RequestHeader};
 
 use super::changes::{self, CommandItems};
@@ -76,12 +77,12 @@ impl<'a> AuditHandle<'a> {
 
     /// Sends a command to the controller. Each of its items is recorded before and afterwards: the
     /// client may hang up in between, and the change is made nevertheless.
-    pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
+    pub(crate) async fn submit(&self, command: Command, services: &ServiceList) -> Result<Reply, Unavailable> {
         let cluster = self.recorder.cluster();
         let (items, first) = (CommandItems::of(&command, &cluster.state()), rt::random_u64());
         let number = |place: usize| first.wrapping_add(place as u64);
         for place in 0..items.len() {
-            let change = items.describe(place, &cluster.state());
+            let change = items.describe(place, &cluster.state(), services);
             if !self.note_change(number(place), &change, ChangeStage::Requested).await {
                 break;
             }
@@ -91,7 +92,7 @@ impl<'a> AuditHandle<'a> {
         }
         let reply = cluster.submit(command).await;
         for place in 0..items.len() {
-            let change = items.describe(place, &cluster.state());
+            let change = items.describe(place, &cluster.state(), services);
             let outcome = reply.as_ref().ok().and_then(|reply| changes::outcome(reply, place));
             let progress = match &outcome {
                 Some(Ok(())) => ChangeStage::Succeeded,

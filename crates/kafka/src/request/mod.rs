@@ -302,7 +302,9 @@ impl RequestContext {
         }
         match self.shard.recorder() {
             None => self.cluster().submit(command).await,
-            Some(recorder) => Box::pin(async { self.audit_handle_for(recorder).submit(command).await }).await,
+            Some(recorder) => {
+                Box::pin(async { self.audit_handle_for(recorder).submit(command, self.shard.services()).await }).await
+            }
         }
     }
 
@@ -382,12 +384,20 @@ impl RequestContext {
 
     /// Decodes the request. Memory for this is granted first, and decoding fails if it would take
     /// more than was granted.
-    pub(crate) async fn take<M: Message>(&mut self) -> Result<M, WireError> {
+    pub(crate) fn take<M: Message>(&mut self) -> impl Future<Output = Result<M, WireError>> {
+        self.take_with(M::decode_within)
+    }
+
+    /// Like [`RequestContext::take`], with a function in the place of [`Message::decode_within`].
+    pub(crate) async fn take_with<M>(
+        &mut self,
+        decode: impl FnOnce(&mut Bytes, i16, usize) -> Result<(M, usize), WireError>,
+    ) -> Result<M, WireError> {
         let mut body = std::mem::take(&mut self.body);
         let (len, most) = (body.len() as u64, Reader::budget_for(body.len()) as u64);
         let memory = self.shard.admission().for_decoded(most);
         let mut permit = memory.acquire(most.min(memory.largest())).await;
-        let decoded = M::decode_within(&mut body, self.header.api_version, permit.bytes() as usize);
+        let decoded = decode(&mut body, self.header.api_version, permit.bytes() as usize);
         let (message, spent) = decoded.inspect_err(|error| {
             if matches!(error, WireError::TooMuchMemory { .. }) && permit.bytes() < most {
                 ailurus_rt::Limit::RequestMemory.reached(error);
@@ -410,6 +420,11 @@ impl RequestContext {
         }
         let parts = encode_response(self.header.correlation_id, self.header.api_version, response)?;
         Ok(Answer::Send(parts, std::mem::take(&mut self.held)))
+    }
+
+    /// Like [`RequestContext::reply`], for a response that a service has encoded.
+    pub(crate) fn reply_encoded(&self, frame: Vec<Bytes>) -> Answer {
+        if self.closes.get() { self.closing_answer() } else { Answer::Send(frame, Vec::new()) }
     }
 }
 

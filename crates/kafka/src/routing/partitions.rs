@@ -4,20 +4,11 @@
 use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
-use ailurus_model::{PartitionId, TopicIdPartition};
+use ailurus_model::TopicIdPartition;
 use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Instant, Lane};
+pub(crate) use ailurus_service::protocol::find_partition as find;
 use ailurus_wire::ErrorCode;
-
-/// Returns the id of a partition of an existing topic, whichever broker has it.
-pub(crate) fn find(cluster: &ClusterShard, topic: &str, partition: i32) -> Result<TopicIdPartition, ErrorCode> {
-    let state = cluster.state();
-    let topic = state.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    match usize::try_from(partition).is_ok_and(|place| place < topic.partitions.len()) {
-        true => Ok(topic.partition(PartitionId(partition))),
-        false => Err(ErrorCode::UnknownTopicOrPartition),
-    }
-}
 
 /// One partition of a request and what is wanted from it, or the error if the partition cannot be
 /// asked.

@@ -107,10 +107,13 @@ impl RequestContext {
 
     /// Enters the throttle time in `response`.
     pub(crate) fn tell_throttle(&self, response: &mut impl Response) {
-        let told = self.throttled().get().told;
-        if !told.is_zero() {
-            response.set_throttle_time_ms(i32::try_from(told.as_millis()).unwrap_or(i32::MAX));
+        if !self.throttled().get().told.is_zero() {
+            response.set_throttle_time_ms(self.throttle_time_ms());
         }
+    }
+
+    pub(crate) fn throttle_time_ms(&self) -> i32 {
+        i32::try_from(self.throttled().get().told.as_millis()).unwrap_or(i32::MAX)
     }
 
     /// Charges the response and ends the request. Returns when the response may be sent.

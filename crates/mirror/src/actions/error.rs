@@ -7,7 +7,7 @@ use crate::messages::{CopyFault, FaultKind};
 
 /// The reason why an action has not taken place.
 #[derive(Clone, Debug)]
-pub enum MirrorActionError {
+pub(crate) enum MirrorActionError {
     /// No mirror has the name in the request.
     UnknownMirror,
     /// The request cannot succeed, for this reason.

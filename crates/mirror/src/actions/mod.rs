@@ -14,10 +14,10 @@ use ailurus_cluster::controller::mirrors::{MirrorAlteration, MirrorOrder};
 use ailurus_cluster::metadata::mirrors::MirrorSelection;
 use ailurus_wire::alter_mirror::{AffectedTopic, AlterMirrorRequest, AlterMirrorResponse};
 
-pub use crate::follow::orders::OrderSender;
+use crate::follow::orders::OrderSender;
 use crate::service::MirrorService;
 use context::{Action, ChosenTopic, patterns};
-pub use error::MirrorActionError;
+pub(crate) use error::MirrorActionError;
 
 /// Carries out the action that `request` names.
 pub(crate) async fn run<'a>(

@@ -11,7 +11,7 @@ const ORDERS_MAX: usize = 200;
 
 /// A function that sends a command to the controller. The sender of a request audits the
 /// command, too.
-pub type OrderSender<'a> = &'a dyn Fn(Command) -> BorrowingFuture<'a, Result<Reply, Unavailable>>;
+pub(crate) type OrderSender<'a> = &'a dyn Fn(Command) -> BorrowingFuture<'a, Result<Reply, Unavailable>>;
 
 /// Returns the outcome of each of `orders`.
 pub(crate) async fn send(submit: OrderSender<'_>, orders: Vec<MirrorOrder>) -> Vec<Result<(), TopicRefusal>> {

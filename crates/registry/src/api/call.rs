@@ -121,20 +121,20 @@ impl RegistryQuery {
 
 /// A right that a request needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Right<'a> {
+pub(crate) struct Right<'a> {
     /// The operation.
-    pub operation: Operation,
+    pub(crate) operation: Operation,
     /// An operation that is sufficient too.
-    pub alternative: Option<Operation>,
+    pub(crate) alternative: Option<Operation>,
     /// The type of the resource.
-    pub resource_type: ResourceType,
+    pub(crate) resource_type: ResourceType,
     /// The name of the resource.
-    pub name: &'a str,
+    pub(crate) name: &'a str,
 }
 
 impl Right<'_> {
     /// Returns the answer to a user who lacks the right.
-    pub fn refusal(&self) -> RegistryRefusal {
+    pub(crate) fn refusal(&self) -> RegistryRefusal {
         match self.resource_type {
             ResourceType::Cluster => RegistryRefusal::forbidden(self.operation, "the cluster"),
             _ => RegistryRefusal::forbidden(self.operation, format_args!("the subject '{}'", self.name)),
@@ -144,7 +144,7 @@ impl Right<'_> {
 
 /// A request without its body.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RegistryCall {
+pub(crate) struct RegistryCall {
     pub(crate) route: RegistryRoute,
     /// The qualified name in the path. It is empty if the request is about no subject or context.
     pub(crate) subject: String,
@@ -156,7 +156,7 @@ impl RegistryCall {
     ///
     /// # Errors
     /// The registry has no such route, or a part of the target is invalid.
-    pub fn parse(method: &str, target: &str) -> Result<Self, RegistryRefusal> {
+    pub(crate) fn parse(method: &str, target: &str) -> Result<Self, RegistryRefusal> {
         if target.len() > TARGET_BYTES_MAX {
             return Err(
                 RefusalCode::BadRequest.because(format_args!("The URL has more than {TARGET_BYTES_MAX} bytes."))
@@ -191,13 +191,13 @@ impl RegistryCall {
     }
 
     /// Returns whether the request may add something, and so needs the topic.
-    pub fn adds(&self) -> bool {
+    pub(crate) fn adds(&self) -> bool {
         matches!(self.route, RegistryRoute::Register | RegistryRoute::PutConfig | RegistryRoute::PutMode)
     }
 
     /// Returns the right that the request needs. Without one, its answer contains only what the
     /// user may see.
-    pub fn right(&self) -> Option<Right<'_>> {
+    pub(crate) fn right(&self) -> Option<Right<'_>> {
         use RegistryRoute::*;
         let on_cluster = Right {
             operation: Operation::AlterConfigs,

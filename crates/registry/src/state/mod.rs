@@ -67,13 +67,13 @@ struct ContextIds {
 
 /// The size of the registry.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct RegistryCounts {
+pub(crate) struct RegistryCounts {
     /// The number of subjects, including soft-deleted ones.
-    pub subjects: usize,
+    pub(crate) subjects: usize,
     /// The number of versions of all subjects, including soft-deleted ones.
-    pub versions: usize,
+    pub(crate) versions: usize,
     /// An estimate of the memory, in bytes.
-    pub bytes: usize,
+    pub(crate) bytes: usize,
 }
 
 /// The state of the registry.

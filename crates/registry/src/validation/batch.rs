@@ -8,9 +8,10 @@ use std::rc::Rc;
 use ailurus_record::{Limits, RecordError, RecordView, VerifiedBatch, WholeRecords, Workspace};
 use ailurus_rt as rt;
 use ailurus_schema::{Schema, SchemaKey, framing};
+use ailurus_service::ValidationFailure;
 
 use super::accepted::{AcceptedSchemas, AskLeader, NotAccepted};
-use super::rules::{CheckedPart, SchemaRules, ValidationFailure};
+use super::rules::{CheckedPart, SchemaRules};
 use crate::worker::SchemaWorker;
 
 /// The size of compressed records for which memory is taken at first, in bytes. A batch with a
@@ -105,7 +106,9 @@ pub(crate) async fn check(
         match accepted.accept(ask, rule, key, deadline).await {
             Ok(schema) => parsed.extend(schema.map(|schema| (key, schema))),
             Err(NotAccepted::Refused(reason)) => return Err(invalid(index, rule.part, &reason)),
-            Err(NotAccepted::Unavailable) => return Err(ValidationFailure::Unavailable),
+            Err(NotAccepted::Unavailable) => {
+                return Err(ValidationFailure::Unavailable("the schema registry does not answer"));
+            }
         }
     }
     if parsed.is_empty() { Ok(()) } else { decode(open(bytes_max).await?, rules, &parsed, &accepted.worker).await }

@@ -1,6 +1,5 @@
 //! The validation rules that follow from a topic's settings.
 
-use ailurus_record::RecordError;
 use ailurus_schema::framing;
 use ailurus_settings::TopicConfig;
 use serde::{Deserialize, Serialize};
@@ -67,16 +66,10 @@ pub(crate) struct PartRule {
 
 /// The validation rules of a topic: at most one for keys, and one for values.
 #[derive(Clone, Debug)]
-pub struct SchemaRules(pub(crate) Vec<PartRule>);
+pub(crate) struct SchemaRules(pub(crate) Vec<PartRule>);
 
 impl SchemaRules {
-    /// Returns the rules of a topic, if it has any.
-    #[inline]
-    pub fn of(topic: &str, config: &TopicConfig) -> Option<SchemaRules> {
-        (config.key_schema_validation || config.value_schema_validation).then(|| SchemaRules::new(topic, config))
-    }
-
-    fn new(topic: &str, config: &TopicConfig) -> SchemaRules {
+    pub(crate) fn new(topic: &str, config: &TopicConfig) -> SchemaRules {
         let parts = [
             (CheckedPart::Key, config.key_schema_validation, &config.key_subject_name_strategy),
             (CheckedPart::Value, config.value_schema_validation, &config.value_subject_name_strategy),
@@ -91,22 +84,5 @@ impl SchemaRules {
             decodes: config.schema_validation_decode,
         };
         SchemaRules(parts.into_iter().filter(|(_, is_checked, _)| *is_checked).map(rule).collect())
-    }
-}
-
-/// The reason why a batch is not accepted.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum ValidationFailure {
-    /// The record at this place in the batch breaks a rule. The text says how.
-    Invalid(i32, String),
-    /// The records cannot be read within the limits.
-    Unreadable(RecordError),
-    /// The registry does not answer. The producer may send the batch again.
-    Unavailable,
-}
-
-impl From<RecordError> for ValidationFailure {
-    fn from(error: RecordError) -> Self {
-        ValidationFailure::Unreadable(error)
     }
 }

@@ -10,11 +10,12 @@
 //!   still exists, or can be restored.
 //! - An object is deleted only after the entry that counts no longer needs it.
 //!
-//! Reading order: [`format`]; [`writer`] writes manifests, for `saving` and for the coordinator of
-//! groups; [`catalog`] reads them for a restore, and `index` for a running cluster.
+//! Reading order: [`format`]; `writer` writes manifests, for `saving` and for the offsets of
+//! `groups`; [`catalog`] reads them for a restore, and `index` for a running cluster.
 
 pub mod catalog;
 pub mod format;
+pub(super) mod groups;
 pub(super) mod index;
 pub(super) mod saving;
-pub mod writer;
+pub(super) mod writer;

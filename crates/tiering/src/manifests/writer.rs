@@ -1,12 +1,12 @@
 //! Writes the manifests of one task, and deletes those that they replace.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::mem::take;
 use std::time::Duration;
 
 use ailurus_cluster::metadata::change::CONTROLLER;
 use ailurus_cluster::store::rules;
-use ailurus_model::{Offset, Revision, TopicIdPartition};
+use ailurus_model::TopicIdPartition;
 use ailurus_rt::{self as rt, ObjectStoreError};
 
 use super::format::{Manifest, ManifestEntry, ManifestError, ManifestName};
@@ -23,7 +23,7 @@ const CHECK_INTERVALS: u32 = 10;
 
 /// The writer of one task's manifests.
 #[derive(Default)]
-pub struct ManifestWriter {
+pub(crate) struct ManifestWriter {
     /// The manifests of the last save, each with its partitions.
     previous: Vec<(ManifestName, Vec<TopicIdPartition>)>,
     /// Their size, until the next pause.
@@ -34,36 +34,18 @@ pub struct ManifestWriter {
 
 impl ManifestWriter {
     /// Returns whether the cluster owns a store, and this shard may write there.
-    pub fn is_needed(cluster: &TieringShard) -> bool {
+    pub(crate) fn is_needed(cluster: &TieringShard) -> bool {
         cluster.tiering().is_some_and(|tiering| claim::admitted_owner(cluster, tiering).is_some())
     }
 
     /// Returns the longest time for which a change stays unsaved while the store works.
-    pub fn interval(cluster: &TieringShard) -> Duration {
+    pub(crate) fn interval(cluster: &TieringShard) -> Duration {
         rules::upload_interval(&cluster.settings())
-    }
-
-    /// Waits until the offsets of groups are saved again: for an interval, or until an operator
-    /// asks for them.
-    pub async fn until_groups_due(cluster: &TieringShard) {
-        let interval = ManifestWriter::interval(cluster);
-        match cluster.tiering() {
-            Some(tiering) => _ = rt::timeout(interval, tiering.groups_wanted.notified()).await,
-            None => rt::sleep(interval).await,
-        }
-    }
-
-    /// Records that the store has the offsets of groups up to these `ends` of their partitions, for
-    /// the topics that were tiered at `revision`.
-    pub fn note_saved_groups(cluster: &TieringShard, revision: Revision, ends: BTreeMap<TopicIdPartition, Offset>) {
-        if let Some(tiering) = cluster.tiering() {
-            tiering.saved_groups.replace((revision, ends));
-        }
     }
 
     /// Returns whether one of the last manifests is missing or damaged, so that the task
     /// must save again. The store is asked only from time to time.
-    pub async fn has_lost(&mut self, cluster: &TieringShard) -> bool {
+    pub(crate) async fn has_lost(&mut self, cluster: &TieringShard) -> bool {
         let is_due =
             self.checked_at.is_some_and(|at| at.elapsed() >= CHECK_INTERVALS * ManifestWriter::interval(cluster));
         let Some(tiering) = cluster.tiering().filter(|_| is_due) else { return false };
@@ -85,7 +67,11 @@ impl ManifestWriter {
 
     /// Writes `entries`, however long the store fails. Returns false if the cluster does not own
     /// the store, or gives it up meanwhile.
-    pub async fn save(&mut self, cluster: &TieringShard, entries: &mut dyn Iterator<Item = ManifestEntry>) -> bool {
+    pub(crate) async fn save(
+        &mut self,
+        cluster: &TieringShard,
+        entries: &mut dyn Iterator<Item = ManifestEntry>,
+    ) -> bool {
         let Some(tiering) = cluster.tiering() else { return false };
         let (owner, generation) = (claim::admitted_owner(cluster, tiering), claim::generation(cluster));
         let is_owner = || owner.is_some() && claim::confirmed_owner(cluster) == owner;

@@ -139,7 +139,7 @@ fn the_scrubber_finds_damage_that_nobody_reads() {
             let spoiled = [0, 4].map(|place| own_objects()[place].0.clone());
             spoiled.iter().for_each(|name| _ = spoil(name, damage));
             until("both are found", async || broker.at_owner("t", 0, |it| it.remote().damage().len()).await == 2).await;
-            let stats = broker.services.tiering.local().stats().unwrap();
+            let stats = broker.tiering().stats().unwrap();
             assert_eq!(stats.scrubbed_bytes == 0, settings.len() == 2);
         });
     }
@@ -151,7 +151,7 @@ fn the_scrubber_keeps_its_rate() {
     with_settings(settings, async |broker| {
         fill_own(broker, ON_BOTH).await;
         rt::sleep(Duration::from_secs(100)).await;
-        let stats = broker.services.tiering.local().stats().unwrap();
+        let stats = broker.tiering().stats().unwrap();
         assert!(stats.scrub_passes >= 2 && stats.scrubbed_bytes < 110 << 10, "{stats:?}");
     });
 }
@@ -211,7 +211,7 @@ fn an_object_that_the_store_refuses_is_repaired_or_reported() {
         };
         refuse(0);
         leave_disk(broker, 200).await;
-        assert_eq!(broker.services.tiering.local().stats().unwrap().repairs, 1);
+        assert_eq!(broker.tiering().stats().unwrap().repairs, 1);
         refuse(3);
         assert!(verify_all(&client()).await.problems[0].contains("is refused by the store"));
         until_lost().await;
@@ -252,7 +252,7 @@ fn a_repair_gets_its_turn_behind_a_backlog_of_uploads() {
         alter("t", &[("local.retention.bytes", "0")]).await.unwrap();
         rt::sleep(Duration::from_secs(150)).await;
         assert!(broker.at_owner("busy", 29, |it| it.remote().pending_upload_bytes()).await > 0);
-        assert_eq!(broker.services.tiering.local().stats().unwrap().repairs, 1);
+        assert_eq!(broker.tiering().stats().unwrap().repairs, 1);
     });
 }
 

@@ -201,7 +201,7 @@ fn without_manifests_the_objects_of_a_lost_state_stay_and_are_reported() {
     let after = later.without("manifests/").with_disk_of(&backup).live(async |broker| {
         fill(150).await;
         until_problem("objects that the cluster does not know").await;
-        assert!(broker.services.tiering.local().stats().unwrap().unknown_objects > 0);
+        assert!(broker.tiering().stats().unwrap().unknown_objects > 0);
         until_saved(broker).await;
         rt::sleep(Duration::from_secs(20)).await;
         assert!(verify_all(&client()).await.problems.iter().any(|problem| problem.contains("does not know")));
@@ -217,7 +217,7 @@ fn a_cluster_gives_way_to_a_copy_of_itself_that_writes_to_the_store() {
     let copy = later.live(async |_| {}).live(async |_| {}).live(async |broker| settle(broker, 220).await);
     later.live(async move |broker| {
         settle(broker, 220).await;
-        let is_refused = || broker.services.tiering.local().stats().unwrap().is_refused;
+        let is_refused = || broker.tiering().stats().unwrap().is_refused;
         assert!(!is_refused());
         with_store(|store| store.objects().extend(copy.bucket));
         until_problem("nothing is written to the object store").await;

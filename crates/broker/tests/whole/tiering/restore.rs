@@ -344,7 +344,7 @@ fn a_deleted_topic_is_cut_only_by_force_and_an_interrupted_cut_does_not_count() 
             new_name: None,
             discards_unfinished: false,
         };
-        let (before, cluster) = (objects().len(), broker.services.tiering.local());
+        let (before, cluster) = (objects().len(), broker.tiering());
         assert!(run(&cluster, &request, &|_| Box::pin(async { Err(Unavailable) })).await.is_err());
         assert_eq!(objects().len(), before + 1, "the cut object was written");
         assert_eq!(restore(&client, only("t", -1)).await.topics[0].records, 3);

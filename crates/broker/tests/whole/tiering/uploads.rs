@@ -31,11 +31,11 @@ fn a_restore_has_everything_after_an_upload() {
             broker.create("t", 3, &[&TIERED[..2], &[("remote.copy.lag.ms", "3600000")]].concat()).await;
             fill(50).await;
             client().commit("g", &[(("t".to_owned(), 0), 98)].into()).await.unwrap();
-            let lacking = left_behind(&broker.services.tiering.local()).await.unwrap();
+            let lacking = left_behind(&broker.tiering()).await.unwrap();
             assert!(lacking.contains("100 of t") && lacking.contains("groups"), "{lacking}");
             broker.create("late", 1, &[]).await;
             assert_eq!(upload(None).await, [""; 0]);
-            assert_eq!(left_behind(&broker.services.tiering.local()).await, None);
+            assert_eq!(left_behind(&broker.tiering()).await, None);
         });
         live(2, &[], &bucket, async |broker| {
             let client = client();

@@ -304,7 +304,7 @@ Ailurus {RELEASE} is running in dev mode, started in 34 ms
         let (parts, others): (Vec<&str>, Vec<&str>) =
             page.split_inclusive('\n').partition(|line| line.starts_with("     "));
         assert_eq!(others.concat(), expected);
-        for part in Part::ALL {
+        for part in Part::all() {
             assert!(parts.iter().any(|line| line.contains(&format!("{} ", part.name()))), "{page}");
         }
     }

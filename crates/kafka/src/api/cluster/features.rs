@@ -90,10 +90,11 @@ pub(crate) async fn describe_upgrade(
         is_running: cluster.reaches(broker.broker),
     };
     let status = UpgradeStatus::new(&state, cluster.release());
+    let of_services = request.shard().services().iter().flat_map(|service| service.gains());
     DescribeUpgradeResponse {
         level: status.level.0 as i16,
         newest_level: status.newest.0 as i16,
-        gains: status.gains.into_iter().map(Into::into).collect(),
+        gains: status.gains(of_services).into_iter().map(Into::into).collect(),
         obstacles: status.obstacles.into_iter().map(Into::into).collect(),
         brokers: state.brokers().map(broker).collect(),
         ..Default::default()

@@ -9,12 +9,12 @@ use ailurus_cluster::health::survey;
 use ailurus_cluster::health::{Finding, Health};
 use ailurus_cluster::metadata::moves::BrokerMode;
 use ailurus_cluster::shard::status::Presence;
-use ailurus_model::{NodeId, TopicIdPartition};
+use ailurus_model::NodeId;
 use ailurus_security::acl::Operation;
-use ailurus_tiering::{self as tiering, status::ClusterTiers};
+use ailurus_service::HealthInquiry;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::describe_health::{
-    BrokerHealth, DescribeHealthRequest, DescribeHealthResponse, Finding as FindingAnswer, ReplicaHealth, TierHealth,
+    BrokerHealth, DescribeHealthRequest, DescribeHealthResponse, Finding as FindingAnswer, ReplicaHealth,
 };
 use ailurus_wire::recover_partition::{RecoverPartitionRequest, RecoverPartitionResponse};
 
@@ -43,20 +43,18 @@ pub(crate) async fn describe_health(
     if health.controller.is_some() && health.modes.values().any(|mode| *mode == BrokerMode::Decommissioning) {
         findings.extend(health.obstacles(&blocked_decommissions(cluster).await));
     }
-    let store = request.shard().tiering();
-    findings.extend(tiering::findings::of_store_damage(&health, &tiering::damage::report::of_cluster(cluster).await));
-    let tiers = tiering::status::of_cluster(&store).await;
-    findings.extend(tiering::findings::of_store(&health, &tiering::concerns::of_cluster(&store).await));
-    findings.extend(tiering::findings::of_tiers(&health, &tiers, cluster.state().is_restoring()));
-    findings.extend(request.shard().mirrors().findings().await);
+    let mut response = DescribeHealthResponse::default();
+    for service in request.shard().services().iter() {
+        let inquiry = HealthInquiry { health: &health, topic: body.topic.as_deref(), response: &mut response };
+        findings.extend(service.findings(inquiry).await);
+    }
     DescribeHealthResponse {
-        tiers: tier_answers(cluster, &tiers, body.topic.as_deref()),
         broker_id: health.own.0,
         controller_id: health.controller.map_or(-1, |controller| controller.0),
         brokers: health.brokers.iter().map(|(id, status)| broker(cluster, &health, *id, *status)).collect(),
         findings: findings.into_iter().map(finding).collect(),
         replicas,
-        ..Default::default()
+        ..response
     }
 }
 
@@ -73,44 +71,6 @@ fn broker(cluster: &ClusterShard, health: &Health, id: NodeId, (presence, age): 
         leaders: health.partitions.iter().filter(|partition| partition.leader() == Some(id)).count() as i32,
         replicas: health.partitions.iter().filter_map(|partition| partition.condition_on(id)).count() as i32,
         mode: health.modes.get(&id).map(|mode| mode.to_string().into()),
-    }
-}
-
-/// Returns the tiers of the partitions of `only`, or else the sums for all tiered topics.
-fn tier_answers(cluster: &ClusterShard, tiers: &ClusterTiers, only: Option<&str>) -> Vec<TierHealth> {
-    let (state, mut answers) = (cluster.state(), Vec::new());
-    let wanted = state.topics().filter(|topic| only.is_none_or(|name| *topic.name == *name));
-    for topic in wanted.filter(|topic| cluster.topic_config(topic).remote_storage_enable) {
-        let answer = |(id, _): (TopicIdPartition, _)| {
-            let status = tiers.partitions.get(&id)?;
-            Some(TierHealth {
-                topic: (*topic.name).into(),
-                partition_index: id.partition.0,
-                local_start_offset: status.local_start.0,
-                local_bytes: status.local_bytes as i64,
-                remote_bytes: status.remote_bytes as i64,
-                pending_offsets: status.pending_offsets as i64,
-                pending_ms: status.pending_ms as i64,
-                unknown_partitions: 0,
-            })
-        };
-        let known = topic.iter().filter_map(answer);
-        let unknown_partitions = topic.partitions.len() as i32;
-        let none =
-            TierHealth { topic: (*topic.name).into(), partition_index: -1, unknown_partitions, ..Default::default() };
-        if only.is_some() { answers.extend(known) } else { answers.push(known.fold(none, add_tier)) }
-    }
-    answers
-}
-
-fn add_tier(sum: TierHealth, part: TierHealth) -> TierHealth {
-    TierHealth {
-        local_bytes: sum.local_bytes + part.local_bytes,
-        remote_bytes: sum.remote_bytes + part.remote_bytes,
-        pending_offsets: sum.pending_offsets + part.pending_offsets,
-        pending_ms: sum.pending_ms.max(part.pending_ms),
-        unknown_partitions: sum.unknown_partitions - 1,
-        ..sum
     }
 }
 

@@ -7,7 +7,6 @@ pub(crate) mod features;
 pub(crate) mod health;
 mod log_levels;
 pub(crate) mod metadata;
-pub(crate) mod mirrors;
 pub(crate) mod quorum;
 pub(crate) mod reassignments;
 pub(crate) mod topics;

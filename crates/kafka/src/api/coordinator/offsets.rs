@@ -138,18 +138,27 @@ pub(crate) async fn offset_commit(
     }
 }
 
-/// Stores the offsets, unless a mirror would replace them. The members that the group has on the
-/// source then count like members here.
+/// Stores the offsets, unless a service objects. The client is then told that the group has members.
 async fn store_commit(request: &mut RequestContext, commit: CommitRequest) -> PartitionErrors {
-    let (groups, is_undone) = (request.groups(), request.shard().mirrors().undoes(&commit));
-    if let Some(is_undone) = is_undone
-        && is_undone.await
+    let groups = request.groups();
+    if commit.generation < 0
+        && let Err(reason) = check_with_services(request, &commit).await
     {
-        request.log_refusal("cannot commit offsets: the group has members on the source of a mirror");
+        request.log_refusal(format!("cannot commit offsets: {reason}"));
         let refused = |commit: &CommitPartition| (commit.partition, Some(CoordinatorError::UnknownMemberId));
         return commit.topics.into_iter().map(|(name, all)| (name, all.iter().map(refused).collect())).collect();
     }
     enqueued(request, groups.commit(commit)).await
+}
+
+async fn check_with_services(request: &RequestContext, commit: &CommitRequest) -> Result<(), &'static str> {
+    for service in request.shard().services().iter() {
+        let mut topics = commit.topics.iter().filter(|(_, all)| !all.is_empty()).map(|(name, _)| name.as_str());
+        if let Some(check) = service.commit_check(&commit.group_id, &mut topics) {
+            check.await?;
+        }
+    }
+    Ok(())
 }
 
 fn exists(cluster: &ClusterShard, id: TopicId) -> bool {

@@ -5,10 +5,9 @@
 
 use std::rc::Rc;
 
-use ailurus_model::Offset;
+use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::{DamagedRange, Partition};
 use ailurus_security::acl::Operation;
-use ailurus_tiering::damage::repair::{self, RepairMode, TierDamage};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::skip_damage::{Damage as DamageAnswer, SkipDamageRequest, SkipDamageResponse};
 
@@ -36,11 +35,7 @@ pub(crate) async fn skip_damage(request: &mut RequestContext, body: SkipDamageRe
     // The repair of an object may have to read the disk, so the store waits for the next request
     // while the disk has damage.
     let both = match answers.pop().expect("one partition was asked about") {
-        Ok(Ok(local)) if local.is_empty() => {
-            let mode = if body.validate_only { RepairMode::Plan } else { RepairMode::Skip };
-            let remote = repair::skip(&request.shard().tiering(), target, at, mode).await;
-            Ok(remote.map(|remote| remote.iter().map(remote_answer).collect()))
-        }
+        Ok(Ok(local)) if local.is_empty() => Ok(in_services(request, target, at, body.validate_only).await),
         local => local.map(|local| local.map(|damages| damages.iter().map(answer).collect())),
     };
     match both {
@@ -52,6 +47,19 @@ pub(crate) async fn skip_damage(request: &mut RequestContext, body: SkipDamageRe
         },
         Err(error_code) => SkipDamageResponse { error_code, ..Default::default() },
     }
+}
+
+async fn in_services(
+    request: &RequestContext,
+    partition: TopicIdPartition,
+    at: Option<Offset>,
+    only_lists: bool,
+) -> Result<Vec<DamageAnswer>, String> {
+    let mut damages = Vec::new();
+    for service in request.shard().services().iter() {
+        damages.extend(service.skip_damage(partition, at, only_lists).await?);
+    }
+    Ok(damages)
 }
 
 async fn look_or_skip(
@@ -71,9 +79,4 @@ async fn look_or_skip(
 fn answer(damage: &DamagedRange) -> DamageAnswer {
     let reason = format!("{} at byte {}: {}", damage.path.display(), damage.position, damage.what);
     DamageAnswer { first_offset: damage.from.0, end_offset: damage.to.0, reason: reason.into() }
-}
-
-fn remote_answer(TierDamage { name, what, offsets, .. }: &TierDamage) -> DamageAnswer {
-    let reason = format!("the object {name} {what}").into();
-    DamageAnswer { first_offset: offsets.start.0, end_offset: offsets.end.0, reason }
 }

@@ -13,7 +13,7 @@ mod add_partitions;
 mod owner;
 pub(super) mod recompress;
 mod response;
-pub(super) mod verify;
+mod verify;
 
 use std::pin::pin;
 use std::sync::Arc;

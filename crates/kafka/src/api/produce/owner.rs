@@ -10,10 +10,11 @@ use ailurus_partition::append::AppendOrigin;
 use ailurus_partition::{AckPolicy, AppendOutcome, AppendedBatch, BacklogSlot, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
+use ailurus_service::ForProducer;
 use ailurus_wire::ErrorCode;
 
 use super::response::{AppendFailure, ItemResult, OwnerAppendResult};
-use super::verify::{ForProducer, ProduceItem};
+use super::verify::ProduceItem;
 use crate::errors;
 
 /// Runs `work`. Returns `None` if `deadline` passes before `work` ends.

@@ -8,11 +8,12 @@ use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
 use ailurus_record::{Codec, Compression, RecordError, Workspace};
 use ailurus_rt::{self as rt, Permit};
+use ailurus_service::ForProducer;
 use ailurus_settings::{CompressionType, TopicConfig};
 use ailurus_wire::ErrorCode;
 
 use super::response::AppendFailure;
-use super::verify::{ForProducer, ProduceItem, batch_bytes_max, too_large};
+use super::verify::{ProduceItem, batch_bytes_max, too_large};
 
 /// Returns how the batches of a topic are compressed; `None` if they stay as they were sent.
 pub(crate) fn compression_of(topic: &Topic, config: &TopicConfig) -> Option<Compression> {

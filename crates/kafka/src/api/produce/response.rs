@@ -3,8 +3,8 @@
 use ailurus_partition::AppendRefusal;
 use ailurus_record::RecordError;
 use ailurus_record::error::RecordFault;
-use ailurus_registry::ValidationFailure;
 use ailurus_rt::Limit;
+use ailurus_service::ValidationFailure;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
@@ -65,9 +65,7 @@ impl From<ValidationFailure> for AppendFailure {
             }
             ValidationFailure::Unreadable(error) => error.into(),
             // All producers send a batch again after this error.
-            ValidationFailure::Unavailable => {
-                AppendFailure::because(ErrorCode::NotEnoughReplicas, "the schema registry does not answer")
-            }
+            ValidationFailure::Unavailable(reason) => AppendFailure::because(ErrorCode::NotEnoughReplicas, reason),
         }
     }
 }

@@ -6,11 +6,11 @@ use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::{Acks, FormatLevel, PartitionId, TopicId, TopicIdPartition};
 use ailurus_partition::TransactionConfirmed;
-use ailurus_record::{BatchHeader, Codec, Limits, RecordError, VerifiedBatch, Workspace, verify_in};
-use ailurus_registry::{SchemaRules, ValidationFailure};
-use ailurus_rt::{self as rt, Limit, Permit};
+use ailurus_record::{BatchHeader, Codec, Limits, RecordError, VerifiedBatch, verify_in};
+use ailurus_rt::{self as rt, Limit};
 use ailurus_security::acl::Operation;
 use ailurus_security::audit;
+use ailurus_service::{BatchCheck, ForProducer, ValidationFailure};
 use ailurus_settings::{CompressionType, TopicConfig};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::produce::{ProduceRequest, ProduceResponse};
@@ -100,7 +100,7 @@ struct TargetTopic {
     record_bytes_max: u32,
     level: FormatLevel,
     has_own_codec: bool,
-    schema_rules: Option<SchemaRules>,
+    check: Option<Box<dyn BatchCheck>>,
 }
 
 /// Returns the size of the largest batch of a topic in bytes, and the limit that decides it.
@@ -156,7 +156,7 @@ fn topic_for(
         record_bytes_max: config.max_decompressed_message_bytes as u32,
         level: state.format_level(),
         has_own_codec: config.compression_type != CompressionType::Producer,
-        schema_rules: SchemaRules::of(&topic.name, &config),
+        check: request.shard().services().batch_check(&topic.name, &config),
     })
 }
 
@@ -166,7 +166,7 @@ async fn accept_batch(
     index: i32,
     records: Option<Bytes>,
 ) -> Result<(TopicIdPartition, VerifiedBatch), AppendFailure> {
-    let TargetTopic { topic, partitions, bytes_max, record_bytes_max, level, schema_rules, .. } =
+    let TargetTopic { topic, partitions, bytes_max, record_bytes_max, level, check, .. } =
         found.as_ref().map_err(|code| AppendFailure::of(*code))?;
     if !(0..*partitions as i32).contains(&index) {
         return Err(AppendFailure::of(ErrorCode::UnknownTopicOrPartition));
@@ -183,11 +183,10 @@ async fn accept_batch(
     if *level < FormatLevel::SECOND {
         limits.bytes_max = FIRST_LEVEL_DECOMPRESSED_BYTES_MAX;
     }
-    let batch = match schema_rules {
+    let batch = match check {
         None => verify_in(records, &limits, &ForProducer).await.map_err(|error| refused(error, *level))?,
-        Some(rules) => {
-            let registry = request.shard().registry();
-            let valid = Box::pin(registry.verify(rules, records, &limits, request.received(), &ForProducer)).await;
+        Some(check) => {
+            let valid = check.verify(records, limits, request.received()).await;
             valid.map_err(|failure| match failure {
                 ValidationFailure::Unreadable(error) => refused(error, *level),
                 failure => failure.into(),
@@ -213,30 +212,4 @@ fn refused(error: RecordError, level: FormatLevel) -> AppendFailure {
         return AppendFailure::because(ErrorCode::MessageTooLarge, why);
     }
     AppendFailure::from(error)
-}
-
-/// Provides memory and pauses for reading records while a producer waits.
-pub(crate) struct ForProducer;
-
-impl Workspace for ForProducer {
-    type Permit = Permit;
-
-    async fn memory(&self, bytes: u64) -> Option<Permit> {
-        rt::decompression_memory().acquire(bytes).await
-    }
-
-    /// Other producers must not wait for such a batch.
-    async fn memory_for_long(&self, bytes: u64) -> Option<Permit> {
-        let memory = rt::decompression_memory();
-        if bytes > memory.largest() { None } else { memory.acquire_background(bytes).await }
-    }
-
-    /// Most batches are smaller. Decompressing this much takes a fraction of a millisecond.
-    fn one_step_bytes_max(&self) -> u64 {
-        256 << 10
-    }
-
-    async fn pause(&self) {
-        rt::yield_if_needed().await;
-    }
 }

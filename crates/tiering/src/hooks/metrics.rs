@@ -3,25 +3,24 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_admin::{Family, Source};
-use ailurus_kafka::KafkaShard;
-use ailurus_rt::{self as rt, Outside, Sharded};
-use ailurus_tiering::damage::report;
-use ailurus_tiering::{TieringStats, status};
+use ailurus_rt as rt;
+use ailurus_service::metric::Family;
 
-use crate::admin::gather::gather;
+use crate::damage::report;
+use crate::shard::{TieringShard, TieringStats};
+use crate::status;
 
 /// The numbers of one shard.
 #[derive(Default)]
-pub(crate) struct ShardTierMetrics {
-    pub(crate) stats: TieringStats,
+pub(super) struct ShardTierMetrics {
+    stats: TieringStats,
     /// The tiered topics of which the shard leads partitions.
-    pub(crate) topics: BTreeMap<String, TopicTier>,
+    topics: BTreeMap<String, TopicTier>,
 }
 
 /// The remote tier of the partitions of one topic.
 #[derive(Default)]
-pub(crate) struct TopicTier {
+struct TopicTier {
     bytes: u64,
     pending_offsets: u64,
     pending_ms: i64,
@@ -41,14 +40,12 @@ impl TopicTier {
     }
 }
 
-/// Returns the source of these metrics. Must be called on a shard.
-pub(crate) fn source(kafka: Sharded<KafkaShard>) -> Source {
-    let outside = Outside::get();
-    Box::new(move || gather(outside.clone(), kafka, ask, families))
+pub(super) fn examples() -> Vec<Family> {
+    let topics = [("t".to_owned(), TopicTier::default())].into();
+    families(vec![Some(ShardTierMetrics { topics, ..Default::default() })])
 }
 
-async fn ask(kafka: Rc<KafkaShard>) -> Option<ShardTierMetrics> {
-    let cluster = kafka.tiering();
+pub(super) async fn of_shard(cluster: Rc<TieringShard>) -> Option<ShardTierMetrics> {
     let mut metrics = ShardTierMetrics { stats: cluster.stats()?, topics: BTreeMap::new() };
     for partition in cluster.partitions() {
         rt::yield_if_needed().await;
@@ -72,7 +69,7 @@ async fn ask(kafka: Rc<KafkaShard>) -> Option<ShardTierMetrics> {
 }
 
 /// Sums up the numbers of the shards.
-pub(crate) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
+pub(super) fn families(shards: Vec<Option<ShardTierMetrics>>) -> Vec<Family> {
     let shards: Vec<ShardTierMetrics> = shards.into_iter().flatten().collect();
     if shards.is_empty() {
         return Vec::new();

@@ -1,21 +1,26 @@
 //! Handles UploadStore, a request that only Ailurus has.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use ailurus_cluster::{ClusterShard, OFFSETS_TOPIC};
 use ailurus_model::{Revision, TopicId};
 use ailurus_security::acl::Operation;
-use ailurus_tiering::pending::{self, PartitionProgress};
+use ailurus_service::ServiceRequest;
 use ailurus_wire::upload_store::{UploadPartition, UploadStoreRequest, UploadStoreResponse, UploadTopic};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::request::RequestContext;
+use crate::pending::{self, PartitionProgress};
+use crate::shard::TieringShard;
 
-pub(crate) async fn upload_store(request: &mut RequestContext, body: UploadStoreRequest) -> UploadStoreResponse {
+pub(super) async fn upload_store(
+    cluster: Rc<TieringShard>,
+    request: &mut dyn ServiceRequest,
+    body: UploadStoreRequest,
+) -> UploadStoreResponse {
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
         return UploadStoreResponse { error_code, ..Default::default() };
     }
-    let cluster = request.shard().tiering();
     let refused = |error_code, why: &str| UploadStoreResponse {
         error_code,
         error_message: Some(why.into()),

@@ -3,23 +3,22 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use ailurus_admin::{Family, Source};
-use ailurus_kafka::KafkaShard;
-use ailurus_mirror::TopicCopyMetrics;
-use ailurus_rt::{Outside, Sharded};
+use ailurus_cluster::metadata::mirrors::Mirror;
+use ailurus_service::metric::Family;
 use ailurus_wire::describe_mirrors::CopyFigures;
 
-use crate::admin::gather::gather;
+use crate::service::MirrorService;
+use crate::status::{self, TopicCopyMetrics};
 
 /// The numbers of one shard.
 #[derive(Default)]
-pub(crate) struct ShardMirrorMetrics {
+pub(super) struct ShardMirrorMetrics {
     /// The partitions that the shard leads, by the names of mirror and topic.
-    pub(crate) topics: BTreeMap<(String, String), TopicCopyMetrics>,
+    topics: BTreeMap<(String, String), TopicCopyMetrics>,
     /// The bytes that the shard has copied, by mirror.
-    pub(crate) bytes: BTreeMap<String, u64>,
+    bytes: BTreeMap<String, u64>,
     /// Whether each mirror of the cluster is paused, and its number of problems.
-    pub(crate) states: BTreeMap<String, (bool, usize)>,
+    states: BTreeMap<String, (bool, usize)>,
 }
 
 /// The name and the description of a gauge of each topic, and the function for its value.
@@ -61,19 +60,22 @@ const GAUGES: [TopicGauge; 7] = [
     ),
 ];
 
-/// Returns the source of these metrics. Must be called on a shard.
-pub(crate) fn source(kafka: Sharded<KafkaShard>) -> Source {
-    let outside = Outside::get();
-    Box::new(move || gather(outside.clone(), kafka, ask, families))
+pub(super) async fn of_shard(service: Rc<MirrorService>) -> ShardMirrorMetrics {
+    let of_mirror = |(_, Mirror { definition, notes, .. }): (_, &Mirror)| {
+        (definition.name.clone(), (definition.is_paused, notes.iter().filter(|note| note.is_problem).count()))
+    };
+    let states = service.cluster.state().mirrors().iter().map(of_mirror).collect();
+    let bytes = service.copiers.borrow().totals();
+    ShardMirrorMetrics { topics: status::metrics(&service).await, bytes, states }
 }
 
-async fn ask(shard: Rc<KafkaShard>) -> ShardMirrorMetrics {
-    let (bytes, states) = (shard.mirrors().copied_bytes_here(), shard.mirrors().states());
-    ShardMirrorMetrics { topics: shard.mirrors().metrics_here().await, bytes, states }
+pub(super) fn examples() -> Vec<Family> {
+    let (topics, bytes) = ([(("m".into(), "t".into()), Default::default())].into(), [("m".into(), 0)].into());
+    families(vec![ShardMirrorMetrics { topics, bytes, states: [("m".into(), (false, 0))].into() }])
 }
 
 /// Sums up the numbers of the shards.
-pub(crate) fn families(shards: Vec<ShardMirrorMetrics>) -> Vec<Family> {
+pub(super) fn families(shards: Vec<ShardMirrorMetrics>) -> Vec<Family> {
     let mut all = ShardMirrorMetrics::default();
     for shard in shards {
         shard.topics.into_iter().for_each(|(names, sums)| all.topics.entry(names).or_default().join(&sums));

@@ -1,18 +1,10 @@
 //! The size of the schema registry. Only the broker that leads it has these metrics.
 
-use ailurus_admin::{Family, Source};
-use ailurus_kafka::KafkaShard;
-use ailurus_registry::RegistryCounts;
-use ailurus_rt::{Outside, Sharded};
+use ailurus_service::metric::Family;
 
-use crate::admin::gather::gather;
+use crate::state::RegistryCounts;
 
-pub(crate) fn source(kafka: Sharded<KafkaShard>) -> Source {
-    let outside = Outside::get();
-    Box::new(move || gather(outside.clone(), kafka, async |part| part.registry().counts_here(), families))
-}
-
-pub(crate) fn families(shards: Vec<Option<RegistryCounts>>) -> Vec<Family> {
+pub(super) fn families(shards: Vec<Option<RegistryCounts>>) -> Vec<Family> {
     let Some(counts) = shards.into_iter().flatten().next() else { return Vec::new() };
     let gauge = |name, help, value: usize| Family::gauge(name, help).level(&[], value as f64);
     vec![

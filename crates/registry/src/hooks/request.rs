@@ -10,16 +10,18 @@ use ailurus_cluster::SCHEMAS_TOPIC;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::TopicRefusal;
 use ailurus_model::{FormatLevel, TopicIdPartition};
-use ailurus_registry::{RegistryAnswer, RegistryCall, RegistryRefusal, RegistryUser, Right};
 use ailurus_rt as rt;
 use ailurus_security::acl::{Operation, ResourceType};
+use ailurus_service::{ServiceRequest, protocol};
 use ailurus_stm::StmError;
 use ailurus_wire::ErrorCode;
 use ailurus_wire::schema_registry::{SchemaRegistryRequest, SchemaRegistryResponse};
 use bytes::Bytes;
 
-use crate::errors;
-use crate::request::RequestContext;
+use crate::api::call::{RegistryCall, Right};
+use crate::error::RegistryRefusal;
+use crate::handle::{RegistryAnswer, SchemaRegistry};
+use crate::session::RegistryUser;
 
 /// Longest time that a request waits for a leader of the topic. The client then asks again.
 const LEADER_TIME_MAX: Duration = Duration::from_millis(500);
@@ -40,13 +42,14 @@ impl From<RegistryRefusal> for RegistryObstacle {
 
 const UNAVAILABLE: RegistryObstacle = RegistryObstacle::Unavailable(StmError::Unavailable);
 
-pub(crate) async fn schema_registry(
-    request: &mut RequestContext,
+pub(super) async fn schema_registry(
+    registry: SchemaRegistry,
+    request: &mut dyn ServiceRequest,
     body: SchemaRegistryRequest,
 ) -> SchemaRegistryResponse {
     let answered =
         |status: u16, body| SchemaRegistryResponse { status: status.cast_signed(), body, ..Default::default() };
-    match serve(request, body).await {
+    match serve(registry, request, body).await {
         Ok(body) => answered(200, body),
         Err(RegistryObstacle::Refused(refusal)) => answered(refusal.status(), refusal.body()),
         Err(RegistryObstacle::Elsewhere(leader_id)) => {
@@ -64,8 +67,12 @@ pub(crate) async fn schema_registry(
     }
 }
 
-async fn serve(request: &RequestContext, body: SchemaRegistryRequest) -> Result<Bytes, RegistryObstacle> {
-    let (call, registry) = (RegistryCall::parse(&body.method, &body.target)?, request.shard().registry());
+async fn serve(
+    registry: SchemaRegistry,
+    request: &dyn ServiceRequest,
+    body: SchemaRegistryRequest,
+) -> Result<Bytes, RegistryObstacle> {
+    let call = RegistryCall::parse(&body.method, &body.target)?;
     if let Some(partition) = registry.partition() {
         // The leader checks the right, so that the decision is audited once.
         check_leading(request, partition).await?;
@@ -78,25 +85,25 @@ async fn serve(request: &RequestContext, body: SchemaRegistryRequest) -> Result<
     }
     let partition = match registry.partition() {
         Some(partition) => Some(partition),
-        None => find_or_create(request, call.adds()).await?,
+        None => find_or_create(registry, request, call.adds()).await?,
     };
     if let Some(partition) = partition {
         check_leading(request, partition).await?;
     }
-    let user = RegistryUser { principal: request.origin().principal().clone(), host: request.client_host() };
-    let answer = registry.call(partition, call, user, body.body).await;
+    let (principal, host) = request.client();
+    let answer = registry.call(partition, call, RegistryUser { principal, host }, body.body).await;
     let RegistryAnswer { result, read_subject } = answer.map_err(RegistryObstacle::Unavailable)?;
     // The registry has made this decision quietly. Here it is logged, counted and audited.
     let is_allowed = read_subject.is_none_or(|name| request.allows(Operation::Read, ResourceType::Subject, &name));
     if is_allowed || result.is_err() { Ok(result?) } else { Err(UNAVAILABLE) }
 }
 
-fn has_right(request: &RequestContext, right: &Right<'_>) -> bool {
+fn has_right(request: &dyn ServiceRequest, right: &Right<'_>) -> bool {
     let granted = right.alternative.filter(|other| request.is_granted(*other, right.resource_type, right.name));
     request.allows(granted.unwrap_or(right.operation), right.resource_type, right.name)
 }
 
-async fn check_leading(request: &RequestContext, partition: TopicIdPartition) -> Result<(), RegistryObstacle> {
+async fn check_leading(request: &dyn ServiceRequest, partition: TopicIdPartition) -> Result<(), RegistryObstacle> {
     let cluster = request.cluster();
     let leader = || cluster.leader(partition).map(|(broker, _)| broker);
     let leader = match leader() {
@@ -105,14 +112,18 @@ async fn check_leading(request: &RequestContext, partition: TopicIdPartition) ->
     };
     match leader == cluster.node() {
         true => Ok(()),
-        false => Err(RegistryObstacle::Elsewhere(request.brokers().node_of(leader, partition))),
+        false => Err(RegistryObstacle::Elsewhere(request.node_of(leader, partition))),
     }
 }
 
 /// Returns the partition of a registry that this broker has not known so far. Returns `None` if the
 /// topic does not exist, unless `creates`.
-async fn find_or_create(request: &RequestContext, creates: bool) -> Result<Option<TopicIdPartition>, RegistryObstacle> {
-    let (cluster, registry) = (request.cluster(), request.shard().registry());
+async fn find_or_create(
+    registry: SchemaRegistry,
+    request: &dyn ServiceRequest,
+    creates: bool,
+) -> Result<Option<TopicIdPartition>, RegistryObstacle> {
+    let cluster = request.cluster();
     // The client may have created the topic through another broker.
     if !cluster.catch_up().await {
         return Err(UNAVAILABLE);
@@ -133,7 +144,7 @@ async fn find_or_create(request: &RequestContext, creates: bool) -> Result<Optio
             registry.partition().map(Some).ok_or(UNAVAILABLE)
         }
         Some(Err(refusal)) => {
-            let (code, reason) = errors::of_topic(&refusal);
+            let (code, reason) = protocol::of_topic(&refusal);
             let reason = reason.as_deref().unwrap_or(code.message());
             Err(RegistryRefusal::off(format_args!("The topic {SCHEMAS_TOPIC} cannot be created: {reason}.")).into())
         }
@@ -141,7 +152,7 @@ async fn find_or_create(request: &RequestContext, creates: bool) -> Result<Optio
 }
 
 /// Checks that this broker may begin a registry.
-fn check_may_begin(request: &RequestContext) -> Result<(), String> {
+fn check_may_begin(request: &dyn ServiceRequest) -> Result<(), String> {
     let state = request.cluster().state();
     state.format_level().allows(FormatLevel::SECOND, "The schema registry")?;
     if state.topic(SCHEMAS_TOPIC).is_some() {
@@ -154,7 +165,7 @@ fn check_may_begin(request: &RequestContext) -> Result<(), String> {
         // The restore may still bring the topic, whose ids new schemas must not get.
         return Err("The schema registry waits until `ailurus storage restore --finish` has run.".to_owned());
     }
-    match request.shard().settings().registry_listener {
+    match request.cluster().settings().registry_listener {
         Some(_) => Ok(()),
         None => Err("The schema registry is off. Start the brokers with the setting registry.listener.".to_owned()),
     }

@@ -1,30 +1,34 @@
 //! Handles VerifyStore and RestoreStore, two requests about the object store that only Ailurus has.
 
-use ailurus_cluster::controller::command::Command;
+use std::rc::Rc;
+
 use ailurus_model::Offset;
-use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
-use ailurus_tiering::restore::{
-    self, RestoreError, RestoreKind, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic,
-    RestoredTopicStatus,
-};
-use ailurus_tiering::verify::{self, VerifyError};
+use ailurus_service::ServiceRequest;
+use ailurus_service::protocol::find_partition;
 use ailurus_wire::restore_store::{GroupOffset, RestoreStoreRequest, RestoreStoreResponse, TopicOutcome};
 use ailurus_wire::verify_store::{VerifyStoreRequest, VerifyStoreResponse};
 use ailurus_wire::{ErrorCode, Str};
 
-use crate::request::RequestContext;
-use crate::routing::partitions;
+use crate::restore::{
+    self, RestoreError, RestoreKind, RestoreReport, RestoreRequest, RestoreStep, RestoredOffset, RestoredTopic,
+    RestoredTopicStatus,
+};
+use crate::shard::TieringShard;
+use crate::verify::{self, VerifyError};
 
-pub(crate) async fn verify_store(request: &mut RequestContext, body: VerifyStoreRequest) -> VerifyStoreResponse {
+pub(super) async fn verify_store(
+    cluster: Rc<TieringShard>,
+    request: &mut dyn ServiceRequest,
+    body: VerifyStoreRequest,
+) -> VerifyStoreResponse {
     // The request changes nothing, but reads as much as the store has.
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
         return VerifyStoreResponse { error_code, ..Default::default() };
     }
-    let (cluster, topic, page) =
-        (request.shard().tiering(), body.topic.as_deref(), body.page.as_deref().map(str::to_owned));
+    let (topic, page) = (body.topic.as_deref(), body.page.as_deref().map(str::to_owned));
     let (target, from) =
-        (topic.map(|topic| partitions::find(&cluster, topic, body.partition_index)), Offset(body.from_offset));
+        (topic.map(|topic| find_partition(&cluster, topic, body.partition_index)), Offset(body.from_offset));
     drop(body);
     request.let_go_of_frame();
     let checked = match target {
@@ -55,17 +59,22 @@ pub(crate) async fn verify_store(request: &mut RequestContext, body: VerifyStore
     })
 }
 
-pub(crate) async fn restore_store(request: &mut RequestContext, body: RestoreStoreRequest) -> RestoreStoreResponse {
+pub(super) async fn restore_store(
+    cluster: Rc<TieringShard>,
+    request: &mut dyn ServiceRequest,
+    body: RestoreStoreRequest,
+) -> RestoreStoreResponse {
     if let Err(error_code) = request.check_cluster(Operation::Alter) {
         return RestoreStoreResponse { error_code, ..Default::default() };
     }
     let asked = parse(body);
     request.let_go_of_frame();
-    let (request, tiering) = (&*request, request.shard().tiering());
-    let submit = |command: Command| -> rt::BorrowingFuture<'_, _> { Box::pin(request.submit(command)) };
+    let request = &*request;
     let restored = async {
         let asked = asked?;
-        restore::run(&tiering, &asked, &submit).await.map(|report| answer(report, asked.step))
+        restore::run(&cluster, &asked, &|command| request.submit(command))
+            .await
+            .map(|report| answer(report, asked.step))
     };
     restored.await.unwrap_or_else(|error| {
         let error_code = match error {

@@ -1,0 +1,67 @@
+//! The list of services. The start, the stop, the memory plan, the metrics and the Kafka API iterate
+//! over it.
+
+use std::sync::Arc;
+
+use ailurus_cluster::ClusterShard;
+use ailurus_coordinator::Groups;
+use ailurus_rt::{LocalBoxFuture, Sharded};
+use ailurus_service::metric::Family;
+use ailurus_service::{MemoryPart, Service, ServiceList};
+
+/// Returns the services of this build, in the order of their start.
+pub(crate) fn built_in() -> Vec<ServiceRow> {
+    vec![
+        ServiceRow::new("tiering", |core| ailurus_tiering::TieredStorage::start(core.cluster, core.groups)),
+        ServiceRow::new("registry", |core| ailurus_registry::SchemaRegistry::start(core.cluster)),
+        ServiceRow::new("mirror", |core| ailurus_mirror::Mirrors::start(core.cluster, core.groups)),
+    ]
+}
+
+/// The parts of a broker that start before all services, and stop after them.
+#[derive(Clone, Copy)]
+pub struct BrokerCore {
+    /// The state of the cluster, and this broker's partitions.
+    pub cluster: Sharded<ClusterShard>,
+    /// The coordinator of groups.
+    pub groups: Groups,
+}
+
+/// A function that starts a service.
+type ServiceStart = dyn Fn(BrokerCore) -> LocalBoxFuture<Box<dyn Service>> + Send + Sync;
+
+/// A service that has not started yet.
+#[derive(Clone)]
+pub struct ServiceRow {
+    /// The name of the service.
+    pub name: &'static str,
+    /// See [`Service::memory`].
+    pub memory: Option<MemoryPart>,
+    /// See [`Service::example_metrics`].
+    pub example_metrics: fn() -> Vec<Family>,
+    start: Arc<ServiceStart>,
+}
+
+impl ServiceRow {
+    /// Creates the row of the service that `start` starts. That function is called on shard 0.
+    pub fn new<S: Service>(name: &'static str, start: fn(BrokerCore) -> LocalBoxFuture<S>) -> Self {
+        let start = move |core| -> LocalBoxFuture<Box<dyn Service>> {
+            Box::pin(async move { Box::new(start(core).await) as Box<dyn Service> })
+        };
+        ServiceRow { name, memory: S::memory(), example_metrics: S::example_metrics, start: Arc::new(start) }
+    }
+}
+
+/// Returns the parts of the memory that the services of this build have.
+pub(crate) fn memory_parts() -> Vec<MemoryPart> {
+    built_in().into_iter().filter_map(|row| row.memory).collect()
+}
+
+/// Starts the services one after the other.
+pub(crate) async fn start(rows: &[ServiceRow], core: BrokerCore) -> ServiceList {
+    let mut started = Vec::new();
+    for row in rows {
+        started.push((row.start)(core).await);
+    }
+    ServiceList::new(started)
+}

@@ -70,9 +70,8 @@ impl Broker {
                 prepare(&options, Rescue::No).await?;
             let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
             let cluster = node::start(cluster_options).await?;
-            if config.shard_direct
-                && let Err(error) = have_ids(cluster.local().node(), rt::shard_count())
-            {
+            let checked = check_cluster(&options, &cluster.local());
+            if let Err(error) = checked {
                 node::stop(cluster).await;
                 return Err(error);
             }
@@ -165,7 +164,7 @@ impl Broker {
     }
 
     /// Returns the console, which a simulated machine reaches without the admin HTTP server.
-    #[cfg(feature = "admin")]
+    #[cfg(feature = "console")]
     pub fn console(&self) -> &Console {
         &self.console
     }
@@ -199,6 +198,14 @@ impl Broker {
     pub fn files(&self) -> SegmentFileAccess {
         self.files
     }
+}
+
+/// Makes the checks that need the broker's id or the state of its cluster.
+fn check_cluster(options: &BrokerOptions, cluster: &ClusterShard) -> Result<(), StartError> {
+    if options.config.shard_direct {
+        have_ids(cluster.node(), rt::shard_count())?;
+    }
+    services::optional::check_data(options, cluster)
 }
 
 async fn hand_over(cluster: rt::Sharded<ClusterShard>) {

@@ -30,7 +30,7 @@ mod error;
 pub mod listen;
 #[doc(hidden)]
 pub mod memory;
-#[cfg(feature = "admin")]
+#[cfg(feature = "monitoring")]
 mod metrics;
 mod options;
 mod prepare;

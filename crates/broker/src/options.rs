@@ -93,6 +93,10 @@ impl BrokerOptions {
         }
     }
 
+    pub(crate) fn has_service(&self, name: &str) -> bool {
+        self.services.iter().any(|row| row.name == name)
+    }
+
     /// Returns the addresses of the listeners of the registry and the proxy, as far as they are on.
     pub(crate) fn rest_listeners(&self) -> Vec<(HttpListener, &str)> {
         let BrokerConfig { registry_listener, proxy_listener, .. } = &self.config;

@@ -23,6 +23,7 @@ use crate::listen::certificates::Certificates;
 use crate::listen::{listeners, peering};
 use crate::memory::{MemoryPlan, Part};
 use crate::options::BrokerOptions;
+use crate::services::optional;
 use crate::store;
 
 /// Open files reserved for uses other than client connections and segments: journals, io_uring
@@ -49,6 +50,7 @@ pub struct Prepared {
 pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'_, Result<Prepared, StartError>> {
     Box::pin(async move {
         let config = &options.config;
+        optional::check_settings(options)?;
         if config.shard_direct {
             have_ids(NodeId(config.node_id), rt::shard_count())?;
         }
@@ -69,7 +71,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         let cluster_ip = peering.listen.ip();
         let files = ailurus_kafka::audit::files::check(config).await;
         files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
-        let tiering = store::open(config).await?.map(ailurus_tiering::opener);
+        let tiering = store::open(config).await?;
         let data_dir = data_dir::create(config).await?;
         let mut cluster_options = ClusterOptions {
             settings: Arc::new(settings),
@@ -78,6 +80,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
             limits: limits(&options.memory),
             peering: Some(peering),
             tiering,
+            keeps_tiered_records: !options.has_service("tiering"),
             endpoints: registration(&listeners, config.shard_direct),
         };
         (options.adjust)(&mut cluster_options);
@@ -91,6 +94,7 @@ pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<Vec<Stri
     Box::pin(async move {
         let BrokerOptions { config, settings, memory, .. } = options;
         let (shards, certificates) = (memory.shards() as u16, Certificates::default());
+        optional::check_settings(options)?;
         if config.shard_direct {
             have_ids(NodeId(config.node_id), shards)?;
         }

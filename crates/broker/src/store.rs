@@ -1,10 +1,9 @@
 //! Opens the object store that `remote.storage.url` names.
 
+use ailurus_cluster::store::StoreOpener;
 #[cfg(feature = "objects")]
-use ailurus_objects::{check_url, open as open_url};
-use ailurus_rt as rt;
+use ailurus_objects::check_url;
 use ailurus_settings::BrokerConfig;
-use ailurus_tiering::TieringOptions;
 
 use crate::data_dir;
 use crate::error::StartError;
@@ -28,25 +27,35 @@ pub(crate) async fn check(config: &BrokerConfig) -> Result<Option<String>, Start
 }
 
 /// Returns the store, if there is one. It is not contacted, so a broker starts while it is down.
-pub(crate) async fn open(config: &BrokerConfig) -> Result<Option<TieringOptions>, StartError> {
+pub(crate) async fn open(config: &BrokerConfig) -> Result<Option<StoreOpener>, StartError> {
     if let Some(warning) = check(config).await? {
         tracing::warn!("{warning}");
     }
-    let Some(url) = config.remote_storage_url.clone() else { return Ok(None) };
-    let store = rt::run_blocking(move || open_url(&url)).await.map_err(refused)?;
-    Ok(Some(TieringOptions::new(store, config.remote_storage_memory_bytes.unsigned_abs())))
+    match config.remote_storage_url.clone() {
+        Some(url) => open_url(url, config.remote_storage_memory_bytes.unsigned_abs()).await.map(Some).map_err(refused),
+        None => Ok(None),
+    }
 }
 
 fn refused(reason: String) -> StartError {
     StartError::settings(format!("remote.storage.url: {reason}"))
 }
 
-#[cfg(not(feature = "objects"))]
-fn check_url(url: &str) -> Result<Option<String>, String> {
-    open_url(url).map(|_| None)
+#[cfg(feature = "objects")]
+async fn open_url(url: String, memory_bytes: u64) -> Result<StoreOpener, String> {
+    let store = ailurus_rt::run_blocking(move || ailurus_objects::open(&url)).await?;
+    Ok(ailurus_tiering::opener(ailurus_tiering::TieringOptions::new(store, memory_bytes)))
 }
 
 #[cfg(not(feature = "objects"))]
-fn open_url(_: &str) -> Result<rt::ObjectStore, String> {
-    Err("this program was built without the feature `objects` of ailurus-broker".to_owned())
+const NO_CLIENT: &str = "this program was built without the feature `objects` of ailurus-broker";
+
+#[cfg(not(feature = "objects"))]
+fn check_url(_: &str) -> Result<Option<String>, String> {
+    Err(NO_CLIENT.to_owned())
+}
+
+#[cfg(not(feature = "objects"))]
+async fn open_url(_: String, _: u64) -> Result<StoreOpener, String> {
+    Err(NO_CLIENT.to_owned())
 }

@@ -220,6 +220,21 @@ fn packages_of_build(selection: &[&str]) -> std::collections::BTreeSet<String> {
     lines.lines().filter(|line| !line.is_empty() && !line.starts_with("xtask ")).map(str::to_owned).collect()
 }
 
+#[test]
+fn a_broker_without_features_and_the_simulator_leave_the_large_dependencies_out() {
+    let has =
+        |packages: &BTreeSet<String>, name: &str| packages.iter().any(|line| line.starts_with(&format!("{name} ")));
+    let all = packages_of_build(&["--package", "ailurus-broker"]);
+    let bare = packages_of_build(&["--package", "ailurus-broker", "--no-default-features"]);
+    let simulator = packages_of_build(&["--package", "ailurus-sim"]);
+    for name in ["jsonschema", "protox", "ailurus-tiering", "ailurus-registry", "ailurus-mirror"] {
+        assert_eq!([&all, &simulator, &bare].map(|build| has(build, name)), [true, true, false], "{name}");
+    }
+    for name in ["axum", "object_store", "tokio", "hyper"] {
+        assert_eq!([&all, &simulator, &bare].map(|build| has(build, name)), [true, false, false], "{name}");
+    }
+}
+
 /// `cargo run` unifies the features of all default members, and the package and CI build only the
 /// binary. With a difference, one of them would compile the program again.
 #[test]

@@ -3,30 +3,32 @@
 //! Reading order: `server` starts and stops the admin server, and `rest` the listeners of the
 //! registry and the proxy; `ports` binds their addresses. `gather` asks the shards from the admin
 //! thread, `probes` answers the health checks, and `guard` checks credentials. `absent` replaces
-//! all of them in a build without the feature `admin`, which then needs neither tokio nor hyper.
+//! those that the features of a build leave out.
 
-#[cfg(not(feature = "admin"))]
+#[cfg(not(all(feature = "console", feature = "rest")))]
 mod absent;
-#[cfg(feature = "admin")]
+#[cfg(feature = "monitoring")]
 pub(crate) mod gather;
-#[cfg(feature = "admin")]
+#[cfg(feature = "monitoring")]
 pub(crate) mod guard;
-#[cfg(feature = "admin")]
+#[cfg(feature = "monitoring")]
 mod ports;
-#[cfg(feature = "admin")]
+#[cfg(feature = "monitoring")]
 pub(crate) mod probes;
-#[cfg(feature = "admin")]
+#[cfg(feature = "rest")]
 mod rest;
-#[cfg(feature = "admin")]
+#[cfg(feature = "monitoring")]
 mod server;
 
-#[cfg(not(feature = "admin"))]
-pub(crate) use absent::{
-    NoAdminServer as AdminServer, NoConsole as Console, NoRestListeners as RestListeners, download,
-};
-#[cfg(feature = "admin")]
-pub(crate) use {
-    ailurus_console::Console,
-    rest::RestListeners,
-    server::{AdminServer, download},
-};
+#[cfg(not(feature = "console"))]
+pub(crate) use absent::console::NoConsole as Console;
+#[cfg(not(feature = "rest"))]
+pub(crate) use absent::rest::NoRestListeners as RestListeners;
+#[cfg(not(feature = "monitoring"))]
+pub(crate) use absent::server::{NoAdminServer as AdminServer, download};
+#[cfg(feature = "console")]
+pub(crate) use ailurus_console::Console;
+#[cfg(feature = "rest")]
+pub(crate) use rest::RestListeners;
+#[cfg(feature = "monitoring")]
+pub(crate) use server::{AdminServer, download};

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 
 use ailurus_admin::Admin;
 use ailurus_cluster::{ClusterShard, WaitObserver};
-use ailurus_console::Console;
 use ailurus_kafka::KafkaShard;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_rt::{self as rt, Sharded};
@@ -12,7 +11,7 @@ use ailurus_settings::BrokerSettings;
 
 use super::guard;
 use super::ports::{bind, check_complete};
-use super::rest::RestListeners;
+use super::{Console, RestListeners};
 use crate::error::StartError;
 use crate::listen::certificates::Certificates;
 use crate::metrics;
@@ -56,13 +55,14 @@ impl AdminServer {
         cluster: Sharded<ClusterShard>,
         kafka: Sharded<KafkaShard>,
         certificates: &Certificates,
-        console: &Console,
+        #[cfg_attr(not(feature = "console"), expect(unused_variables))] console: &Console,
         rest: &RestListeners,
     ) {
+        #[cfg(feature = "console")]
         if let Some(application) = console.application() {
             self.0.mount(application);
         }
-        self.0.attach(metrics::sources(cluster, kafka, certificates, rest.counts()));
+        self.0.attach(metrics::sources(cluster, kafka, certificates, rest));
     }
 
     pub(crate) fn local_addr(&self) -> SocketAddr {

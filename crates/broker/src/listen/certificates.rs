@@ -66,7 +66,7 @@ impl Certificates {
     }
 
     /// Returns the state of all certificates that were opened so far.
-    #[cfg_attr(not(feature = "admin"), expect(dead_code, reason = "only metrics read it"))]
+    #[cfg_attr(not(feature = "monitoring"), expect(dead_code, reason = "only metrics read it"))]
     pub(crate) fn statuses(&self) -> Vec<Status> {
         self.watched.borrow().iter().map(|(status, _)| status.clone()).collect()
     }
@@ -74,7 +74,7 @@ impl Certificates {
 
 impl Status {
     /// Returns the listener, its time of expiry, and whether it is stale.
-    #[cfg_attr(not(feature = "admin"), expect(dead_code, reason = "only metrics read it"))]
+    #[cfg_attr(not(feature = "monitoring"), expect(dead_code, reason = "only metrics read it"))]
     pub(crate) fn numbers(&self) -> (&str, i64, bool) {
         (&self.listener, self.tls.context().expiry.at, self.is_stale.load(Ordering::Relaxed))
     }

@@ -15,7 +15,7 @@ mod histogram;
 mod process;
 mod security;
 mod shard;
-#[cfg(test)]
+#[cfg(all(test, feature = "rest"))]
 mod tests;
 
 use std::rc::Rc;
@@ -26,7 +26,7 @@ use ailurus_kafka::KafkaShard;
 use ailurus_rt::{Outside, Sharded};
 
 use self::clients::kafka::{ask_kafka, kafka_families};
-use self::clients::{http, lag, quotas, telemetry};
+use self::clients::{lag, quotas, telemetry};
 use self::process::{proc_file, process_families};
 use self::security::{acls, audit, certificates, listeners, sasl};
 use self::shard::runtime::{disk_families, reactor_families, waiting_families};
@@ -34,7 +34,7 @@ use self::shard::storage::{journal_families, log_families, scrub_families};
 use self::shard::topics::{damage_family, topic_families, transaction_families};
 use self::shard::{ShardMetrics, ask_shard};
 use crate::admin::gather::{ask_first, gather};
-use crate::admin::{guard, probes};
+use crate::admin::{RestListeners, guard, probes};
 use crate::listen::certificates::Certificates;
 
 /// Returns all data sources of the admin HTTP server. Must be called on a shard.
@@ -42,7 +42,7 @@ pub(crate) fn sources(
     cluster: Sharded<ClusterShard>,
     kafka: Sharded<KafkaShard>,
     certificates: &Certificates,
-    http_counts: http::HttpCounts,
+    #[cfg_attr(not(feature = "rest"), expect(unused_variables))] rest: &RestListeners,
 ) -> Sources {
     let outside = Outside::get();
     let clients = outside.clone();
@@ -68,7 +68,8 @@ pub(crate) fn sources(
             ("listeners", Box::new(move || listeners::gather_all(handshakes.clone(), kafka))),
             ("quotas", Box::new(move || quotas::gather_all(quotas.clone(), kafka))),
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
-            ("http", http::source(http_counts)),
+            #[cfg(feature = "rest")]
+            ("http", clients::http::source(rest.counts())),
             ("services", of_services(kafka)),
             ("audit", audit::source(kafka)),
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),

@@ -74,7 +74,7 @@ fn all_families() -> Vec<Family> {
     let scrape = ailurus_kafka::telemetry::Scrape { pushes: [(0, 0)].into(), ..Default::default() };
     families.extend(telemetry::own_families(&scrape));
     families.extend(certificates::families([("SSL", 0, false)]));
-    families.extend(http::families(&vec![("proxy", Default::default())]));
+    families.extend(clients::http::families(&vec![("proxy", Default::default())]));
     families.extend(quotas::families(&Default::default()));
     families.sort_by_key(|family| family.name.clone());
     families

@@ -1,5 +1,7 @@
 //! The list of services. The start, the stop, the memory plan, the metrics and the Kafka API iterate
-//! over it.
+//! over it. `optional` has the checks of a broker that lacks one.
+
+pub(crate) mod optional;
 
 use std::sync::Arc;
 
@@ -12,8 +14,11 @@ use ailurus_service::{MemoryPart, Service, ServiceList};
 /// Returns the services of this build, in the order of their start.
 pub(crate) fn built_in() -> Vec<ServiceRow> {
     vec![
+        #[cfg(feature = "tiering")]
         ServiceRow::new("tiering", |core| ailurus_tiering::TieredStorage::start(core.cluster, core.groups)),
+        #[cfg(feature = "registry")]
         ServiceRow::new("registry", |core| ailurus_registry::SchemaRegistry::start(core.cluster)),
+        #[cfg(feature = "mirror")]
         ServiceRow::new("mirror", |core| ailurus_mirror::Mirrors::start(core.cluster, core.groups)),
     ]
 }
@@ -33,7 +38,7 @@ type ServiceStart = dyn Fn(BrokerCore) -> LocalBoxFuture<Box<dyn Service>> + Sen
 /// A service that has not started yet.
 #[derive(Clone)]
 pub struct ServiceRow {
-    /// The name of the service.
+    /// The name of the service, and of its Cargo feature if it has one.
     pub name: &'static str,
     /// See [`Service::memory`].
     pub memory: Option<MemoryPart>,

@@ -15,7 +15,7 @@ mod clients;
 mod cluster;
 mod compression;
 mod connection_moves;
-#[cfg(feature = "admin")]
+#[cfg(feature = "console")]
 mod console;
 mod denials;
 mod denials_in_groups;
@@ -39,6 +39,7 @@ mod registry;
 mod releases;
 mod rights;
 mod sasl;
+mod services;
 mod share;
 mod share_failover;
 mod share_member;

@@ -34,6 +34,9 @@ pub struct ClusterOptions {
     pub peering: Option<Peering>,
     /// The object store for tiered topics, if the broker has one.
     pub tiering: Option<StoreOpener>,
+    /// Whether retention leaves all records of tiered topics on the disk. A broker without the
+    /// service for them sets this, because it learns of such topics only after they are open.
+    pub keeps_tiered_records: bool,
 }
 
 /// How a broker meets the other brokers of its cluster.

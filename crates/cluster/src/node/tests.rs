@@ -23,6 +23,7 @@ fn tasks_that_background_tasks_have_spawned_end_before_the_services_stop() {
         let (settings, storage) = (Arc::default(), StorageConfig::tiny("/data"));
         let options = ClusterOptions {
             tiering: None,
+            keeps_tiered_records: false,
             release: Default::default(),
             settings,
             storage,

@@ -126,6 +126,7 @@ impl ClusterShard {
                 found,
                 options.limits.producer_bytes,
                 options.tiering.as_ref().map(|open| open(&settings)),
+                options.keeps_tiered_records,
             ),
             identity,
             options,

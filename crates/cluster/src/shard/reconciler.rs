@@ -91,6 +91,8 @@ pub(crate) struct Reconciler {
     producer_budget: Rc<ProducerBudget>,
     /// The shard's access to the object store, if the broker has one.
     pub(super) store: Option<Rc<dyn ReplicaStore>>,
+    /// See [`crate::ClusterOptions::keeps_tiered_records`].
+    keeps_tiered_records: bool,
     /// Whether it was logged that a tiered topic lacks the store.
     has_missed_store: Cell<bool>,
     /// The settings for cleaning that the storage has: the interval, and the size of the key map.
@@ -110,6 +112,7 @@ impl Reconciler {
         found: Vec<Rc<Log>>,
         producer_bytes: u64,
         store: Option<Rc<dyn ReplicaStore>>,
+        keeps_tiered_records: bool,
     ) -> Rc<Self> {
         let view = views.local();
         let cleaning = Cell::new(cleaning(&view.settings()));
@@ -127,6 +130,7 @@ impl Reconciler {
             opening: Semaphore::new(OPENING_MAX),
             producer_budget: ProducerBudget::new(producer_bytes),
             store,
+            keeps_tiered_records,
             has_missed_store: Cell::new(false),
             cleaning,
             gate: rt::Gate::new(),
@@ -306,7 +310,10 @@ impl Reconciler {
         let state = self.view.state();
         let topic = state.topic_by_id(topic)?;
         let config = self.view.topic_config(topic);
-        let log_config = log_config(topic, &config, &self.view.settings());
+        let mut log_config = log_config(topic, &config, &self.view.settings());
+        if self.keeps_tiered_records && config.remote_storage_enable {
+            (log_config.delete, log_config.retention_ms, log_config.retention_bytes) = (false, None, None);
+        }
         Some((config, log_config))
     }
 

@@ -34,6 +34,7 @@ async fn started(settings: &[(&str, &str)]) -> Result<Sharded<ClusterShard>, nod
     let storage = StorageConfig::tiny("/data");
     node::start(ClusterOptions {
         tiering: None,
+        keeps_tiered_records: false,
         release: Default::default(),
         settings: Arc::new(layers),
         storage,

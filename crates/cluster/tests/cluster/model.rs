@@ -215,6 +215,7 @@ async fn boot() -> Sharded<ClusterShard> {
     let settings = Arc::new(BrokerSettings::default());
     node::start(ClusterOptions {
         tiering: None,
+        keeps_tiered_records: false,
         release: Default::default(),
         settings,
         storage: StorageConfig::tiny("/data"),

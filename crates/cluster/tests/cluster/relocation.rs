@@ -35,6 +35,7 @@ async fn live(known: Rc<RefCell<Known>>) {
     let storage = StorageConfig::tiny("/data");
     let options = ClusterOptions {
         tiering: None,
+        keeps_tiered_records: false,
         release: Default::default(),
         settings: Arc::default(),
         storage,

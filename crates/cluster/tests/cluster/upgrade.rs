@@ -36,6 +36,7 @@ async fn boot() -> Sharded<ClusterShard> {
     let (settings, storage) = (Arc::new(BrokerSettings::default()), StorageConfig::tiny("/data"));
     node::start(ClusterOptions {
         tiering: None,
+        keeps_tiered_records: false,
         release: Default::default(),
         settings,
         storage,

@@ -43,6 +43,7 @@ async fn unpack(version: u32) {
 async fn boot() -> Sharded<ClusterShard> {
     let options = ClusterOptions {
         tiering: None,
+        keeps_tiered_records: false,
         release: Default::default(),
         settings: Arc::new(BrokerSettings::default()),
         storage: StorageConfig::new("/data"),

@@ -55,6 +55,7 @@ impl Broker {
         }
         let options = ClusterOptions {
             tiering: None,
+            keeps_tiered_records: false,
             release: Default::default(),
             settings: Arc::new(layers),
             storage,

@@ -41,6 +41,7 @@ async fn boot(flush_ms: &str) -> Sharded<ClusterShard> {
     let storage = StorageConfig { write_caching_bytes_max: BYTES_MAX, ..StorageConfig::tiny("/data") };
     let cluster = node::start(ClusterOptions {
         tiering: None,
+        keeps_tiered_records: false,
         release: Default::default(),
         settings: Arc::new(settings),
         storage,

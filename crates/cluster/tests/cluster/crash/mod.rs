@@ -75,6 +75,7 @@ async fn boot() -> Sharded<ClusterShard> {
     let storage = StorageConfig::tiny("/data");
     let cluster = node::start(ClusterOptions {
         tiering: None,
+        keeps_tiered_records: false,
         release: Default::default(),
         settings: Arc::new(settings),
         storage,

@@ -21,8 +21,8 @@ pub struct MemoryPart {
 pub enum MemoryRule {
     /// A size without which the broker does not start.
     Required(fn(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64>),
-    /// A size that depends on the `spare` bytes, which the required and the least sizes of all other
-    /// parts leave. All parts with this rule share these bytes.
+    /// A size that depends on the `spare` bytes, which the required and the least sizes of all
+    /// other parts leave. All parts with this rule share these bytes.
     OfSpare(fn(settings: &BrokerSettings, limit: u64, spare: u64) -> Option<u64>),
 }
 

@@ -53,7 +53,7 @@ pub(crate) fn sources(
     let (shards, requests, groups, health) = (outside.clone(), outside.clone(), outside.clone(), outside);
     let process: Source =
         Box::new(|| Box::pin(async { Ok(process_families(&proc_file("stat"), &proc_file("status"))) }));
-    Sources {
+    let mut sources = Sources {
         metrics: vec![
             ("process", process),
             ("certificates", certificates::source(certificates)),
@@ -70,7 +70,6 @@ pub(crate) fn sources(
             ("sasl", Box::new(move || sasl::gather_all(sessions.clone(), kafka))),
             #[cfg(feature = "rest")]
             ("http", clients::http::source(rest.counts())),
-            ("services", of_services(kafka)),
             ("audit", audit::source(kafka)),
             ("kafka", Box::new(move || gather(requests.clone(), kafka, async |part| ask_kafka(&part), kafka_families))),
         ],
@@ -79,19 +78,19 @@ pub(crate) fn sources(
         liveness: probes::liveness(cluster),
         restart: probes::restart(cluster, kafka),
         guard: guard::guard(kafka),
-    }
+    };
+    sources.metrics.extend(of_services(kafka));
+    sources
 }
 
-fn of_services(kafka: Sharded<KafkaShard>) -> Source {
-    let ask = async |shard: Rc<KafkaShard>| {
-        let mut families = Vec::new();
-        for service in shard.services().iter() {
-            families.extend(service.metrics().await);
-        }
-        families
-    };
-    let outside = Outside::get();
-    Box::new(move || ask_first(outside.clone(), kafka, ask))
+/// Returns one source for each service. The admin thread asks them in turn, so a scrape that it has
+/// given up calls no further service, which may have stopped by then.
+fn of_services(kafka: Sharded<KafkaShard>) -> impl Iterator<Item = (&'static str, Source)> {
+    (0..kafka.local().services().iter().len()).map(move |place| {
+        let ask = async move |shard: Rc<KafkaShard>| shard.services().iter().as_slice()[place].metrics().await;
+        let outside = Outside::get();
+        ("services", Box::new(move || ask_first(outside.clone(), kafka, ask)) as Source)
+    })
 }
 
 fn shard_families(shards: Vec<ShardMetrics>) -> Vec<Family> {

@@ -1,5 +1,5 @@
-//! The list of services. The start, the stop, the memory plan, the metrics and the Kafka API iterate
-//! over it. `optional` has the checks of a broker that lacks one.
+//! The list of services. The start, the stop, the memory plan, the metrics and the Kafka API
+//! iterate over it. `optional` has the checks of a broker that lacks one.
 
 pub(crate) mod optional;
 

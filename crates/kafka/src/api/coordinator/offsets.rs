@@ -138,7 +138,8 @@ pub(crate) async fn offset_commit(
     }
 }
 
-/// Stores the offsets, unless a service objects. The client is then told that the group has members.
+/// Stores the offsets, unless a service objects. The client is then told that the group has
+/// members.
 async fn store_commit(request: &mut RequestContext, commit: CommitRequest) -> PartitionErrors {
     let groups = request.groups();
     if commit.generation < 0

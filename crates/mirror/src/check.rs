@@ -36,10 +36,10 @@ pub(crate) async fn run(service: Rc<MirrorService>) {
             service.check_due.notified().await;
             let copies = service.copiers.borrow().all();
             for copy in copies.iter().filter(|copy| copy.awaits_check()) {
-                let check = CopyCheck { service: &service, copy, gap_count: copy.gap_count() };
+                let check = CopyCheck { service: &service, copy, gap_count: copy.writer.gap_count() };
                 // Without an outcome in its log the copy stays unchecked, and is compared again.
                 if let Some(exactness) = Box::pin(check.decide()).await {
-                    _ = copy.conclude(exactness);
+                    _ = copy.writer.conclude(exactness);
                 }
             }
         }
@@ -85,7 +85,7 @@ impl CopyCheck<'_> {
             let part = verify::part(self.service, id, from, !keys.by_key.is_empty()).await;
             let part =
                 part.inspect_err(|(_, reason)| tracing::debug!(%id, ?reason, "a copy cannot be checked")).ok()?;
-            if part.mismatch.is_some() || self.copy.gap_count() != self.gap_count {
+            if part.mismatch.is_some() || self.copy.writer.gap_count() != self.gap_count {
                 return None;
             }
             for ([key @ .., flags], offset) in part.keys.as_chunks::<9>().0.iter().zip(part.key_offsets) {
@@ -98,7 +98,7 @@ impl CopyCheck<'_> {
             } else if next > from {
                 (from, advanced_at) = (next, rt::now());
             } else if part.response.is_final || advanced_at.elapsed() >= STANDSTILL_MAX {
-                self.copy.postpone_check(goal.min(Offset(part.response.source_end_offset)));
+                self.copy.writer.postpone_check(goal.min(Offset(part.response.source_end_offset)));
                 return None;
             } else {
                 rt::sleep(LAG_PAUSE).await;

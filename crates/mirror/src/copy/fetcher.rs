@@ -107,19 +107,19 @@ impl BrokerFetcher {
     /// Returns the place of the partition that has waited longest for records that should come.
     fn stuck(&self) -> Option<usize> {
         let fetched = (0..self.slots.len()).filter(|place| self.slots[*place].sent.is_some());
-        fetched.filter(|place| self.copies[*place].is_stuck()).min_by_key(|place| self.copies[*place].probe_at.get())
+        fetched.filter(|place| self.copies[*place].is_stuck()).min_by_key(|place| self.copies[*place].probes.due_at())
     }
 
     /// Fetches a partition alone. An empty answer then shows that no limit kept its records out.
     async fn probe(&mut self, place: usize) {
         // The other partitions wait meanwhile.
-        let wait = if self.copies[place].was_probed() { Duration::ZERO } else { PROBE_WAIT };
+        let wait = if self.copies[place].probes.was_probed() { Duration::ZERO } else { PROBE_WAIT };
         match self.fetch_alone(place, self.shared.fetch_bytes(), wait).await {
             Ok(response) => {
                 let is_plain = response.error_code == ErrorCode::None && response.throttle_time_ms == 0;
                 let has_error =
                     response.responses.iter().flat_map(|it| &it.partitions).any(|it| it.error_code.is_error());
-                self.copies[place].on_probed(is_plain && !has_error && size_of_records(&response) == 0);
+                self.copies[place].probes.on_probed(is_plain && !has_error && size_of_records(&response) == 0);
                 self.distribute(response).await;
                 let copy = &self.copies[place];
                 self.skip_compacted_end(copy).await.unwrap_or_else(|fault| copy.fail(fault));

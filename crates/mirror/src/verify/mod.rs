@@ -77,7 +77,7 @@ pub(crate) async fn answer(
     let copied = link.filter(|link| !link.is_promoted);
     if let Some(link) = copied.filter(|_| starts_check) {
         let copy = service.copiers.borrow().get(link.mirror, id).ok_or_else(not_leader)?;
-        copy.suspect().map_err(|_| not_leader())?;
+        copy.writer.suspect().map_err(|_| not_leader())?;
     }
     let status = service.status(&partition).ok_or_else(not_leader)?;
     if let Some(fault) = status.fault.as_ref().filter(|_| status.has_diverged() && response.differences.is_empty()) {
@@ -119,7 +119,7 @@ pub(crate) async fn part(
     if let Some((offset, copy)) = comparison.mismatch.zip(sides.copy())
         && sides.compare(offset, false).await?.mismatch == Some(offset)
     {
-        copy.conclude(CopyExactness::OtherRecords(offset)).map_err(|_| not_leader())?;
+        copy.writer.conclude(CopyExactness::OtherRecords(offset)).map_err(|_| not_leader())?;
     }
     Ok(comparison)
 }
@@ -248,7 +248,7 @@ impl Sides<'_> {
                 Err(PartitionReadError::NotLeader | PartitionReadError::OutOfRange) => return Err(not_leader()),
                 Err(error) => {
                     if let (PartitionReadError::Damaged { from, .. }, Some(copy)) = (error, self.copy()) {
-                        copy.conclude(CopyExactness::OtherRecords(from)).map_err(|_| not_leader())?;
+                        copy.writer.conclude(CopyExactness::OtherRecords(from)).map_err(|_| not_leader())?;
                     }
                     return Err((ErrorCode::InvalidRecord, format!("the mirror cannot be read at offset {from}")));
                 }

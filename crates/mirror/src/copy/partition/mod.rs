@@ -8,6 +8,13 @@
 //! The source may also remove records before they are copied. A gap that may have held a marker is
 //! examined before anything after it is stored. One that may have held a tombstone makes the copy
 //! *unchecked*, until both sides were compared. The log records the outcome of both.
+//!
+//! `writer` appends to the log, `faults` keeps the present fault, and `probes` times the fetches of
+//! a partition that gets no records.
+
+mod faults;
+mod probes;
+mod writer;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -15,53 +22,26 @@ use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::mirrors::MirrorLink;
-use ailurus_model::{Offset, Term};
-use ailurus_partition::{AppendRefusal, CopyExactness, CopyStanding, Partition, ReadOutcome};
+use ailurus_model::Offset;
+use ailurus_partition::{AppendRefusal, CopyExactness, Partition, ReadOutcome};
 use ailurus_record::{BatchHeader, is_filler};
 use ailurus_rt::{self as rt, Instant};
 use ailurus_wire::fetch::PartitionData;
 use ailurus_wire::{Records, Str};
 
 use super::batches::{self, OFFSET_MAX, SourceBatch};
-use super::gaps::GapWatch;
 use super::markers::{self, EndedTransactions};
 use super::progress::CopyProgress;
 use super::reader::SourceReader;
 use crate::messages::{self, CopyFault, CopyStatus, FaultKind};
+use faults::{FaultRecord, GRACE, RETRY_AFTER, RETRY_LATER};
+use probes::ProbeSchedule;
+use writer::{Anchor, CopyWriter};
 
-/// The pause after a fault that usually passes.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
-/// The pause after any other fault.
-const RETRY_LATER: Duration = Duration::from_secs(3);
-/// Time for which a fault that usually passes is not reported. Elections take less.
-const GRACE: Duration = Duration::from_secs(5);
 /// Time for which the other partitions of a response wait for the followers of this one.
 const STALL_TIME_MAX: Duration = Duration::from_millis(200);
-/// Time without the expected records after which a partition is fetched alone.
-const PROBE_AFTER: Duration = Duration::from_secs(1);
-/// The number of such fetches without records that show that compaction has removed the anchor.
-const PROBES_FOR_ANCHOR: u32 = 3;
-/// The number of such fetches without records after which the end of the source is examined.
-const PROBES_FOR_END: u32 = 10;
-/// The number of such fetches without records after which operators are told.
-const PROBES_FOR_FAULT: u32 = 30;
 /// Time without an answer after which the end of the source is requested separately.
 pub(super) const SILENCE: Duration = Duration::from_millis(1500);
-/// The shortest time between two entries with an end of the source that the copy has not reached.
-const END_ENTRY_INTERVAL: Duration = Duration::from_secs(2);
-
-/// The last batch of the log.
-#[derive(Clone, Copy)]
-enum Anchor {
-    /// It must be read from the log.
-    Unread,
-    /// The source must confirm it.
-    Unconfirmed(BatchHeader),
-    /// The source continues it. `None` if the log ends without a batch.
-    Confirmed(Option<BatchHeader>),
-    /// The source has another batch at this offset. No later answer changes this.
-    Refuted(Offset),
-}
 
 /// One mirrored partition that this shard leads.
 pub(crate) struct PartitionCopy {
@@ -71,78 +51,53 @@ pub(crate) struct PartitionCopy {
     /// The node that leads the partition in the source, and its epoch.
     pub(super) leader: Cell<Option<(i32, i32)>>,
     progress: RefCell<CopyProgress>,
-    term: Term,
-    anchor: Cell<Anchor>,
-    /// The fault with the time of its beginning, and whether it was logged.
-    fault: RefCell<Option<(CopyFault, Instant, bool)>>,
-    retry_at: Cell<Instant>,
-    /// When the partition is fetched alone, unless records arrive.
-    pub(super) probe_at: Cell<Instant>,
-    /// The number of such fetches in a row that have had no records.
-    empty_probes: Cell<u32>,
+    pub(crate) writer: CopyWriter,
+    faults: FaultRecord,
+    pub(super) probes: ProbeSchedule,
     /// Whether the source has named an end before that of the copy. The next fetch begins at the
     /// end of the copy, which is out of range only if the source has lost records.
     is_source_short: Cell<bool>,
     /// Whether the last response has left the partition out because of a quota.
     is_throttled: Cell<bool>,
-    gaps: RefCell<GapWatch>,
-    /// Whether the open transactions were copied by a release that does not examine gaps.
-    has_inherited_transactions: Cell<bool>,
-    /// The end that an unchecked copy must reach before it is compared, once it is known.
-    check_at: Cell<Option<Offset>>,
-    /// The time from which the log may get another entry with the end of the source.
-    end_entry_at: Cell<Instant>,
 }
 
 impl PartitionCopy {
     pub(crate) fn new(partition: Rc<Partition>, topic: Str, link: MirrorLink) -> Rc<PartitionCopy> {
-        let is_inherited = partition.mirror().is_inherited() && partition.config().cleanup_policy.compact;
         Rc::new(PartitionCopy {
-            term: partition.leader_epoch(),
+            writer: CopyWriter::new(partition.clone(), topic.clone(), link),
             partition,
             topic,
             link,
             leader: Cell::new(None),
             progress: RefCell::new(CopyProgress::new(rt::now())),
-            anchor: Cell::new(Anchor::Unread),
-            fault: RefCell::default(),
-            retry_at: Cell::new(Instant::ZERO),
-            probe_at: Cell::new(rt::now() + PROBE_AFTER),
-            empty_probes: Cell::new(0),
+            faults: FaultRecord::new(),
+            probes: ProbeSchedule::new(),
             is_source_short: Cell::new(false),
             is_throttled: Cell::new(false),
-            gaps: RefCell::default(),
-            has_inherited_transactions: Cell::new(is_inherited),
-            check_at: Cell::new(None),
-            end_entry_at: Cell::new(Instant::ZERO),
         })
     }
 
     /// Returns whether this is the copy of `partition` in its present term.
     pub(crate) fn serves(&self, partition: &Rc<Partition>, link: MirrorLink) -> bool {
-        Rc::ptr_eq(&self.partition, partition) && self.link == link && self.leads()
+        Rc::ptr_eq(&self.partition, partition) && self.link == link && self.writer.leads()
     }
 
     pub(super) fn index(&self) -> i32 {
-        self.partition.id().partition.0
+        self.writer.index()
     }
 
     pub(super) fn end(&self) -> Offset {
-        self.partition.replica().next_offset()
-    }
-
-    fn leads(&self) -> bool {
-        self.partition.is_leader() && self.partition.leader_epoch() == self.term
+        self.writer.end()
     }
 
     /// Returns the offset of the next fetch, or else the time for which there should be none.
     pub(super) fn fetch_offset(&self, now: Instant) -> Result<Offset, Duration> {
-        if now < self.retry_at.get() {
-            return Err(self.retry_at.get() - now);
+        if let Some(pause) = self.faults.pause(now) {
+            return Err(pause);
         }
         if self.has_ended() {
             Err(RETRY_LATER)
-        } else if !self.leads() {
+        } else if !self.writer.leads() {
             Err(RETRY_AFTER)
         } else if self.partition.replica().log().is_stalled() {
             Err(STALL_TIME_MAX / 10)
@@ -154,7 +109,7 @@ impl PartitionCopy {
     /// Returns the offset from which the copy needs an answer, if it can use any.
     fn position(&self) -> Option<Offset> {
         let source_start = self.progress.borrow().source.map_or(Offset::ZERO, |(start, _)| start);
-        match self.anchor.get() {
+        match self.writer.anchor.get() {
             Anchor::Refuted(_) | Anchor::Unread => None,
             _ if source_start >= self.end() => Some(source_start),
             Anchor::Unconfirmed(_) if !self.is_source_short.get() => Some(self.end().plus(-1)),
@@ -163,33 +118,17 @@ impl PartitionCopy {
     }
 
     fn expects_records(&self) -> bool {
-        matches!(self.anchor.get(), Anchor::Unconfirmed(_)) || self.progress.borrow().is_behind(self.end())
+        matches!(self.writer.anchor.get(), Anchor::Unconfirmed(_)) || self.progress.borrow().is_behind(self.end())
     }
 
     /// Returns whether the partition should be fetched alone.
     pub(super) fn is_stuck(&self) -> bool {
-        self.expects_records() && self.probe_at.get() <= rt::now()
-    }
-
-    /// Returns whether the last fetch of this partition alone has had no records.
-    pub(super) fn was_probed(&self) -> bool {
-        self.empty_probes.get() > 0
-    }
-
-    /// Counts a fetch of this partition alone, before its answer is handled.
-    pub(super) fn on_probed(&self, is_empty: bool) {
-        self.empty_probes.update(|count| count.saturating_add(is_empty.into()));
-        self.probe_at.set(rt::now() + if self.empty_probes.get() < PROBES_FOR_FAULT { PROBE_AFTER } else { GRACE });
-    }
-
-    fn postpone_probe(&self) {
-        self.empty_probes.set(0);
-        self.probe_at.set(rt::now() + PROBE_AFTER);
+        self.expects_records() && self.probes.due_at() <= rt::now()
     }
 
     /// Returns whether [`PartitionCopy::read_anchor`] must precede the next fetch.
     pub(super) fn lacks_anchor(&self, now: Instant) -> bool {
-        matches!(self.anchor.get(), Anchor::Unread) && now >= self.retry_at.get()
+        matches!(self.writer.anchor.get(), Anchor::Unread) && self.faults.pause(now).is_none()
     }
 
     /// Reads the last batch of the log.
@@ -203,19 +142,19 @@ impl PartitionCopy {
             Ok(ReadOutcome::Batches(batch)) if end == self.end() => {
                 let header = batch.filter(|batch| !is_filler(batch)).and_then(|it| BatchHeader::parse(&it).ok());
                 self.progress.borrow_mut().last_timestamp = header.map_or(-1, |header| header.max_timestamp);
-                self.anchor.set(header.map_or(Anchor::Confirmed(None), Anchor::Unconfirmed));
+                self.writer.anchor.set(header.map_or(Anchor::Confirmed(None), Anchor::Unconfirmed));
             }
-            Ok(_) => self.retry_at.set(rt::now() + RETRY_AFTER),
+            Ok(_) => self.postpone(RETRY_AFTER),
             Err(_) => self.fail(FaultKind::Local.because("the last batch of the copy cannot be read")),
         }
     }
 
     /// Lets the source confirm the anchor again, because it may have changed unobserved.
     fn interrupt(&self) {
-        self.gaps.borrow_mut().on_interrupted();
-        if let Anchor::Confirmed(Some(header)) = self.anchor.get() {
-            self.anchor.set(Anchor::Unconfirmed(header));
-            self.postpone_probe();
+        self.writer.gaps.borrow_mut().on_interrupted();
+        if let Anchor::Confirmed(Some(header)) = self.writer.anchor.get() {
+            self.writer.anchor.set(Anchor::Unconfirmed(header));
+            self.probes.reset();
         }
     }
 
@@ -226,27 +165,25 @@ impl PartitionCopy {
         }
         // No fetch follows that would end the fault of a source which has not known the topic.
         if leader.is_some() && self.has_ended() {
-            let refuted = if let Anchor::Refuted(at) = self.anchor.get() { Some(other_records(at)) } else { None };
-            let mut known = self.fault.borrow_mut();
-            if known.as_ref().map(|(fault, ..)| fault) != refuted.as_ref() {
-                *known = refuted.map(|fault| (fault, rt::now(), true));
-            }
+            let refuted =
+                if let Anchor::Refuted(at) = self.writer.anchor.get() { Some(other_records(at)) } else { None };
+            self.faults.restore(refuted);
         }
     }
 
     /// Returns whether only a recopy lets the partition be fetched again.
     fn has_ended(&self) -> bool {
-        matches!(self.anchor.get(), Anchor::Refuted(_)) || self.differs()
+        matches!(self.writer.anchor.get(), Anchor::Refuted(_)) || self.writer.differs()
     }
 
     /// Updates the rates, and makes the entries that are due.
     pub(super) fn on_tick(&self, cluster: &ClusterShard) {
         self.progress.borrow_mut().sample(self.end(), rt::now());
         self.follow_start();
-        self.record_source_end();
-        if self.gaps.borrow().has_relied_on_more(self.source_retention(cluster)) {
+        self.writer.record_source_end(self.source_end());
+        if self.writer.gaps.borrow().has_relied_on_more(self.writer.source_retention(cluster)) {
             // The next tick repeats an entry that the log refuses.
-            _ = self.suspect();
+            _ = self.writer.suspect();
         }
     }
 
@@ -258,14 +195,14 @@ impl PartitionCopy {
         progress.heard_at = rt::now();
         drop(progress);
         self.is_throttled.set(false);
-        self.postpone_probe();
-        self.fault.borrow_mut().take_if(|(fault, ..)| fault.kind.may_pass());
-        self.record_source_end();
+        self.probes.reset();
+        self.faults.clear_passing();
+        self.writer.record_source_end(self.source_end());
     }
 
     /// Returns whether no fetch reports the end of the source, although the source has no fault.
     pub(super) fn is_unheard(&self) -> bool {
-        let is_located = self.leader.get().is_some() && (self.fault.borrow().is_none() || self.has_ended());
+        let is_located = self.leader.get().is_some() && (self.faults.is_clear() || self.has_ended());
         is_located && self.progress.borrow().heard_at.elapsed() >= SILENCE
     }
 
@@ -290,39 +227,21 @@ impl PartitionCopy {
         self.progress.borrow().highest_end
     }
 
-    /// Lets the log record an end of the source that it has not reached, for a forced promotion.
-    fn record_source_end(&self) {
-        let (known, source_end) = (self.partition.mirror().standing(), self.source_end());
-        let is_due = source_end > self.end().max(known.source_end) && rt::now() >= self.end_entry_at.get();
-        let is_confirmed = self.end() == Offset::ZERO || matches!(self.anchor.get(), Anchor::Confirmed(_));
-        let is_copy = self.partition.mirror().has_begun() || is_confirmed;
-        if is_due && is_copy && self.record(CopyStanding { source_end, ..known }).is_ok() {
-            self.end_entry_at.set(rt::now() + END_ENTRY_INTERVAL);
-        }
-    }
-
     /// Records a fault, and delays the next fetch.
     pub(super) fn fail(&self, fault: CopyFault) {
-        if matches!(self.anchor.get(), Anchor::Refuted(_)) && fault.kind != FaultKind::Deleted {
+        if matches!(self.writer.anchor.get(), Anchor::Refuted(_)) && fault.kind != FaultKind::Deleted {
             return;
         }
         self.interrupt();
-        let mut known = self.fault.borrow_mut();
-        let before = known.take().filter(|(before, ..)| before.kind == fault.kind);
-        let (since, was_logged) = before.map_or((rt::now(), false), |(_, since, was_logged)| (since, was_logged));
-        // The fault of a whole broker is logged once by its fetcher.
-        let logs = !fault.kind.may_pass() && fault.kind != FaultKind::Denied && is_due(&fault, since);
-        if logs && !was_logged {
+        if self.faults.record(&fault) {
             let (topic, partition, reason) = (&*self.topic, self.index(), &fault.reason);
             tracing::error!(topic, partition, ?reason, "a mirrored partition is stopped");
         }
-        self.retry_at.set(rt::now() + if fault.kind.may_pass() { RETRY_AFTER } else { RETRY_LATER });
-        *known = Some((fault, since, logs));
     }
 
     /// Delays the next fetch by `pause`.
     pub(super) fn postpone(&self, pause: Duration) {
-        self.retry_at.set(rt::now() + pause);
+        self.faults.postpone(pause);
     }
 
     /// Records that the source has answered a fetch of this partition at this time, perhaps by
@@ -330,16 +249,16 @@ impl PartitionCopy {
     pub(super) fn on_heard(&self, at: Instant) {
         let (end, mut progress) = (self.end(), self.progress.borrow_mut());
         progress.heard_at = progress.heard_at.max(at);
-        if matches!(self.anchor.get(), Anchor::Confirmed(_)) && self.fault.borrow().is_none() {
+        if matches!(self.writer.anchor.get(), Anchor::Confirmed(_)) && self.faults.is_clear() {
             progress.confirm(end, at);
             if progress.source.is_some() && !progress.is_behind(end) {
-                self.gaps.borrow_mut().on_complete(at);
+                self.writer.gaps.borrow_mut().on_complete(at);
             }
         }
         drop(progress);
         self.is_throttled.set(false);
         if !self.expects_records() {
-            self.postpone_probe();
+            self.probes.reset();
         }
     }
 
@@ -385,7 +304,7 @@ impl PartitionCopy {
             return 0;
         }
         if !batches.is_empty() {
-            self.postpone_probe();
+            self.probes.reset();
         } else if fault.is_none() && !records.is_empty() {
             if is_unlimited {
                 self.fail(FaultKind::Damaged.because(format_args!("the batch at offset {fetched} is incomplete")));
@@ -404,14 +323,14 @@ impl PartitionCopy {
         let stable = Some(Offset(answer.last_stable_offset)).filter(|stable| *stable <= end);
         match fault.or_else(|| self.missed_marker(start, stable?)) {
             Some(fault) => self.fail(fault),
-            None if matches!(self.anchor.get(), Anchor::Confirmed(_)) => self.recover(),
+            None if matches!(self.writer.anchor.get(), Anchor::Confirmed(_)) => self.recover(),
             None => {}
         }
         self.progress.borrow().bytes - bytes_before
     }
 
     fn recover(&self) {
-        if self.fault.take().is_some_and(|(.., was_logged)| was_logged) {
+        if self.faults.clear() {
             tracing::info!(topic = &*self.topic, partition = self.index(), "a mirrored partition continues");
         }
     }
@@ -420,7 +339,7 @@ impl PartitionCopy {
     /// has the offsets from `start` to `end`.
     fn check_anchor(&self, batches: &mut Vec<SourceBatch>, start: Offset, end: Offset) -> Result<bool, CopyFault> {
         let is_compacted = self.partition.config().cleanup_policy.compact;
-        match (self.anchor.get(), batches.first().map(|first| first.header)) {
+        match (self.writer.anchor.get(), batches.first().map(|first| first.header)) {
             (Anchor::Unread | Anchor::Refuted(_), _) => return Ok(false),
             // A new leader of the source may not know yet how much of its log is committed.
             (_, None) if end < self.end() => {
@@ -428,13 +347,15 @@ impl PartitionCopy {
                 self.is_source_short.set(true);
                 return Err(FaultKind::Unreachable.because(self.truncated(end).reason));
             }
-            (Anchor::Unconfirmed(own), _) if start >= self.end() => self.anchor.set(Anchor::Confirmed(Some(own))),
+            (Anchor::Unconfirmed(own), _) if start >= self.end() => {
+                self.writer.anchor.set(Anchor::Confirmed(Some(own)))
+            }
             (Anchor::Unconfirmed(own), None)
-                if is_compacted && end == self.end() && self.empty_probes.get() >= PROBES_FOR_ANCHOR =>
+                if is_compacted && end == self.end() && self.probes.shows_removed_anchor() =>
             {
-                let is_known = self.fault.borrow().as_ref().is_some_and(|(it, ..)| it.kind == FaultKind::Diverged);
-                if !is_known && self.suspect().is_ok() {
-                    self.anchor.set(Anchor::Confirmed(Some(own)));
+                let is_known = self.faults.has(FaultKind::Diverged);
+                if !is_known && self.writer.suspect().is_ok() {
+                    self.writer.anchor.set(Anchor::Confirmed(Some(own)));
                 }
             }
             (Anchor::Unconfirmed(_), None) => return Ok(false),
@@ -443,11 +364,11 @@ impl PartitionCopy {
                     return Err(self.refute(own.last_offset()));
                 }
                 // Without the anchor, only a comparison shows whether the source has the same log.
-                if first.base_offset >= own.next_offset().0 && self.suspect().is_err() {
+                if first.base_offset >= own.next_offset().0 && self.writer.suspect().is_err() {
                     return Ok(false);
                 }
                 batches.retain(|batch| batch.header.next_offset() > self.end());
-                self.anchor.set(Anchor::Confirmed(Some(own)));
+                self.writer.anchor.set(Anchor::Confirmed(Some(own)));
             }
             (Anchor::Confirmed(_), _) => {}
         }
@@ -460,7 +381,7 @@ impl PartitionCopy {
     fn refute(&self, offset: Offset) -> CopyFault {
         let fault = other_records(offset);
         self.fail(fault.clone());
-        self.anchor.set(Anchor::Refuted(offset));
+        self.writer.anchor.set(Anchor::Refuted(offset));
         fault
     }
 
@@ -474,17 +395,17 @@ impl PartitionCopy {
     ) -> Result<(), CopyFault> {
         let first = batches.first().map(|first| Offset(first.header.base_offset)).or((start == end).then_some(end));
         let resumes_at = first.map(|first| first.min(start)).filter(|offset| *offset > self.end());
-        let mut stored = resumes_at.map_or(Ok(()), |offset| self.skip_to(offset));
-        stored = stored.and_then(|()| self.delete_open_before(start));
+        let mut stored = resumes_at.map_or(Ok(()), |offset| self.writer.skip_to(offset));
+        stored = stored.and_then(|()| self.writer.delete_open_before(start));
         // One response shows the source at one time, so its gaps concern only earlier records.
         let held = Some(self.end()).filter(|end| *end > start.max(self.partition.proposed_start()));
         if held.is_none() {
-            self.gaps.borrow_mut().on_complete(rt::now());
+            self.writer.gaps.borrow_mut().on_complete(rt::now());
         }
         let (mut rest, mut expected, leader, mut unexamined) = (batches, self.end(), self.leader.get(), held);
         while let (Ok(()), Some(batch)) = (&stored, rest.first()) {
             let mut ended = EndedTransactions::default();
-            let may_hide_marker = batch.follows_gap(expected) || self.has_inherited_transactions.get();
+            let may_hide_marker = self.writer.may_lack_marker(expected, batch);
             if let Some(held) = unexamined.take_if(|_| may_hide_marker && !rt::planted!("miss a marker in a gap")) {
                 let mut open = self.partition.mirror().transactions();
                 open.retain(|open| open.first < held);
@@ -494,13 +415,18 @@ impl PartitionCopy {
             if let Some(slot) = self.partition.enter_backlog() {
                 _ = rt::timeout(STALL_TIME_MAX, slot.until_due()).await;
             }
-            if self.leader.get() != leader || !matches!(self.anchor.get(), Anchor::Confirmed(_)) || self.differs() {
+            if self.leader.get() != leader
+                || !matches!(self.writer.anchor.get(), Anchor::Confirmed(_))
+                || self.writer.differs()
+            {
                 break;
             }
-            stored = match self.missed_marker_before(batch, &ended, start) {
+            stored = match self.writer.missed_marker_before(batch, &ended, start) {
                 _ if self.end() != expected => Err(AppendRefusal::NotLeader),
-                Some(first) => return self.conclude(CopyExactness::MissedMarker(first)).or_else(fault_of_refusal),
-                None => self.bridge(cluster, batch, &ended, held.is_some()).and_then(|()| self.append(batch)),
+                Some(first) => {
+                    return self.writer.conclude(CopyExactness::MissedMarker(first)).or_else(fault_of_refusal);
+                }
+                None => self.writer.bridge(cluster, batch, &ended, held.is_some()).and_then(|()| self.append(batch)),
             };
             (rest, expected) = (&rest[1..], self.end());
             rt::yield_if_needed().await;
@@ -509,59 +435,11 @@ impl PartitionCopy {
         stored.or_else(fault_of_refusal)
     }
 
-    /// Returns the first offset of a transaction whose marker the source has removed before
-    /// `batch`, or may have removed. The source begins at `start`.
-    fn missed_marker_before(&self, batch: &SourceBatch, ended: &EndedTransactions, start: Offset) -> Option<Offset> {
-        let header = &batch.header;
-        // Kafka keeps the header of a producer's last marker.
-        let emptied = (header.is_control() && header.records_count == 0).then_some(header.producer_id);
-        let emptied = emptied.and_then(|id| self.partition.mirror().transaction_start(id));
-        let expired_ms = rt::unix_ms().saturating_sub(self.partition.config().delete_retention_ms);
-        let has_room = ended.removed.len() as i64 <= header.base_offset - self.end().0;
-        let lost = ended.removed.iter().find(|it| !has_room || (it.since_ms <= expired_ms && it.first >= start));
-        emptied.or(ended.converted).or(lost.map(|it| it.first))
-    }
-
-    /// Records what the source has removed before and within `batch`. `has_records` says that the
-    /// copy has records of earlier responses.
-    fn bridge(
-        &self,
-        cluster: &ClusterShard,
-        batch: &SourceBatch,
-        ended: &EndedTransactions,
-        has_records: bool,
-    ) -> Result<(), AppendRefusal> {
-        if has_records && (batch.follows_gap(self.end()) || batch.lacks_records()) {
-            let is_excused = self.gaps.borrow_mut().excuses(rt::now(), self.source_retention(cluster));
-            if !is_excused || !ended.removed.is_empty() {
-                self.suspect()?;
-            }
-        }
-        // Their markers should still come. If one does not, the next one must not decide for it.
-        for removed in &ended.removed {
-            self.begin()?;
-            self.anchor.set(Anchor::Confirmed(None));
-            self.partition.mirror().abort(removed.producer_id)?;
-        }
-        self.has_inherited_transactions.set(false);
-        Ok(())
-    }
-
-    /// Returns the source's `delete.retention.ms`, or zero if the copy does not follow it.
-    fn source_retention(&self, cluster: &ClusterShard) -> Duration {
-        let (state, config) = (cluster.state(), self.partition.config());
-        let mirror = state.mirrors().get(self.link.mirror);
-        let is_followed = mirror.is_some_and(|it| !it.definition.settings.contains_key("delete.retention.ms"))
-            && state.topic_by_id(self.partition.id().topic).is_some_and(|topic| !topic.is_registry());
-        let is_known = is_followed && config.cleanup_policy.compact;
-        Duration::from_millis(if is_known { config.delete_retention_ms.max(0).unsigned_abs() } else { 0 })
-    }
-
     /// Returns the end of the source, if compaction may have removed all records up to it.
     pub(super) fn unreachable_end(&self) -> Option<Offset> {
-        let (probes, (start, end)) = (self.empty_probes.get(), self.progress.borrow().source?);
-        let is_due = probes > 0 && probes.is_multiple_of(PROBES_FOR_END) && self.fault.borrow().is_none();
-        (is_due && (start..end).contains(&self.end()) && !self.differs()).then_some(end)
+        let (start, end) = self.progress.borrow().source?;
+        let is_due = self.probes.is_end_doubtful() && self.faults.is_clear();
+        (is_due && (start..end).contains(&self.end()) && !self.writer.differs()).then_some(end)
     }
 
     /// Continues at `end`, because the source has neither a record nor an open transaction between
@@ -571,47 +449,22 @@ impl PartitionCopy {
             return;
         }
         let skipped = match self.partition.mirror().open_transactions().1 {
-            Some(first) => self.conclude(CopyExactness::MissedMarker(first)),
-            None => self.suspect().and_then(|()| {
-                self.anchor.set(Anchor::Confirmed(None));
+            Some(first) => self.writer.conclude(CopyExactness::MissedMarker(first)),
+            None => self.writer.suspect().and_then(|()| {
+                self.writer.anchor.set(Anchor::Confirmed(None));
                 self.partition.mirror().fill_to(end)
             }),
         };
-        self.postpone_probe();
+        self.probes.reset();
         skipped.or_else(fault_of_refusal).unwrap_or_else(|fault| self.fail(fault));
     }
 
-    /// Returns whether the log records that the copy differs from the source.
-    fn differs(&self) -> bool {
-        !matches!(self.partition.mirror().standing().exactness, CopyExactness::Exact | CopyExactness::Unchecked)
-    }
-
-    /// Lets the log record that both sides must be compared, unless they are known to differ.
-    pub(crate) fn suspect(&self) -> Result<(), AppendRefusal> {
-        if rt::planted!("miss a tombstone in a gap") {
-            return self.begin();
-        }
-        self.conclude(CopyExactness::Unchecked)?;
-        self.gaps.borrow_mut().on_suspected();
-        self.check_at.take();
+    fn append(&self, batch: &SourceBatch) -> Result<(), AppendRefusal> {
+        self.writer.append(batch)?;
+        let mut progress = self.progress.borrow_mut();
+        progress.bytes += batch.bytes.len() as u64;
+        progress.last_timestamp = batch.header.max_timestamp;
         Ok(())
-    }
-
-    /// Lets the log record the exactness of the copy. Only a recopy ends a difference.
-    pub(crate) fn conclude(&self, exactness: CopyExactness) -> Result<(), AppendRefusal> {
-        if self.differs() {
-            return self.begin();
-        }
-        self.record(CopyStanding { exactness, ..self.partition.mirror().standing() })?;
-        if let Some(CopyFault { reason, .. }) = messages::difference(exactness) {
-            tracing::error!(topic = &*self.topic, partition = self.index(), ?reason, "a mirrored partition is stopped");
-        }
-        Ok(())
-    }
-
-    fn record(&self, standing: CopyStanding) -> Result<(), AppendRefusal> {
-        self.begin()?;
-        self.partition.mirror().set_standing(standing)
     }
 
     /// Returns whether the copy is unchecked, and far enough to be compared with the source.
@@ -619,71 +472,15 @@ impl PartitionCopy {
         if self.partition.mirror().standing().exactness != CopyExactness::Unchecked {
             return false;
         }
-        self.check_at.set(self.check_at.get().or(self.progress.borrow().source.map(|(_, end)| end)));
-        self.leads() && self.fault.borrow().is_none() && self.check_at.get().is_some_and(|at| at <= self.end())
-    }
-
-    /// Delays the comparison until the copy has reached `end`.
-    pub(crate) fn postpone_check(&self, end: Offset) {
-        self.check_at.set(Some(end));
-    }
-
-    /// Returns a number that changes with each gap. A comparison counts only if it stays the same.
-    pub(crate) fn gap_count(&self) -> u64 {
-        self.gaps.borrow().count()
-    }
-
-    fn begin(&self) -> Result<(), AppendRefusal> {
-        if self.leads() { self.partition.mirror().begin(self.link.epoch) } else { Err(AppendRefusal::NotLeader) }
-    }
-
-    fn append(&self, SourceBatch { header, bytes }: &SourceBatch) -> Result<(), AppendRefusal> {
-        self.begin()?;
-        let end = self.end();
-        let appended = self.partition.mirror().append(*header, bytes.clone(), rt::unix_ms());
-        if self.end() != end {
-            self.anchor.set(Anchor::Confirmed(appended.is_ok().then_some(*header)));
-        }
-        appended?;
-        let mut progress = self.progress.borrow_mut();
-        progress.bytes += bytes.len() as u64;
-        progress.last_timestamp = header.max_timestamp;
-        Ok(())
-    }
-
-    /// Continues at `offset`, because the source has deleted the records before it.
-    fn skip_to(&self, offset: Offset) -> Result<(), AppendRefusal> {
-        self.begin()?;
-        let end = self.end();
-        self.anchor.set(Anchor::Confirmed(None));
-        self.partition.mirror().skip_to(offset)?;
-        if end > Offset::ZERO {
-            tracing::warn!(
-                topic = &*self.topic, partition = self.index(), from = %end, to = %offset,
-                "the source has deleted records before the mirror could copy them"
-            );
-        }
-        Ok(())
-    }
-
-    /// Deletes the records before the source's `start` if they are of open transactions. A later
-    /// marker of their producer may belong to another transaction.
-    fn delete_open_before(&self, start: Offset) -> Result<(), AppendRefusal> {
-        let end = start.min(self.end());
-        if self.partition.proposed_start() < end
-            && self.partition.mirror().open_transactions().1.is_some_and(|it| it < end)
-        {
-            self.begin()?;
-            self.partition.delete_records(end).map_err(|_| AppendRefusal::NotLeader)?;
-        }
-        Ok(())
+        let has_reached = self.writer.has_reached_check(self.progress.borrow().source.map(|(_, end)| end));
+        self.writer.leads() && self.faults.is_clear() && has_reached
     }
 
     /// Deletes the records that the source has deleted, if the logs are known to be the same.
     fn follow_start(&self) {
         let Some((start, _)) = self.progress.borrow().source else { return };
-        let is_same = matches!(self.anchor.get(), Anchor::Confirmed(_)) && self.leader.get().is_some();
-        if is_same && start <= self.end() && self.partition.proposed_start() < start && self.begin().is_ok() {
+        let is_same = matches!(self.writer.anchor.get(), Anchor::Confirmed(_)) && self.leader.get().is_some();
+        if is_same && start <= self.end() && self.partition.proposed_start() < start && self.writer.begin().is_ok() {
             // The next tick repeats a deletion that the log refuses.
             _ = self.partition.delete_records(start);
         }
@@ -693,7 +490,7 @@ impl PartitionCopy {
     fn missed_marker(&self, source_start: Offset, source_stable: Offset) -> Option<CopyFault> {
         let first = self.partition.mirror().open_transactions().1?;
         let is_complete =
-            matches!(self.anchor.get(), Anchor::Confirmed(_)) && !self.progress.borrow().is_behind(self.end());
+            matches!(self.writer.anchor.get(), Anchor::Confirmed(_)) && !self.progress.borrow().is_behind(self.end());
         let is_missed = is_complete && source_stable > first.max(source_start);
         messages::difference(CopyExactness::MissedMarker(first)).filter(|_| is_missed)
     }
@@ -701,7 +498,7 @@ impl PartitionCopy {
     /// Returns a fault if the source returns no records, although it claims to have further ones.
     /// The copy does not skip them if the source may be waiting for its object store.
     fn withheld(&self) -> Option<CopyFault> {
-        (self.empty_probes.get() >= PROBES_FOR_FAULT).then(|| {
+        self.probes.shows_fault().then(|| {
             let hint = "; if compaction has removed its last records, write one more there";
             let hint = if self.partition.config().cleanup_policy.compact { hint } else { "" };
             FaultKind::Unreachable
@@ -711,14 +508,13 @@ impl PartitionCopy {
 
     /// Returns the figures and the fault of the copy.
     pub(crate) fn status(&self) -> CopyStatus {
-        let (fault, progress) = (self.fault.borrow(), self.progress.borrow());
-        let is_cut_off = fault.is_some() || self.is_throttled.get() || progress.heard_at.elapsed() >= GRACE;
+        let (is_clear, progress) = (self.faults.is_clear(), self.progress.borrow());
+        let is_cut_off = !is_clear || self.is_throttled.get() || progress.heard_at.elapsed() >= GRACE;
         let figures = progress.status(self.end(), is_cut_off, rt::now(), rt::unix_ms());
-        let due = fault.as_ref().filter(|(fault, since, _)| is_due(fault, *since)).map(|(it, ..)| it.clone());
         CopyStatus {
-            is_confirmed: matches!(self.anchor.get(), Anchor::Confirmed(_)) && fault.is_none(),
-            fault: due.or_else(|| self.withheld()),
-            stopped_ms: fault.as_ref().map_or(0, |(_, since, _)| since.elapsed().as_millis() as u64),
+            is_confirmed: matches!(self.writer.anchor.get(), Anchor::Confirmed(_)) && is_clear,
+            fault: self.faults.reported().or_else(|| self.withheld()),
+            stopped_ms: self.faults.age().as_millis() as u64,
             ..figures
         }
     }
@@ -735,10 +531,4 @@ fn fault_of_refusal(refusal: AppendRefusal) -> Result<(), CopyFault> {
         AppendRefusal::Stalled => Ok(()),
         _ => Err(FaultKind::Local.because("the leader takes no records")),
     }
-}
-
-/// Returns whether a fault that began at `since` is reported. A broker of the source that has just
-/// started may not know a topic yet.
-fn is_due(fault: &CopyFault, since: Instant) -> bool {
-    !(fault.kind.may_pass() || fault.kind == FaultKind::Deleted) || since.elapsed() >= GRACE
 }

@@ -63,7 +63,7 @@ def git(repository: pathlib.Path, *words: str) -> list[str] | None:
 def find_base(repository: pathlib.Path) -> str | None:
     """Returns the commit before the work that is to be tested, if the history has it."""
     head = git(repository, "log", "-1", "--format=%H%n%ct")
-    if not head:
+    if not head or not (repository / ".git").exists():
         return None
     published = git(repository, "merge-base", "HEAD", "origin/HEAD") or git(repository, "merge-base", "HEAD", "origin/main")
     if published and (published[0] != head[0] or git(repository, "status", "--porcelain")):
@@ -101,7 +101,7 @@ def main() -> None:
     """Prints the chosen suites."""
     suites = read_suites()
     names = [suite.name for suite in suites]
-    parser = argparse.ArgumentParser(prog="bash .ci/run", description="Runs the checks that a change must pass.")
+    parser = argparse.ArgumentParser(prog="bash .ci/run", description="Runs the checks that a change must pass.", allow_abbrev=False)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("suites", nargs="*", default=[], metavar="SUITE", help=f"only these suites: {', '.join(names)}")
     choice.add_argument("--all", action="store_true", help="every suite")

@@ -89,6 +89,12 @@ class History(unittest.TestCase):
         self.publish()
         self.assertIsNone(choose.find_base(self.repository))
 
+    def test_the_history_of_a_surrounding_repository_does_not_count(self):
+        self.commit("old", 1)
+        self.commit("new", 10)
+        (self.repository / "unpacked").mkdir()
+        self.assertIsNone(choose.find_base(self.repository / "unpacked"))
+
     def test_an_unknown_commit_is_not_an_empty_change(self):
         self.commit("only", 1)
         self.assertIsNone(choose.changed_files(self.repository, "nothing"))

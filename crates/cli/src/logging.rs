@@ -30,6 +30,7 @@ const CRATES: &[&str] = &[
     "ailurus_rt",
     "ailurus_stm",
     "ailurus_storage",
+    "ailurus_tiering",
 ];
 
 /// Sets up logging. The broker logs normal events, other commands only warnings and errors.

@@ -137,7 +137,8 @@ pub async fn listing(cluster: &TieringShard, page: Option<String>) -> Result<Lis
             }
             _ => objects(&first, tiering, &listing.names).await?,
         };
-        if number + 1 == FOLDERS.len() && listing.next.is_none() {
+        // This task outlives a request that a stop has dropped, and the other shards may be gone.
+        if number + 1 == FOLDERS.len() && listing.next.is_none() && !first.is_stopping.get() {
             let unknown = concerns::of_cluster(&first).await.unknown.names.into_iter();
             found.problems.extend(
                 unknown.map(|name| format!("the cluster does not know the object {name}, and never deletes it")),

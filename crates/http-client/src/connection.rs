@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 
-use crate::progress::{AnyCause, Progress};
+use crate::progress::{AnyCause, ByteCounter};
 
 /// The server of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct HttpOrigin {
     pub port: u16,
 }
 
-/// The choices in which the users of the client differ when they connect.
+/// The options for opening a connection.
 pub struct ConnectRules<'a> {
     /// The time after which the server's next address is tried. `None` leaves it to the system.
     pub address_time_max: Option<Duration>,
@@ -46,7 +46,7 @@ pub struct ConnectRules<'a> {
 #[derive(Debug)]
 pub struct HttpConnection {
     sender: SendRequest<UnsyncBoxBody<Bytes, io::Error>>,
-    progress: Progress,
+    progress: ByteCounter,
 }
 
 /// The bytes of a connection, with or without TLS.
@@ -81,7 +81,7 @@ impl HttpConnection {
     ///
     /// # Errors
     /// The server cannot be reached, or the TLS handshake fails.
-    pub async fn open(origin: &HttpOrigin, rules: &ConnectRules<'_>, progress: Progress) -> Result<Self, AnyCause> {
+    pub async fn open(origin: &HttpOrigin, rules: &ConnectRules<'_>, progress: ByteCounter) -> Result<Self, AnyCause> {
         let socket = origin.dial(rules.address_time_max).await?;
         socket.set_nodelay(true)?;
         if let Some(bytes) = rules.unsent_bytes_max {
@@ -101,7 +101,7 @@ impl HttpConnection {
     }
 
     /// Returns the count of the bytes that pass the connection.
-    pub fn progress(&self) -> Progress {
+    pub fn progress(&self) -> ByteCounter {
         self.progress.clone()
     }
 

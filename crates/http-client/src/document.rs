@@ -17,7 +17,7 @@ use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
 use crate::connection::{ConnectRules, HttpConnection, HttpOrigin};
-use crate::progress::{AnyCause, Progress};
+use crate::progress::{AnyCause, ByteCounter};
 use crate::trust::document_tls;
 
 /// Time limit for a request with its whole response.
@@ -114,7 +114,7 @@ impl Get {
         let origin = HttpOrigin::of(&self.url.parse()?).ok_or("the URL has no host")?;
         let tls = || tls.clone().map_or_else(|| document_tls(self.trusted.clone()), Ok);
         let rules = ConnectRules { address_time_max: None, unsent_bytes_max: None, tls: &tls, explain };
-        HttpConnection::open(&origin, &rules, Progress::default()).await
+        HttpConnection::open(&origin, &rules, ByteCounter::default()).await
     }
 
     /// Sends a request for the URL with `target` appended. `body` is JSON, or empty.

@@ -22,5 +22,5 @@ mod trust;
 pub use connection::{ConnectRules, HttpConnection, HttpOrigin};
 pub use document::{Document, Get, GetError, HttpSession, download};
 pub use pool::HttpPool;
-pub use progress::{AnyCause, Progress};
+pub use progress::{AnyCause, ByteCounter};
 pub use trust::store_tls;

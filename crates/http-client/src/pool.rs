@@ -18,7 +18,7 @@ const IDLE_CONNECTIONS_MAX: usize = 32;
 /// Time in which an idle connection must become ready for a request.
 const READY_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// A pool of idle connections. The first one starts a task that closes those that have expired.
+/// A pool of idle connections. Adding the first one starts a task that closes expired ones.
 #[derive(Debug, Default)]
 pub struct HttpPool(OnceLock<Arc<IdleHttpConnections>>);
 

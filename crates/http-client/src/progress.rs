@@ -20,15 +20,15 @@ pub type AnyCause = Box<dyn Error + Send + Sync>;
 
 /// The number of bytes that have passed a connection in both directions. It may wrap around.
 #[derive(Clone, Debug, Default)]
-pub struct Progress(Arc<AtomicUsize>);
+pub struct ByteCounter(Arc<AtomicUsize>);
 
 /// A socket that counts its bytes.
 pub(crate) struct CountingSocket {
     socket: TcpStream,
-    progress: Progress,
+    progress: ByteCounter,
 }
 
-impl Progress {
+impl ByteCounter {
     /// Returns `socket` with a count of its bytes in this value.
     pub(crate) fn counting(&self, socket: TcpStream) -> CountingSocket {
         CountingSocket { socket, progress: self.clone() }

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ailurus_http_client::{AnyCause, ConnectRules, HttpConnection, HttpOrigin, HttpPool, Progress, store_tls};
+use ailurus_http_client::{AnyCause, ByteCounter, ConnectRules, HttpConnection, HttpOrigin, HttpPool, store_tls};
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
@@ -139,7 +139,7 @@ impl PooledHttpClient {
             tls: &tls,
             explain: |error| Box::new(error),
         };
-        let (progress, silence_max) = (Progress::default(), || self.shared.link.stretched(self.connect_time_max));
+        let (progress, silence_max) = (ByteCounter::default(), || self.shared.link.stretched(self.connect_time_max));
         let connected = progress.watch(HttpConnection::open(origin, &rules, progress.clone()), &silence_max).await;
         connected.map_err(|cause| failure_at(origin, HttpErrorKind::Connect, "cannot connect to", &*cause))
     }

@@ -22,7 +22,7 @@
 //! | `credentials` | credentials whose refresh has failed |
 //! | `deletion` | deletions in a bucket, and their confirmation |
 //! | `copies` | versions and soft deletion, which keep deleted objects |
-//! | `connector` | that crate's HTTP requests |
+//! | `connector` | the HTTP requests of `object_store` |
 //! | `failure` | short errors without secrets |
 //! | `folder` | a store in the file system |
 //! | `names` | the names that a listing returns |

@@ -27,7 +27,7 @@ pub struct FetchedBatch {
     /// All bytes of the batch. Its checksum is not verified yet.
     pub bytes: Bytes,
     /// Whether a consumer gets its records. It gets none of a control batch or an aborted one.
-    pub is_visible: bool,
+    pub has_consumer_records: bool,
 }
 
 impl FetchedBatches {
@@ -56,16 +56,17 @@ impl FetchedBatches {
         let mut aborted = self.aborted.clone();
         Batches::new(&self.bytes).map(move |batch| {
             let (header, bytes) = batch?;
-            let is_visible = !aborted.is_aborted(&header) && !header.is_control();
-            Ok(FetchedBatch { header, bytes: self.bytes.slice_ref(bytes), is_visible })
+            let has_consumer_records = !aborted.is_aborted(&header) && !header.is_control();
+            Ok(FetchedBatch { header, bytes: self.bytes.slice_ref(bytes), has_consumer_records })
         })
     }
 }
 
-/// The aborted transactions of one read, which it matches with the batches of that read.
+/// Recognizes the batches of aborted transactions in one read.
 #[derive(Clone, Debug, Default)]
 pub struct AbortFilter {
-    /// The producer id and first offset of each transaction that has not begun. The next is last.
+    /// The producer id and first offset of each transaction that has not begun, sorted by
+    /// descending offset.
     upcoming: Vec<(i64, i64)>,
     /// The producers whose aborted transaction has begun, and has not had its marker.
     aborting: BTreeSet<i64>,
@@ -132,7 +133,8 @@ mod tests {
     fn check(batches: &str, aborted: &[(i64, i64)], expected: &str) {
         let bytes = Vec::from_iter((10..).zip(batches.split_whitespace()).flat_map(|(at, word)| batch(at, word)));
         let fetched = FetchedBatches::new(bytes.into(), AbortFilter::new(aborted.iter().copied()));
-        let sign = |batch: Result<FetchedBatch, _>| batch.map_or('!', |it| if it.is_visible { '+' } else { '-' });
+        let sign =
+            |batch: Result<FetchedBatch, _>| batch.map_or('!', |it| if it.has_consumer_records { '+' } else { '-' });
         assert_eq!(String::from_iter(fetched.iter().map(sign)), expected);
     }
 

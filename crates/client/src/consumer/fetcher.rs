@@ -296,7 +296,7 @@ fn decode(batches: &FetchedBatches, from: i64) -> Result<(Vec<Record>, i64), Rec
         }
         let batch = batch?;
         next = next.max(batch.header.next_offset().0);
-        if !batch.is_visible {
+        if !batch.has_consumer_records {
             continue;
         }
         for record in records(&batch.bytes, &BATCH_LIMITS)? {

@@ -48,7 +48,7 @@ impl ShareGroupMember {
     /// The type of an acknowledgement that renews a lock.
     pub const RENEW: i8 = 4;
 
-    /// Creates a member that has not joined yet. Each of its fetches is for `fetch_bytes_max`.
+    /// Creates a member that has not joined yet. Each fetch asks for at most `fetch_bytes_max`.
     pub fn new(group: String, id: String, fetch_bytes_max: i32) -> Self {
         ShareGroupMember {
             group,

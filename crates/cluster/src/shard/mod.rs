@@ -536,7 +536,7 @@ impl ClusterShard {
         self.balancing.share_pace(&self.view, &self.host);
     }
 
-    /// Returns what [`ClusterOptions::tiering`] has opened on this shard.
+    /// Returns this shard's access to the object store, from [`ClusterOptions::tiering`].
     pub fn store(&self) -> Option<&dyn ReplicaStore> {
         self.reconciler.store.as_deref()
     }

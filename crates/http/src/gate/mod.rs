@@ -113,7 +113,7 @@ pub enum HttpRefusal {
     /// The request has no credentials, and names a host that a stranger may control.
     #[error("send credentials, or name this host as localhost or by its address")]
     ForeignHost,
-    /// The credentials were verified, and prove nothing.
+    /// The credentials are wrong.
     #[error("the user, the password or the token is wrong")]
     WrongCredentials,
     /// The token cannot be verified at the moment.

@@ -146,7 +146,7 @@ impl<'a> RemoteTier<'a> {
         Ok((self.state().ok_or(PartitionReadError::Storage)?, root))
     }
 
-    /// Begins to load the block of `offset`. Fails if that has just failed.
+    /// Begins to load the block of `offset`. Returns the error of a recent load that has failed.
     fn begin_load(self, remote: &Rc<RemoteState>, root: TierRoot, offset: Offset) -> Result<(), PartitionReadError> {
         remote.failed.borrow_mut().retain(|(_, at, _)| at.elapsed() < FAILURE_TIME);
         if let Some((_, _, error)) = remote.failed.borrow().iter().find(|(failed, ..)| *failed == offset) {

@@ -25,16 +25,16 @@ const IMPORT_TAG_MAX: u8 = 4;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProgressKind {
     /// The records at the offsets are kept outside the log. Once the entry is committed, they count
-    /// as retained, and local retention may delete them. An entry without offsets ends this, and
-    /// has no payload.
+    /// as retained, and local retention may delete them. An entry without offsets ends the
+    /// offload, and has no payload.
     Offload,
     /// The log takes batches whose offsets were given out elsewhere. An entry with offsets ends
-    /// this as soon as it is appended, and the observer learns their end. The payload has at least
-    /// 16 bytes.
+    /// the import as soon as it is appended, and the observer learns their end. The payload has at
+    /// least 16 bytes.
     Import,
 }
 
-/// The state of some work of a higher layer on a log. It replaces the previous entry of its kind.
+/// The state that a higher layer records in a log. It replaces the previous entry of its kind.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ProgressEntry {
     /// The kind of work.

@@ -122,7 +122,7 @@ impl TieringShard {
     }
 }
 
-/// One shard's state of the work on its store.
+/// One shard's cache, limits for uploads, and counters.
 pub(crate) struct Tiering {
     pub(crate) cache: Rc<SectionCache>,
     pub(crate) sizes: ObjectSizes,

@@ -60,14 +60,14 @@ impl ReadableBatches {
     ) -> ReadProgress {
         let offsets = offsets.start..offsets.end.min(self.evaluated.end);
         let mut reading = ReadProgress { next: offsets.start, stored_bytes: 0, skipped: Vec::new() };
-        for FetchedBatch { header, bytes, is_visible } in self.batches.iter().map_while(Result::ok) {
+        for FetchedBatch { header, bytes, has_consumer_records } in self.batches.iter().map_while(Result::ok) {
             if header.base_offset >= offsets.end {
                 reading.next = offsets.end;
                 break;
             }
             reading.stored_bytes += bytes.len();
             let end = header.next_offset().0.clamp(reading.next, offsets.end);
-            if is_visible {
+            if has_consumer_records {
                 let mut is_stopped = false;
                 let within = |record: Result<&Record, &OversizedRecord>| {
                     let offset = record.map_or_else(|oversized| oversized.offset, |record| record.offset).0;

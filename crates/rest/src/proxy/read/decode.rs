@@ -116,9 +116,9 @@ impl PartitionBatches {
 impl PartitionRecords {
     /// Adds the wanted records of a batch, until the room is used or the reading fails.
     fn add_batch(&mut self, batch: &FetchedBatch, room: &mut PageRoom) {
-        let FetchedBatch { header, bytes, is_visible } = batch;
+        let FetchedBatch { header, bytes, has_consumer_records } = batch;
         let (mut is_cut, end) = (false, header.next_offset().0);
-        if *is_visible {
+        if *has_consumer_records {
             let visit = |record: Result<Record, OversizedRecord>| {
                 let offset = record.as_ref().map_or_else(|oversized| oversized.offset, |record| record.offset).0;
                 if is_cut || offset < self.next || !self.source.wants_any(&(offset..offset + 1)) {

@@ -121,7 +121,7 @@ pub struct Transaction {
     pub confirmed: Option<End>,
 }
 
-/// The origin of a record that a processor sent.
+/// The source of a record that a processor sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Output {
     /// The number of its transaction.

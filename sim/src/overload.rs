@@ -15,8 +15,8 @@ use crate::scenario::{BrokerPlan, ClusterPlan, GroupProtocol, Scenario, TopicKin
 
 const TOPIC: &str = "wide";
 const PARTITIONS: i32 = 300;
-/// The CPU time for sending or receiving one row.
-const ROW_COST: Duration = Duration::from_millis(2);
+/// The CPU time for sending or receiving one memo.
+const MEMO_COST: Duration = Duration::from_millis(2);
 /// Time within which each step must be complete.
 const STEP_MAX: Duration = Duration::from_secs(120);
 /// The duration of a failure that ends by itself: several election timeouts.
@@ -75,7 +75,7 @@ fn script(stage: &mut Stage, scenario: &Scenario) -> Result<(), String> {
     stage.audit("create the topic", auditor::create_topics)?;
     until(stage, "the new partitions are idle", is_calm)?;
     let (world, brokers) = (&mut stage.world, &mut stage.clusters[0].brokers);
-    brokers.iter().for_each(|broker| world.set_work_cost(broker.machine, ROW_COST));
+    brokers.iter().for_each(|broker| world.set_work_cost(broker.machine, MEMO_COST));
     let failure = FAILURES[scenario.seed as usize % FAILURES.len()];
     match failure {
         Failure::Blackout => brokers.iter_mut().for_each(|broker| broker.crash(world, OUTAGE)),
@@ -104,15 +104,15 @@ fn until(stage: &mut Stage, what: &str, holds: fn(&mut Stage) -> Result<bool, St
     Ok(())
 }
 
-/// Runs the world for a while, and returns whether each broker has handled fewer rows than there
+/// Runs the world for a while, and returns whether each broker has handled fewer memos than there
 /// are partitions.
 fn is_calm(stage: &mut Stage) -> Result<bool, String> {
-    let rows = |stage: &Stage| -> Vec<u64> {
+    let memos = |stage: &Stage| -> Vec<u64> {
         stage.clusters[0].brokers.iter().map(|broker| stage.world.work_done(broker.machine)).collect()
     };
-    let before = rows(stage);
+    let before = memos(stage);
     stage.run_until(stage.world.now() + LOOK)?;
-    Ok(rows(stage).iter().zip(before).all(|(now, before)| now - before < PARTITIONS as u64))
+    Ok(memos(stage).iter().zip(before).all(|(now, before)| now - before < PARTITIONS as u64))
 }
 
 /// Returns whether the first broker knows a leader of each partition that is not `dead`.

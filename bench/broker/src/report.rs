@@ -57,11 +57,11 @@ pub(crate) fn write(rows: &[(&str, Row)]) -> Result<(), String> {
     let (table, tail) = rest.split_once(END).ok_or(format!("{PAGE} has no line {END}"))?;
     let mut lines: Vec<String> = table.lines().filter(|line| line.starts_with("| `")).map(str::to_owned).collect();
     lines.retain(|line| !rows.iter().any(|(figure, _)| line.starts_with(&format!("| `{figure}`"))));
-    let origin = format!("{} on {}", said("git", &["describe", "--always", "--dirty"]), machine());
+    let provenance = format!("{} on {}", said("git", &["describe", "--always", "--dirty"]), machine());
     for (figure, row) in rows.iter().filter(|(figure, _)| !COMPARED.contains(figure)) {
         let Row { what, goal, result, .. } = row;
         let verdict = if row.met { row.verdict() } else { "**missed**" };
-        lines.push(format!("| `{figure}` | {what} | {goal} | {result} | {verdict} | <sub>{origin}</sub> |"));
+        lines.push(format!("| `{figure}` | {what} | {goal} | {result} | {verdict} | <sub>{provenance}</sub> |"));
     }
     let page = format!("{head}{BEGIN}\n{TITLES}\n{}\n{END}{tail}", lines.join("\n"));
     std::fs::write(PAGE, page).map_err(|error| format!("{PAGE}: {error}"))

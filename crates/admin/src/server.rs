@@ -14,8 +14,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ailurus_http::{
-    AcceptedStream, Anonymous, Application, Bound, CallerClaim, Converse, FAILURE_DELAY, HttpGate, HttpPeer, HttpPort,
-    HttpThread, open_stream,
+    AcceptedStream, Anonymous, Application, Bound, Converse, FAILURE_DELAY, HttpGate, HttpPeer, HttpPort, HttpThread,
+    PresentedIdentity, open_stream,
 };
 use ailurus_security::http::{Credentials, Visit};
 use ailurus_security::tls::Tls;
@@ -215,9 +215,9 @@ async fn handle(shared: &HttpServerState, peer: &HttpPeer, request: hyper::Reque
     let is_probe = matches!(need, NeededData::Liveness | NeededData::Readiness | NeededData::Health);
     if !is_probe {
         let (credentials, may_be_anonymous) = match shared.gate.decide(peer, headers) {
-            Ok(CallerClaim::Anonymous) => (Credentials::None, true),
-            Ok(CallerClaim::Credentials(credentials)) => (credentials, false),
-            Ok(CallerClaim::Session(_)) | Err(_) => (Credentials::None, false),
+            Ok(PresentedIdentity::Anonymous) => (Credentials::None, true),
+            Ok(PresentedIdentity::Credentials(credentials)) => (credentials, false),
+            Ok(PresentedIdentity::Session(_)) | Err(_) => (Credentials::None, false),
         };
         let path = known_path(request).unwrap_or("*");
         let visit = Visit { address: peer.address, credentials, may_be_anonymous, path };

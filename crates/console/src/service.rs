@@ -138,8 +138,8 @@ impl Front {
     /// Checks a request to the API, and adds its caller to it.
     async fn admit(&self, request: Request, peer: HttpPeer) -> Result<Request, ApiError> {
         let ((mut head, body), address) = (request.into_parts(), peer.address.to_canonical());
-        let claim = self.policy.gate.decide(&peer, &head.headers)?;
-        let (principal, proof) = self.identities.identify(&peer, claim).await?;
+        let presented = self.policy.gate.decide(&peer, &head.headers)?;
+        let (principal, proof) = self.identities.identify(&peer, presented).await?;
         self.policy.permit(&head.method, head.uri.path())?;
         head.extensions.insert(ApiCaller::new(
             RelayedUser { principal, address, listener: HttpListener::Admin },

@@ -26,5 +26,5 @@ mod thread;
 pub use application::{Application, Responding};
 pub use calls::{CallFailure, CallTarget, FAILURE_DELAY, ShardCalls};
 pub use connections::HttpPeer;
-pub use gate::{Anonymous, CallerClaim, HttpGate, HttpRefusal};
+pub use gate::{Anonymous, HttpGate, HttpRefusal, PresentedIdentity};
 pub use thread::{AcceptedStream, Bound, Converse, HttpPort, HttpThread, ThreadStop, open_stream};

@@ -17,8 +17,8 @@ use crate::throttling::payer::paid_by;
 /// Calls the handler of a request and returns its outcome. This never fails: a request that cannot
 /// be decoded closes its connection.
 pub(crate) async fn answer(mut request: RequestContext) -> Answer {
-    let origin = request.origin();
-    if origin.has_sasl() && !exchange::admits(request.shard(), origin, request.header().api(), request.received()) {
+    let client = request.client();
+    if client.has_sasl() && !exchange::admits(request.shard(), client, request.header().api(), request.received()) {
         return Answer::Close;
     }
     let Some(api) = served_api(request.header()) else { return unsupported(&request) };
@@ -32,11 +32,11 @@ pub(crate) async fn answer(mut request: RequestContext) -> Answer {
         request.log_refusal(format!("a request is malformed: {} {}: {error}", api.name(), request.version()));
         Answer::Close
     });
-    if !request.origin().pending_audits().is_settled() {
+    if !request.client().pending_audits().is_settled() {
         answer = Box::pin(once_audited(&mut request, answer)).await;
     }
     if request.is_first() {
-        request.origin().on_first_handled(api);
+        request.client().on_first_handled(api);
     }
     request.shard().stats().count(api, rt::now() - request.received());
     if request.shard().accounts().is_active() {

@@ -19,7 +19,7 @@ use crate::shard::KafkaShard;
 
 thread_local! {
     /// The client of all requests. As on a connection, it is not allocated for each request.
-    static ORIGIN: Rc<ClientContext> =
+    static CLIENT: Rc<ClientContext> =
         Rc::new(ClientContext::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into()));
 }
 
@@ -30,12 +30,12 @@ thread_local! {
 /// # Panics
 /// If the frame has no valid request header.
 pub fn answer(shard: Rc<KafkaShard>, frame: Bytes) -> impl Future<Output = Option<Vec<Bytes>>> {
-    answer_for(ORIGIN.with(Rc::clone), shard, frame)
+    answer_for(CLIENT.with(Rc::clone), shard, frame)
 }
 
 /// Like [`answer`], for a request of this client.
-pub(crate) async fn answer_for(origin: Rc<ClientContext>, shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
-    let request = admit(origin, shard, frame.slice(LENGTH_BYTES..)).await.expect("the caller made a valid frame");
+pub(crate) async fn answer_for(client: Rc<ClientContext>, shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
+    let request = admit(client, shard, frame.slice(LENGTH_BYTES..)).await.expect("the caller made a valid frame");
     match rt::spawn(rt::TaskClass::Kafka, dispatch::answer(request)).await {
         Answer::Send(parts, _held) => Some(parts),
         Answer::Silence | Answer::Close | Answer::Reset => None,
@@ -47,13 +47,13 @@ pub(crate) async fn answer_for(origin: Rc<ClientContext>, shard: Rc<KafkaShard>,
 /// # Errors
 /// The header is malformed.
 pub(crate) async fn admit(
-    origin: Rc<ClientContext>,
+    client: Rc<ClientContext>,
     shard: Rc<KafkaShard>,
     frame: Bytes,
 ) -> Result<RequestContext, WireError> {
     let memory = shard.admission().for_frame(frame.len() as u64).all().clone();
     let permit = memory.acquire((rt::net::footprint(frame.len()) as u64).min(memory.largest())).await;
     // The order is dropped, because no earlier response has to be sent first.
-    let (request, _order) = RequestContext::new(shard, frame, permit, origin, Rc::default())?;
+    let (request, _order) = RequestContext::new(shard, frame, permit, client, Rc::default())?;
     Ok(request)
 }

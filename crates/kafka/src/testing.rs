@@ -30,9 +30,9 @@ pub struct InProcessClient(Rc<ClientContext>);
 impl InProcessClient {
     /// Creates a client on the loopback address.
     pub fn new(principal: Principal) -> Self {
-        let origin = ClientContext::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into());
-        origin.set_principal(principal);
-        InProcessClient(Rc::new(origin))
+        let client = ClientContext::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into());
+        client.set_principal(principal);
+        InProcessClient(Rc::new(client))
     }
 
     /// Returns the principal as ACLs name it.

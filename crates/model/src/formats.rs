@@ -81,7 +81,7 @@ pub enum Format {
     ShareGroupRecord,
     /// The values in the records of transactions.
     TransactionRecord,
-    /// The frames between brokers, with the rows and pieces of replication.
+    /// The frames between brokers, with the memos and pieces of replication.
     Connection,
     /// The objects of tiered partitions, and the roots that list them.
     Tier,

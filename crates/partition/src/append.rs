@@ -11,9 +11,9 @@ use crate::Partition;
 use crate::producers::{ProducerBatch, SequenceCheck, is_ahead};
 use crate::transactions::{TransactionConfirmed, VerificationGuard};
 
-/// The origin of an append.
+/// The author of an append.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum AppendOrigin {
+pub enum AppendAuthor {
     /// A producer that is connected over the network.
     Client,
     /// A coordinator of this broker, which writes its own state. Its sequence numbers are ignored.
@@ -117,8 +117,8 @@ impl Partition {
     ///
     /// The CRC and the structure of the batch have already been verified
     /// ([`ailurus_record::verify`]).
-    pub fn append(&self, batch: &VerifiedBatch, origin: AppendOrigin, now_ms: i64) -> AppendOutcome {
-        self.check_and_append(batch, origin, now_ms, None)
+    pub fn append(&self, batch: &VerifiedBatch, author: AppendAuthor, now_ms: i64) -> AppendOutcome {
+        self.check_and_append(batch, author, now_ms, None)
     }
 
     /// Like [`Partition::append`], for a batch whose transaction the coordinator has confirmed.
@@ -128,12 +128,12 @@ impl Partition {
     pub fn append_confirmed(
         &self,
         batch: &VerifiedBatch,
-        origin: AppendOrigin,
+        author: AppendAuthor,
         now_ms: i64,
         confirmed: TransactionConfirmed,
     ) -> AppendOutcome {
         assert!(batch.header.is_transactional(), "only transactional batches are verified");
-        self.check_and_append(batch, origin, now_ms, Some(&confirmed))
+        self.check_and_append(batch, author, now_ms, Some(&confirmed))
     }
 
     /// Returns a guard, unless the producer has an open transaction here in this epoch.
@@ -157,7 +157,7 @@ impl Partition {
     fn check_and_append(
         &self,
         batch: &VerifiedBatch,
-        origin: AppendOrigin,
+        author: AppendAuthor,
         now_ms: i64,
         confirmed: Option<&TransactionConfirmed>,
     ) -> AppendOutcome {
@@ -168,18 +168,18 @@ impl Partition {
             return AppendOutcome::Refused(self.refuse_read_only(batch, now_ms));
         }
         let config = self.config();
-        if let Err(refusal) = admissible(batch, origin, &config, now_ms) {
+        if let Err(refusal) = admissible(batch, author, &config, now_ms) {
             return AppendOutcome::Refused(refusal);
         }
         if let Some(producer) = &ProducerBatch::of(&batch.header) {
             let is_transactional = batch.header.is_transactional();
-            if origin == AppendOrigin::Client
+            if author == AppendAuthor::Client
                 && let Some(outcome) = self.check_sequence(producer, is_transactional, now_ms)
             {
                 return outcome;
             }
             if let Err(refusal) = self.check_transaction(producer, is_transactional, confirmed) {
-                if origin == AppendOrigin::Client
+                if author == AppendAuthor::Client
                     && matches!(refusal, AppendRefusal::Unverified(_) | AppendRefusal::TooManyTransactions)
                 {
                     // Later batches of the producer must not be appended before this one.
@@ -316,19 +316,19 @@ impl Partition {
 /// Makes the checks that do not need the producer state.
 fn admissible(
     batch: &VerifiedBatch,
-    origin: AppendOrigin,
+    author: AppendAuthor,
     config: &TopicConfig,
     now_ms: i64,
 ) -> Result<(), AppendRefusal> {
     let header = &batch.header;
-    if origin == AppendOrigin::Client && header.base_offset != 0 {
+    if author == AppendAuthor::Client && header.base_offset != 0 {
         return Err(AppendRefusal::InvalidRecord("the base offset of a batch that is produced must be 0"));
     }
     if header.is_transactional() && (!header.has_producer() || header.producer_epoch < 0) {
         return Err(AppendRefusal::InvalidRecord("a transactional batch needs the id and the epoch of a producer"));
     }
     let (size, max) = (header.size_in_bytes(), config.max_message_bytes as usize);
-    if origin == AppendOrigin::Client && size > max {
+    if author == AppendAuthor::Client && size > max {
         return Err(AppendRefusal::TooLarge { size, max });
     }
     if config.cleanup_policy.compact
@@ -336,7 +336,7 @@ fn admissible(
     {
         return Err(AppendRefusal::KeyMissing { record });
     }
-    if origin == AppendOrigin::Client && config.message_timestamp_type == TimestampType::CreateTime {
+    if author == AppendAuthor::Client && config.message_timestamp_type == TimestampType::CreateTime {
         timestamps_near(batch, config, now_ms)?;
     }
     Ok(())

@@ -48,7 +48,7 @@ pub enum MessageBody {
     /// Answers [`MessageBody::AppendEntries`].
     AppendResponse(AppendResponse),
     /// The sender still leads, and nothing has changed since the receiver confirmed the whole log.
-    /// The host can send such messages of many logs together, each as a short row.
+    /// The host can send such messages of many logs together, each as a short memo.
     Heartbeat,
     /// Answers [`MessageBody::Heartbeat`].
     HeartbeatResponse {

@@ -22,9 +22,9 @@ pub struct ReplicationConfig {
     pub absent_heartbeats_max: usize,
     /// Number of active replicas on a shard beyond which its idle logs become quiescent at once.
     pub crowded_replicas: usize,
-    /// Number of rows after which a link carries another pulse within a round. A shard that takes
-    /// long to read these rows then still finds its quiescent logs confirmed.
-    pub rows_per_pulse: usize,
+    /// Number of memos after which a link carries another pulse within a round. A shard that takes
+    /// long to read these memos then still finds its quiescent logs confirmed.
+    pub memos_per_pulse: usize,
     /// Bytes of entries in one message. A larger entry is sent alone.
     pub message_bytes: usize,
     /// Maximum number of unanswered messages with entries per log and follower.
@@ -50,7 +50,7 @@ impl Default for ReplicationConfig {
             elections_max: 256,
             absent_heartbeats_max: 128,
             crowded_replicas: 1024,
-            rows_per_pulse: 1024,
+            memos_per_pulse: 1024,
             message_bytes: 256 << 10,
             in_flight_max: 64,
             link_bytes_max: 2 << 20,
@@ -69,7 +69,7 @@ impl ReplicationConfig {
             elections_max: 4,
             absent_heartbeats_max: 4,
             crowded_replicas: 8,
-            rows_per_pulse: 16,
+            memos_per_pulse: 16,
             message_bytes: 1 << 10,
             in_flight_max: 4,
             link_bytes_max: 4 << 10,

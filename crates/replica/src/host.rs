@@ -1,8 +1,8 @@
-//! The host of all replicas of one shard: delivers their rows, runs their timers, and starts their
+//! The host of all replicas of one shard: delivers their memos, runs their timers, and starts their
 //! copies.
 //!
 //! Invariants:
-//! - A row reaches only the replica that it names. Replica ids are never reused, so a row for a
+//! - A memo reaches only the replica that it names. Replica ids are never reused, so a memo for a
 //!   former replica of the same partition reaches none (S17).
 //! - One timer serves all active replicas. It does not run while no replica knows of another one.
 //! - The timer begins a limited number of elections per round, beside the first one of new logs.
@@ -27,8 +27,8 @@ use crate::copy::copier::{CopyError, CopyThrottle};
 use crate::copy::repair::repair;
 use crate::copy::source;
 use crate::format::fields::FieldReader;
+use crate::format::memos::{Memo, MemoBody};
 use crate::format::pieces::{PieceRequest, PieceResponse};
-use crate::format::rows::{MessageRow, RowBody};
 use crate::membership::ReplicaSet;
 use crate::observer::ReplicaObserver;
 use crate::replica::{Replica, ReplicaRole};
@@ -41,7 +41,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Number of replicas whose timers are checked before other tasks may run.
 const TIMERS_PER_STEP: usize = 256;
 /// On a crowded shard, a round lasts at least this many times the work of its timers. Receiving and
-/// answering the heartbeats takes three times that work. If the next round began earlier, the rows
+/// answering the heartbeats takes three times that work. If the next round began earlier, the memos
 /// would queue up until their leaders counted as failed.
 const ROUND_WORK_FACTOR: u32 = 8;
 
@@ -149,11 +149,11 @@ impl ReplicaHost {
         mut transit: ReplicaInTransit,
         observer: Rc<dyn ReplicaObserver>,
     ) -> Rc<Replica> {
-        let rows = std::mem::take(&mut transit.rows);
+        let memos = std::mem::take(&mut transit.memos);
         let replica = Replica::open(log.clone(), Consensus::arrive(log, transit, self.links.clone()));
         self.replicas.add(&replica);
         replica.observe(observer);
-        replica.consensus().take_rows(rows);
+        replica.consensus().take_memos(memos);
         replica.refresh();
         replica
     }
@@ -207,13 +207,13 @@ impl ReplicaHost {
         recent.into_iter().filter_map(|id| Some(self.replicas.get(id)?.log().id().topic)).collect()
     }
 
-    /// Delivers the rows of a message. Returns false if some are for replicas that are not open on
+    /// Delivers the memos of a message. Returns false if some are for replicas that are not open on
     /// this shard.
     pub fn receive(&self, from: ShardAddress, message: &Received) -> bool {
         let (mut reader, now, mut is_delivered) = (FieldReader::new(message), self.links.clock.now(), true);
         while !reader.is_empty() {
-            match MessageRow::read(&mut reader) {
-                Ok(row) => is_delivered &= self.deliver(now, from, row),
+            match Memo::read(&mut reader) {
+                Ok(memo) => is_delivered &= self.deliver(now, from, memo),
                 Err(error) => {
                     if self.copies.warnings.admits("messages") {
                         tracing::warn!(broker = %from.node, %error, "a message of another broker is not valid");
@@ -225,23 +225,23 @@ impl ReplicaHost {
         is_delivered
     }
 
-    fn deliver(&self, now: u64, from: ShardAddress, row: MessageRow) -> bool {
+    fn deliver(&self, now: u64, from: ShardAddress, memo: Memo) -> bool {
         rt::unit_of_work();
-        if let RowBody::Pulse(pulse) = row.body {
+        if let MemoBody::Pulse(pulse) = memo.body {
             let is_here = pulse.shard == rt::this_shard();
             if is_here {
                 self.links.link(from).pulses.borrow_mut().on_pulse(pulse, now);
             }
             return is_here;
         }
-        let Some(replica) = self.replicas.get(row.to) else { return false };
-        let (sender, term) = (row.from, row.term);
-        // A copy must not be durable before the term is (S20). The leader repeats the row.
-        if matches!(row.body, RowBody::Behind) && replica.follows(sender, term) && !replica.consensus().is_saving() {
+        let Some(replica) = self.replicas.get(memo.to) else { return false };
+        let (sender, term) = (memo.from, memo.term);
+        // A copy must not be durable before the term is (S20). The leader repeats the memo.
+        if matches!(memo.body, MemoBody::Behind) && replica.follows(sender, term) && !replica.consensus().is_saving() {
             self.copies.start(replica, CopyPurpose::CatchUp, async move |replica, throttle| {
                 catch_up(replica, sender, term, throttle).await
             });
-        } else if replica.consensus().on_row(now, from, row) {
+        } else if replica.consensus().on_memo(now, from, memo) {
             replica.refresh();
         }
         true
@@ -370,7 +370,7 @@ impl OpenReplicas {
         let mut work = self.visit(links, active, pass_time).await;
         links.end_round(self.urgent.get());
         if links.is_crowded() {
-            // The links send their rows during this yield, which counts as work of the round.
+            // The links send their memos during this yield, which counts as work of the round.
             let begun = rt::now();
             rt::yield_now().await;
             work += begun.elapsed();

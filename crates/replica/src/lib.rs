@@ -5,7 +5,7 @@
 //! ```text
 //!  proposals -> Replica -> Consensus -> Log (tail, journal, segments)
 //!                             |  ^                      ^
-//!                        rows v  |                      | pieces of segments
+//!                       memos v  |                      | pieces of segments
 //!                   ShardLinks, ReplicaHost ----------> copy
 //!                             |  ^                      |
 //!                             v  |                      v

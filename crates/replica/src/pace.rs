@@ -1,7 +1,7 @@
 //! The pace at which a shard wakes idle logs: by elections, by transfers of leadership, and by
 //! heartbeats for absent members. Pure.
 //!
-//! Each log that wakes sends rows in every round until it is answered. The pace therefore falls
+//! Each log that wakes sends memos in every round until it is answered. The pace therefore falls
 //! while answers are late, and rises again afterwards. It never falls to zero.
 
 /// The slowest pace is the fastest one halved this many times.

@@ -118,8 +118,8 @@ impl Core {
     /// shard, whose messages would otherwise arrive late.
     pub(crate) fn add(&self, connection: &Rc<Connection>) {
         if connection.opened() != Opened::Here {
-            let origin = |of: &Connection| (of.opened(), of.remote().broker.registration.directory, of.remote().shard);
-            self.end_where(CloseReason::Replaced, |older| origin(older) == origin(connection));
+            let ends = |of: &Connection| (of.opened(), of.remote().broker.registration.directory, of.remote().shard);
+            self.end_where(CloseReason::Replaced, |older| ends(older) == ends(connection));
         }
         self.open.borrow_mut().push(connection.clone());
     }

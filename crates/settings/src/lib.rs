@@ -62,8 +62,8 @@ pub use schema::value::{
 };
 pub use source::{ConfigSource, ConfigSynonym};
 pub use startup::ReadFile;
+pub use startup::candidates::{SettingCandidate, StartupValue};
 pub use startup::error::StartupError;
-pub use startup::origins::{Origin, StartupValue};
 pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
 
 /// Settings as text, by name. The owner of a map defines which names it holds and whether the

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{Acks, Offset, Term};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{
     AppendOutcome, AppendRefusal, Background, IsolationLevel, Partition, PartitionReadError, ReadOutcome,
     TransactionConfirmed, TransactionMarker, TransactionOutcome,
@@ -166,9 +166,9 @@ impl StmLog {
             let batch = verify(batch, &Limits::default()).expect("a batch that was just built is right");
             let outcome = match writer {
                 StmWriter::Transaction { confirmed: Some(confirmed), .. } => {
-                    self.partition.append_confirmed(&batch, AppendOrigin::Coordinator, unix_ms, confirmed)
+                    self.partition.append_confirmed(&batch, AppendAuthor::Coordinator, unix_ms, confirmed)
                 }
-                _ => self.partition.append(&batch, AppendOrigin::Coordinator, unix_ms),
+                _ => self.partition.append(&batch, AppendAuthor::Coordinator, unix_ms),
             };
             match outcome {
                 AppendOutcome::Appended(appended) => {

@@ -74,15 +74,15 @@ pub struct SectionCache {
     quota: ByteQuota,
 }
 
-/// The claim to read a section. If it is dropped before the section is ready, the section is
+/// The loading of a section. If it is dropped before the section is ready, the section is
 /// forgotten, and another reader takes over.
-struct SectionClaim<'a> {
+struct SectionLoad<'a> {
     cache: &'a SectionCache,
     section: ObjectSection,
     charge: u64,
 }
 
-impl Drop for SectionClaim<'_> {
+impl Drop for SectionLoad<'_> {
     fn drop(&mut self) {
         let mut sections = self.cache.sections.borrow_mut();
         if let Some(CachedSection::Loading { .. }) = sections.get(&self.section) {
@@ -142,13 +142,13 @@ impl SectionCache {
         if self.changed.until(is_ready).await {
             return Ok(());
         }
-        let mut claim = self.claim(row);
+        let mut pending = self.begin_load(row);
         let turn = self.admission.acquire(1).await;
-        while !self.charge(&mut claim) {
+        while !self.charge(&mut pending) {
             let _changed_or_expired = rt::timeout(KEEP_TIME / 4, self.changed.notified()).await;
         }
         drop(turn);
-        self.request(row, claim, KEEP_TIME).await
+        self.request(row, pending, KEEP_TIME).await
     }
 
     /// Begins to load the section of `row`, unless that would delay another reader.
@@ -159,13 +159,13 @@ impl SectionCache {
         // A list of rows is small, and would hold a reader of large blocks up.
         let (cache, keep_time) = (self.clone(), if row.height == BLOCK_HEIGHT { KEEP_TIME } else { Duration::ZERO });
         let load = async move {
-            let mut claim = cache.claim(&row);
-            if cache.admission.free() > 0 && cache.charge(&mut claim) {
+            let mut pending = cache.begin_load(&row);
+            if cache.admission.free() > 0 && cache.charge(&mut pending) {
                 // The reader that needs the section gets the same error, and reports it.
-                let _ = cache.request(&row, claim, keep_time).await;
+                let _ = cache.request(&row, pending, keep_time).await;
             }
         };
-        // The claim is made in this step, so that no other reader requests the section.
+        // The load begins in this step, so that no other reader requests the section.
         rt::spawn_now(rt::TaskClass::Fetch, load).detach();
     }
 
@@ -174,16 +174,16 @@ impl SectionCache {
         self.capacity / 3 * 2
     }
 
-    fn claim(&self, row: &TierRow) -> SectionClaim<'_> {
+    fn begin_load(&self, row: &TierRow) -> SectionLoad<'_> {
         let loading = CachedSection::Loading { waiters: Rc::default() };
-        assert!(self.sections.borrow_mut().insert(row.section, loading).is_none(), "one claim at a time");
-        SectionClaim { cache: self, section: row.section, charge: 0 }
+        assert!(self.sections.borrow_mut().insert(row.section, loading).is_none(), "one load at a time");
+        SectionLoad { cache: self, section: row.section, charge: 0 }
     }
 
-    /// Takes the memory for a claim, and evicts sections for it. Returns false if there is none.
-    fn charge(&self, claim: &mut SectionClaim<'_>) -> bool {
+    /// Takes the memory for a load, and evicts sections for it. Returns false if there is none.
+    fn charge(&self, pending: &mut SectionLoad<'_>) -> bool {
         let (mut sections, mut order) = (self.sections.borrow_mut(), self.order.borrow_mut());
-        let (charge, now) = (self.charge_of(&claim.section), rt::now());
+        let (charge, now) = (self.charge_of(&pending.section), rt::now());
         while self.charged.get() + charge > self.capacity {
             let spare = order.iter().find(|(_, section)| sections[*section].is_spare(now));
             let Some((&used, &section)) = spare else { return false };
@@ -192,7 +192,7 @@ impl SectionCache {
             self.charged.update(|charged| charged - self.charge_of(&section));
         }
         self.charged.update(|charged| charged + charge);
-        claim.charge = charge;
+        pending.charge = charge;
         true
     }
 
@@ -207,7 +207,7 @@ impl SectionCache {
         self.uses.get()
     }
 
-    async fn request(&self, row: &TierRow, claim: SectionClaim<'_>, keep_time: Duration) -> Result<(), TierError> {
+    async fn request(&self, row: &TierRow, pending: SectionLoad<'_>, keep_time: Duration) -> Result<(), TierError> {
         let ObjectSection { object, position, length, crc } = row.section;
         let range = u64::from(position)..u64::from(position) + u64::from(length);
         if row.height == BLOCK_HEIGHT {
@@ -232,8 +232,8 @@ impl SectionCache {
             if crc32c(&bytes) == crc {
                 let (used, keep_until) = (self.note_use(row.section), rt::now() + keep_time);
                 let mut sections = self.sections.borrow_mut();
-                let waiters = sections[&claim.section].waiters().clone();
-                sections.insert(claim.section, CachedSection::Ready { bytes, used, keep_until, waiters });
+                let waiters = sections[&pending.section].waiters().clone();
+                sections.insert(pending.section, CachedSection::Ready { bytes, used, keep_until, waiters });
                 return Ok(());
             }
         }

@@ -11,7 +11,7 @@ use ailurus_rt as rt;
 use ailurus_tier::CompactionRules;
 
 use super::shard::Tiering;
-use super::{claim, status, uploads};
+use super::{ownership, status, uploads};
 
 /// Attempts to write an object, after which a pass ends.
 const ATTEMPTS_MAX: u32 = 6;
@@ -64,7 +64,7 @@ async fn compact(
         tiering.upload_quota.take(parts.iter().map(|part| part.len() as u64).sum()).await;
         let attempts = Cell::new(0);
         let is_wanted = || partition.is_leader() && attempts.replace(attempts.get() + 1) < ATTEMPTS_MAX;
-        if !claim::put(cluster, tiering, &name.to_string(), parts, &is_wanted).await {
+        if !ownership::put(cluster, tiering, &name.to_string(), parts, &is_wanted).await {
             return Err(UploadError::Outdated);
         }
         drop(turn);

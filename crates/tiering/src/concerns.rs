@@ -11,7 +11,7 @@ use ailurus_rt::{self as rt, Lane};
 use serde::{Deserialize, Serialize};
 
 use super::admission::rules::LedList;
-use super::claim;
+use super::ownership;
 use crate::shard::TieringShard;
 pub use crate::shard::standing::UnknownObjects;
 
@@ -68,7 +68,8 @@ pub(crate) async fn of_broker(cluster: &TieringShard) -> BrokerConcerns {
     let Some(tiering) = cluster.tiering() else { return BrokerConcerns { has_compared: true, ..Default::default() } };
     let behind_on = |shard: &Rc<TieringShard>| shard.tiering().map(|it| it.standing.behind.borrow().clone());
     let behind = cluster.shards().map(Lane::Cluster, behind_on).await;
-    let (standing, leading) = (&tiering.standing, claim::confirmed_owner(cluster).zip(claim::led_term(cluster)));
+    let (standing, leading) =
+        (&tiering.standing, ownership::confirmed_owner(cluster).zip(ownership::led_term(cluster)));
     BrokerConcerns {
         refusal: standing.refusal.borrow().clone(),
         behind: behind.into_iter().flatten().flatten().take(ITEMS_MAX).collect(),

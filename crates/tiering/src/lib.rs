@@ -1,7 +1,7 @@
 //! Tiered storage: the tasks that upload the records of partitions, and delete objects again.
 //!
 //! Invariants:
-//! - Nothing is written to the store or deleted from it before `claim` has shown that the place
+//! - Nothing is written to the store or deleted from it before `ownership` has shown that the place
 //!   belongs to this cluster, and `admission` that the cluster's state is not older than the store.
 //! - An object is deleted only with evidence that this cluster has retired it, and after a delay.
 //! - No task holds anything that a producer or a reader of local records waits for.
@@ -18,7 +18,6 @@
 //! operators. [`damage`] finds and repairs damaged objects.
 
 mod admission;
-mod claim;
 mod compaction;
 pub mod concerns;
 pub mod damage;
@@ -27,6 +26,7 @@ mod hooks;
 mod lifecycle;
 mod lists;
 pub mod manifests;
+mod ownership;
 pub mod pending;
 mod rates;
 pub mod restore;

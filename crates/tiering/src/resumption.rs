@@ -111,7 +111,7 @@ impl Resumption {
     async fn root(&self, request: ListRequest) -> Result<Option<TierRoot>, ResumptionError> {
         let Some(list) = self.list(request).await? else { return Ok(None) };
         // The list of a former owner may have records that the restore has left out.
-        let restored_as = request.origin.filter(|origin| !origin.is_view()).map_or(0, |origin| origin.refoundings);
+        let restored_as = request.restore_point.filter(|point| !point.is_view()).map_or(0, |point| point.refoundings);
         if list.refoundings >= request.refoundings && request.owner.is_none() {
             return Err(ResumptionError::Outdated);
         }

@@ -13,7 +13,7 @@ use ailurus_tier::{ObjectName, ObjectSizes, SharedObject, TierRoot, UploadFacts,
 use bytes::Bytes;
 
 use super::shard::{RETRY_MAX, Tiering};
-use super::{claim, rates, status};
+use super::{ownership, rates, status};
 
 /// The longest time between two looks at the partitions.
 const TICK_MAX: Duration = Duration::from_secs(1);
@@ -182,7 +182,7 @@ impl Uploader {
         self.tiering.upload_quota.take(bytes as u64).await;
         let fits = || bytes.min(built.object_bytes) <= 2 * self.tiering.upload_sizes(None).object_bytes;
         let is_wanted = || is_led() && fits();
-        let is_written = claim::put(&self.cluster, &self.tiering, &name.to_string(), parts, &is_wanted).await;
+        let is_written = ownership::put(&self.cluster, &self.tiering, &name.to_string(), parts, &is_wanted).await;
         if is_written { Ok(()) } else { Err(UploadError::Outdated) }
     }
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::metadata::state::Topic;
-use ailurus_cluster::store::origin::{self, ORIGINS_FOLDER};
+use ailurus_cluster::store::restore_point::{self, RESTORE_POINTS_FOLDER};
 use ailurus_model::{Offset, ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Lane, ObjectStoreError};
 use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER, read_directory};
@@ -18,11 +18,11 @@ pub use ailurus_tier::TierVerification;
 use super::manifests::catalog::ManifestCatalog;
 use super::manifests::format::{MANIFESTS_FOLDER, Manifest, ManifestError, ManifestName};
 use super::manifests::writer::ManifestWriter;
-use super::{claim, concerns, sweep};
+use super::{concerns, ownership, sweep};
 use crate::shard::{Tiering, TieringShard};
 
 /// The folders whose names are checked, in this order.
-const FOLDERS: [&str; 5] = [OWNER_FOLDER, MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER, ORIGINS_FOLDER];
+const FOLDERS: [&str; 5] = [OWNER_FOLDER, MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER, RESTORE_POINTS_FOLDER];
 /// Objects whose ends are checked at the same time.
 const ENDS_AT_ONCE: usize = 16;
 /// The longest upload interval that a verification waits for a missing entry of the manifests.
@@ -131,8 +131,8 @@ pub async fn listing(cluster: &TieringShard, page: Option<String>) -> Result<Lis
                 }
                 found
             }
-            ORIGINS_FOLDER => {
-                let others = listing.names.iter().filter(|name| origin::id_of(name).is_none());
+            RESTORE_POINTS_FOLDER => {
+                let others = listing.names.iter().filter(|name| restore_point::id_of(name).is_none());
                 ListingVerification { problems: others.map(|name| foreign(name)).collect(), ..Default::default() }
             }
             _ => objects(&first, tiering, &listing.names).await?,
@@ -156,7 +156,7 @@ pub async fn listing(cluster: &TieringShard, page: Option<String>) -> Result<Lis
 
 fn owners(cluster: &TieringShard, names: &[String]) -> ListingVerification {
     let owner = cluster.state().store_owner();
-    let own = owner.map(|owner| claim::name_of(owner.id));
+    let own = owner.map(|owner| ownership::name_of(owner.id));
     let others = names.iter().filter(|name| Some(*name) != own.as_ref());
     let mut problems: Vec<_> =
         others.map(|name| format!("the object {name} names another cluster as the owner; do not delete it")).collect();

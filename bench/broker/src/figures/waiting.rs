@@ -29,11 +29,11 @@ pub(crate) fn measure(context: &Context) -> Result<Vec<Row>, String> {
     let records = context.pick(30_000, 1_000_u32);
 
     let mut times = thread::scope(|scope| {
-        let origin = Instant::now() + Duration::from_millis(100);
+        let start = Instant::now() + Duration::from_millis(100);
         let mut consumer = Client::connect(broker.kafka)?;
         let consumed = scope.spawn({
             let topic = topic.clone();
-            move || consume(&mut consumer, &topic, origin, records)
+            move || consume(&mut consumer, &topic, start, records)
         });
         let mut acks = client.second()?;
         let acknowledged = scope.spawn(move || {
@@ -42,7 +42,7 @@ pub(crate) fn measure(context: &Context) -> Result<Vec<Row>, String> {
                 client::refusal(&response).map_or(Ok(()), |code| Err(format!("Produce: {code:?}")))
             })
         });
-        send(&mut client, &topic, origin, records)?;
+        send(&mut client, &topic, start, records)?;
         acknowledged.join().map_err(|_| "the producer panicked")??;
         consumed.join().map_err(|_| "the consumer panicked")?
     })?;
@@ -58,12 +58,12 @@ pub(crate) fn measure(context: &Context) -> Result<Vec<Row>, String> {
     )])
 }
 
-/// Sends the records. Record n is due n milliseconds after `origin` and has this time in its first
+/// Sends the records. Record n is due n milliseconds after `start` and has this time in its first
 /// eight bytes.
-fn send(client: &mut Client, topic: &Str, origin: Instant, records: u32) -> Result<(), String> {
+fn send(client: &mut Client, topic: &Str, start: Instant, records: u32) -> Result<(), String> {
     for number in 0..records {
         let due = INTERVAL * number;
-        if let Some(early) = (origin + due).checked_duration_since(Instant::now()) {
+        if let Some(early) = (start + due).checked_duration_since(Instant::now()) {
             thread::sleep(early);
         }
         let mut value = [7; RECORD_BYTES];
@@ -74,12 +74,12 @@ fn send(client: &mut Client, topic: &Str, origin: Instant, records: u32) -> Resu
 }
 
 /// Returns the milliseconds from the due time to the arrival of each record, in order.
-fn consume(client: &mut Client, topic: &Str, origin: Instant, expected: u32) -> Result<Vec<f64>, String> {
+fn consume(client: &mut Client, topic: &Str, start: Instant, expected: u32) -> Result<Vec<f64>, String> {
     let mut times = Vec::with_capacity(expected as usize);
     let mut next = 0;
     while times.len() < expected as usize {
         let response: FetchResponse = client.call(client::FETCH, &fetch(topic, next))?;
-        let received = Instant::now().saturating_duration_since(origin);
+        let received = Instant::now().saturating_duration_since(start);
         let partition = response.responses.first().and_then(|topic| topic.partitions.first());
         let Some(partition) = partition else { continue };
         if partition.error_code != ErrorCode::None {

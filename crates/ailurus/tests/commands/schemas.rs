@@ -183,39 +183,39 @@ fn records_are_encoded_decoded_and_filtered() {
 
 #[test]
 fn an_import_keeps_ids_continues_and_never_overwrites() {
-    let (origin, target) = (start("schemas-origin"), start("schemas-target"));
-    register(&origin, "gone - --type avro", "\"int\"");
-    register(&origin, "money - --type protobuf", MONEY);
-    register(&origin, "bill - --type protobuf --reference money.proto=money", BILL);
-    register(&origin, "s - --type avro", &order(&[ID]));
-    register(&origin, "s -", &order(&[ID, NOTE]));
-    register(&origin, ":.test:s - --type json", r#"{"type":"object"}"#);
+    let (source, target) = (start("schemas-origin"), start("schemas-target"));
+    register(&source, "gone - --type avro", "\"int\"");
+    register(&source, "money - --type protobuf", MONEY);
+    register(&source, "bill - --type protobuf --reference money.proto=money", BILL);
+    register(&source, "s - --type avro", &order(&[ID]));
+    register(&source, "s -", &order(&[ID, NOTE]));
+    register(&source, ":.test:s - --type json", r#"{"type":"object"}"#);
     for line in
         ["delete gone --permanent --yes", "delete s 1", "compatibility s --set full", "compatibility --set none"]
     {
-        origin.out(&words(&format!("schema {line}")));
+        source.out(&words(&format!("schema {line}")));
     }
-    let from = format!("--from {}", url_of(&origin));
+    let from = format!("--from {}", url_of(&source));
     says(&target, &format!("schema import {from} --dry-run"), "", 0, "5 new versions");
     says(&target, &format!("schema import {from}"), "", 2, "add --yes");
     target.out(&words("schema mode --set readonly"));
     assert_eq!(listed(&target, "schema import", &format!("{from} --yes"))["present"], 0);
     for line in ["list", "versions s", "show bill", "show :.test:s", "compatibility"] {
         let line = format!("schema {line} --format json");
-        assert_eq!(target.out(&words(&line)), origin.out(&words(&line)), "{line}");
+        assert_eq!(target.out(&words(&line)), source.out(&words(&line)), "{line}");
     }
-    assert_eq!(guid_of(&target, "bill"), guid_of(&origin, "bill"));
+    assert_eq!(guid_of(&target, "bill"), guid_of(&source, "bill"));
     says(&target, "schema mode", "", 0, "READONLY");
 
     // An import that is killed leaves this mode, and lacks some versions.
     target.out(&words("schema mode --set import --force"));
-    register(&origin, "later - --type avro", "\"long\"");
+    register(&source, "later - --type avro", "\"long\"");
     let through_http = format!("schema import {from} --yes --registry {}", url_of(&target));
-    says(&origin, &through_http, "", 0, "verified: 1 new version, 5 present");
+    says(&source, &through_http, "", 0, "verified: 1 new version, 5 present");
     says(&target, "schema mode", "", 0, "READWRITE");
     says(&target, &format!("schema import {from}"), "", 0, "complete: 0 new versions");
 
-    register(&origin, "one - --type avro", "\"float\"");
+    register(&source, "one - --type avro", "\"float\"");
     register(&target, "other - --type avro", "\"double\"");
     says(&target, &format!("schema import {from} --yes"), "", 1, "of subject one is another schema");
     says(&target, "schema show one", "", 1, "not found");
@@ -228,13 +228,13 @@ fn an_import_keeps_ids_continues_and_never_overwrites() {
 }
 
 #[test]
-fn an_import_leaves_no_id_of_the_origin_to_another_schema() {
-    let (origin, target) = (start("schemas-ids-origin"), start("schemas-ids-target"));
+fn an_import_leaves_no_id_of_the_source_to_another_schema() {
+    let (source, target) = (start("schemas-ids-origin"), start("schemas-ids-target"));
     for (subject, schema) in [("a", "\"int\""), ("b", "\"long\""), ("c", "\"float\"")] {
-        register(&origin, &format!("{subject} - --type avro"), schema);
+        register(&source, &format!("{subject} - --type avro"), schema);
     }
-    origin.out(&words("schema delete c --permanent --yes"));
-    let import = format!("schema import --from {} --yes", url_of(&origin));
+    source.out(&words("schema delete c --permanent --yes"));
+    let import = format!("schema import --from {} --yes", url_of(&source));
     target.out(&words("schema mode b --set readonly"));
     says(&target, &import, "", 1, "keeps the mode IMPORT");
     says(&target, "schema register new - --type avro", "\"double\"", 1, "import mode");

@@ -24,7 +24,7 @@ fn said(output: &Output) -> String {
 }
 
 #[test]
-fn a_check_shows_origins_but_no_secrets_and_creates_nothing() {
+fn a_check_shows_sources_but_no_secrets_and_creates_nothing() {
     let dir = fresh("containers-check");
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("a.properties"), "num.partitions=2\nbroker.rack=r\nsasl.bootstrap.password=hunter1")

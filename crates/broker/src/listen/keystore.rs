@@ -165,11 +165,11 @@ fn truststore(config: &BrokerConfig) -> Result<Option<PemLocation>, String> {
 
 /// Refuses the types of Java with the commands that convert them.
 fn check_type(setting: &str, kind: &str, location: &Option<String>) -> Result<(), String> {
-    let origin = location.clone().unwrap_or_else(|| "STORE".into());
+    let place = location.clone().unwrap_or_else(|| "STORE".into());
     let error = match &kind.to_ascii_uppercase()[..] {
         "PEM" => return Ok(()),
-        "PKCS12" => tls::TlsConfigError::Pkcs12 { origin },
-        _ => tls::TlsConfigError::Jks { origin },
+        "PKCS12" => tls::TlsConfigError::Pkcs12 { place },
+        _ => tls::TlsConfigError::Jks { place },
     };
     Err(format!("{setting} must be PEM, not {kind}: {error}"))
 }

@@ -61,7 +61,7 @@ fn all_families() -> Vec<Family> {
         brokers,
         modes: Default::default(),
         emptied: Default::default(),
-        relays: Default::default(),
+        intermediaries: Default::default(),
         controller: None,
         voters: Vec::new(),
         partitions: Vec::new(),

@@ -37,13 +37,13 @@ fn damage(trio: &Trio, broker: i32, topic: TopicId) {
 fn a_broken_link_between_two_brokers_stops_no_client() {
     on_three(&[], async |trio| {
         let (controller, _) = quorum(1).await;
-        let (far, relay) = (controller % 3 + 1, (controller + 1) % 3 + 1);
-        create("t", &[far, relay, controller]).await;
+        let (far, intermediary) = (controller % 3 + 1, (controller + 1) % 3 + 1);
+        create("t", &[far, intermediary, controller]).await;
         trio.cut(far, &[controller]);
         rt::sleep(2 * FAILOVER).await;
         assert_eq!(described(controller, "t").await.leader_id, far);
-        assert_eq!(call(far, 12, &metadata(&[])).await.controller_id, relay);
-        create("u", &[far, relay, controller]).await;
+        assert_eq!(call(far, 12, &metadata(&[])).await.controller_id, intermediary);
+        create("u", &[far, intermediary, controller]).await;
     });
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ailurus_kafka::testing::MISFITS_MAX;
 use ailurus_model::Offset;
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, TransactionConfirmed, TransactionMarker, TransactionOutcome};
 use ailurus_record::{BatchBuilder, Batches, Limits, verify};
 use ailurus_rt::{self as rt, Instant};
@@ -236,7 +236,7 @@ async fn open_transaction(broker: Broker) {
         batch.push(rt::unix_ms(), None, Some(b"open"), &[]);
         let verified = TransactionConfirmed { guard: partition.transaction_guard(7, 0).unwrap(), opened_at: Offset(0) };
         let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-        partition.append_confirmed(&batch, AppendOrigin::Client, rt::unix_ms(), verified)
+        partition.append_confirmed(&batch, AppendAuthor::Client, rt::unix_ms(), verified)
     };
     assert!(matches!(broker.at_owner("t", 0, append).await, AppendOutcome::Appended(_)));
 }

@@ -49,7 +49,7 @@ pub(crate) struct RegistryFlags {
 
 /// The flags that select the registry from which schemas are copied.
 #[derive(Debug, Args)]
-pub(crate) struct OriginFlags {
+pub(crate) struct SourceRegistryFlags {
     /// The address of the registry to copy.
     #[arg(long, value_name = "URL")]
     from: String,
@@ -87,7 +87,7 @@ impl RegistryFlags {
     }
 }
 
-impl OriginFlags {
+impl SourceRegistryFlags {
     /// Like [`RegistryFlags::open`].
     pub(crate) fn open(&self, session: &Session) -> Result<Registry, CommandError> {
         let (user, password, token) = (&self.from_user, &self.from_password_file, &self.from_token_file);

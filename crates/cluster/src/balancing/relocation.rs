@@ -119,7 +119,7 @@ async fn hand_over(
         next.view().note_relocation(id, to);
         next.reconciler().take_over(log, transit);
     };
-    // Rows that this shard passes on from now on use the same lane, and so arrive afterwards.
+    // Memos that this shard passes on from now on use the same lane, and so arrive afterwards.
     cluster.sharded().on(to, Lane::Raft, take_over).await;
     Ok(departed)
 }

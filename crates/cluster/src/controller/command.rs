@@ -64,7 +64,7 @@ pub enum Command {
     /// Change the levels of features: all of them, or none.
     UpdateFeatures(Vec<FeatureUpdate>),
     /// Give the cluster its name as the owner of an object store, unless it has one.
-    ClaimStore {
+    TakeStore {
         /// Whether the store is known to have no other owner.
         is_confirmed: bool,
     },
@@ -96,7 +96,7 @@ impl Command {
             | Command::KeepOnly(_)
             | Command::CatchUp
             | Command::Security(_) => FormatLevel::FIRST,
-            Command::Found(..) | Command::UpdateFeatures(_) | Command::ClaimStore { .. } | Command::Mirror(_) => {
+            Command::Found(..) | Command::UpdateFeatures(_) | Command::TakeStore { .. } | Command::Mirror(_) => {
                 FormatLevel::SECOND
             }
             Command::Restore(order) => order.level().0,
@@ -296,7 +296,7 @@ impl Decision<'_> {
                 Reply::ProducerIds(first)
             }
             Command::CatchUp => Reply::Done,
-            Command::ClaimStore { is_confirmed } => self.take(|head, _| claim_store(head, is_confirmed, new_id().0)),
+            Command::TakeStore { is_confirmed } => self.take(|head, _| take_store(head, is_confirmed, new_id().0)),
             Command::RenounceStore(id) => self.take(|head, _| renounce_store(head, id, new_id().0)),
             Command::DeletedTopics(changes) => self.take(|head, _| change_deleted(head, changes)),
             Command::Restore(order) => each_topic(vec![order], |order| {
@@ -362,8 +362,8 @@ impl Decision<'_> {
     }
 }
 
-/// Returns the change of the cluster's claim to its object store.
-fn claim_store(state: &ClusterState, is_confirmed: bool, new_id: u128) -> Vec<Change> {
+/// Returns the change of the cluster's ownership of its object store.
+fn take_store(state: &ClusterState, is_confirmed: bool, new_id: u128) -> Vec<Change> {
     let owner = match state.store_owner() {
         None if state.format_level() >= FormatLevel::SECOND => StoreOwner { id: new_id, is_confirmed: false },
         Some(owner) if is_confirmed && !owner.is_confirmed => StoreOwner { is_confirmed, ..owner },
@@ -372,7 +372,7 @@ fn claim_store(state: &ClusterState, is_confirmed: bool, new_id: u128) -> Vec<Ch
     vec![Change::StoreOwnerSet(owner)]
 }
 
-/// Returns the change that withdraws the confirmed claim under the name `id`.
+/// Returns the change that withdraws the confirmed ownership under the name `id`.
 fn renounce_store(state: &ClusterState, id: u128, new_id: u128) -> Vec<Change> {
     let is_current = state.store_owner() == Some(StoreOwner { id, is_confirmed: true });
     is_current.then_some(Change::StoreOwnerSet(StoreOwner { id: new_id, is_confirmed: false })).into_iter().collect()

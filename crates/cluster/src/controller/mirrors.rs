@@ -16,7 +16,7 @@ use crate::metadata::mirrors::{
     Mirror, MirrorChange, MirrorDefinition, MirrorId, MirrorLink, MirrorNote, MirrorSelection, SourceAccess,
 };
 use crate::metadata::replica_ids::ReplicaIds;
-use crate::metadata::restore::{PartitionOrigin, RestoreChange};
+use crate::metadata::restore::{RestoreChange, RestorePoint};
 use crate::metadata::state::{ClusterState, Topic};
 use crate::shard::limits::security_capacity;
 use crate::store::rules;
@@ -171,10 +171,10 @@ pub(super) fn decide(
             let placed = state.partition(partition).ok_or(TopicRefusal::UnknownTopicId)?;
             let mut changes = vec![Change::Mirror(MirrorChange::Recopied(partition))];
             changes.extend(membership::empty(partition, placed, ids)?);
-            // Without an origin, the partition would continue from the store.
+            // Without a restore point, the partition would continue from the store.
             if state.topic_by_id(partition.topic).is_some_and(|topic| may_have_objects(&topic.configs)) {
-                let origin = PartitionOrigin::empty(placed.refoundings + 1);
-                changes.push(Change::Restore(RestoreChange::Partition(partition, origin)));
+                let point = RestorePoint::empty(placed.refoundings + 1);
+                changes.push(Change::Restore(RestoreChange::Partition(partition, point)));
             }
             Ok(changes)
         }

@@ -50,7 +50,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::Notify;
 use ailurus_model::{Acks, Format, NodeId, Offset, Revision, Term, TopicId};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, AppendedBatch, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::{AckOutcome, Receipt, Replica, ReplicaRole};
@@ -442,7 +442,7 @@ fn append(log: &Partition, bytes: &[u8]) -> Option<Receipt> {
     let mut batch = BatchBuilder::new();
     batch.push(now, None, Some(bytes), &[]);
     let batch = verify(batch.build(), &Limits::PRODUCE).expect("a batch that was just built is right");
-    match log.append(&batch, AppendOrigin::Coordinator, now) {
+    match log.append(&batch, AppendAuthor::Coordinator, now) {
         AppendOutcome::Appended(AppendedBatch { receipt, .. }) => Some(receipt),
         AppendOutcome::Duplicate(_) => unreachable!("the controller is no idempotent producer"),
         AppendOutcome::Refused(refusal) => {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::controller::topics::{self, Defaults, NewTopic, PARTITIONS_PER_REQUEST_MAX, TopicRefusal};
 use crate::metadata::change::Change;
 use crate::metadata::replica_ids::ReplicaIds;
-use crate::metadata::restore::{PartitionOrigin, RestoreChange};
+use crate::metadata::restore::{RestoreChange, RestorePoint};
 use crate::metadata::state::ClusterState;
 
 /// The reason why a cluster that has its own objects restores nothing.
@@ -29,15 +29,15 @@ pub enum RestoreOrder {
         /// All producer ids in the store are lower.
         next_producer_id: i64,
     },
-    /// Create a tiered topic with its former id, and with one partition for each origin. The time
-    /// to which it is restored is for the audit log.
-    Topic(NewTopic, TopicId, Vec<PartitionOrigin>, Option<i64>),
+    /// Create a tiered topic with its former id, and with one partition for each restore point. The
+    /// time to which it is restored is for the audit log.
+    Topic(NewTopic, TopicId, Vec<RestorePoint>, Option<i64>),
     /// Finish the restore.
     End,
     /// Like [`RestoreOrder::Topic`], for a topic that this cluster has deleted.
-    Undelete(NewTopic, TopicId, Vec<PartitionOrigin>, Option<i64>),
+    Undelete(NewTopic, TopicId, Vec<RestorePoint>, Option<i64>),
     /// Like [`RestoreOrder::Topic`], in a cluster that only reads the store of another one.
-    View(NewTopic, TopicId, Vec<PartitionOrigin>),
+    View(NewTopic, TopicId, Vec<RestorePoint>),
 }
 
 impl RestoreOrder {
@@ -70,42 +70,42 @@ pub(super) fn decide(
             Change::Restore(RestoreChange::Begun(state.restore().map_or(0, |it| it.generation).max(*generation))),
             Change::ProducerIdsReserved { upto: state.next_producer_id().max(*next_producer_id) },
         ]),
-        RestoreOrder::Undelete(topic, id, origins, _) => match state.deleted_topics().get(id) {
+        RestoreOrder::Undelete(topic, id, points, _) => match state.deleted_topics().get(id) {
             // A sweep deletes the objects only after the entry has expired in this log.
-            Some(deleted) if is_owner && !deleted.is_expired => restored(state, topic, *id, origins, ids, defaults),
+            Some(deleted) if is_owner && !deleted.is_expired => restored(state, topic, *id, points, ids, defaults),
             _ if state.topic_by_id(*id).is_some() => Err(TopicRefusal::Exists),
             _ => refuse("its remote.delete.delay.ms has passed"),
         },
         RestoreOrder::View(..) if is_owner || state.is_restoring() => refuse("the cluster owns the object store"),
-        RestoreOrder::View(topic, id, origins) => restored(state, topic, *id, origins, ids, defaults),
+        RestoreOrder::View(topic, id, points) => restored(state, topic, *id, points, ids, defaults),
         _ if !is_owner || !state.is_restoring() => refuse("the cluster has no open restore"),
         RestoreOrder::End => Ok(vec![Change::Restore(RestoreChange::Ended)]),
-        RestoreOrder::Topic(topic, id, origins, _) => restored(state, topic, *id, origins, ids, defaults),
+        RestoreOrder::Topic(topic, id, points, _) => restored(state, topic, *id, points, ids, defaults),
     }
 }
 
-/// Creates a topic whose partitions begin at `origins`, in terms above all that they have had here.
+/// Creates a topic whose partitions begin at `points`, in terms above all that they have had here.
 fn restored(
     state: &ClusterState,
     topic: &NewTopic,
     id: TopicId,
-    origins: &[PartitionOrigin],
+    points: &[RestorePoint],
     ids: &mut ReplicaIds,
     defaults: &Defaults<'_>,
 ) -> Result<Vec<Change>, TopicRefusal> {
     if state.topic_by_id(id).is_some() {
         return Err(TopicRefusal::Exists);
     }
-    let mut changes = create(state, topic, id, origins.len(), ids, defaults)?;
+    let mut changes = create(state, topic, id, points.len(), ids, defaults)?;
     let deleted = state.deleted_topics().get(&id).map_or(0, |deleted| deleted.refoundings);
-    for (number, origin) in origins.iter().enumerate() {
+    for (number, point) in points.iter().enumerate() {
         let partition = TopicIdPartition { topic: id, partition: PartitionId(number as i32) };
-        let earlier = state.origin(partition).map_or(0, |earlier| earlier.refoundings).max(deleted);
-        let refoundings = origin.refoundings.max(earlier + 1);
+        let earlier = state.restore_point(partition).map_or(0, |earlier| earlier.refoundings).max(deleted);
+        let refoundings = point.refoundings.max(earlier + 1);
         if refoundings > REFOUNDINGS_MAX {
             return Err(TopicRefusal::InvalidRequest("the topic was restored or recovered too often".to_owned()));
         }
-        changes.push(Change::Restore(RestoreChange::Partition(partition, PartitionOrigin { refoundings, ..*origin })));
+        changes.push(Change::Restore(RestoreChange::Partition(partition, RestorePoint { refoundings, ..*point })));
     }
     Ok(changes)
 }

@@ -28,7 +28,7 @@ pub struct Health {
     /// The brokers that an operator has taken out of normal service.
     pub modes: BTreeMap<NodeId, BrokerMode>,
     /// The brokers to which this one cannot connect, each with a broker that reaches both.
-    pub relays: BTreeMap<NodeId, NodeId>,
+    pub intermediaries: BTreeMap<NodeId, NodeId>,
     /// The controller, if there is one.
     pub controller: Option<NodeId>,
     /// The brokers that elect the controller.
@@ -221,9 +221,9 @@ impl Health {
     fn diagnose_broker(&self, broker: NodeId, presence: Presence) -> Option<Diagnosis> {
         let (why, next) = match presence {
             Presence::Serving => {
-                let relay = self.relays.get(&broker)?;
+                let intermediary = self.intermediaries.get(&broker)?;
                 let what = format!("broker {} cannot connect to broker {broker}", self.own);
-                let why = format!("the network between them has failed; broker {relay} reaches both");
+                let why = format!("the network between them has failed; broker {intermediary} reaches both");
                 return Some(Diagnosis::problem(what, why, "repair the network; until then replicas are out of sync"));
             }
             Presence::Starting => {
@@ -414,10 +414,10 @@ mod tests {
         let partitions =
             vec![PartitionHealth { id: AT, topic: "t".into(), replicas, in_sync_min, is_resumed: false, age: None }];
         let brokers = voters.iter().map(|broker| (*broker, (Presence::Serving, Duration::ZERO))).collect();
-        let (modes, relays, emptied) = Default::default();
+        let (modes, intermediaries, emptied) = Default::default();
         let (own, controller, level) = (NodeId(1), Some(NodeId(2)), FormatLevel::NEWEST);
         let upgrade = UpgradeStatus { level, newest: level, obstacles: vec![] };
-        Health { own, brokers, modes, relays, controller, voters, partitions, emptied, upgrade }
+        Health { own, brokers, modes, intermediaries, controller, voters, partitions, emptied, upgrade }
     }
 
     /// Returns the effects. Those of risks are in parentheses.

@@ -16,13 +16,13 @@ pub struct Restore {
     pub is_open: bool,
     /// The restored partitions. While the restore is open, deleted ones stay, so that a partition
     /// that is restored again has higher terms.
-    pub origins: BTreeMap<TopicIdPartition, PartitionOrigin>,
+    pub points: BTreeMap<TopicIdPartition, RestorePoint>,
 }
 
 /// The place of the root with which a restored partition begins. Roots are too large for the state,
 /// of which each shard has a copy.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
-pub struct PartitionOrigin {
+pub struct RestorePoint {
     /// The id of the object with the root.
     pub object: u128,
     /// The position of the root in the object.
@@ -38,20 +38,20 @@ pub struct PartitionOrigin {
     pub refoundings: u16,
 }
 
-impl PartitionOrigin {
-    /// Returns the origin of a partition in a read-only cluster, which cannot write its root to an
-    /// object. Its founder reads the manifests instead.
-    pub fn view(end: i64, refoundings: u16) -> PartitionOrigin {
-        PartitionOrigin { end, refoundings, ..PartitionOrigin::default() }
+impl RestorePoint {
+    /// Returns the restore point of a partition in a read-only cluster, which cannot write its root
+    /// to an object. Its founder reads the manifests instead.
+    pub fn view(end: i64, refoundings: u16) -> RestorePoint {
+        RestorePoint { end, refoundings, ..RestorePoint::default() }
     }
 
-    /// Returns the origin of a partition that begins without its records in the store. Nobody reads
-    /// the root of an origin that ends at 0, so no object exists.
-    pub fn empty(refoundings: u16) -> PartitionOrigin {
-        PartitionOrigin { length: 1, refoundings, ..PartitionOrigin::default() }
+    /// Returns the restore point of a partition that begins without its records in the store.
+    /// Nobody reads the root of a point that ends at 0, so no object exists.
+    pub fn empty(refoundings: u16) -> RestorePoint {
+        RestorePoint { length: 1, refoundings, ..RestorePoint::default() }
     }
 
-    /// Returns whether the origin comes from [`PartitionOrigin::view`].
+    /// Returns whether the restore point comes from [`RestorePoint::view`].
     pub fn is_view(&self) -> bool {
         self.length == 0
     }
@@ -63,17 +63,18 @@ pub enum RestoreChange {
     /// The restore is open, with this generation.
     Begun(u32),
     /// A partition that the same delta has created or emptied is refounded by its first replica.
-    Partition(TopicIdPartition, PartitionOrigin),
+    Partition(TopicIdPartition, RestorePoint),
     /// The restore is finished.
     Ended,
 }
 
 impl Restore {
-    /// Removes the origin of a deleted partition. An open restore keeps its number of refoundings.
+    /// Removes the restore point of a deleted partition. An open restore keeps its number of
+    /// refoundings.
     pub(super) fn forget(&mut self, partition: TopicIdPartition, refoundings: u16) {
-        match self.origins.get_mut(&partition) {
-            Some(origin) if self.is_open => origin.refoundings = refoundings,
-            _ => _ = self.origins.remove(&partition),
+        match self.points.get_mut(&partition) {
+            Some(point) if self.is_open => point.refoundings = refoundings,
+            _ => _ = self.points.remove(&partition),
         }
     }
 }

@@ -30,7 +30,7 @@ use crate::metadata::features::FeatureLevels;
 use crate::metadata::mirrors::{MirrorChange, MirrorId, MirrorLink, MirrorState};
 use crate::metadata::moves::Plan;
 use crate::metadata::resource_configs::{NamedConfig, NamedConfigs, NamedKind};
-use crate::metadata::restore::{PartitionOrigin, Restore, RestoreChange};
+use crate::metadata::restore::{Restore, RestoreChange, RestorePoint};
 
 /// The name of the setting that changes the replication factor of a topic.
 pub(crate) const FACTOR_SETTING: &str = "replication.factor";
@@ -391,7 +391,7 @@ impl ClusterState {
         &self.security
     }
 
-    /// Returns the cluster's claim to an object store.
+    /// Returns the cluster's ownership of an object store.
     pub fn store_owner(&self) -> Option<StoreOwner> {
         self.store_owner
     }
@@ -407,8 +407,8 @@ impl ClusterState {
     }
 
     /// Returns where a restored partition has begun.
-    pub fn origin(&self, partition: TopicIdPartition) -> Option<PartitionOrigin> {
-        self.restore()?.origins.get(&partition).copied()
+    pub fn restore_point(&self, partition: TopicIdPartition) -> Option<RestorePoint> {
+        self.restore()?.points.get(&partition).copied()
     }
 
     /// Returns the deleted topics whose objects may still be in the store.
@@ -645,14 +645,14 @@ impl ClusterState {
         let mut restore = self.restore.take().unwrap_or_default();
         match change {
             RestoreChange::Begun(generation) => (restore.generation, restore.is_open) = (generation, true),
-            RestoreChange::Partition(partition, origin) => {
+            RestoreChange::Partition(partition, point) => {
                 let placed = &mut self.topic_mut(partition.topic).partitions[partition.partition.0 as usize];
-                (placed.founders, placed.refoundings) = (vec![placed.replicas[0]], origin.refoundings);
-                restore.origins.insert(partition, origin);
+                (placed.founders, placed.refoundings) = (vec![placed.replicas[0]], point.refoundings);
+                restore.points.insert(partition, point);
             }
             RestoreChange::Ended => {
                 restore.is_open = false;
-                restore.origins.retain(|partition, _| self.partition(*partition).is_some());
+                restore.points.retain(|partition, _| self.partition(*partition).is_some());
             }
         }
         self.restore = Some(restore);

@@ -171,7 +171,9 @@ impl Gateway {
                 let (view, _) = self.services()?.running.clone()?;
                 encode(&gossip::answer(&view, self.process, known).await)
             }
-            PeerRequest::StatusOf(broker, known) => encode(&gossip::relay(&self.addresses, broker, known).await?),
+            PeerRequest::StatusOf(broker, known) => {
+                encode(&gossip::ask_for_other(&self.addresses, broker, known).await?)
+            }
             request @ (PeerRequest::Positions(_)
             | PeerRequest::Load { .. }
             | PeerRequest::Pace(_)

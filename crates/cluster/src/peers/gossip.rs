@@ -2,7 +2,7 @@
 //!
 //! The controller is not involved, so clients learn of new leaders even while there is no
 //! controller. The responses also show which brokers are reachable. If only the network between two
-//! brokers fails, a third one relays their requests.
+//! brokers fails, a third one forwards their requests.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -38,7 +38,11 @@ pub(crate) async fn answer(view: &View, process: u64, known: Option<StatusMark>)
 }
 
 /// Asks `broker` on behalf of another one, if there is a connection to it.
-pub(crate) async fn relay(addresses: &Addresses, broker: NodeId, known: Option<StatusMark>) -> Option<StatusUpdate> {
+pub(crate) async fn ask_for_other(
+    addresses: &Addresses,
+    broker: NodeId,
+    known: Option<StatusMark>,
+) -> Option<StatusUpdate> {
     addresses.peer(addresses.get(broker)?.broker).connection()?;
     ask(addresses, broker, None, known).await.ok()
 }
@@ -58,31 +62,31 @@ pub(crate) async fn collect(views: Sharded<View>, addresses: Rc<Addresses>) {
     }
 }
 
-/// Asks `broker` for the changes of its status, or lets `relay` ask it.
+/// Asks `broker` for the changes of its status, or lets `intermediary` ask it.
 async fn ask(
     addresses: &Addresses,
     broker: NodeId,
-    relay: Option<NodeId>,
+    intermediary: Option<NodeId>,
     known: Option<StatusMark>,
 ) -> Result<StatusUpdate, CallError> {
-    let Some(relay) = relay else {
+    let Some(intermediary) = intermediary else {
         return call(&addresses.peer(broker), &PeerRequest::Status(known), ANSWER_TIME_MAX).await;
     };
-    let update = call(&addresses.peer(relay), &PeerRequest::StatusOf(broker, known), ANSWER_TIME_MAX).await;
+    let update = call(&addresses.peer(intermediary), &PeerRequest::StatusOf(broker, known), ANSWER_TIME_MAX).await;
     update.map_err(|error| CallError::Unconnected(error.to_string()))
 }
 
 /// Returns a random other broker that serves clients.
-fn any_relay(view: &View) -> Option<NodeId> {
+fn any_intermediary(view: &View) -> Option<NodeId> {
     let serves = |broker: &NodeId| *broker != view.node() && view.has_been(*broker, Presence::Serving, Duration::ZERO);
-    let relays: Vec<NodeId> = view.state().nodes().filter(serves).collect();
-    relays.get(rt::random_below(relays.len().max(1) as u64) as usize).copied()
+    let intermediaries: Vec<NodeId> = view.state().nodes().filter(serves).collect();
+    intermediaries.get(rt::random_below(intermediaries.len().max(1) as u64) as usize).copied()
 }
 
 async fn poll(views: Sharded<View>, broker: NodeId, addresses: Rc<Addresses>) {
-    let (mut known, mut told, mut relay) = (None::<StatusMark>, None, None);
+    let (mut known, mut told, mut intermediary) = (None::<StatusMark>, None, None);
     loop {
-        let (presence, mark, reports) = match ask(&addresses, broker, relay, known).await {
+        let (presence, mark, reports) = match ask(&addresses, broker, intermediary, known).await {
             Ok(StatusUpdate { mark, reports }) => (mark.presence, Some(mark), reports),
             Err(CallError::Unserved) => (Presence::Starting, None, Vec::new()),
             Err(_) => (Presence::Unreachable, None, Vec::new()),
@@ -96,22 +100,22 @@ async fn poll(views: Sharded<View>, broker: NodeId, addresses: Rc<Addresses>) {
         (known, told) = (mark, Some(presence));
         rt::sleep(if mark.is_some() { PAUSE } else { RETRY_AFTER }).await;
         let is_unconnected = addresses.peer(broker).connection().is_none();
-        let working_relay = relay.filter(|_| mark.is_some() && is_unconnected);
-        share_relay(views, broker, working_relay).await;
-        // Direct and relayed attempts take turns until one succeeds.
-        let needs_relay = relay.is_none() && is_unconnected && presence == Presence::Unreachable;
-        relay = if needs_relay { any_relay(&views.local()) } else { working_relay };
+        let working_intermediary = intermediary.filter(|_| mark.is_some() && is_unconnected);
+        share_intermediary(views, broker, working_intermediary).await;
+        // Direct and indirect attempts take turns until one succeeds.
+        let needs_intermediary = intermediary.is_none() && is_unconnected && presence == Presence::Unreachable;
+        intermediary = if needs_intermediary { any_intermediary(&views.local()) } else { working_intermediary };
     }
 }
 
-async fn share_relay(views: Sharded<View>, broker: NodeId, relay: Option<NodeId>) {
-    if views.local().relays().get(&broker) == relay.as_ref() {
+async fn share_intermediary(views: Sharded<View>, broker: NodeId, intermediary: Option<NodeId>) {
+    if views.local().intermediaries().get(&broker) == intermediary.as_ref() {
         return;
     }
-    if let Some(relay) = relay {
-        tracing::warn!(%broker, %relay, "broker runs, but is only reachable through another one");
+    if let Some(intermediary) = intermediary {
+        tracing::warn!(%broker, relay = %intermediary, "broker runs, but is only reachable through another one");
     }
-    views.map(Lane::Cluster, move |view| view.note_relay(broker, relay)).await;
+    views.map(Lane::Cluster, move |view| view.note_intermediary(broker, intermediary)).await;
 }
 
 fn log_change(broker: NodeId, before: Option<Presence>, now: Presence) {

@@ -30,9 +30,9 @@ const PAUSE_PER_PARTITION: Duration = Duration::from_micros(25);
 /// Time for which a broker must have served before it takes leaderships from another one that
 /// serves. A broker that fails again and again therefore gets none.
 const PROBATION: Duration = Duration::from_secs(2);
-/// Minimum time between two transfers of the controller's role to a relay. With several broken
-/// links, no broker may reach all others.
-const RELAY_INTERVAL: Duration = Duration::from_secs(30);
+/// Minimum time between two transfers of the controller's role to an intermediary. With several
+/// broken links, no broker may reach all others.
+const INTERMEDIARY_INTERVAL: Duration = Duration::from_secs(30);
 /// Time after which an unreachable voter of the controller's log is replaced, if possible.
 const VOTER_ABSENCE_MAX: Duration = Duration::from_secs(30);
 /// The interval at which offline replicas are replaced. A failing disk fails the new ones, too.
@@ -64,7 +64,7 @@ impl Transfers {
 /// Performs the duties of this shard's leaders. Runs until the future is dropped.
 pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     until_several_brokers(cluster.view()).await;
-    let (mut checked_at, mut relay_due_at) = (rt::Instant::ZERO, rt::Instant::ZERO);
+    let (mut checked_at, mut hand_over_due_at) = (rt::Instant::ZERO, rt::Instant::ZERO);
     let mut transfers = Transfers::default();
     loop {
         let changed = cluster.changed().notified();
@@ -72,9 +72,9 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
         if let Some(controller) = cluster.controller() {
             exit_if_failed(&cluster, &controller);
             is_done &= lead_controller(cluster.view(), &controller);
-            let may_hand_over = rt::now() >= relay_due_at && cluster.view().has_been_controller(PROBATION);
-            if may_hand_over && hand_over_to_relay(cluster.view(), controller.replica()) {
-                relay_due_at = rt::now() + RELAY_INTERVAL;
+            let may_hand_over = rt::now() >= hand_over_due_at && cluster.view().has_been_controller(PROBATION);
+            if may_hand_over && hand_over_to_intermediary(cluster.view(), controller.replica()) {
+                hand_over_due_at = rt::now() + INTERMEDIARY_INTERVAL;
             }
             cluster.share_controller_status(&controller);
             match (cluster.view().own_presence(), cluster.storage().is_full()) {
@@ -203,14 +203,17 @@ fn lead_controller(view: &View, controller: &Controller) -> bool {
     replica.members() == members
 }
 
-/// Transfers the controller's role to the relay of a broker that this controller cannot reach,
-/// because such a broker gets no metadata. Returns whether there is such a relay among the voters.
-fn hand_over_to_relay(view: &View, replica: &Rc<Replica>) -> bool {
+/// Transfers the controller's role to the intermediary of a broker that this controller cannot
+/// reach, because such a broker gets no metadata. Returns whether there is such a broker among the
+/// voters.
+fn hand_over_to_intermediary(view: &View, replica: &Rc<Replica>) -> bool {
     let is_missed = |broker: &NodeId| replica.in_sync().iter().all(|member| member.node != *broker);
-    let is_relay = |voter: &Voter| view.relays().iter().any(|(to, relay)| *relay == voter.node && is_missed(to));
-    let relays: Vec<Voter> = replica.members().voters.into_iter().filter(is_relay).collect();
-    hand_over(view, replica, &relays);
-    !relays.is_empty()
+    let is_intermediary = |voter: &Voter| {
+        view.intermediaries().iter().any(|(to, intermediary)| *intermediary == voter.node && is_missed(to))
+    };
+    let intermediaries: Vec<Voter> = replica.members().voters.into_iter().filter(is_intermediary).collect();
+    hand_over(view, replica, &intermediaries);
+    !intermediaries.is_empty()
 }
 
 /// Begins to transfer the leadership, if another one of the `preferred` replicas should lead.

@@ -24,12 +24,12 @@ use ailurus_tier::TierRoot;
 
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::mirrors::MirrorChange;
-use crate::metadata::restore::PartitionOrigin;
+use crate::metadata::restore::RestorePoint;
 use crate::shard::log_config::log_config;
 use crate::shard::status::{Leadership, OwnerReport};
 use crate::shard::view::View;
-use crate::store::origin;
 use crate::store::replicas::{self, ListRequest, ReplicaStore};
+use crate::store::restore_point;
 
 /// Delay before the first retry after a partition could not be opened. Doubles with each retry.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
@@ -380,27 +380,28 @@ impl Reconciler {
         let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
         let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
         let refoundings = placed.refoundings;
-        // A controller of release `03f02289` empties a copy without giving it an origin.
+        // A controller of release `03f02289` empties a copy without giving it a restore point.
         let may_be_emptied = state.topic_by_id(partition.topic)?.is_mirrored()
             && state.brokers().any(|broker| !broker.levels().contains(&FormatLevel::THIRD));
         let is_resumed = config.remote_storage_enable && !may_be_emptied;
-        let origin = state.origin(partition).filter(|origin| origin.refoundings == refoundings || is_resumed);
-        Some(DesiredReplica { replica, topic, founders, refoundings, origin, is_resumed, config, log_config })
+        let restore_point =
+            state.restore_point(partition).filter(|point| point.refoundings == refoundings || is_resumed);
+        Some(DesiredReplica { replica, topic, founders, refoundings, restore_point, is_resumed, config, log_config })
     }
 
     /// Returns the request for the partition's list in the store, if this replica is about to
     /// refound a log that may lack uploaded records.
     fn list_request(&self, partition: TopicIdPartition, desired: &DesiredReplica) -> Option<ListRequest> {
-        let &DesiredReplica { replica, refoundings, origin, .. } = desired;
+        let &DesiredReplica { replica, refoundings, restore_point, .. } = desired;
         let performed = self.storage.log(replica).map_or(0, |log| ailurus_replica::refoundings(&log));
         let owner = self.view.state().store_owner().filter(|owner| owner.is_confirmed).map(|owner| owner.id);
-        let has_objects = match origin {
-            Some(origin) if origin.is_view() => true,
-            Some(origin) if origin.refoundings == refoundings => false,
+        let has_objects = match restore_point {
+            Some(point) if point.is_view() => true,
+            Some(point) if point.refoundings == refoundings => false,
             Some(_) | None => owner.is_some(),
         };
         let is_due = desired.is_resumed && performed < refoundings && self.is_founder(desired);
-        (is_due && has_objects).then_some(ListRequest { partition, refoundings, origin, owner })
+        (is_due && has_objects).then_some(ListRequest { partition, refoundings, restore_point, owner })
     }
 
     async fn stored_root(&self, request: ListRequest, replica: ReplicaId) -> Result<Option<Box<TierRoot>>, String> {
@@ -438,8 +439,8 @@ impl Reconciler {
         if self.is_founder(desired) && ailurus_replica::refoundings(log) < desired.refoundings {
             if let Some(root) = stored {
                 replicas::adopt(log, *root, desired.refoundings).await?;
-            } else if let Some(origin) = desired.origin {
-                origin::begin_log(log, origin, self.store.as_ref().map(|it| it.sections().store())).await?;
+            } else if let Some(point) = desired.restore_point {
+                restore_point::begin_log(log, point, self.store.as_ref().map(|it| it.sections().store())).await?;
             }
             ailurus_replica::refound(log, self.node, desired.refoundings).await?;
         }
@@ -603,7 +604,7 @@ struct DesiredReplica {
     founders: Vec<Voter>,
     refoundings: u16,
     /// Set if the partition was restored, unless it was emptied on purpose since.
-    origin: Option<PartitionOrigin>,
+    restore_point: Option<RestorePoint>,
     /// Whether a refounded log continues from the object store.
     is_resumed: bool,
     config: Rc<TopicConfig>,

@@ -29,8 +29,8 @@ pub(crate) struct View {
     statuses: RefCell<Statuses>,
     /// The controller, and the time since which this is known.
     controller: Cell<(Option<NodeId>, rt::Instant)>,
-    /// See [`View::relays`].
-    relays: RefCell<BTreeMap<NodeId, NodeId>>,
+    /// See [`View::intermediaries`].
+    intermediaries: RefCell<BTreeMap<NodeId, NodeId>>,
     configs: RefCell<Configs>,
     /// Deleted topics that [`View::take_deleted_topics`] has not returned yet, with their names.
     deleted: RefCell<BTreeMap<TopicId, Rc<str>>>,
@@ -50,7 +50,7 @@ impl View {
             placement: RefCell::new(Placement::new(rt::shard_count())),
             statuses: RefCell::new(statuses),
             controller: Cell::new((None, rt::now())),
-            relays: RefCell::default(),
+            intermediaries: RefCell::default(),
             configs: RefCell::new(Configs::new(node, settings)),
             deleted: RefCell::default(),
             changed: Notify::new(),
@@ -230,15 +230,15 @@ impl View {
     }
 
     /// Returns the brokers to which this one cannot connect, each with a broker that reaches both.
-    pub(crate) fn relays(&self) -> BTreeMap<NodeId, NodeId> {
-        self.relays.borrow().clone()
+    pub(crate) fn intermediaries(&self) -> BTreeMap<NodeId, NodeId> {
+        self.intermediaries.borrow().clone()
     }
 
     /// Records through which other broker, if any, `broker` is reached.
-    pub(crate) fn note_relay(&self, broker: NodeId, relay: Option<NodeId>) {
-        match relay {
-            Some(relay) => self.relays.borrow_mut().insert(broker, relay),
-            None => self.relays.borrow_mut().remove(&broker),
+    pub(crate) fn note_intermediary(&self, broker: NodeId, intermediary: Option<NodeId>) {
+        match intermediary {
+            Some(intermediary) => self.intermediaries.borrow_mut().insert(broker, intermediary),
+            None => self.intermediaries.borrow_mut().remove(&broker),
         };
     }
 

@@ -12,7 +12,7 @@ use ailurus_settings::BrokerConfig;
 use ailurus_storage::{Log, StorageError};
 use ailurus_tier::{SectionCache, TierCompaction, TierRoot};
 
-use crate::metadata::restore::PartitionOrigin;
+use crate::metadata::restore::RestorePoint;
 
 /// Creates a shard's [`ReplicaStore`]. It is called once on each shard, before a replica opens.
 pub type StoreOpener = Arc<dyn Fn(&BrokerConfig) -> Rc<dyn ReplicaStore> + Send + Sync>;
@@ -37,7 +37,7 @@ pub struct ListRequest {
     /// The refounding that the founder is about to perform.
     pub refoundings: u16,
     /// Set if the partition was restored.
-    pub origin: Option<PartitionOrigin>,
+    pub restore_point: Option<RestorePoint>,
     /// The id under which this cluster owns the store. A read-only cluster has none.
     pub owner: Option<u128>,
 }

@@ -14,7 +14,7 @@ use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{ShardId, Term};
 use ailurus_partition::AppendOutcome;
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_record::{BatchBuilder, Limits, verify};
 use ailurus_rt::sim::{Sim, SimConfig, seeds};
 use ailurus_rt::{self as rt, Lane, Sharded};
@@ -270,7 +270,7 @@ fn a_partition_that_cannot_be_opened_can_be_deleted() {
             batch.push(rt::unix_ms(), None, Some(&[7; 400]), &[]);
             let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
             assert!(matches!(
-                partition.append(&batch, AppendOrigin::Client, rt::unix_ms()),
+                partition.append(&batch, AppendAuthor::Client, rt::unix_ms()),
                 AppendOutcome::Appended(_)
             ));
         }

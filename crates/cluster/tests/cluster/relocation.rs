@@ -11,7 +11,7 @@ use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigResource
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, ShardId};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, IsolationLevel};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
@@ -72,7 +72,7 @@ async fn write(local: Rc<ClusterShard>, number: usize, known: Rc<RefCell<Known>>
             assert!(next >= acked, "{acked} records were acknowledged, and {next} are left");
             batch.push(rt::unix_ms(), None, Some(&next.to_be_bytes()), &[]);
             let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-            let AppendOutcome::Appended(appended) = partition.append(&batch, AppendOrigin::Client, rt::unix_ms())
+            let AppendOutcome::Appended(appended) = partition.append(&batch, AppendAuthor::Client, rt::unix_ms())
             else {
                 panic!("refused")
             };

@@ -17,7 +17,7 @@ use ailurus_cluster::controller::command::{
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_rt::sim::{Outcome, Sim, SimConfig};
@@ -102,7 +102,7 @@ async fn append(cluster: Sharded<ClusterShard>, partition: i32, record: i64) {
         let mut batch = BatchBuilder::new();
         batch.push(rt::unix_ms(), None, Some(value(partition, record).as_bytes()), &[]);
         let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-        match open.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
+        match open.append(&batch, AppendAuthor::Client, rt::unix_ms()) {
             AppendOutcome::Appended(appended) => {
                 assert_eq!(appended.receipt.base, Offset(record));
                 open.until_acked(appended.receipt, Acks::All).await;

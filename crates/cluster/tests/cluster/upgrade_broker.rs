@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, Voter};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
@@ -73,7 +73,7 @@ async fn produce(partition: &Partition, value: &str) {
     let mut batch = BatchBuilder::new();
     batch.push(rt::unix_ms(), None, Some(value.as_bytes()), &[]);
     let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
-    let AppendOutcome::Appended(appended) = partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) else {
+    let AppendOutcome::Appended(appended) = partition.append(&batch, AppendAuthor::Client, rt::unix_ms()) else {
         panic!("the batch is appended");
     };
     assert_eq!(partition.until_acked(appended.receipt, Acks::All).await, AckOutcome::Acked);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ailurus_http::{CallerClaim, HttpPeer, ShardCalls};
+use ailurus_http::{HttpPeer, PresentedIdentity, ShardCalls};
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::sasl::http::authenticate;
 use ailurus_rt as rt;
@@ -34,16 +34,16 @@ pub(crate) struct IdentityAccess {
 }
 
 impl IdentityAccess {
-    /// Returns the principal that a request has claimed, and its proof.
+    /// Returns the principal that a request has presented, and its proof.
     pub(crate) async fn identify(
         &self,
         peer: &HttpPeer,
-        claim: CallerClaim,
+        presented: PresentedIdentity,
     ) -> Result<(Principal, CallerProof), ApiError> {
-        match claim {
-            CallerClaim::Anonymous => Ok((Principal::ANONYMOUS, CallerProof::Anonymous)),
-            CallerClaim::Session(token) => self.of_session(token).await,
-            CallerClaim::Credentials(credentials) => self.of_credentials(peer, credentials).await,
+        match presented {
+            PresentedIdentity::Anonymous => Ok((Principal::ANONYMOUS, CallerProof::Anonymous)),
+            PresentedIdentity::Session(token) => self.of_session(token).await,
+            PresentedIdentity::Credentials(credentials) => self.of_credentials(peer, credentials).await,
         }
     }
 

@@ -94,14 +94,14 @@ function appearance(text, { kind, small, writes, label }) {
 
 /**
  * @param {string} text
- * @param {HTMLElement} origin
+ * @param {HTMLElement} control
  */
-function copyBySelection(text, origin) {
+function copyBySelection(text, control) {
   const area = h("textarea", { class: "sr-only", value: text });
-  origin.after(area);
+  control.after(area);
   area.select();
   const isCopied = document.execCommand("copy");
   area.remove();
-  origin.focus();
+  control.focus();
   if (!isCopied) throw new Error("The browser does not allow copying on this page.");
 }

@@ -147,7 +147,7 @@ impl Transactions {
         partitions: Vec<TopicIdPartition>,
     ) -> Vec<Result<(), MarkerError>> {
         let marker =
-            MarkerRequest { producer, commits: outcome == TransactionOutcome::Commit, coordinator_epoch, origin: None };
+            MarkerRequest { producer, commits: outcome == TransactionOutcome::Commit, coordinator_epoch, fence: None };
         let requests = partitions.into_iter().map(|partition| (partition, TransactionRequest::Mark(marker))).collect();
         let result = |response| match response {
             Some(TransactionResponse::Mark(result)) => result,

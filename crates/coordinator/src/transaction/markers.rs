@@ -20,7 +20,7 @@ pub(super) async fn write(
 ) -> Result<(), MarkerError> {
     let cluster = groups.cluster();
     cluster.until_space().await;
-    let in_term = |partition: &Rc<Partition>| request.origin.is_none_or(|(_, term)| term == partition.leader_epoch());
+    let in_term = |partition: &Rc<Partition>| request.fence.is_none_or(|(_, term)| term == partition.leader_epoch());
     let partition = cluster.partition(id).filter(in_term).ok_or(MarkerError::NotLeader)?;
     let has_groups = cluster.state().topic(OFFSETS_TOPIC).is_some_and(|topic| topic.id == id.topic);
     let outcome = match has_groups {

@@ -34,7 +34,7 @@ pub(super) struct MarkerRequest {
     /// The end of the coordinator's log after the decision, and the only term in which the
     /// partition may accept the request. Together they keep a delayed request from ending a later
     /// transaction. `None` for the marker of an operator.
-    pub(super) origin: Option<(Offset, Term)>,
+    pub(super) fence: Option<(Offset, Term)>,
 }
 
 impl MarkerRequest {
@@ -44,7 +44,7 @@ impl MarkerRequest {
             producer_epoch: self.producer.epoch,
             coordinator_epoch: self.coordinator_epoch,
             outcome: if self.commits { TransactionOutcome::Commit } else { TransactionOutcome::Abort },
-            decided_at: self.origin.map(|(decided_at, _)| decided_at),
+            decided_at: self.fence.map(|(decided_at, _)| decided_at),
         }
     }
 }

@@ -192,7 +192,7 @@ impl TransactionService {
             producer: transaction.producer,
             commits: transaction.state.outcome() == Some(TransactionOutcome::Commit),
             coordinator_epoch: runtime.log().term().0,
-            origin: None,
+            fence: None,
         };
         let complete = |stm: &mut TransactionStm, now, effects: &mut TransactionEffects| {
             stm.complete(now, &id, effects);
@@ -250,7 +250,7 @@ impl TransactionService {
         let cluster = self.cluster();
         let request = |partition: &TopicIdPartition| {
             let term = cluster.leader(*partition).map(|(_, term)| term).unwrap_or_default();
-            (*partition, TransactionRequest::Mark(MarkerRequest { origin: Some((decided_at, term)), ..marker }))
+            (*partition, TransactionRequest::Mark(MarkerRequest { fence: Some((decided_at, term)), ..marker }))
         };
         let responses = routing::ask_leaders(self.parts(), partitions.iter().map(request).collect()).await;
         // A partition learns a later epoch only after the transaction has ended there.

@@ -81,9 +81,9 @@ enum NonAsciiHost {
     Foreign,
 }
 
-/// The identity that a request claims. It has no `Debug` output, because it contains secrets.
+/// The identity that a request presents. It has no `Debug` output, because it contains secrets.
 #[derive(Clone, PartialEq, Eq)]
-pub enum CallerClaim {
+pub enum PresentedIdentity {
     /// The request has no credentials, and needs none.
     Anonymous,
     /// The token of a session, which the server must look up.
@@ -189,19 +189,19 @@ impl HttpGate {
         }
     }
 
-    /// Returns the identity that a request claims. The header `Authorization` takes precedence over
-    /// a certificate, and a request with either is never anonymous.
+    /// Returns the identity that a request presents. The header `Authorization` takes precedence
+    /// over a certificate, and a request with either is never anonymous.
     ///
     /// # Errors
     /// The rules refuse the request, whatever its credentials would prove.
-    pub fn decide(&self, peer: &HttpPeer, headers: &HeaderMap) -> Result<CallerClaim, HttpRefusal> {
+    pub fn decide(&self, peer: &HttpPeer, headers: &HeaderMap) -> Result<PresentedIdentity, HttpRefusal> {
         if !self.serves_other_sites && !is_same_origin(headers) {
             return Err(HttpRefusal::OtherSite);
         }
         let header = headers.get(AUTHORIZATION).map(|value| value.as_bytes());
         if let Some(token) = header.and_then(|value| value.strip_prefix(b"Session ")).filter(|_| self.accepts_sessions)
         {
-            return Ok(CallerClaim::Session(String::from_utf8_lossy(token).into_owned()));
+            return Ok(PresentedIdentity::Session(String::from_utf8_lossy(token).into_owned()));
         }
         let credentials = match header {
             Some(value) => Credentials::parse(value),
@@ -209,9 +209,9 @@ impl HttpGate {
             None => Credentials::None,
         };
         match credentials {
-            Credentials::None => self.admit_anonymous(peer, headers).map(|()| CallerClaim::Anonymous),
+            Credentials::None => self.admit_anonymous(peer, headers).map(|()| PresentedIdentity::Anonymous),
             Credentials::Basic(..) if !self.accepts_passwords => Err(HttpRefusal::Password),
-            credentials => Ok(CallerClaim::Credentials(credentials)),
+            credentials => Ok(PresentedIdentity::Credentials(credentials)),
         }
     }
 

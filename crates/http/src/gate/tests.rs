@@ -91,17 +91,17 @@ fn answers(situation: &str) -> [String; 3] {
     }
     let console = HttpGate::console(anonymous, vec!["kafka.example".into()], !open.is_empty(), passwords);
     [HttpGate::admin(anonymous), console, HttpGate::rest(bound, open, passwords)].map(|gate| {
-        let claim = match gate.decide(&peer, &headers) {
+        let presented = match gate.decide(&peer, &headers) {
             Err(refusal) => return format!("{refusal:?}"),
-            Ok(CallerClaim::Anonymous) => "anonymous",
-            Ok(CallerClaim::Session(_)) => "session",
-            Ok(CallerClaim::Credentials(Credentials::Basic(..))) => "password",
-            Ok(CallerClaim::Credentials(Credentials::Bearer(_))) => "token",
-            Ok(CallerClaim::Credentials(Credentials::Certificate(_))) => "certificate",
-            Ok(CallerClaim::Credentials(Credentials::Unusable)) => "unusable",
-            Ok(CallerClaim::Credentials(Credentials::None)) => panic!("missing credentials are no claim"),
+            Ok(PresentedIdentity::Anonymous) => "anonymous",
+            Ok(PresentedIdentity::Session(_)) => "session",
+            Ok(PresentedIdentity::Credentials(Credentials::Basic(..))) => "password",
+            Ok(PresentedIdentity::Credentials(Credentials::Bearer(_))) => "token",
+            Ok(PresentedIdentity::Credentials(Credentials::Certificate(_))) => "certificate",
+            Ok(PresentedIdentity::Credentials(Credentials::Unusable)) => "unusable",
+            Ok(PresentedIdentity::Credentials(Credentials::None)) => panic!("missing credentials are no identity"),
         };
-        claim.to_owned()
+        presented.to_owned()
     })
 }
 

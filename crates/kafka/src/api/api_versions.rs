@@ -53,7 +53,7 @@ fn finalized_features(cluster: &ClusterShard) -> Vec<FinalizedFeatureKey> {
 }
 
 pub(crate) async fn api_versions(request: &mut RequestContext, body: ApiVersionsRequest) -> ApiVersionsResponse {
-    let response = respond(request.shard(), request.origin(), request.version(), &body);
+    let response = respond(request.shard(), request.client(), request.version(), &body);
     if response.error_code == ErrorCode::None && is_misdirected(request.shard(), &body) {
         return ApiVersionsResponse { error_code: ErrorCode::RebootstrapRequired, ..Default::default() };
     }
@@ -71,7 +71,7 @@ fn is_misdirected(shard: &KafkaShard, body: &ApiVersionsRequest) -> bool {
 /// Answers a request, also one of a client that has not authenticated yet.
 pub(crate) fn respond(
     shard: &KafkaShard,
-    origin: &ClientContext,
+    client: &ClientContext,
     version: i16,
     body: &ApiVersionsRequest,
 ) -> ApiVersionsResponse {
@@ -80,7 +80,7 @@ pub(crate) fn respond(
         return ApiVersionsResponse { error_code: ErrorCode::InvalidRequest, ..Default::default() };
     }
     if version >= 3 {
-        origin.set_software(&body.client_software_name, &body.client_software_version);
+        client.set_software(&body.client_software_name, &body.client_software_version);
     }
     ApiVersionsResponse {
         api_keys: advertised(shard),

@@ -35,7 +35,7 @@ impl ServiceRequest for RequestContext {
     }
 
     fn client(&self) -> (Principal, IpAddr) {
-        (self.origin().principal().clone(), self.client_host())
+        (self.client().principal().clone(), self.client_host())
     }
 
     fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {

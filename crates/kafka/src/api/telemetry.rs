@@ -121,8 +121,8 @@ async fn decode(
 /// Returns what the current subscriptions ask of the request's client, which has the instance `id`.
 async fn effective(request: &RequestContext, id: u128) -> EffectiveSubscription {
     let (client_id, instance) = (shortened(request.client_id()), instance_text(id));
-    let (software, version) = request.origin().software();
-    let source = request.origin().address();
+    let (software, version) = request.client().software();
+    let source = request.client().address();
     let (address, port) = (source.ip().to_canonical().to_string(), source.port().to_string());
     let property = |name| match name {
         ClientProperty::Id => client_id.as_str(),

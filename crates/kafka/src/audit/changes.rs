@@ -48,7 +48,7 @@ impl CommandItems {
             | Command::Admit(_)
             | Command::RenewReplicas(_)
             | Command::KeepOnly(_)
-            | Command::ClaimStore { .. }
+            | Command::TakeStore { .. }
             | Command::RenounceStore(_)
             | Command::DeletedTopics(_)
             | Command::CatchUp => 0,

@@ -25,20 +25,20 @@ const REFUSAL_DELAY: Duration = Duration::from_millis(500);
 /// The audit log as one request, or one connection, uses it.
 pub(crate) struct AuditHandle<'a> {
     recorder: &'a Recorder,
-    origin: &'a ClientContext,
+    client: &'a ClientContext,
     principal: Principal,
     header: Option<&'a RequestHeader>,
 }
 
 impl<'a> AuditHandle<'a> {
-    pub(crate) fn new(recorder: &'a Recorder, origin: &'a ClientContext, header: Option<&'a RequestHeader>) -> Self {
-        AuditHandle { recorder, origin, principal: origin.principal().clone(), header }
+    pub(crate) fn new(recorder: &'a Recorder, client: &'a ClientContext, header: Option<&'a RequestHeader>) -> Self {
+        AuditHandle { recorder, client, principal: client.principal().clone(), header }
     }
 
     /// Records an action of the client. Returns false if the action must not be carried out,
     /// because its record is required and cannot be written. Nothing more is answered then.
     pub(crate) fn note(&self, action: AuditAction<'_>) -> bool {
-        let (event, pending_audits, topic) = (self.event(action), self.origin.pending_audits(), self.recorder.topic());
+        let (event, pending_audits, topic) = (self.event(action), self.client.pending_audits(), self.recorder.topic());
         if !self.recorder.selects(&event) {
             return true;
         }
@@ -58,7 +58,7 @@ impl<'a> AuditHandle<'a> {
     /// Waits until the records of the connection are durable. Returns false if the connection must
     /// be closed instead.
     pub(crate) async fn settle(&self) -> bool {
-        let (pending_audits, topic) = (self.origin.pending_audits(), self.recorder.topic());
+        let (pending_audits, topic) = (self.client.pending_audits(), self.recorder.topic());
         let ticket = pending_audits.awaited();
         let may_go_on = || topic.has_written(ticket) || !self.recorder.is_lossless();
         if topic.until(self.recorder.patience(), may_go_on).await {
@@ -148,8 +148,8 @@ impl<'a> AuditHandle<'a> {
     fn event<'b>(&'b self, action: AuditAction<'b>) -> AuditEvent<'b> {
         let actor = Actor {
             principal: &self.principal,
-            address: self.origin.address().ip(),
-            listener: self.origin.listener_name(),
+            address: self.client.address().ip(),
+            listener: self.client.listener_name(),
             client_id: self.header.and_then(|header| header.client_id.as_deref()),
             api: self.api().map(ApiKey::name),
         };

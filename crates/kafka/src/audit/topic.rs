@@ -7,7 +7,7 @@ use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal};
 use ailurus_model::{PartitionId, TopicIdPartition};
 use ailurus_partition::AppendOutcome;
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_record::{BatchBuilder, Codec, Limits, verify};
 use ailurus_replica::AckOutcome;
 use ailurus_rpc::Channel;
@@ -41,7 +41,7 @@ impl Appender {
         let batch = verify(batch.into(), &Limits::PRODUCE).ok()?;
         self.cluster.until_space().await;
         let partition = self.cluster.partition(target).filter(|_| find(&self.cluster) == Some(target))?;
-        let AppendOutcome::Appended(appended) = partition.append(&batch, AppendOrigin::Coordinator, rt::unix_ms())
+        let AppendOutcome::Appended(appended) = partition.append(&batch, AppendAuthor::Coordinator, rt::unix_ms())
         else {
             return None;
         };

@@ -99,6 +99,6 @@ impl RequestContext {
     }
 
     fn as_caller<R>(&self, ask: impl FnOnce(Caller<'_>) -> R) -> R {
-        ask(Caller { principal: self.origin().principal().as_str(), host: self.client_host() })
+        ask(Caller { principal: self.client().principal().as_str(), host: self.client_host() })
     }
 }

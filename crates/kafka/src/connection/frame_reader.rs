@@ -56,13 +56,13 @@ impl ReadEnd {
     }
 }
 
-/// Reads the next frame, as soon as the quotas of `origin` allow it. Returns `None` at the end of
+/// Reads the next frame, as soon as the quotas of `client` allow it. Returns `None` at the end of
 /// the connection.
 pub(crate) async fn next_frame(
     shard: &KafkaShard,
     rx: &mut ConnRx,
     liveness: &Liveness,
-    origin: &ClientContext,
+    client: &ClientContext,
 ) -> Result<Option<RequestFrame>, ReadEnd> {
     let Some(length) = liveness.reading(rx.read(LENGTH_BYTES)).await.map_err(ReadEnd::of)? else { return Ok(None) };
     let prefix: [u8; LENGTH_BYTES] = length[..].try_into().expect("as many bytes as were asked for");
@@ -72,14 +72,14 @@ pub(crate) async fn next_frame(
         log_too_large(shard, length, prefix);
         return Err(ReadEnd::Refused(why_too_large(prefix)));
     }
-    if shard.accounts().is_active() && origin.throttle().may_delay(length) {
+    if shard.accounts().is_active() && client.throttle().may_delay(length) {
         // The frame may be charged in advance, so it must be more than an announcement.
         liveness.reading(rx.arrived(length.min(PART))).await.map_err(ReadEnd::of)?;
-        let principal = origin.principal().clone();
-        Box::pin(origin.throttle().until_readable(shard.accounts(), principal, length)).await;
+        let principal = client.principal().clone();
+        Box::pin(client.throttle().until_readable(shard.accounts(), principal, length)).await;
     }
-    let frame = read(shard, rx, length, liveness, origin).await;
-    let frame = frame.inspect_err(|_| _ = origin.throttle().release(shard.accounts(), length))?;
+    let frame = read(shard, rx, length, liveness, client).await;
+    let frame = frame.inspect_err(|_| _ = client.throttle().release(shard.accounts(), length))?;
     let bytes_in = &shard.stats().bytes_in;
     bytes_in.set(bytes_in.get() + length as u64 + LENGTH_BYTES as u64);
     Ok(Some(frame))
@@ -105,7 +105,7 @@ async fn read(
     rx: &mut ConnRx,
     length: usize,
     liveness: &Liveness,
-    origin: &ClientContext,
+    client: &ClientContext,
 ) -> Result<RequestFrame, ReadEnd> {
     let memory = shard.admission().for_frame(length as u64);
     // A frame that takes more than the largest permit is charged with the largest permit.
@@ -115,14 +115,14 @@ async fn read(
         return Ok((receive(rx, length, liveness).await?, permit));
     }
     // Without security, all clients have one principal, and an allowance would only slow them down.
-    let has_principal = || !origin.principal().is_anonymous() || shard.cluster().authorizer().is_some();
+    let has_principal = || !client.principal().is_anonymous() || shard.cluster().authorizer().is_some();
     if (bytes <= memory.allowance_bytes() || !has_principal())
         && let Some(granted) = memory.for_whole(bytes)
     {
         let frame = receive(rx, length, liveness).await?;
         return Ok((frame, granted.permit));
     }
-    let allowance = (length > PART && has_principal()).then(|| memory.allowance(&origin.principal()));
+    let allowance = (length > PART && has_principal()).then(|| memory.allowance(&client.principal()));
     let _allowed = match &allowance {
         Some(allowance) => {
             // A client that only announces a frame must hold nothing.

@@ -31,14 +31,14 @@ pub(crate) type Authenticated = (ConnRx, ConnTx, ClientContext);
 type FailedHandshake = (Handshake, Option<Cow<'static, str>>);
 
 /// Authenticates the client of a new connection. Returns `None` if the connection was closed.
-pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: ClientContext) -> Option<Authenticated> {
-    let (host, listener) = (origin.address().ip(), origin.listener().index);
-    let time_max = Duration::from_millis(origin.listener().config.connection_authentication_timeout_ms as u64);
+pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, client: ClientContext) -> Option<Authenticated> {
+    let (host, listener) = (client.address().ip(), client.listener().index);
+    let time_max = Duration::from_millis(client.listener().config.connection_authentication_timeout_ms as u64);
     let liveness = Rc::new(Liveness::new(conn.closer()));
     let _registered = shard.connections().register(&liveness)?;
     let most = shard.settings().max_connections_unauthenticated as usize / usize::from(rt::active_shards());
     let newcomer = shard.connections().unauthenticated().enter(host, liveness.end(), most);
-    let mut steps = rt::spawn(rt::TaskClass::Handshake, steps(shard.clone(), conn, origin));
+    let mut steps = rt::spawn(rt::TaskClass::Handshake, steps(shard.clone(), conn, client));
     let ended = rt::timeout(time_max, liveness.unless_gone(Pin::new(&mut steps))).await;
     let kept_place = newcomer.leave();
     let (outcome, reason) = match ended {
@@ -62,32 +62,32 @@ pub(crate) async fn perform(shard: &Rc<KafkaShard>, conn: Conn, origin: ClientCo
 const DISPLACED: &str = "a newer connection took its place among max.connections.unauthenticated";
 const TIMED_OUT: &str = "it did not authenticate within connection.authentication.timeout.ms";
 
-async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, origin: ClientContext) -> Result<Authenticated, FailedHandshake> {
-    let listener = origin.listener();
+async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, client: ClientContext) -> Result<Authenticated, FailedHandshake> {
+    let listener = client.listener();
     if listener.protocol.has_tls() {
         let tls = listener.tls.as_ref().expect("the server's start has checked it");
         let encrypted = encrypt(conn, tls, !listener.protocol.has_sasl()).await;
         if let Err((_, Some(reason))) = &encrypted {
-            audit(&shard, &origin, Some(reason));
+            audit(&shard, &client, Some(reason));
         }
         let principal;
         (conn, principal) = encrypted?;
-        origin.set_principal(principal);
-        if !origin.principal().is_anonymous() {
-            audit(&shard, &origin, None);
+        client.set_principal(principal);
+        if !client.principal().is_anonymous() {
+            audit(&shard, &client, None);
         }
     }
     let (mut rx, mut tx) = conn.split();
-    if listener.protocol.has_sasl() && !authenticate(&shard, &origin, &mut rx, &mut tx).await {
+    if listener.protocol.has_sasl() && !authenticate(&shard, &client, &mut rx, &mut tx).await {
         return Err((Handshake::SaslFailed, None));
     }
-    Ok((rx, tx, origin))
+    Ok((rx, tx, client))
 }
 
 /// Records the outcome of a TLS handshake in the audit log.
-fn audit(shard: &KafkaShard, origin: &ClientContext, failure: Option<&str>) {
+fn audit(shard: &KafkaShard, client: &ClientContext, failure: Option<&str>) {
     if let Some(recorder) = shard.recorder() {
-        AuditHandle::new(recorder, origin, None).note(AuditAction::Authentication {
+        AuditHandle::new(recorder, client, None).note(AuditAction::Authentication {
             mechanism: "TLS",
             user: None,
             failure,

@@ -44,7 +44,7 @@ pub(crate) struct Liveness {
     gone: StopRequest,
     closer: Closer,
     /// The client, once it is authenticated.
-    origin: Option<Rc<ClientContext>>,
+    client: Option<Rc<ClientContext>>,
 }
 
 /// How fast a frame arrives.
@@ -81,13 +81,13 @@ impl Liveness {
             holding: Cell::new(false),
             gone: StopRequest::new(),
             closer,
-            origin: None,
+            client: None,
         }
     }
 
-    /// Returns the liveness of a connection that is not idle while a quota makes `origin` wait.
-    pub(crate) fn of_client(closer: Closer, origin: Rc<ClientContext>) -> Self {
-        Liveness { origin: Some(origin), ..Liveness::new(closer) }
+    /// Returns the liveness of a connection that is not idle while a quota makes `client` wait.
+    pub(crate) fn of_client(closer: Closer, client: Rc<ClientContext>) -> Self {
+        Liveness { client: Some(client), ..Liveness::new(closer) }
     }
 
     /// Returns whether no byte has moved for `most` although the client should send or read. The
@@ -99,7 +99,7 @@ impl Liveness {
             self.quiet.set((now, moved));
             return false;
         }
-        let since = self.origin.as_ref().map_or(since, |origin| since.max(origin.throttle().muted_until()));
+        let since = self.client.as_ref().map_or(since, |client| since.max(client.throttle().muted_until()));
         most.is_some_and(|most| now - since >= most)
     }
 
@@ -152,7 +152,7 @@ impl Liveness {
     /// Like [`Liveness::shut_down`], but so that the client asks again elsewhere; see
     /// [`RequestContext::closing_answer`](crate::request::RequestContext::closing_answer).
     pub(crate) fn send_away(&self) {
-        if self.origin.as_ref().is_some_and(|origin| origin.awaits_first_response()) {
+        if self.client.as_ref().is_some_and(|client| client.awaits_first_response()) {
             self.closer.reset();
         }
         self.shut_down();

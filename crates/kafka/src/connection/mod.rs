@@ -211,34 +211,34 @@ pub(crate) async fn serve(shard: Rc<KafkaShard>, listener: Arc<ClientListener>, 
 /// Checks the limits for a new connection, and authenticates its client. Returns `None` if the
 /// connection is refused.
 async fn begin(shard: &Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn) -> Option<(Authenticated, Places)> {
-    let origin = ClientContext::new(conn.peer(), rt::now(), listener);
-    let of_address = admit(shard, origin.listener(), &conn).await?;
-    let (rx, tx, origin) = if origin.listener().protocol == SecurityProtocol::Plaintext {
+    let client = ClientContext::new(conn.peer(), rt::now(), listener);
+    let of_address = admit(shard, client.listener(), &conn).await?;
+    let (rx, tx, client) = if client.listener().protocol == SecurityProtocol::Plaintext {
         let (rx, tx) = conn.split();
-        (rx, tx, origin)
+        (rx, tx, client)
     } else {
-        handshake::perform(shard, conn, origin).await?
+        handshake::perform(shard, conn, client).await?
     };
-    match admit_authenticated(shard, origin.listener(), &rx).await {
-        Ok(of_listener) => Some(((rx, tx, origin), (of_address, of_listener))),
+    match admit_authenticated(shard, client.listener(), &rx).await {
+        Ok(of_listener) => Some(((rx, tx, client), (of_address, of_listener))),
         Err(reason) => {
             shard.stats().turned_away.update(|count| count + 1);
-            shard.refusals().note(origin.address().ip(), None, reason);
+            shard.refusals().note(client.address().ip(), None, reason);
             None
         }
     }
 }
 
 /// Serves a connection until it ends or moves to another shard.
-async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, place: Places) {
-    let origin = Rc::new(origin);
-    let liveness = Rc::new(Liveness::of_client(rx.closer(), origin.clone()));
+async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, client): Authenticated, place: Places) {
+    let client = Rc::new(client);
+    let liveness = Rc::new(Liveness::of_client(rx.closer(), client.clone()));
     let Some(_registered) = shard.connections().register(&liveness) else { return };
     let replies = Rc::new(Replies::default());
     let mut writer = rt::spawn(rt::TaskClass::Kafka, write(replies.clone(), tx, liveness.clone()));
-    let end = liveness.unless_gone(pin!(read(&shard, rx, &replies, &liveness, &origin))).await;
+    let end = liveness.unless_gone(pin!(read(&shard, rx, &replies, &liveness, &client))).await;
     if let Some(Err(ReadEnd::Refused(reason))) = end {
-        shard.refusals().note(origin.address().ip(), None, reason);
+        shard.refusals().note(client.address().ip(), None, reason);
     }
     if matches!(end, Some(Err(ReadEnd::Refused(_) | ReadEnd::Cut))) {
         let refused = &shard.stats().refused_connections;
@@ -247,7 +247,7 @@ async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, 
     replies.end();
     if let Some(Ok(Some((rx, to)))) = end {
         if let Some(Some(tx)) = liveness.unless_gone(Pin::new(&mut writer)).await {
-            return move_away(&shard, to, Conn::join(rx, tx), place, Rc::unwrap_or_clone(origin));
+            return move_away(&shard, to, Conn::join(rx, tx), place, Rc::unwrap_or_clone(client));
         }
     } else if !matches!(end, None | Some(Err(ReadEnd::Gone))) {
         liveness.unless_gone(pin!(last_answers(&mut writer, liveness.closer()))).await;
@@ -255,23 +255,23 @@ async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, origin): Authenticated, 
     liveness.shut_down();
     writer.cancel().await;
     replies.cancel().await;
-    if let Some(tag) = origin.share_tag() {
+    if let Some(tag) = client.share_tag() {
         Box::pin(close_all_of(shard.sharded(), tag)).await;
     }
 }
 
 /// Continues a connection and its fetch session on the shard `to`.
-fn move_away(shard: &KafkaShard, to: ShardId, conn: Conn, place: Places, origin: ClientContext) {
-    let (shards, id) = (shard.sharded(), origin.fetch_session().get());
+fn move_away(shard: &KafkaShard, to: ShardId, conn: Conn, place: Places, client: ClientContext) {
+    let (shards, id) = (shard.sharded(), client.fetch_session().get());
     let session = shard.sessions().take(id);
     shard.stats().moved_connections.update(|count| count + 1);
-    origin.affinity().on_move(to, rt::now());
+    client.affinity().on_move(to, rt::now());
     conn.move_to(to, Lane::Kafka, move |conn| -> LocalBoxFuture<()> {
         let (shard, (rx, tx)) = (shards.local(), conn.split());
         if let Some(session) = session {
             shard.sessions().adopt(id, session, rt::now());
         }
-        Box::pin(serve_admitted(shard, (rx, tx, origin), place))
+        Box::pin(serve_admitted(shard, (rx, tx, client), place))
     });
 }
 
@@ -345,23 +345,23 @@ async fn read(
     mut rx: ConnRx,
     replies: &Rc<Replies>,
     liveness: &Rc<Liveness>,
-    origin: &Rc<ClientContext>,
+    client: &Rc<ClientContext>,
 ) -> Result<Option<(ConnRx, ShardId)>, ReadEnd> {
     let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
-    while let Some((frame, permit)) = frame_reader::next_frame(shard, &mut rx, liveness, origin).await? {
+    while let Some((frame, permit)) = frame_reader::next_frame(shard, &mut rx, liveness, client).await? {
         let turn_end = {
-            let request = RequestContext::new(shard.clone(), frame, permit, origin.clone(), lasting_waits.clone());
+            let request = RequestContext::new(shard.clone(), frame, permit, client.clone(), lasting_waits.clone());
             let (request, order) = request.map_err(|_| ReadEnd::Refused("the request header is malformed"))?;
             replies.start(request, order)
         };
         let _dropped_is_the_message = turn_end.await;
-        if origin.has_sasl() && origin.session().has_failed() {
+        if client.has_sasl() && client.session().has_failed() {
             break;
         }
         replies.changed.until(|| replies.has_space().then_some(())).await;
         if rx.ahead() == 0
-            && moves.is_due(origin)
-            && let Some(planned) = Box::pin(moves.plan(shard, origin)).await
+            && moves.is_due(client)
+            && let Some(planned) = Box::pin(moves.plan(shard, client)).await
         {
             let is_answered = replies.changed.until(|| replies.queue.borrow().is_empty().then_some(()));
             match rt::timeout(MOVE_WAIT_MAX, is_answered).await {

@@ -38,12 +38,12 @@ impl MovePlanner {
     }
 
     /// Returns whether [`MovePlanner::plan`] should be called. It is checked for each request.
-    pub(crate) fn is_due(&self, origin: &ClientContext) -> bool {
-        (rt::active_shards() != self.active_shards || origin.affinity().is_due()) && rt::now() >= self.retry_at
+    pub(crate) fn is_due(&self, client: &ClientContext) -> bool {
+        (rt::active_shards() != self.active_shards || client.affinity().is_due()) && rt::now() >= self.retry_at
     }
 
     /// Returns the move that the connection should make now.
-    pub(crate) async fn plan(&mut self, shard: &KafkaShard, origin: &ClientContext) -> Option<ConnectionMove> {
+    pub(crate) async fn plan(&mut self, shard: &KafkaShard, client: &ClientContext) -> Option<ConnectionMove> {
         let (is_fixed, has_better) = (shard.nodes().is_direct(), rt::net::better_shard().is_some());
         if rt::active_shards() != self.active_shards {
             if has_better && !is_fixed {
@@ -52,9 +52,9 @@ impl MovePlanner {
             self.active_shards = rt::active_shards();
             return None;
         }
-        let suggestion = origin.affinity().review(rt::this_shard(), rt::now());
+        let suggestion = client.affinity().review(rt::this_shard(), rt::now());
         // If the client left during a move, nothing would close its share sessions.
-        match suggestion.filter(|_| !is_fixed && origin.share_tag().is_none())? {
+        match suggestion.filter(|_| !is_fixed && client.share_tag().is_none())? {
             Suggestion::Join(owner) => {
                 let admit = |owner: &Rc<KafkaShard>| owner.load().admit(rt::now(), rt::cpu_time());
                 let planned = ConnectionMove::ToOwner(owner);

@@ -140,17 +140,17 @@ impl Relay {
 
     async fn handle(&self, user: &RelayedUser, request: Bytes) -> Result<Bytes, RelayError> {
         let listener = self.shard.listeners()[0].clone();
-        let origin =
+        let client =
             Rc::new(ClientContext::relayed((user.address, 0).into(), user.principal.clone(), user.listener, listener));
         let is_fetch = request.starts_with(&(ApiKey::Fetch as i16).to_be_bytes());
         let mut handled = Box::pin(async {
             let accounts = self.shard.accounts();
             if accounts.is_active() {
-                origin.throttle().until_readable(accounts, user.principal.clone(), request.len()).await;
+                client.throttle().until_readable(accounts, user.principal.clone(), request.len()).await;
                 // The request is here already, and is charged when it is dispatched.
-                origin.throttle().release(accounts, request.len());
+                client.throttle().release(accounts, request.len());
             }
-            let request = in_process::admit(origin, self.shard.clone(), request).await.ok()?;
+            let request = in_process::admit(client, self.shard.clone(), request).await.ok()?;
             match dispatch::answer(request).await {
                 // The copy lets go of the memory that the shards have granted for the response.
                 Answer::Send(parts, _held) => Some(joined(&parts).await.slice(LENGTH_BYTES..)),

@@ -70,7 +70,7 @@ impl Answer {
 pub(crate) struct RequestContext {
     shard: Rc<KafkaShard>,
     header: RequestHeader,
-    origin: Rc<ClientContext>,
+    client: Rc<ClientContext>,
     lasting_waits: Rc<LastingWaits>,
     received: Instant,
     /// The part of the frame after the header. Empty once it has been decoded.
@@ -112,18 +112,18 @@ impl RequestContext {
         shard: Rc<KafkaShard>,
         frame: Bytes,
         permit: Permit,
-        origin: Rc<ClientContext>,
+        client: Rc<ClientContext>,
         lasting_waits: Rc<LastingWaits>,
     ) -> Result<(RequestContext, RequestOrder), WireError> {
         let (frame_bytes, mut body) = (frame.len(), frame);
         let header = RequestHeader::decode(&mut body)?;
         let (turn, turn_end) = oneshot::channel();
         let (earlier, next) = oneshot::channel();
-        let is_first = origin.on_request(header.api());
+        let is_first = client.on_request(header.api());
         let request = RequestContext {
             shard,
             header,
-            origin,
+            client,
             lasting_waits,
             received: rt::now(),
             body,
@@ -167,7 +167,7 @@ impl RequestContext {
 
     /// Returns the listener through which the request has arrived.
     pub(crate) fn listener(&self) -> &ClientListener {
-        self.origin.listener()
+        self.client.listener()
     }
 
     /// Returns the nodes of this broker.
@@ -192,17 +192,17 @@ impl RequestContext {
 
     /// Returns the client's address.
     pub(crate) fn client_host(&self) -> IpAddr {
-        self.origin.address().ip()
+        self.client.address().ip()
     }
 
     /// Returns when the request's connection was accepted.
     pub(crate) fn connected_at(&self) -> Instant {
-        self.origin.connected_at()
+        self.client.connected_at()
     }
 
     /// Returns the client of the request's connection.
-    pub(crate) fn origin(&self) -> &ClientContext {
-        &self.origin
+    pub(crate) fn client(&self) -> &ClientContext {
+        &self.client
     }
 
     /// Returns the waits that earlier fetches of the request's connection have left.
@@ -222,7 +222,7 @@ impl RequestContext {
 
     /// Ends the request's turn and releases its memory. Returns its shard and its client.
     pub(crate) fn into_connection(self) -> (Rc<KafkaShard>, Rc<ClientContext>) {
-        (self.shard, self.origin)
+        (self.shard, self.client)
     }
 
     /// Returns when the whole request had been read.
@@ -253,7 +253,7 @@ impl RequestContext {
 
     /// Returns whether the request comes from a user of the console.
     pub(crate) fn is_relayed(&self) -> bool {
-        self.origin.is_relayed()
+        self.client.is_relayed()
     }
 
     /// Returns whether only ApiVersions came before this request on its connection.
@@ -282,13 +282,13 @@ impl RequestContext {
     }
 
     fn audit_handle_for<'a>(&'a self, recorder: &'a Recorder) -> AuditHandle<'a> {
-        AuditHandle::new(recorder, &self.origin, Some(&self.header))
+        AuditHandle::new(recorder, &self.client, Some(&self.header))
     }
 
     /// Waits until the audit records of this request are durable, if `audit.lossless` requires it.
     /// If this returns false, the request must do nothing more; it will not be answered.
     pub(crate) async fn until_audited(&self) -> bool {
-        self.origin.pending_audits().is_settled() || Box::pin(self.settle_pending_audits()).await
+        self.client.pending_audits().is_settled() || Box::pin(self.settle_pending_audits()).await
     }
 
     async fn settle_pending_audits(&self) -> bool {

@@ -16,42 +16,42 @@ use crate::shard::KafkaShard;
 
 /// Returns whether a request of a connection with SASL may be handled. If not, the connection must
 /// be closed.
-pub(crate) fn admits(shard: &KafkaShard, origin: &ClientContext, api: Option<ApiKey>, now: Instant) -> bool {
+pub(crate) fn admits(shard: &KafkaShard, client: &ClientContext, api: Option<ApiKey>, now: Instant) -> bool {
     let kind = match api {
         Some(ApiKey::ApiVersions) => RequestKind::Versions,
         Some(ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) => RequestKind::Sasl,
         _ => RequestKind::Other,
     };
-    let is_reported = origin.session().is_refusing();
-    let admitted = origin.session().admit(kind, session_time(now));
+    let is_reported = client.session().is_refusing();
+    let admitted = client.session().admit(kind, session_time(now));
     if let (Err(failure), false) = (admitted, is_reported) {
-        report(shard, origin, is_repeated(origin), Err(failure));
+        report(shard, client, is_repeated(client), Err(failure));
     }
     admitted.is_ok()
 }
 
 /// Fails the authentication without a response.
-pub(crate) fn abort(shard: &KafkaShard, origin: &ClientContext, failure: Failure) {
-    origin.session().fail(failure);
-    report(shard, origin, is_repeated(origin), Err(failure));
+pub(crate) fn abort(shard: &KafkaShard, client: &ClientContext, failure: Failure) {
+    client.session().fail(failure);
+    report(shard, client, is_repeated(client), Err(failure));
 }
 
 /// Answers SaslHandshake.
-pub(crate) async fn handshake(shard: &KafkaShard, origin: &ClientContext, mechanism: &str) -> SaslHandshakeResponse {
-    let enabled = &shard.sasl().config(origin.listener().index).mechanisms;
+pub(crate) async fn handshake(shard: &KafkaShard, client: &ClientContext, mechanism: &str) -> SaslHandshakeResponse {
+    let enabled = &shard.sasl().config(client.listener().index).mechanisms;
     let mechanisms = enabled.iter().map(|mechanism| Str::from_static(mechanism.name())).collect();
-    let begun = origin.session().handshake(mechanism, enabled);
+    let begun = client.session().handshake(mechanism, enabled);
     if let Err(failure) = begun {
-        fail(shard, origin, failure).await;
+        fail(shard, client, failure).await;
     }
     SaslHandshakeResponse { error_code: begun.err().map_or(ErrorCode::None, error_code), mechanisms }
 }
 
 /// Answers the next message of the mechanism.
-pub(crate) async fn step(shard: &KafkaShard, origin: &ClientContext, message: &[u8]) -> SaslAuthenticateResponse {
-    match try_step(shard, origin, message).await {
+pub(crate) async fn step(shard: &KafkaShard, client: &ClientContext, message: &[u8]) -> SaslAuthenticateResponse {
+    match try_step(shard, client, message).await {
         Ok(response) => response,
-        Err(failure) => refuse(shard, origin, failure).await,
+        Err(failure) => refuse(shard, client, failure).await,
     }
 }
 
@@ -59,44 +59,44 @@ pub(crate) async fn step(shard: &KafkaShard, origin: &ClientContext, message: &[
 /// must be closed without an answer: clients try again after that, while any error is final.
 pub(super) async fn opening_step(
     shard: &KafkaShard,
-    origin: &ClientContext,
+    client: &ClientContext,
     message: &[u8],
 ) -> Option<SaslAuthenticateResponse> {
-    match try_step(shard, origin, message).await {
+    match try_step(shard, client, message).await {
         Ok(response) => Some(response),
         Err(Failure::NoKeys) => {
-            fail(shard, origin, Failure::NoKeys).await;
+            fail(shard, client, Failure::NoKeys).await;
             None
         }
-        Err(failure) => Some(refuse(shard, origin, failure).await),
+        Err(failure) => Some(refuse(shard, client, failure).await),
     }
 }
 
-async fn refuse(shard: &KafkaShard, origin: &ClientContext, failure: Failure) -> SaslAuthenticateResponse {
-    fail(shard, origin, failure).await.map_or_else(|| refusal(failure), challenge)
+async fn refuse(shard: &KafkaShard, client: &ClientContext, failure: Failure) -> SaslAuthenticateResponse {
+    fail(shard, client, failure).await.map_or_else(|| refusal(failure), challenge)
 }
 
 async fn try_step(
     shard: &KafkaShard,
-    origin: &ClientContext,
+    client: &ClientContext,
     message: &[u8],
 ) -> Result<SaslAuthenticateResponse, Failure> {
-    let config = shard.sasl().config(origin.listener().index);
+    let config = shard.sasl().config(client.listener().index);
     if message.len() > config.message_bytes_max {
         return Err(Failure::Protocol("a SASL message is larger than sasl.server.max.receive.size"));
     }
     let names = shard.name_limit();
-    let step = origin.session().step(message, shard.cluster().state().security().users(), names, rt::secret_bytes())?;
+    let step = client.session().step(message, shard.cluster().state().security().users(), names, rt::secret_bytes())?;
     let grant = match step {
         SaslStep::Challenge(message) => return Ok(challenge(message)),
         SaslStep::Acknowledged(failure) => return Ok(refusal(failure)),
-        SaslStep::Verify(proof) => verify::proof(shard, origin, proof).await?,
+        SaslStep::Verify(proof) => verify::proof(shard, client, proof).await?,
     };
-    let lifetime_max = origin.session().mechanism().and_then(|mechanism| config.lifetime_max(mechanism));
-    let (principal, lifetime) = origin.session().succeed(&grant, lifetime_max, session_time(rt::now()))?;
-    let is_repeated = is_repeated(origin);
-    origin.set_principal(principal);
-    report(shard, origin, is_repeated, Ok(()));
+    let lifetime_max = client.session().mechanism().and_then(|mechanism| config.lifetime_max(mechanism));
+    let (principal, lifetime) = client.session().succeed(&grant, lifetime_max, session_time(rt::now()))?;
+    let is_repeated = is_repeated(client);
+    client.set_principal(principal);
+    report(shard, client, is_repeated, Ok(()));
     // The protocol uses 0 for a session that never expires.
     let session_lifetime_ms = lifetime.map_or(0, |lifetime| lifetime.as_millis().max(1) as i64);
     Ok(SaslAuthenticateResponse { session_lifetime_ms, ..challenge(grant.message) })
@@ -104,15 +104,15 @@ async fn try_step(
 
 /// Fails the authentication, and waits until the client may be told. Returns the message that the
 /// mechanism sends in place of the error, if it has one.
-async fn fail(shard: &KafkaShard, origin: &ClientContext, failure: Failure) -> Option<Vec<u8>> {
-    let message = origin.session().fail(failure);
-    report(shard, origin, is_repeated(origin), Err(failure));
-    rt::sleep(shard.sasl().config(origin.listener().index).failure_delay).await;
+async fn fail(shard: &KafkaShard, client: &ClientContext, failure: Failure) -> Option<Vec<u8>> {
+    let message = client.session().fail(failure);
+    report(shard, client, is_repeated(client), Err(failure));
+    rt::sleep(shard.sasl().config(client.listener().index).failure_delay).await;
     message
 }
 
-fn is_repeated(origin: &ClientContext) -> bool {
-    !origin.principal().is_anonymous()
+fn is_repeated(client: &ClientContext) -> bool {
+    !client.principal().is_anonymous()
 }
 
 fn session_time(now: Instant) -> Duration {

@@ -46,7 +46,7 @@ pub fn accepts_passwords(shard: &KafkaShard) -> bool {
 /// The credentials are missing or wrong, or the keys for tokens are not loaded.
 pub async fn authenticate(shard: &KafkaShard, listener: HttpListener, visit: &Visit) -> Result<Proven, Failure> {
     let proven = |principal, valid_for, stored| Proven { principal, valid_for, stored };
-    let (mechanism, claimed, outcome) = match &visit.credentials {
+    let (mechanism, presented, outcome) = match &visit.credentials {
         Credentials::Basic(user, password) => {
             let stored = shard.cluster().state().security().users().credentials(user).to_vec();
             let checked = verify::stored_password(shard, visit.address, user, password).await;
@@ -62,7 +62,7 @@ pub async fn authenticate(shard: &KafkaShard, listener: HttpListener, visit: &Vi
         }
     };
     // The name of an unknown user may be a password that was typed into the wrong field.
-    let user = claimed.filter(|_| matches!(outcome, Err(Failure::WrongPassword)));
+    let user = presented.filter(|_| matches!(outcome, Err(Failure::WrongPassword)));
     let failure = outcome.as_ref().err().map(ToString::to_string);
     let action = AuditAction::Authentication { mechanism, user, failure: failure.as_deref() };
     record(shard, listener, visit, outcome.as_ref().map_or(&Principal::ANONYMOUS, |it| &it.principal), action);

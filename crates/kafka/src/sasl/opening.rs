@@ -36,30 +36,30 @@ impl From<WireError> for AuthenticationEnd {
     }
 }
 
-/// Authenticates the client of a new connection, and sets the principal of `origin`. Returns false
+/// Authenticates the client of a new connection, and sets the principal of `client`. Returns false
 /// if the connection must be closed.
-pub(crate) async fn authenticate(shard: &KafkaShard, origin: &ClientContext, rx: &mut ConnRx, tx: &mut ConnTx) -> bool {
-    let ended = InitialAuthentication { shard, origin, is_raw: false }.run(rx, tx).await;
+pub(crate) async fn authenticate(shard: &KafkaShard, client: &ClientContext, rx: &mut ConnRx, tx: &mut ConnTx) -> bool {
+    let ended = InitialAuthentication { shard, client, is_raw: false }.run(rx, tx).await;
     if let Err(AuthenticationEnd::Refused(failure)) = ended {
-        exchange::abort(shard, origin, failure);
+        exchange::abort(shard, client, failure);
     }
     ended.is_ok()
 }
 
 struct InitialAuthentication<'a> {
     shard: &'a KafkaShard,
-    origin: &'a ClientContext,
+    client: &'a ClientContext,
     /// Set by SaslHandshake version 0. After it, frames are bare messages of the mechanism.
     is_raw: bool,
 }
 
 impl InitialAuthentication<'_> {
     async fn run(&mut self, rx: &mut ConnRx, tx: &mut ConnTx) -> Result<(), AuthenticationEnd> {
-        while !self.origin.session().is_authenticated() {
+        while !self.client.session().is_authenticated() {
             let (frame, memory) = self.read(rx).await?;
             let response = if self.is_raw { self.answer_raw(frame).await? } else { self.answer(frame).await? };
             drop(memory);
-            if tx.write(response).await.is_err() || self.origin.session().has_failed() {
+            if tx.write(response).await.is_err() || self.client.session().has_failed() {
                 return Err(AuthenticationEnd::Closed);
             }
         }
@@ -74,7 +74,7 @@ impl InitialAuthentication<'_> {
             return Ok((receive(rx, length).await?, None));
         }
         let sasl = self.shard.sasl();
-        if !self.origin.session().awaits_token() || length > sasl.config(self.origin.listener().index).message_bytes_max
+        if !self.client.session().awaits_token() || length > sasl.config(self.client.listener().index).message_bytes_max
         {
             return Err(AuthenticationEnd::Refused(Failure::Protocol(why_too_large(prefix))));
         }
@@ -83,11 +83,11 @@ impl InitialAuthentication<'_> {
     }
 
     async fn answer(&mut self, mut frame: Bytes) -> Result<Vec<Bytes>, AuthenticationEnd> {
-        let (shard, origin) = (self.shard, self.origin);
+        let (shard, client) = (self.shard, self.client);
         let header = RequestHeader::decode(&mut frame)?;
         let (id, version) = (header.correlation_id, header.api_version);
-        if !exchange::admits(shard, origin, header.api(), ailurus_rt::now()) {
-            let has_begun = origin.session().mechanism().is_some();
+        if !exchange::admits(shard, client, header.api(), ailurus_rt::now()) {
+            let has_begun = client.session().mechanism().is_some();
             return match header.supported_api() {
                 Some(ApiKey::Metadata) if has_begun => {
                     refuse_metadata(&header, frame).map_err(|_| AuthenticationEnd::Closed)
@@ -98,16 +98,16 @@ impl InitialAuthentication<'_> {
         Ok(match header.supported_api().filter(|api| version <= *api.advertised().end()) {
             Some(ApiKey::ApiVersions) => {
                 let body = ApiVersionsRequest::decode(&mut frame, version)?;
-                encode_response(id, version, &api_versions::respond(shard, origin, version, &body))?
+                encode_response(id, version, &api_versions::respond(shard, client, version, &body))?
             }
             Some(ApiKey::SaslHandshake) => {
                 let body = SaslHandshakeRequest::decode(&mut frame, version)?;
                 self.is_raw = version == 0;
-                encode_response(id, version, &exchange::handshake(shard, origin, &body.mechanism).await)?
+                encode_response(id, version, &exchange::handshake(shard, client, &body.mechanism).await)?
             }
             Some(ApiKey::SaslAuthenticate) => {
                 let body = SaslAuthenticateRequest::decode(&mut frame, version)?;
-                let response = exchange::opening_step(shard, origin, &body.auth_bytes).await;
+                let response = exchange::opening_step(shard, client, &body.auth_bytes).await;
                 encode_response(id, version, &response.ok_or(AuthenticationEnd::Closed)?)?
             }
             _ if header.api() == Some(ApiKey::ApiVersions) => {
@@ -124,7 +124,7 @@ impl InitialAuthentication<'_> {
     /// Answers a bare message. This form cannot carry an error, so a failure closes the connection.
     async fn answer_raw(&self, message: Bytes) -> Result<Vec<Bytes>, AuthenticationEnd> {
         let response =
-            exchange::opening_step(self.shard, self.origin, &message).await.ok_or(AuthenticationEnd::Closed)?;
+            exchange::opening_step(self.shard, self.client, &message).await.ok_or(AuthenticationEnd::Closed)?;
         if response.error_code != ErrorCode::None {
             return Err(AuthenticationEnd::Closed);
         }

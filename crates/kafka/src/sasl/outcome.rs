@@ -9,30 +9,30 @@ use crate::audit::handle::AuditHandle;
 use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
-/// Reports a success or a failure, once for each authentication. After a success, `origin` has the
+/// Reports a success or a failure, once for each authentication. After a success, `client` has the
 /// principal. `is_repeated` says whether the connection had authenticated before.
-pub(super) fn report(shard: &KafkaShard, origin: &ClientContext, is_repeated: bool, outcome: Result<(), Failure>) {
-    let (listener, session) = (origin.listener(), origin.session());
+pub(super) fn report(shard: &KafkaShard, client: &ClientContext, is_repeated: bool, outcome: Result<(), Failure>) {
+    let (listener, session) = (client.listener(), client.session());
     let mechanism = session.mechanism();
     let event = match outcome {
         Err(Failure::Expired) => Counted::Expiry,
         _ => Counted::Authentication { mechanism, is_repeated, succeeded: outcome.is_ok() },
     };
     shard.sasl().count(listener.index, event);
-    let (host, mechanism) = (origin.address().ip(), mechanism.map_or("SASL", Mechanism::name));
+    let (host, mechanism) = (client.address().ip(), mechanism.map_or("SASL", Mechanism::name));
     // Only the name of a user that exists is logged. Any other name may be a password that was
     // typed into the wrong field.
-    let user = session.claimed_user().filter(|_| outcome == Err(Failure::WrongPassword));
+    let user = session.presented_user().filter(|_| outcome == Err(Failure::WrongPassword));
     if let Some(recorder) = shard.recorder() {
         let failure = outcome.err().map(|failure| failure.to_string());
-        AuditHandle::new(recorder, origin, None).note(AuditAction::Authentication {
+        AuditHandle::new(recorder, client, None).note(AuditAction::Authentication {
             mechanism,
             user,
             failure: failure.as_deref(),
         });
     }
     match outcome {
-        Ok(()) => tracing::debug!(%host, mechanism, principal = %origin.principal(), "client authenticated"),
+        Ok(()) => tracing::debug!(%host, mechanism, principal = %client.principal(), "client authenticated"),
         Err(failure) => {
             let user = user.map_or_else(String::new, |user| format!(" for user {}", log_excerpt(user)));
             shard.refusals().note(

@@ -16,8 +16,8 @@ use crate::shard::KafkaShard;
 const KEYS_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Verifies the proof of a connection's client.
-pub(super) async fn proof(shard: &KafkaShard, origin: &ClientContext, proof: Proof) -> Result<Grant, Failure> {
-    let listener = origin.listener().index;
+pub(super) async fn proof(shard: &KafkaShard, client: &ClientContext, proof: Proof) -> Result<Grant, Failure> {
+    let listener = client.listener().index;
     match proof {
         Proof::Verified(grant) => Ok(grant),
         Proof::Token(text) => token_of_listener(shard, listener, &text).await,
@@ -26,7 +26,7 @@ pub(super) async fn proof(shard: &KafkaShard, origin: &ClientContext, proof: Pro
             match config.listed.check(&user, &password) {
                 // This also runs for a listed user, so that the time does not tell who is listed.
                 Err(failure) if config.has_stored_passwords() => {
-                    let stored = stored_password(shard, origin.address().ip(), &user, &password).await;
+                    let stored = stored_password(shard, client.address().ip(), &user, &password).await;
                     stored.map_err(|other| if other == Failure::UnknownUser { failure } else { other })?;
                 }
                 listed => listed?,

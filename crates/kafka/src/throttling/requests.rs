@@ -28,7 +28,7 @@ impl RequestContext {
     /// Charges a request that has just arrived. Returns the payer of its CPU time.
     pub(crate) fn charge_arrival(&self, api: ApiKey) -> Option<Arc<Payer>> {
         let budgets = self.budgets();
-        let throttle = self.origin().throttle();
+        let throttle = self.client().throttle();
         let is_out_of_turn = throttle.release(self.accounts(), self.frame_bytes());
         if api == ApiKey::Produce {
             let bytes = (LENGTH_BYTES + self.frame_bytes()) as f64;
@@ -49,7 +49,7 @@ impl RequestContext {
         let window = Duration::from_secs(self.shard().settings().quota_window_size_seconds as u64);
         let wait = self.accounts().ledger().paced_debt(time, window, ledger_time());
         self.throttle_for(self.accounts().note_wait(time, wait).min(window));
-        self.origin().throttle().mute_for(wait);
+        self.client().throttle().mute_for(wait);
         payers.push(time.clone());
         payers.iter().for_each(|budget| self.accounts().charge(budget, REQUEST_OVERHEAD.as_secs_f64()));
         Some(Arc::new(Payer { accounts: self.shard().all_accounts(), budgets: payers }))
@@ -129,11 +129,11 @@ impl RequestContext {
         // A response that holds memory for records is never delayed.
         let holds_memory = matches!(answer, Answer::Send(_, held) if !held.is_empty());
         if holds_memory || (!is_evading && client_waits(api, self.version())) {
-            return self.origin().throttle().mute_for(told);
+            return self.client().throttle().mute_for(told);
         }
-        let (shard, origin) = self.into_connection();
-        let principal = origin.principal().clone();
-        origin.throttle().until_unmuted(shard.accounts(), &principal, told).await;
+        let (shard, client) = self.into_connection();
+        let principal = client.principal().clone();
+        client.throttle().until_unmuted(shard.accounts(), &principal, told).await;
     }
 
     fn accounts(&self) -> &Accounts {
@@ -141,11 +141,11 @@ impl RequestContext {
     }
 
     fn history(&self) -> &RequestKindsSeen {
-        &self.origin().throttle().history
+        &self.client().throttle().history
     }
 
     fn budgets(&self) -> Arc<Budgets> {
-        self.origin().throttle().budgets(self.accounts(), &self.origin().principal(), self.client_id())
+        self.client().throttle().budgets(self.accounts(), &self.client().principal(), self.client_id())
     }
 
     /// Returns the additional budgets to charge if this is the connection's first request of its
@@ -165,7 +165,7 @@ impl RequestContext {
     fn throttle_for(&self, wait: Duration) {
         let wait = Duration::from_millis(wait.as_nanos().div_ceil(1_000_000) as u64);
         self.throttled().update(|throttled| Throttled { told: throttled.told.max(wait), ..throttled });
-        self.origin().throttle().mute_for(wait);
+        self.client().throttle().mute_for(wait);
     }
 }
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::{Acks, NodeId, Offset, OwnerEpoch, PartitionId, ReplicaId, ShardId, TopicId, TopicIdPartition};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, AppendRefusal, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, VerifiedBatch, verify};
 use ailurus_replica::{AckOutcome, Receipt};
@@ -29,7 +29,7 @@ fn batch(first: i32, count: i32) -> VerifiedBatch {
 }
 
 fn appended(partition: &Partition, batch: &VerifiedBatch) -> Receipt {
-    match partition.append(batch, AppendOrigin::Client, rt::unix_ms()) {
+    match partition.append(batch, AppendAuthor::Client, rt::unix_ms()) {
         AppendOutcome::Appended(appended) => appended.receipt,
         other => panic!("{other:?}"),
     }
@@ -83,7 +83,7 @@ fn a_truncated_suffix_restores_the_earlier_state() {
             assert_eq!(waiter.await, AckOutcome::Truncated);
             // The receipt of a batch that was kept is still valid.
             assert_eq!(partition.until_acked(kept, Acks::All).await, AckOutcome::Acked);
-            let refused = partition.append(&batch(5, 1), AppendOrigin::Client, rt::unix_ms());
+            let refused = partition.append(&batch(5, 1), AppendAuthor::Client, rt::unix_ms());
             assert!(matches!(
                 refused,
                 AppendOutcome::Refused(AppendRefusal::OutOfOrderSequence { expected: 2, got: 5 })
@@ -100,7 +100,7 @@ fn a_truncated_suffix_restores_the_earlier_state() {
         sim.run(|| async {
             let (_storage, partition) = open().await;
             assert_eq!(values(&partition).await, ["record 0", "record 1", "record 2"]);
-            let duplicate = partition.append(&batch(2, 1), AppendOrigin::Client, rt::unix_ms());
+            let duplicate = partition.append(&batch(2, 1), AppendAuthor::Client, rt::unix_ms());
             assert!(matches!(duplicate, AppendOutcome::Duplicate(found) if found.receipt.base == Offset(2)));
             appended(&partition, &batch(3, 1));
         })
@@ -116,7 +116,7 @@ fn only_a_leader_checks_sequence_numbers() {
         let (_storage, partition) = open().await;
         appended(&partition, &batch(0, 2));
         let refused_without_verdict = |batch: &VerifiedBatch| {
-            let outcome = partition.append(batch, AppendOrigin::Client, rt::unix_ms());
+            let outcome = partition.append(batch, AppendAuthor::Client, rt::unix_ms());
             assert!(matches!(outcome, AppendOutcome::Refused(AppendRefusal::NotLeader)), "{outcome:?}");
         };
         partition.resign();
@@ -128,7 +128,7 @@ fn only_a_leader_checks_sequence_numbers() {
         refused_without_verdict(&batch(0, 2));
         partition.replica().until_leader().await.unwrap();
         assert!(matches!(
-            partition.append(&batch(0, 2), AppendOrigin::Client, rt::unix_ms()),
+            partition.append(&batch(0, 2), AppendAuthor::Client, rt::unix_ms()),
             AppendOutcome::Duplicate(_)
         ));
     })

@@ -13,9 +13,9 @@ use super::table::{Map, Table};
 pub(crate) const EMPTY: u32 = 0;
 
 /// Returns the part of a message that can contradict another history: a vote, or a new entry.
-/// States are merged only if one has all claims of the other. A wrong choice here can cause a false
-/// alarm, but cannot hide a violation.
-fn claim(message: &RaftMessage) -> Option<RaftMessage> {
+/// States are merged only if one has all statements of the other. A wrong choice here can cause a
+/// false alarm, but cannot hide a violation.
+fn statement(message: &RaftMessage) -> Option<RaftMessage> {
     let body = match &message.body {
         MessageBody::RequestVote { .. } | MessageBody::VoteResponse { .. } => message.body.clone(),
         MessageBody::AppendEntries(append) if append.entries.iter().any(|span| span.term == message.term) => {
@@ -33,8 +33,8 @@ pub(crate) struct Links {
     sets: Table<Vec<u32>>,
     /// For each link, a bit for each message. Several messages share a bit.
     sketches: Vec<u128>,
-    /// For each link, the link of its claims.
-    claims: Vec<u32>,
+    /// For each link, the link of its statements.
+    statements: Vec<u32>,
     unions: Map<(u32, u32, Age), u32>,
 }
 
@@ -44,7 +44,7 @@ impl Links {
             messages: Table::new(),
             sets: Table::with(Vec::new()),
             sketches: vec![0],
-            claims: vec![EMPTY],
+            statements: vec![EMPTY],
             unions: Map::default(),
         }
     }
@@ -62,16 +62,17 @@ impl Links {
         let link = self.sets.number(set);
         if link as usize == self.sketches.len() {
             self.sketches.push(sketch);
-            self.claims.push(link);
-            let claims = self.get(link).iter().filter_map(|message| claim(self.messages.get(*message))).collect();
-            self.claims[link as usize] = self.of(claims);
+            self.statements.push(link);
+            let statements =
+                self.get(link).iter().filter_map(|message| statement(self.messages.get(*message))).collect();
+            self.statements[link as usize] = self.of(statements);
         }
         link
     }
 
-    /// Returns the link with the [`claim`] of each message.
-    pub(crate) fn claims(&self, link: u32) -> u32 {
-        self.claims[link as usize]
+    /// Returns the link with the [`statement`] of each message.
+    pub(crate) fn statements(&self, link: u32) -> u32 {
+        self.statements[link as usize]
     }
 
     /// Returns the numbers of the messages of a link.

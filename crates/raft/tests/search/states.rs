@@ -74,13 +74,13 @@ impl State {
 
     /// Returns whether this state is to stand for `other` as well, after a [`State::merge`].
     fn absorbs(&self, other: &State, mode: Mode, steps: &Steps) -> bool {
-        let claims = |state: &State| State {
-            links: state.links.map(|pair| pair.map(|link| steps.links.claims(link))),
+        let statements = |state: &State| State {
+            links: state.links.map(|pair| pair.map(|link| steps.links.statements(link))),
             ..*state
         };
         match mode {
             Mode::Exact => self.covers(other, steps),
-            Mode::Merging => claims(self).covers(&claims(other), steps),
+            Mode::Merging => statements(self).covers(&statements(other), steps),
         }
     }
 

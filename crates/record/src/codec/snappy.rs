@@ -27,10 +27,10 @@ pub(super) struct SnappyReader<'a> {
     framed: bool,
     block: Vec<u8>,
     consumed: usize,
-    /// The remaining elements of a block that is decompressed in steps. `claimed` is the
+    /// The remaining elements of a block that is decompressed in steps. `declared` is the
     /// decompressed length that the block declares.
     elements: &'a [u8],
-    claimed: usize,
+    declared: usize,
     left: u64,
 }
 
@@ -39,7 +39,7 @@ impl<'a> SnappyReader<'a> {
     pub(super) fn new(bytes: &'a [u8], limit: u64) -> Self {
         let framed = bytes.len() >= PREAMBLE_LEN && bytes.starts_with(&MAGIC);
         let input = if framed { &bytes[PREAMBLE_LEN..] } else { bytes };
-        SnappyReader { input, framed, block: Vec::new(), consumed: 0, elements: &[], claimed: 0, left: limit }
+        SnappyReader { input, framed, block: Vec::new(), consumed: 0, elements: &[], declared: 0, left: limit }
     }
 
     fn next_block(&mut self) -> io::Result<()> {
@@ -47,17 +47,17 @@ impl<'a> SnappyReader<'a> {
         if snap::raw::decompress_len(compressed)? as u64 > self.left {
             return Err(io::Error::other(TooLarge));
         }
-        let claimed = claimed_len(compressed)?;
-        self.left -= claimed as u64;
+        let declared = declared_len(compressed)?;
+        self.left -= declared as u64;
         self.consumed = 0;
-        self.claimed = claimed;
+        self.declared = declared;
         self.block.clear();
-        if claimed > STEP_BYTES {
-            self.block.reserve_exact(claimed);
+        if declared > STEP_BYTES {
+            self.block.reserve_exact(declared);
             self.elements = &compressed[compressed.iter().take_while(|byte| **byte >= 0x80).count() + 1..];
             return Ok(());
         }
-        self.block.resize(claimed, 0);
+        self.block.resize(declared, 0);
         let written = snap::raw::Decoder::new().decompress(compressed, &mut self.block)?;
         self.block.truncate(written);
         Ok(())
@@ -65,12 +65,12 @@ impl<'a> SnappyReader<'a> {
 
     /// Decompresses the next step of a large block.
     fn next_step(&mut self) -> io::Result<()> {
-        let until = self.claimed.min(self.block.len() + STEP_BYTES);
+        let until = self.declared.min(self.block.len() + STEP_BYTES);
         let invalid = || io::Error::new(io::ErrorKind::InvalidData, "a snappy block is damaged");
         while self.block.len() < until {
             self.next_element().ok_or_else(invalid)?;
         }
-        let is_whole = self.block.len() == self.claimed;
+        let is_whole = self.block.len() == self.declared;
         if is_whole && !self.elements.is_empty() { Err(invalid()) } else { Ok(()) }
     }
 
@@ -104,7 +104,7 @@ impl<'a> SnappyReader<'a> {
 
     /// Checks that the block does not become longer than it declares.
     fn space_for(&self, len: usize) -> Option<()> {
-        (len <= self.claimed - self.block.len()).then_some(())
+        (len <= self.declared - self.block.len()).then_some(())
     }
 
     /// Takes a little-endian number of `len` bytes, at most 4.
@@ -135,7 +135,7 @@ impl<'a> SnappyReader<'a> {
 impl Read for SnappyReader<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         while self.consumed == self.block.len() {
-            if self.block.len() < self.claimed {
+            if self.block.len() < self.declared {
                 self.next_step()?;
             } else if self.input.is_empty() {
                 return Ok(0);
@@ -151,11 +151,11 @@ impl Read for SnappyReader<'_> {
 }
 
 /// Returns the decompressed length that a block declares.
-fn claimed_len(block: &[u8]) -> io::Result<usize> {
-    let claimed = snap::raw::decompress_len(block)?;
-    match claimed > block.len().saturating_mul(RATIO_MAX) {
+fn declared_len(block: &[u8]) -> io::Result<usize> {
+    let declared = snap::raw::decompress_len(block)?;
+    match declared > block.len().saturating_mul(RATIO_MAX) {
         true => Err(io::Error::new(io::ErrorKind::InvalidData, "a snappy block claims an impossible length")),
-        false => Ok(claimed),
+        false => Ok(declared),
     }
 }
 
@@ -182,9 +182,9 @@ pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
     let mut reader = SnappyReader::new(bytes, u64::MAX);
     let mut need = DecoderBounds { memory: 0, content: 0 };
     while !reader.input.is_empty() {
-        let Ok(Ok(claimed)) = reader.take_block().map(claimed_len) else { break };
-        need.memory = need.memory.max(claimed as u64);
-        need.content += claimed as u64;
+        let Ok(Ok(declared)) = reader.take_block().map(declared_len) else { break };
+        need.memory = need.memory.max(declared as u64);
+        need.content += declared as u64;
     }
     need
 }
@@ -271,7 +271,7 @@ pub(super) mod tests {
             for at in (0..block.len()).step_by(block.len() / 40 + 1) {
                 let mut damaged = block.clone();
                 damaged[at] ^= 1 << (seed % 8);
-                if claimed_len(&damaged).is_ok_and(|claimed| claimed > STEP_BYTES) {
+                if declared_len(&damaged).is_ok_and(|declared| declared > STEP_BYTES) {
                     let expected = snap::raw::Decoder::new().decompress_vec(&damaged);
                     assert!(read(&damaged).ok() == expected.ok(), "seed {seed}, byte {at}");
                 }

@@ -239,9 +239,9 @@ fn a_batch_with_a_large_decompressed_size_is_read_in_steps() {
 /// A snappy block without framing that declares 2 GiB in five bytes causes no allocation.
 #[test]
 fn a_snappy_block_with_an_impossible_size_is_refused() {
-    let claim = [0xff, 0xff, 0xff, 0xff, 0x07, 0];
-    assert!(matches!(Codec::Snappy.decompress(&claim, &TINY), Err(RecordError::TooLarge { .. })));
-    let error = Codec::Snappy.decompress(&claim, &Limits { bytes_max: u64::MAX, ..TINY });
+    let header = [0xff, 0xff, 0xff, 0xff, 0x07, 0];
+    assert!(matches!(Codec::Snappy.decompress(&header, &TINY), Err(RecordError::TooLarge { .. })));
+    let error = Codec::Snappy.decompress(&header, &Limits { bytes_max: u64::MAX, ..TINY });
     assert!(matches!(error, Err(RecordError::Decompression { codec: Codec::Snappy, .. })), "{error:?}");
 }
 

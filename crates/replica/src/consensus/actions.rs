@@ -8,7 +8,7 @@ use ailurus_storage::{LogEntry, StorageError};
 
 use super::Consensus;
 use crate::format::control::{ControlEntry, ProgressKind};
-use crate::format::rows::{MessageRow, RowBody};
+use crate::format::memos::{Memo, MemoBody};
 use crate::membership::ReplicaSet;
 
 /// The reason why an action was not performed. The core and the log differ from then on.
@@ -53,7 +53,7 @@ impl Consensus {
                 } else {
                     Vec::new()
                 };
-                self.send(to, message.term, RowBody::Core(message.body, frames));
+                self.send(to, message.term, MemoBody::Core(message.body, frames));
             }
             RaftAction::Save(state) => self.save(state),
             RaftAction::AppendControl { index, control } => self.append_for_core(index, &control)?,
@@ -66,7 +66,7 @@ impl Consensus {
             }
             RaftAction::Copy { to } => {
                 self.note_lag(to, now, 0);
-                self.send(to, self.core().term(), RowBody::Behind);
+                self.send(to, self.core().term(), MemoBody::Behind);
             }
             RaftAction::ReadAt { token, index } => self.end_read(token, Some(index)),
             RaftAction::Refused(RaftEvent::Read { token }) => self.end_read(token, None),
@@ -81,10 +81,10 @@ impl Consensus {
         Ok(())
     }
 
-    /// Sends a row to a replica that has a route.
-    pub(super) fn send(&self, to: ReplicaId, term: Term, body: RowBody) {
+    /// Sends a memo to a replica that has a route.
+    pub(super) fn send(&self, to: ReplicaId, term: Term, body: MemoBody) {
         if let Some(route) = self.routes.borrow().get(to) {
-            route.link.push(&MessageRow { to, from: self.own.replica, term, body });
+            route.link.push(&Memo { to, from: self.own.replica, term, body });
         }
     }
 
@@ -102,7 +102,7 @@ impl Consensus {
     }
 
     fn save(&self, state: RaftHardState) {
-        let vote = state.vote.map(|vote| self.locate(vote).expect("a candidate has sent a row, so it has a route"));
+        let vote = state.vote.map(|vote| self.locate(vote).expect("a candidate has sent a memo, so it has a route"));
         let ticket = self.log.writer().save_hard_state(ailurus_storage::StoredHardState { term: state.term, vote });
         self.saving.set(Some((ticket, state)));
     }

@@ -17,7 +17,7 @@ use ailurus_storage::StorageError;
 use super::starts::LeaderRetention;
 use super::{Consensus, CoreMode};
 use crate::format::control::{ControlEntry, ProgressKind};
-use crate::format::rows::RowBody;
+use crate::format::memos::MemoBody;
 
 /// A leader that leaves a follower's reports unanswered for this many milliseconds runs a release
 /// with local retention. The follower's disk would fill if it waited for that leader's entries.
@@ -82,7 +82,7 @@ impl Consensus {
             self.adopt_start(start);
         }
         self.leader_retention.set(Some((term, LeaderRetention::Unanswered { since_ms })));
-        self.send(leader, term, RowBody::Deleted(self.log.log_start().offset));
+        self.send(leader, term, MemoBody::Deleted(self.log.log_start().offset));
     }
 
     /// Tells the sender of entries about a log start that no entry records. The report precedes
@@ -91,7 +91,7 @@ impl Consensus {
     pub(super) fn report_own_start(&self, leader: ReplicaId, term: Term) {
         let start = self.log.log_start().offset;
         if start > Offset::ZERO && start > self.logged_start() {
-            self.send(leader, term, RowBody::Deleted(start));
+            self.send(leader, term, MemoBody::Deleted(start));
         }
     }
 
@@ -101,7 +101,7 @@ impl Consensus {
     pub(super) fn tell_start(&self, follower: ReplicaId, term: Term) {
         let start = self.log.log_start().offset.max(self.logged_start());
         if start > Offset::ZERO {
-            self.send(follower, term, RowBody::Deleted(start));
+            self.send(follower, term, MemoBody::Deleted(start));
         }
     }
 
@@ -117,7 +117,7 @@ impl Consensus {
             self.is_in_sync(**voter) && routes.get(**voter).is_none_or(|route| now >= route.busy_until.get())
         };
         if term == core.term() && 2 * voters.iter().filter(can_take).count() <= voters.len() {
-            self.send(follower, term, RowBody::Urgent(index));
+            self.send(follower, term, MemoBody::Urgent(index));
         }
     }
 
@@ -132,7 +132,7 @@ impl Consensus {
     /// Tells a leader that this follower accepts no batches.
     pub(super) fn report_busy(&self, now: u64, leader: ReplicaId, term: Term) {
         self.busy_until.set(now + self.links.config.options().election_timeout);
-        self.send(leader, term, RowBody::Busy);
+        self.send(leader, term, MemoBody::Busy);
     }
 
     /// Takes the log start of another replica. Returns whether a position may have changed.
@@ -142,7 +142,7 @@ impl Consensus {
             let is_member = self.core().members().iter().any(|member| member == from);
             if is_current && is_member && !rt::planted!("apply retention on one replica alone") {
                 self.raise_start(start.min(self.log.end_offset()));
-                self.send(from, term, RowBody::Deleted(self.logged_start()));
+                self.send(from, term, MemoBody::Deleted(self.logged_start()));
             }
         } else if self.log.check_space().is_err() {
             self.adopt_start(start.min(self.log.offset_after(self.log.last_committed())));

@@ -2,7 +2,7 @@
 //!
 //! The core decides about terms, leadership and commits. This module passes events to it and
 //! performs its actions. Nothing here waits: an action is complete when its entry is in the log's
-//! tail or its row is in a link, and the core learns of flushes as further events.
+//! tail or its memo is in a link, and the core learns of flushes as further events.
 //!
 //! Invariants:
 //! - The core and the log have the same entries after each event.
@@ -38,7 +38,7 @@ use ailurus_storage::{JournalTicket, Log, StorageError};
 
 use crate::format::control::{ControlEntry, ProgressKind};
 use crate::format::fields::entry_before;
-use crate::format::rows::{MessageRow, RowBody, describe};
+use crate::format::memos::{Memo, MemoBody, describe};
 use crate::membership::ReplicaSet;
 use crate::observer::ReplicaObserver;
 use crate::transport::links::ShardLinks;
@@ -52,7 +52,7 @@ use starts::{LeaderRetention, LogStarts};
 const RIVAL: Voter = Voter { node: NodeId(-1), replica: ReplicaId(u64::MAX) };
 
 /// Number of rounds for which a leader sends no batches to a follower that is busy. The follower
-/// repeats in each round that it is busy, and one of these rows may be late.
+/// repeats in each round that it is busy, and one of these memos may be late.
 const BUSY_ROUNDS: u64 = 2;
 
 /// A disk counts as hung if a commit of the journal makes no progress for this long.
@@ -98,13 +98,13 @@ pub(crate) struct Consensus {
     pub(crate) defers_expiry: Cell<bool>,
     /// The start that local retention has last asked for, with the term, if it was deferred.
     pub(crate) deferred_start: Cell<Option<(Term, Offset)>>,
-    /// Until this time, a leader's row "deleted" may answer "busy", as it does in every release.
+    /// Until this time, a leader's memo "deleted" may answer "busy", as it does in every release.
     busy_until: Cell<u64>,
     /// Reads that wait for a majority, by their tokens, which ascend.
     reads: RefCell<Vec<(u64, oneshot::Sender<Index>)>>,
     observer: OnceCell<Rc<dyn ReplicaObserver>>,
-    /// The rows that wait for the end of a relocation.
-    deferred: RefCell<Option<Vec<(ShardAddress, MessageRow)>>>,
+    /// The memos that wait for the end of a relocation.
+    deferred: RefCell<Option<Vec<(ShardAddress, Memo)>>>,
 }
 
 thread_local! {
@@ -338,7 +338,7 @@ impl Consensus {
         if self.mode.get() == CoreMode::Running && self.is_elected() && !self.is_quiescent() {
             let core = self.core();
             for member in core.members().iter().filter(|member| *member != self.own.replica) {
-                self.send(member, core.term(), RowBody::Core(MessageBody::Heartbeat, Vec::new()));
+                self.send(member, core.term(), MemoBody::Core(MessageBody::Heartbeat, Vec::new()));
             }
         }
     }
@@ -369,46 +369,46 @@ impl Consensus {
         self.mode.get() == CoreMode::Running && is_idle && self.links.config.allows_quiescence()
     }
 
-    /// Takes a row of another replica. Returns whether the role or a position may have changed.
-    pub(crate) fn on_row(&self, now: u64, endpoint: ShardAddress, row: MessageRow) -> bool {
+    /// Takes a memo of another replica. Returns whether the role or a position may have changed.
+    pub(crate) fn on_memo(&self, now: u64, endpoint: ShardAddress, memo: Memo) -> bool {
         if let Some(deferred) = &mut *self.deferred.borrow_mut() {
-            deferred.push((endpoint, row));
+            deferred.push((endpoint, memo));
             return false;
         }
-        let MessageRow { from, term, body, .. } = row;
+        let Memo { from, term, body, .. } = memo;
         if self.is_quiescent() && self.stays_quiescent(now, (from, endpoint), term, &body) {
             return false;
         }
-        self.resume(matches!(body, RowBody::Resume).then_some(from));
+        self.resume(matches!(body, MemoBody::Resume).then_some(from));
         if from == self.own.replica || !self.routes.borrow_mut().admit(from, endpoint, &self.links) {
             return false;
         }
-        if matches!(body, RowBody::Core(MessageBody::AppendEntries(_), _)) {
+        if matches!(body, MemoBody::Core(MessageBody::AppendEntries(_), _)) {
             self.report_own_start(from, term);
         }
         let received = |body| RaftEvent::Received { from, message: RaftMessage { term, body } };
         match body {
             // This follower may have restarted. Its second answer makes the leader check its log.
-            RowBody::Core(MessageBody::Heartbeat, _) if self.core().leader().is_none() => {
+            MemoBody::Core(MessageBody::Heartbeat, _) if self.core().leader().is_none() => {
                 let has_changed = self.step(now, received(MessageBody::Heartbeat), &[]);
                 self.send(
                     from,
                     self.core().term(),
-                    RowBody::Core(MessageBody::HeartbeatResponse { complete: false }, Vec::new()),
+                    MemoBody::Core(MessageBody::HeartbeatResponse { complete: false }, Vec::new()),
                 );
                 has_changed
             }
-            RowBody::Core(MessageBody::AppendResponse(answer), _)
+            MemoBody::Core(MessageBody::AppendResponse(answer), _)
                 if self.has_lost_entries(now, from, term, answer.position) =>
             {
                 self.begin_new_term(endpoint.node);
                 true
             }
-            // The rows of idle logs need nothing of the log.
-            RowBody::Core(body @ (MessageBody::Heartbeat | MessageBody::HeartbeatResponse { .. }), _) => {
+            // The memos of idle logs need nothing of the log.
+            MemoBody::Core(body @ (MessageBody::Heartbeat | MessageBody::HeartbeatResponse { .. }), _) => {
                 self.step(now, received(body), &[])
             }
-            RowBody::Core(MessageBody::AppendEntries(append), frames)
+            MemoBody::Core(MessageBody::AppendEntries(append), frames)
                 if !(self.log.has_space_for_replicated() || self.takes_urgent_entries(term)) || self.disk_hangs() =>
             {
                 rt::rare!("replica: a follower has no space for batches");
@@ -416,23 +416,23 @@ impl Consensus {
                 let (append, frames) = self.without_batches(append, &frames);
                 self.take_at(now, received(MessageBody::AppendEntries(append)), frames)
             }
-            RowBody::Core(body, frames) => self.take_at(now, received(body), &frames),
-            RowBody::Busy => {
+            MemoBody::Core(body, frames) => self.take_at(now, received(body), &frames),
+            MemoBody::Busy => {
                 self.note_lag(from, now, BUSY_ROUNDS);
                 self.tell_start(from, term);
                 self.tell_urgent_entries(now, from, term);
                 false
             }
-            RowBody::Quiesce => {
+            MemoBody::Quiesce => {
                 self.on_quiesce(now, from, term);
                 false
             }
-            RowBody::Deleted(start) => self.on_deleted(from, term, start),
-            RowBody::Urgent(index) => {
+            MemoBody::Deleted(start) => self.on_deleted(from, term, start),
+            MemoBody::Urgent(index) => {
                 self.urgent.set(Some((term, index)));
                 false
             }
-            RowBody::Behind | RowBody::Resume | RowBody::Pulse(_) => false,
+            MemoBody::Behind | MemoBody::Resume | MemoBody::Pulse(_) => false,
         }
     }
 

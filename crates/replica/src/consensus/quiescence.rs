@@ -11,7 +11,7 @@ use ailurus_rt as rt;
 
 use super::Consensus;
 use super::routes::Route;
-use crate::format::rows::RowBody;
+use crate::format::memos::MemoBody;
 use crate::transport::network::ShardAddress;
 use crate::transport::pulses::Pair;
 
@@ -35,7 +35,7 @@ impl Consensus {
             }
             route.link.pulses.borrow_mut().pairs(self.is_elected()).add(pair, now);
             if self.is_elected() {
-                self.send(pair.other, pair.term, RowBody::Quiesce);
+                self.send(pair.other, pair.term, MemoBody::Quiesce);
             }
         });
     }
@@ -48,7 +48,7 @@ impl Consensus {
             self.quiesce(now);
         } else {
             rt::rare!("replica: a follower refuses to become quiescent");
-            self.send(leader, term, RowBody::Resume);
+            self.send(leader, term, MemoBody::Resume);
         }
     }
 
@@ -86,7 +86,7 @@ impl Consensus {
         core.members().is_majority(core.members().voters.iter().filter(counts).count())
     }
 
-    /// Returns whether this quiescent replica drops a row of `sender`, because it changes nothing.
+    /// Returns whether this quiescent replica drops a memo of `sender`, because it changes nothing.
     ///
     /// If an answer takes longer than a round, some are on their way whenever a leader becomes
     /// quiescent. If they resumed it, the heartbeats that delay the answers would never end.
@@ -95,9 +95,9 @@ impl Consensus {
         now: u64,
         sender: (ReplicaId, ShardAddress),
         term: Term,
-        body: &RowBody,
+        body: &MemoBody,
     ) -> bool {
-        let (RowBody::Core(body, _), core) = (body, self.core()) else { return false };
+        let (MemoBody::Core(body, _), core) = (body, self.core()) else { return false };
         let is_known = |route: &Route| !route.is_absent.get() && route.link.to == sender.1;
         let is_late_answer = || term == core.term() && self.routes.borrow().get(sender.0).is_some_and(is_known);
         match body {
@@ -135,7 +135,7 @@ impl Consensus {
             pairs.remove(pair);
             self.raft.borrow_mut().note_heard(pair.other, pairs.confirmed_at());
             if resumed != Some(pair.other) {
-                self.send(pair.other, pair.term, RowBody::Resume);
+                self.send(pair.other, pair.term, MemoBody::Resume);
             }
         });
     }

@@ -1,5 +1,5 @@
 //! Carries the consensus core to another shard of the broker. A leader keeps its term, so other
-//! replicas notice only that its rows come from another shard.
+//! replicas notice only that its memos come from another shard.
 
 use std::rc::Rc;
 
@@ -9,7 +9,7 @@ use ailurus_storage::Log;
 
 use super::starts::LogStarts;
 use super::{Consensus, CoreMode};
-use crate::format::rows::MessageRow;
+use crate::format::memos::Memo;
 use crate::membership::ReplicaSet;
 use crate::transport::links::ShardLinks;
 use crate::transport::network::ShardAddress;
@@ -25,8 +25,8 @@ pub struct ReplicaInTransit {
     truncations: u32,
     term_start: Index,
     starts: LogStarts,
-    /// The rows that have arrived since the core took its last event.
-    pub(crate) rows: Vec<(ShardAddress, MessageRow)>,
+    /// The memos that have arrived since the core took its last event.
+    pub(crate) memos: Vec<(ShardAddress, Memo)>,
 }
 
 impl Consensus {
@@ -36,8 +36,8 @@ impl Consensus {
         self.mode.get() == CoreMode::Running && !self.is_saving() && self.reads.borrow().is_empty()
     }
 
-    /// Takes no more events, and keeps the rows that arrive. If they were dropped, the leader would
-    /// notice this only in its next round.
+    /// Takes no more events, and keeps the memos that arrive. If they were dropped, the leader
+    /// would notice this only in its next round.
     pub(crate) fn begin_leaving(&self) {
         self.suspend();
         self.deferred.replace(Some(Vec::new()));
@@ -46,11 +46,11 @@ impl Consensus {
     /// Undoes [`Consensus::begin_leaving`], unless the core was stopped.
     pub(crate) fn stay(&self) {
         self.end_suspension(false);
-        self.take_rows(self.deferred.take().unwrap_or_default());
+        self.take_memos(self.deferred.take().unwrap_or_default());
     }
 
-    pub(crate) fn take_rows(&self, rows: Vec<(ShardAddress, MessageRow)>) {
-        rows.into_iter().for_each(|(from, row)| _ = self.on_row(self.links.clock.now(), from, row));
+    pub(crate) fn take_memos(&self, memos: Vec<(ShardAddress, Memo)>) {
+        memos.into_iter().for_each(|(from, memo)| _ = self.on_memo(self.links.clock.now(), from, memo));
     }
 
     /// Returns the state for [`Consensus::arrive`]. The core must take no events any more.
@@ -64,7 +64,7 @@ impl Consensus {
             truncations: self.log.frontiers().truncations.wrapping_sub(self.truncations_before),
             term_start: self.term_start(),
             starts: self.starts.borrow().clone(),
-            rows: self.deferred.take().unwrap_or_default(),
+            memos: self.deferred.take().unwrap_or_default(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Routes: where the other replicas of a log are, and whether entries can be sent to them.
 //!
 //! The members of a log name brokers, not shards, because each broker places its replicas itself.
-//! The first row for a replica goes to shard 0 of its broker, which passes it on. Each row that
+//! The first memo for a replica goes to shard 0 of its broker, which passes it on. Each memo that
 //! arrives shows on which shard its sender is now.
 
 use std::cell::Cell;
@@ -31,7 +31,7 @@ pub(super) struct Route {
     pub(super) denies_since: Cell<Option<u64>>,
 }
 
-/// The routes of one replica to all other members, and to other replicas that have sent it a row.
+/// The routes of one replica to all other members, and to other replicas that have sent it a memo.
 #[derive(Default)]
 pub(super) struct Routes(Vec<Route>);
 
@@ -66,7 +66,7 @@ impl Routes {
         }
     }
 
-    /// Records that a row of `sender` has arrived from an endpoint. Returns false if the row must
+    /// Records that a memo of `sender` has arrived from an endpoint. Returns false if the memo must
     /// be refused (S17): the sender is on another broker, or its broker has a newer replica.
     pub(super) fn admit(&mut self, sender: ReplicaId, from: ShardAddress, links: &ShardLinks) -> bool {
         let contradicts = |route: &Route| match route.link.to.node == from.node {

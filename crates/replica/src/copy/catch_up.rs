@@ -13,8 +13,8 @@ use ailurus_storage::{CopiedState, LogPosition, SegmentPiece, StorageError};
 
 use super::copier::{CopyError, CopyThrottle, SegmentCopier};
 use crate::format::fields::entry_before;
+use crate::format::memos::describe;
 use crate::format::pieces::PieceResponse;
-use crate::format::rows::describe;
 use crate::replica::Replica;
 
 /// A follower that copies from the leader of one term.

@@ -9,8 +9,8 @@ use ailurus_storage::{CopiedState, SegmentPiece};
 
 use super::control::{ControlEntry, ProgressEntry, ProgressKind};
 use super::fields::{FieldReader, FieldWriter};
+use super::memos::{Memo, MemoBody, describe};
 use super::pieces::{PieceRequest, PieceResponse};
-use super::rows::{MessageRow, RowBody, describe};
 use crate::membership::ReplicaSet;
 use crate::transport::pulses::Pulse;
 
@@ -28,17 +28,17 @@ fn frames() -> Vec<SegmentFrame> {
     ]
 }
 
-fn row(body: RowBody) -> MessageRow {
-    MessageRow { to: ReplicaId(1), from: ReplicaId(2), term: Term(3), body }
+fn memo(body: MemoBody) -> Memo {
+    Memo { to: ReplicaId(1), from: ReplicaId(2), term: Term(3), body }
 }
 
-fn append(frames: Vec<SegmentFrame>) -> MessageRow {
-    row(RowBody::Core(MessageBody::AppendEntries(describe(LAST, &frames, Index(4)).unwrap()), frames))
+fn append(frames: Vec<SegmentFrame>) -> Memo {
+    memo(MemoBody::Core(MessageBody::AppendEntries(describe(LAST, &frames, Index(4)).unwrap()), frames))
 }
 
-fn encode(row: &MessageRow) -> Content {
+fn encode(memo: &Memo) -> Content {
     let mut out = FieldWriter::default();
-    row.write(&mut out);
+    memo.write(&mut out);
     out.finish()
 }
 
@@ -61,7 +61,7 @@ fn piece() -> Content {
 }
 
 #[test]
-fn rows_and_pieces_are_read_as_they_were_written() {
+fn memos_and_pieces_are_read_as_they_were_written() {
     let answer = |position| MessageBody::AppendResponse(AppendResponse { position, attempt: 8, round: 9 });
     let bodies = [
         MessageBody::Heartbeat,
@@ -75,40 +75,40 @@ fn rows_and_pieces_are_read_as_they_were_written() {
         MessageBody::Outdated,
         MessageBody::TimeoutNow,
     ];
-    let rows = bodies.into_iter().map(|body| row(RowBody::Core(body, Vec::new())));
-    let pulse = RowBody::Pulse(Pulse { shard: ShardId(1), checksum: 2, sent_at: 3, confirmed: 4 });
+    let memos = bodies.into_iter().map(|body| memo(MemoBody::Core(body, Vec::new())));
+    let pulse = MemoBody::Pulse(Pulse { shard: ShardId(1), checksum: 2, sent_at: 3, confirmed: 4 });
     let others = [
-        RowBody::Busy,
-        RowBody::Behind,
-        RowBody::Quiesce,
-        RowBody::Resume,
-        RowBody::Deleted(Offset(5)),
-        RowBody::Urgent(Index(6)),
+        MemoBody::Busy,
+        MemoBody::Behind,
+        MemoBody::Quiesce,
+        MemoBody::Resume,
+        MemoBody::Deleted(Offset(5)),
+        MemoBody::Urgent(Index(6)),
         pulse,
     ]
-    .map(row);
-    for row in rows.chain(others).chain([append(frames())]) {
-        assert_eq!(MessageRow::read(&mut FieldReader::new(&arrived(&encode(&row)))), Ok(row));
+    .map(memo);
+    for memo in memos.chain(others).chain([append(frames())]) {
+        assert_eq!(Memo::read(&mut FieldReader::new(&arrived(&encode(&memo)))), Ok(memo));
     }
     assert_eq!(PieceResponse::decode(&arrived(&piece())).unwrap().encode(), piece());
 }
 
 #[test]
 fn a_heartbeat_has_the_documented_bytes() {
-    let bytes = encode(&row(RowBody::Core(MessageBody::Heartbeat, Vec::new()))).head;
+    let bytes = encode(&memo(MemoBody::Core(MessageBody::Heartbeat, Vec::new()))).head;
     assert_eq!(bytes[..], [1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 1]);
 }
 
 #[test]
 fn batches_are_neither_copied_when_sent_nor_when_received() {
-    let address = |row: &MessageRow| match &row.body {
-        RowBody::Core(_, frames) if let segment::FrameBody::Batch(batch) = &frames[1].body => batch.as_ptr(),
+    let address = |memo: &Memo| match &memo.body {
+        MemoBody::Core(_, frames) if let segment::FrameBody::Batch(batch) = &frames[1].body => batch.as_ptr(),
         other => panic!("{other:?}"),
     };
     let sent = append(frames());
     assert_eq!(encode(&sent).payload[0].as_ptr(), address(&sent));
     let received = arrived(&encode(&sent));
-    assert_eq!(address(&MessageRow::read(&mut FieldReader::new(&received)).unwrap()), received.payload.as_ptr());
+    assert_eq!(address(&Memo::read(&mut FieldReader::new(&received)).unwrap()), received.payload.as_ptr());
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn each_flipped_bit_of_a_batch_is_detected() {
         let mut damaged = payload.to_vec();
         damaged[bit / 8] ^= 1 << (bit % 8);
         assert!(
-            MessageRow::read(&mut FieldReader::new(&Received { head: head.clone(), payload: damaged.into() })).is_err(),
+            Memo::read(&mut FieldReader::new(&Received { head: head.clone(), payload: damaged.into() })).is_err(),
             "{bit}"
         );
     }
@@ -126,9 +126,9 @@ fn each_flipped_bit_of_a_batch_is_detected() {
 
 #[test]
 fn damaged_heads_cause_no_panic_and_short_ones_are_refused() {
-    let is_row: fn(&Received) -> bool = |received| MessageRow::read(&mut FieldReader::new(received)).is_ok();
+    let is_memo: fn(&Received) -> bool = |received| Memo::read(&mut FieldReader::new(received)).is_ok();
     let is_piece: fn(&Received) -> bool = |received| PieceResponse::decode(received).is_ok();
-    for (whole, is_read) in [(arrived(&encode(&append(frames()))), is_row), (arrived(&piece()), is_piece)] {
+    for (whole, is_read) in [(arrived(&encode(&append(frames()))), is_memo), (arrived(&piece()), is_piece)] {
         assert!(is_read(&whole));
         let Received { head, payload } = whole;
         for at in 0..head.len() {
@@ -137,7 +137,7 @@ fn damaged_heads_cause_no_panic_and_short_ones_are_refused() {
             for byte in [0, 1, 0x7f, 0xff] {
                 let damaged = [&head[..at], &[byte], &head[at + 1..]].concat();
                 let damaged = Received { head: damaged.into(), payload: payload.clone() };
-                let _ = MessageRow::read(&mut FieldReader::new(&damaged));
+                let _ = Memo::read(&mut FieldReader::new(&damaged));
                 let _ = (PieceRequest::decode(&damaged), PieceResponse::decode(&damaged));
             }
         }

@@ -1,5 +1,5 @@
-//! Links collect the rows of all replicas of a shard for one shard of another broker, so that the
-//! rows of one turn leave as one message.
+//! Links collect the memos of all replicas of a shard for one shard of another broker, so that the
+//! memos of one turn leave as one message.
 //!
 //! Invariant: the memory of a link is limited. A leader adds entries only while the link has space.
 //! Otherwise the entries stay in its log, and the leaders that wait get their turns in order.
@@ -21,13 +21,13 @@ use crate::activity::Activity;
 use crate::clock::ShardClock;
 use crate::config::ReplicationConfig;
 use crate::format::fields::FieldWriter;
-use crate::format::rows::{MessageRow, RowBody};
+use crate::format::memos::{Memo, MemoBody};
 use crate::pace::WakePace;
 
-/// A message takes no further rows once it has this many bytes.
+/// A message takes no further memos once it has this many bytes.
 const MESSAGE_BYTES: usize = 192 << 10;
 
-/// Bytes beyond [`ReplicationConfig::link_bytes_max`] at which a link drops all rows, also those
+/// Bytes beyond [`ReplicationConfig::link_bytes_max`] at which a link drops all memos, also those
 /// without entries. This is sufficient for the heartbeats of 100,000 logs. Raft repeats what is
 /// lost.
 const OVERFLOW_BYTES: usize = 4 << 20;
@@ -56,7 +56,7 @@ pub(crate) struct ShardLinks {
     on_space: OnSpace,
 }
 
-/// The rows that wait to be sent to one shard of another broker.
+/// The memos that wait to be sent to one shard of another broker.
 pub(crate) struct ShardLink {
     pub(crate) to: ShardAddress,
     pub(crate) pulses: RefCell<Pulses>,
@@ -65,9 +65,9 @@ pub(crate) struct ShardLink {
     /// Bytes of `messages`.
     bytes: Cell<usize>,
     bytes_max: usize,
-    /// Number of rows since a pulse was last due.
-    rows: Cell<usize>,
-    rows_per_pulse: usize,
+    /// Number of memos since a pulse was last due.
+    memos: Cell<usize>,
+    memos_per_pulse: usize,
     clock: Rc<ShardClock>,
     filled: Notify,
     /// Leaders that wait for space, in the order of their arrival.
@@ -112,8 +112,8 @@ impl ShardLinks {
             messages: RefCell::default(),
             bytes: Cell::new(0),
             bytes_max: self.config.link_bytes_max,
-            rows: Cell::new(0),
-            rows_per_pulse: self.config.rows_per_pulse,
+            memos: Cell::new(0),
+            memos_per_pulse: self.config.memos_per_pulse,
             clock: self.clock.clone(),
             filled: Notify::new(),
             blocked: RefCell::default(),
@@ -163,8 +163,8 @@ impl ShardLinks {
         let count_max = self.pace.get().of(self.config.absent_heartbeats_max);
         for link in self.links.borrow().values() {
             for pair in link.absent.borrow_mut().next_batch(count_max, urgent) {
-                let body = RowBody::Core(MessageBody::Heartbeat, Vec::new());
-                link.push(&MessageRow { to: pair.other, from: pair.own, term: pair.term, body });
+                let body = MemoBody::Core(MessageBody::Heartbeat, Vec::new());
+                link.push(&Memo { to: pair.other, from: pair.own, term: pair.term, body });
             }
         }
     }
@@ -200,13 +200,13 @@ impl ShardLink {
         self.blocked.borrow_mut().push_back(leader);
     }
 
-    /// Adds a row to the next message.
-    pub(crate) fn push(&self, row: &MessageRow) {
+    /// Adds a memo to the next message.
+    pub(crate) fn push(&self, memo: &Memo) {
         if self.bytes.get() >= self.bytes_max + OVERFLOW_BYTES {
             return;
         }
         rt::unit_of_work();
-        self.rows.update(|rows| rows + 1);
+        self.memos.update(|memos| memos + 1);
         let mut messages = self.messages.borrow_mut();
         if messages.back().is_none_or(|last| last.bytes() >= MESSAGE_BYTES) {
             messages.push_back(FieldWriter::default());
@@ -214,24 +214,24 @@ impl ShardLink {
         }
         let message = messages.back_mut().expect("there is a message with space");
         let before = message.bytes();
-        row.write(message);
+        memo.write(message);
         self.bytes.set(self.bytes.get() + message.bytes() - before);
     }
 
     fn push_pulse(&self) {
         if let Some(pulse) = self.pulses.borrow().next(self.to.shard, self.clock.now()) {
-            self.push(&MessageRow::of_pulse(pulse));
+            self.push(&Memo::of_pulse(pulse));
         }
-        self.rows.set(0);
+        self.memos.set(0);
     }
 
     /// Sends messages until the future is dropped.
     async fn send(self: Rc<Self>, network: Rc<dyn ReplicaNetwork>, on_space: OnSpace) {
         loop {
             self.filled.until(|| (self.bytes.get() > 0).then_some(())).await;
-            // The other replicas that are ready to run add their rows to the same message.
+            // The other replicas that are ready to run add their memos to the same message.
             rt::yield_now().await;
-            if self.rows.get() >= self.rows_per_pulse {
+            if self.memos.get() >= self.memos_per_pulse {
                 self.push_pulse();
             }
             let message = self.messages.borrow_mut().pop_front().expect("only this task takes messages");

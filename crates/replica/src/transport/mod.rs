@@ -1,8 +1,8 @@
-//! Carries rows and requests between the replicas of this shard and those of other brokers.
+//! Carries memos and requests between the replicas of this shard and those of other brokers.
 //!
-//! `network` is the interface to other brokers, `links` collects the rows for each of their shards,
-//! `pulses` replaces the heartbeats of quiescent logs, `absent` has their members that do not
-//! answer, and `rpc` is the network of a real broker.
+//! `network` is the interface to other brokers, `links` collects the memos for each of their
+//! shards, `pulses` replaces the heartbeats of quiescent logs, `absent` has their members that do
+//! not answer, and `rpc` is the network of a real broker.
 
 pub(crate) mod absent;
 pub(crate) mod links;

@@ -4,14 +4,14 @@
 //! leaders' shard sends a checksum of its set. If the followers' shard has the same checksum, the
 //! pulse counts as a heartbeat for every pair, and the next pulse in the other direction confirms
 //! it. A set that is not confirmed for a while expires: its replicas resume and exchange their own
-//! heartbeats again, except for leaders that have a majority in other sets. So lost rows and
+//! heartbeats again, except for leaders that have a majority in other sets. So lost memos and
 //! restarts need no further handling.
 
 use std::collections::BTreeSet;
 
 use ailurus_model::{ReplicaId, ShardId, Term};
 
-/// The row that a shard sends to another one in each round while they share quiescent logs.
+/// The memo that a shard sends to another one in each round while they share quiescent logs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Pulse {
     /// The receiving shard. A message may be passed on to other shards, which ignore the pulse.
@@ -83,7 +83,7 @@ impl Pulses {
     }
 
     /// Returns the age of the oldest new confirmation that has arrived since the last call, in
-    /// milliseconds. It includes the time for which rows have waited on both shards.
+    /// milliseconds. It includes the time for which memos have waited on both shards.
     pub(crate) fn take_delay(&mut self) -> u64 {
         std::mem::take(&mut self.delay)
     }

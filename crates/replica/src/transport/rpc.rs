@@ -24,13 +24,14 @@ const CALL_TIME_MAX: Duration = Duration::from_secs(30);
 const CONNECT_WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// For this time after a message has begun to wait, further ones without a connection are dropped
-/// at once. Otherwise the rows for a broker that is down would pile up.
+/// at once. Otherwise the memos for a broker that is down would pile up.
 const CONNECT_WAIT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The [`ReplicaNetwork`] of one shard of a broker.
 pub struct RpcNetwork {
     rpc: Rc<Rpc>,
-    /// The connection that is used for each endpoint, until it ends. Rows keep their order so long.
+    /// The connection that is used for each endpoint, until it ends. Memos keep their order so
+    /// long.
     connections: RefCell<HashMap<ShardAddress, Rc<Connection>>>,
     /// For each of `connections`, the task that tells `host` when the other broker's process ends.
     watchers: RefCell<HashMap<ShardAddress, rt::Task<()>>>,

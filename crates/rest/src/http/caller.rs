@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_http::{CallerClaim, HttpGate, HttpPeer, HttpRefusal, ShardCalls};
+use ailurus_http::{HttpGate, HttpPeer, HttpRefusal, PresentedIdentity, ShardCalls};
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_kafka::sasl::http::{Proven, accepts_passwords, authenticate, open_addresses};
@@ -88,9 +88,9 @@ impl RestCaller {
         headers: &HeaderMap,
     ) -> Result<Self, RestError> {
         let (credentials, is_anonymous) = match gatekeeper.gate.decide(&connection.peer, headers) {
-            Ok(CallerClaim::Anonymous) => (Credentials::None, true),
-            Ok(CallerClaim::Credentials(credentials)) => (credentials, false),
-            Ok(CallerClaim::Session(_)) => (Credentials::Unusable, false),
+            Ok(PresentedIdentity::Anonymous) => (Credentials::None, true),
+            Ok(PresentedIdentity::Credentials(credentials)) => (credentials, false),
+            Ok(PresentedIdentity::Session(_)) => (Credentials::Unusable, false),
             // The shard refuses this caller, so that the audit log has the attempt.
             Err(HttpRefusal::ClusterClosed) => (Credentials::None, false),
             Err(refusal) => return Err(refusal.into()),

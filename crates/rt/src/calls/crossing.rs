@@ -1,22 +1,22 @@
 //! Calls from one shard to another: their memory, the rules for access to it, and the credits that
 //! limit their number.
 //!
-//! The *origin* is the shard that makes a call. The *owner* is the shard that is called, because it
+//! The *sender* is the shard that makes a call. The *owner* is the shard that is called, because it
 //! owns the data that the call needs.
 //!
 //! ```text
-//!  origin                                   owner
+//!  sender                                   owner
 //!  on(..): one allocation, holds a credit
 //!     |-- request queue ------------------> body runs inline, then the credit is free
-//!     |                                     (a counter that the origin reads);
+//!     |                                     (a counter that the sender reads);
 //!     |                                     or a future remains, and answers later
 //!     | <------------------ return queue -- the same allocation with the answer in it
 //!  wakes the caller, frees the allocation
 //! ```
 //!
 //! Invariants:
-//! - The origin creates and frees the allocation of a call. Until the allocation has returned, the
-//!   origin accesses only its `waker` and `home` cells and its reference count, and the owner
+//! - The sender creates and frees the allocation of a call. Until the allocation has returned, the
+//!   sender accesses only its `waker` and `home` cells and its reference count, and the owner
 //!   accesses only its `load`.
 //! - Requests never overflow their queue, because its capacity is at least the number of credits of
 //!   all lanes together.
@@ -40,14 +40,14 @@ use std::task::{Poll, Waker};
 const SERVE_MAX: usize = 128;
 
 /// The work of a call. `start` runs on the owner and must ensure that the call returns to the
-/// origin exactly once.
+/// sender exactly once.
 pub(crate) trait Body<R>: Send + 'static {
     fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>);
 }
 
 /// A call on its way between shards: the pointer from `Rc::into_raw` and the operations on it.
 ///
-/// The pointer stays a raw pointer while the call is away from the origin. The origin may free the
+/// The pointer stays a raw pointer while the call is away from the sender. The sender may free the
 /// allocation as soon as the call has returned, even if the owner is still executing the code that
 /// returned it.
 pub(crate) struct Parcel {
@@ -55,7 +55,7 @@ pub(crate) struct Parcel {
     verbs: &'static Verbs,
 }
 
-// SAFETY: the pointer comes from `Rc::into_raw` on the origin and becomes an `Rc` again only there.
+// SAFETY: the pointer comes from `Rc::into_raw` on the sender and becomes an `Rc` again only there.
 // In between, the owner calls `Verbs::start`, which accesses only `load`. The contents of `load`
 // are `Send` (bounds of `CallCell`).
 #[allow(unsafe_code, reason = "see SAFETY above")]
@@ -64,12 +64,12 @@ unsafe impl Send for Parcel {}
 struct Verbs {
     /// Runs the body. Called once, on the owner, by the code that holds the parcel.
     start: unsafe fn(Parcel, ShardId, &Rc<Shard>),
-    /// Completes the call, with or without an answer. Called once, on the origin, and takes back
+    /// Completes the call, with or without an answer. Called once, on the sender, and takes back
     /// the reference count that `pack` gave away.
     arrived: unsafe fn(*const ()),
 }
 
-/// A message from the origin of a call to its owner.
+/// A message from the sender of a call to its owner.
 pub(crate) struct CallRequest {
     parcel: Parcel,
     lane: Lane,
@@ -111,9 +111,9 @@ impl<B: Body<R>, R: Send + 'static> CallCell<B, R> {
     /// `parcel` must have been created by `pack` of a cell of this very type, and must not have
     /// been started.
     #[allow(unsafe_code, reason = "the obligation is stated above")]
-    unsafe fn start(parcel: Parcel, origin: ShardId, shard: &Rc<Shard>) {
+    unsafe fn start(parcel: Parcel, sender: ShardId, shard: &Rc<Shard>) {
         let cell = parcel.cell.cast::<Self>();
-        // SAFETY: the allocation lives until the parcel has returned to the origin. This function
+        // SAFETY: the allocation lives until the parcel has returned to the sender. This function
         // holds the parcel, so it has exclusive access to `load`. It creates no reference to the
         // cell, only a short one to the body. `Homeward` uses `answer` once, before the parcel
         // leaves.
@@ -122,7 +122,7 @@ impl<B: Body<R>, R: Send + 'static> CallCell<B, R> {
             ((*load).body.take(), &raw mut (*load).answer)
         };
         let body = body.expect("a call is served once");
-        body.start(shard, Homeward { parcel: Some(parcel), answer, origin });
+        body.start(shard, Homeward { parcel: Some(parcel), answer, sender });
     }
 
     /// # Safety
@@ -140,18 +140,18 @@ impl<B: Body<R>, R: Send + 'static> CallCell<B, R> {
     }
 }
 
-/// The origin's view of a call, which is polled for the answer.
+/// The sender's view of a call, which is polled for the answer.
 pub(crate) trait CallAnswer<R> {
     fn poll(&self, waker: &Waker) -> Poll<R>;
 
-    /// Returns whether the call has returned to its origin.
+    /// Returns whether the call has returned to its sender.
     fn is_home(&self) -> bool;
 }
 
 impl<B: Body<R>, R: Send + 'static> CallAnswer<R> for CallCell<B, R> {
     fn poll(&self, waker: &Waker) -> Poll<R> {
         if self.home.get() {
-            // SAFETY: `home` is set on the origin when the parcel has returned, so the owner no
+            // SAFETY: `home` is set on the sender when the parcel has returned, so the owner no
             // longer accesses `load`.
             #[allow(unsafe_code, reason = "see SAFETY")]
             if let Some(answer) = unsafe { (*self.load.get()).answer.take() } {
@@ -173,12 +173,12 @@ impl<B: Body<R>, R: Send + 'static> CallAnswer<R> for CallCell<B, R> {
     }
 }
 
-/// The obligation to return a call to its origin, with an answer or (if dropped) without one. Lives
+/// The obligation to return a call to its sender, with an answer or (if dropped) without one. Lives
 /// on the owner.
 pub(crate) struct Homeward<R> {
     parcel: Option<Parcel>,
     answer: *mut Option<R>,
-    origin: ShardId,
+    sender: ShardId,
 }
 
 impl<R> Homeward<R> {
@@ -194,8 +194,8 @@ impl<R> Homeward<R> {
 
 impl<R> Drop for Homeward<R> {
     fn drop(&mut self) {
-        let parcel = self.parcel.take().expect("a call returns to its origin once");
-        Shard::with(|shard| shard.crossing.send_home(shard, self.origin, Return::Call(parcel)));
+        let parcel = self.parcel.take().expect("a call returns to its sender once");
+        Shard::with(|shard| shard.crossing.send_home(shard, self.sender, Return::Call(parcel)));
     }
 }
 
@@ -528,7 +528,7 @@ impl Return {
     pub(crate) fn arrive(self) {
         match self {
             Return::Call(parcel) => {
-                // SAFETY: this runs on the origin, because returns are sent only there, and a
+                // SAFETY: this runs on the sender, because returns are sent only there, and a
                 // parcel returns only once.
                 #[allow(unsafe_code, reason = "see SAFETY")]
                 unsafe {

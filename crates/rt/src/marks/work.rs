@@ -1,6 +1,6 @@
 //! Work that takes CPU time in a simulation.
 
-/// Marks one unit of work, such as the handling of one row. A simulated shard runs no further task
+/// Marks one unit of work, such as the handling of one memo. A simulated shard runs no further task
 /// until the cost of its work has passed (`World::set_work_cost`). Outside a simulation the
 /// compiler removes the call.
 #[inline(always)]

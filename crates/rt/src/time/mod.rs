@@ -24,10 +24,10 @@ use std::time::Duration;
 pub struct Instant(u64);
 
 impl Instant {
-    /// The origin of the clock. Used in tests of pure code that run outside a shard.
+    /// The start of the clock. Used in tests of pure code that run outside a shard.
     pub const ZERO: Instant = Instant(0);
 
-    /// Returns the nanoseconds since the origin of the clock.
+    /// Returns the nanoseconds since the start of the clock.
     pub fn as_nanos(self) -> u64 {
         self.0
     }

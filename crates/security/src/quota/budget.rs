@@ -57,7 +57,7 @@ impl BudgetSource {
 /// Identifies a budget in the ledger.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Account {
-    /// The origin of the budget.
+    /// The source of the budget.
     pub limit: BudgetSource,
     /// The clients that share the budget. An empty entity means all clients.
     pub holder: Entity,

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! Every failure leads to `Failed`, which admits nothing. Times are read from a monotonic clock
-//! with any origin.
+//! with any start.
 //!
 //! Invariants:
 //! - Other requests are admitted only in the state `Authenticated`, and before the session expires.
@@ -303,7 +303,7 @@ impl SaslSession {
 
     /// Returns the user that the client has named in the latest exchange. After a failure, this is
     /// any text that the client has chosen.
-    pub fn claimed_user(&self) -> Option<&str> {
+    pub fn presented_user(&self) -> Option<&str> {
         self.claimed.as_deref()
     }
 }

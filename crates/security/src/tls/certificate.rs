@@ -52,10 +52,9 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Decodes a certificate. `origin` says in errors where it comes from.
-    pub fn decode(der: &[u8], origin: &str) -> Result<Certificate, TlsConfigError> {
-        decode(der)
-            .map_err(|error| TlsConfigError::Undecodable { origin: origin.to_owned(), reason: error.to_string() })
+    /// Decodes a certificate. `place` says in errors where it comes from.
+    pub fn decode(der: &[u8], place: &str) -> Result<Certificate, TlsConfigError> {
+        decode(der).map_err(|error| TlsConfigError::Undecodable { place: place.to_owned(), reason: error.to_string() })
     }
 
     pub(super) fn is_self_issued(&self) -> bool {

@@ -132,7 +132,7 @@ impl ContextInputs<'_> {
         if self.algorithms.provider.cipher_suites.iter().any(|suite| suite.usable_for_signature_algorithm(key)) {
             return Ok(());
         }
-        let reason = format!("no suite works with the {key:?} key of {}", self.identity.origin);
+        let reason = format!("no suite works with the {key:?} key of {}", self.identity.place);
         Err(TlsConfigError::Setting { setting: "ssl.cipher.suites", reason })
     }
 
@@ -178,7 +178,7 @@ impl ContextInputs<'_> {
             .verify_client_cert(own, intermediates, now)
             .and_then(|_| of_servers.verify_server_cert(own, intermediates, &any_host, &[], now))
             .map_err(|error| TlsConfigError::UnfitForBrokers {
-                origin: self.identity.origin.clone(),
+                place: self.identity.place.clone(),
                 reason: match error {
                     rustls::Error::InvalidCertificate(CertificateError::Other(reason)) => reason.to_string(),
                     other => other.to_string(),
@@ -201,7 +201,7 @@ fn authority_of(
     let needs_issuer = !last.is_self_issued() && !trusted.contains(&identity.certified.cert[0]);
     match decoded.filter(has_issued).max_by_key(|ca| ca.not_after) {
         None if !trusted.is_empty() && needs_issuer => {
-            Err(TlsConfigError::Incomplete { origin: identity.origin.clone(), issuer: last.issuer.clone() })
+            Err(TlsConfigError::Incomplete { place: identity.place.clone(), issuer: last.issuer.clone() })
         }
         found => Ok(found),
     }
@@ -222,7 +222,7 @@ fn missing_host(identity: &TlsIdentity, host: &str) -> Option<String> {
     Some(format!(
         "the advertised host {host} is not among the subject alternative names of the certificate in {}, which are \
          [{}]; clients that verify the host will refuse it",
-        identity.origin,
+        identity.place,
         identity.certificate().hosts.join(", ")
     ))
 }

@@ -18,8 +18,8 @@ const BASE64_CHARS_MIN: usize = 64;
 ///
 /// # Errors
 /// The file has another format that is known.
-pub(super) fn text(bytes: &[u8], origin: String) -> Result<Zeroizing<String>, TlsConfigError> {
-    if let Some(error) = binary(bytes, origin.clone()) {
+pub(super) fn text(bytes: &[u8], place: String) -> Result<Zeroizing<String>, TlsConfigError> {
+    if let Some(error) = binary(bytes, place.clone()) {
         return Err(error);
     }
     let utf16 = |unit: fn([u8; 2]) -> u16| {
@@ -33,12 +33,12 @@ pub(super) fn text(bytes: &[u8], origin: String) -> Result<Zeroizing<String>, Tl
         [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => utf16(u16::from_be_bytes),
         _ => String::from_utf8_lossy(bytes).into_owned(),
     });
-    if is_base64(&text) { Err(TlsConfigError::Base64 { origin }) } else { Ok(text) }
+    if is_base64(&text) { Err(TlsConfigError::Base64 { place }) } else { Ok(text) }
 }
 
-fn binary(bytes: &[u8], origin: String) -> Option<TlsConfigError> {
+fn binary(bytes: &[u8], place: String) -> Option<TlsConfigError> {
     if JAVA_MAGICS.iter().any(|magic| bytes.starts_with(magic)) {
-        return Some(TlsConfigError::Jks { origin });
+        return Some(TlsConfigError::Jks { place });
     }
     // The content of a sequence of ASN.1.
     let content = match bytes {
@@ -48,9 +48,9 @@ fn binary(bytes: &[u8], origin: String) -> Option<TlsConfigError> {
     };
     Some(match content {
         // The version number 3.
-        [2, 1, 3, ..] => TlsConfigError::Pkcs12 { origin },
-        _ if content.starts_with(&SIGNED_DATA) => TlsConfigError::Pkcs7 { origin, form: "DER" },
-        _ => TlsConfigError::Der { origin },
+        [2, 1, 3, ..] => TlsConfigError::Pkcs12 { place },
+        _ if content.starts_with(&SIGNED_DATA) => TlsConfigError::Pkcs7 { place, form: "DER" },
+        _ => TlsConfigError::Der { place },
     })
 }
 
@@ -61,12 +61,12 @@ fn is_base64(text: &str) -> bool {
 }
 
 /// Returns the reason why certificates in the PEM text `lines` are not read, if it has such blocks.
-pub(super) fn other_certificates(lines: &str, origin: String) -> Option<TlsConfigError> {
+pub(super) fn other_certificates(lines: &str, place: String) -> Option<TlsConfigError> {
     let has = |label: &str| lines.contains(&format!("-----BEGIN {label}"));
     if has("PKCS7-") || has("PKCS #7") || has("CMS-") {
-        Some(TlsConfigError::Pkcs7 { origin, form: "PEM" })
+        Some(TlsConfigError::Pkcs7 { place, form: "PEM" })
     } else if has("TRUSTED CERTIFICATE-") || has("X509 CERTIFICATE-") {
-        Some(TlsConfigError::TrustedCertificate { origin })
+        Some(TlsConfigError::TrustedCertificate { place })
     } else {
         None
     }

@@ -16,7 +16,7 @@ use super::pem::{Pem, certificates, private_key};
 /// issuer.
 #[derive(Clone)]
 pub struct TlsIdentity {
-    pub(super) origin: String,
+    pub(super) place: String,
     pub(super) certified: Arc<CertifiedKey>,
     pub(super) chain: Vec<Certificate>,
 }
@@ -25,17 +25,13 @@ impl TlsIdentity {
     /// Reads the certificates of `chain` and the key of `key`, which may be the same text.
     pub fn parse(chain: &Pem, key: &Pem) -> Result<TlsIdentity, TlsConfigError> {
         let signer = any_supported_type(&private_key(key)?)
-            .map_err(|_| TlsConfigError::UnsupportedKey { origin: key.origin() })?;
-        let (encoded, origin) = (certificates(chain)?, chain.origin());
-        let chain = encoded.iter().map(|der| Certificate::decode(der, &origin)).collect::<Result<Vec<_>, _>>()?;
-        let public_key = signer.public_key().ok_or_else(|| TlsConfigError::UnsupportedKey { origin: key.origin() })?;
+            .map_err(|_| TlsConfigError::UnsupportedKey { place: key.place() })?;
+        let (encoded, place) = (certificates(chain)?, chain.place());
+        let chain = encoded.iter().map(|der| Certificate::decode(der, &place)).collect::<Result<Vec<_>, _>>()?;
+        let public_key = signer.public_key().ok_or_else(|| TlsConfigError::UnsupportedKey { place: key.place() })?;
         let disorder = match chain.iter().position(|certificate| certificate.public_key == *public_key) {
             None => {
-                return Err(TlsConfigError::KeyMismatch {
-                    origin,
-                    key: key.origin(),
-                    subject: chain[0].subject.clone(),
-                });
+                return Err(TlsConfigError::KeyMismatch { place, key: key.place(), subject: chain[0].subject.clone() });
             }
             Some(0) => chain.windows(2).find(|pair| pair[0].issuer != pair[1].subject).map(|pair| {
                 format!("`{}` is followed by `{}` instead of `{}`", pair[0].subject, pair[1].subject, pair[0].issuer)
@@ -43,8 +39,8 @@ impl TlsIdentity {
             Some(at) => Some(format!("the key belongs to certificate number {}", at + 1)),
         };
         match disorder {
-            Some(reason) => Err(TlsConfigError::Order { origin, reason }),
-            None => Ok(TlsIdentity { origin, certified: Arc::new(CertifiedKey::new(encoded, signer)), chain }),
+            Some(reason) => Err(TlsConfigError::Order { place, reason }),
+            None => Ok(TlsIdentity { place, certified: Arc::new(CertifiedKey::new(encoded, signer)), chain }),
         }
     }
 
@@ -57,10 +53,10 @@ impl TlsIdentity {
     pub fn check_dates(&self, now: i64) -> Result<(), TlsConfigError> {
         let is_invalid = |certificate: &&Certificate| !(certificate.not_before..=certificate.not_after).contains(&now);
         let Some(invalid) = self.chain.iter().find(is_invalid) else { return Ok(()) };
-        let (origin, subject) = (self.origin.clone(), invalid.subject.clone());
+        let (place, subject) = (self.place.clone(), invalid.subject.clone());
         Err(match now < invalid.not_before {
-            true => TlsConfigError::NotYetValid { origin, subject, time: show_time(invalid.not_before) },
-            false => TlsConfigError::Expired { origin, subject, time: show_time(invalid.not_after) },
+            true => TlsConfigError::NotYetValid { place, subject, time: show_time(invalid.not_before) },
+            false => TlsConfigError::Expired { place, subject, time: show_time(invalid.not_after) },
         })
     }
 

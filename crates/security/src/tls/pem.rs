@@ -14,29 +14,29 @@ const DASHES: &str = "-----";
 /// The content of a file or of a setting that should be PEM. It is erased when it is dropped.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Pem {
-    origin: String,
+    place: String,
     bytes: Zeroizing<Vec<u8>>,
 }
 
 impl Pem {
-    /// Wraps `bytes`. `origin` is the name of their file or setting, for error messages.
-    pub fn new(origin: impl Into<String>, bytes: Vec<u8>) -> Pem {
-        Pem { origin: origin.into(), bytes: Zeroizing::new(bytes) }
+    /// Wraps `bytes`. `place` is the name of their file or setting, for error messages.
+    pub fn new(place: impl Into<String>, bytes: Vec<u8>) -> Pem {
+        Pem { place: place.into(), bytes: Zeroizing::new(bytes) }
     }
 
-    pub(super) fn origin(&self) -> String {
-        self.origin.clone()
+    pub(super) fn place(&self) -> String {
+        self.place.clone()
     }
 
     /// Returns the reason why [`certificates`] leaves out some of the certificates, if it does.
     pub fn left_out(&self) -> Option<TlsConfigError> {
-        formats::other_certificates(&self.lines().ok()?, self.origin())
+        formats::other_certificates(&self.lines().ok()?, self.place())
     }
 
     /// Returns the text with each BEGIN and END marker on its own line. A value from a properties
     /// file has lost its line breaks.
     fn lines(&self) -> Result<Zeroizing<String>, TlsConfigError> {
-        let text = formats::text(&self.bytes, self.origin())?;
+        let text = formats::text(&self.bytes, self.place())?;
         let mut lines = Zeroizing::new(String::with_capacity(2 * text.len() + 1));
         for piece in text.split(DASHES) {
             if piece.starts_with("BEGIN ") || piece.starts_with("END ") {
@@ -48,7 +48,7 @@ impl Pem {
         }
         // A file that ends within a marker would otherwise count as complete.
         match text.matches(DASHES).count() < 4 * text.matches("-----BEGIN").count() {
-            true => Err(TlsConfigError::Damaged { origin: self.origin() }),
+            true => Err(TlsConfigError::Damaged { place: self.place() }),
             false => Ok(lines),
         }
     }
@@ -56,7 +56,7 @@ impl Pem {
 
 impl fmt::Debug for Pem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Pem({})", self.origin)
+        write!(f, "Pem({})", self.place)
     }
 }
 
@@ -66,27 +66,25 @@ pub fn certificates(pem: &Pem) -> Result<Vec<CertificateDer<'static>>, TlsConfig
     // The errors of the parser quote their line, which may be part of a key.
     match CertificateDer::pem_slice_iter(lines.as_bytes()).collect::<Result<Vec<_>, _>>() {
         Ok(found) if found.is_empty() => {
-            Err(pem.left_out().unwrap_or(TlsConfigError::NoCertificate { origin: pem.origin() }))
+            Err(pem.left_out().unwrap_or(TlsConfigError::NoCertificate { place: pem.place() }))
         }
         Ok(found) => Ok(found),
-        Err(_) => Err(TlsConfigError::Damaged { origin: pem.origin() }),
+        Err(_) => Err(TlsConfigError::Damaged { place: pem.place() }),
     }
 }
 
 /// Returns the first private key in `pem`: PKCS #8, PKCS #1 or SEC 1.
 pub(super) fn private_key(pem: &Pem) -> Result<PrivateKeyDer<'static>, TlsConfigError> {
-    let (lines, origin) = (pem.lines()?, pem.origin());
+    let (lines, place) = (pem.lines()?, pem.place());
     if lines.contains("BEGIN ENCRYPTED PRIVATE KEY") || lines.contains("Proc-Type:4,ENCRYPTED") {
-        return Err(TlsConfigError::EncryptedKey { origin });
+        return Err(TlsConfigError::EncryptedKey { place });
     }
     if lines.contains("BEGIN OPENSSH PRIVATE KEY") {
-        return Err(TlsConfigError::SshKey { origin });
+        return Err(TlsConfigError::SshKey { place });
     }
     PrivateKeyDer::from_pem_slice(lines.as_bytes()).map_err(|error| match error {
-        pem::Error::NoItemsFound if lines.contains("BEGIN DSA PRIVATE KEY") => {
-            TlsConfigError::UnsupportedKey { origin }
-        }
-        pem::Error::NoItemsFound => TlsConfigError::NoKey { origin },
-        _ => TlsConfigError::Damaged { origin },
+        pem::Error::NoItemsFound if lines.contains("BEGIN DSA PRIVATE KEY") => TlsConfigError::UnsupportedKey { place },
+        pem::Error::NoItemsFound => TlsConfigError::NoKey { place },
+        _ => TlsConfigError::Damaged { place },
     })
 }

@@ -20,7 +20,7 @@ use super::error::TlsConfigError;
 use super::signatures::{Algorithm, supported};
 use super::unsupported;
 
-const ORIGIN: &str = "the truststore";
+const PLACE: &str = "the truststore";
 
 static SERVER_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1");
 static CLIENT_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.2");
@@ -45,7 +45,7 @@ pub(super) struct Trust {
 
 impl Trust {
     pub(super) fn new(trusted: &[CertificateDer<'static>]) -> Result<Trust, TlsConfigError> {
-        let is_authority = |der: &&CertificateDer<'_>| Certificate::decode(der, ORIGIN).is_ok_and(|it| it.is_authority);
+        let is_authority = |der: &&CertificateDer<'_>| Certificate::decode(der, PLACE).is_ok_and(|it| it.is_authority);
         Ok(Trust {
             certificates: trusted.to_vec(),
             subjects: store(trusted.iter())?.subjects(),
@@ -62,7 +62,7 @@ impl Trust {
         now: UnixTime,
     ) -> Result<(), rustls::Error> {
         if self.certificates.iter().any(|trusted| trusted[..] == own[..]) {
-            return Ok(verify_alone(role, &Certificate::decode(own, ORIGIN).map_err(refusal)?, now)?);
+            return Ok(verify_alone(role, &Certificate::decode(own, PLACE).map_err(refusal)?, now)?);
         }
         self.verify_chain(role, own, intermediates, now).map_err(|error| {
             let chain = std::iter::once(&own[..]).chain(intermediates.iter().map(|der| &der[..]));
@@ -175,7 +175,7 @@ fn store<'a>(certificates: impl Iterator<Item = &'a CertificateDer<'static>>) ->
     let mut store = RootCertStore::empty();
     for certificate in certificates {
         let added = store.add(certificate.clone());
-        added.map_err(|error| TlsConfigError::Undecodable { origin: ORIGIN.into(), reason: error.to_string() })?;
+        added.map_err(|error| TlsConfigError::Undecodable { place: PLACE.into(), reason: error.to_string() })?;
     }
     Ok(store)
 }

@@ -90,7 +90,7 @@ const LAYERS: usize = 5;
 pub struct BrokerSettings {
     fixed: [Texts; LAYERS],
     /// For each layer, the places from which its settings came, such as a line or a variable.
-    origins: [Texts; LAYERS],
+    places: [Texts; LAYERS],
     cluster: Texts,
     own: Texts,
     /// Kafka's settings that were given for this start, and that this broker does not have.
@@ -122,7 +122,7 @@ impl BrokerSettings {
         let mut settings = BrokerSettings::default();
         for (name, value) in profile.settings() {
             settings.fixed[Layer::Profile as usize].insert((*name).to_owned(), (*value).to_owned());
-            settings.origins[Layer::Profile as usize].insert((*name).to_owned(), "--mode dev".to_owned());
+            settings.places[Layer::Profile as usize].insert((*name).to_owned(), "--mode dev".to_owned());
         }
         settings
     }
@@ -133,20 +133,20 @@ impl BrokerSettings {
         let row = row_of(name).ok_or_else(|| StartupError::unknown(name))?;
         let value = row.check_human(value).map_err(|invalid| Invalid { name: name.to_owned(), ..invalid })?;
         self.fixed[layer as usize].insert(name.to_owned(), value);
-        self.origins[layer as usize].remove(name);
+        self.places[layer as usize].remove(name);
         Ok(())
     }
 
     /// Like [`Self::set`], and records the line, variable or flag from which the value came.
-    pub fn set_from(&mut self, layer: Layer, name: &str, value: &str, origin: &str) -> Result<(), StartupError> {
+    pub fn set_from(&mut self, layer: Layer, name: &str, value: &str, place: &str) -> Result<(), StartupError> {
         self.set(layer, name, value)?;
-        self.origins[layer as usize].insert(name.to_owned(), origin.to_owned());
+        self.places[layer as usize].insert(name.to_owned(), place.to_owned());
         Ok(())
     }
 
     /// Returns the place from which a layer has a setting, if that was recorded.
-    pub fn origin(&self, layer: Layer, name: &str) -> Option<&str> {
-        self.origins[layer as usize].get(name).map(String::as_str)
+    pub fn place(&self, layer: Layer, name: &str) -> Option<&str> {
+        self.places[layer as usize].get(name).map(String::as_str)
     }
 
     /// Returns the value that one layer has for a setting or one of its synonyms.
@@ -254,7 +254,7 @@ impl BrokerSettings {
     /// Gives a setting of a layer another name of the same row.
     pub(crate) fn rename(&mut self, layer: Layer, name: &str, new_name: String) {
         assert_eq!(row_of(name).map(|row| row.name), row_of(&new_name).map(|row| row.name));
-        for texts in [&mut self.fixed[layer as usize], &mut self.origins[layer as usize]] {
+        for texts in [&mut self.fixed[layer as usize], &mut self.places[layer as usize]] {
             if let Some(value) = texts.remove(name) {
                 texts.insert(new_name.clone(), value);
             }

@@ -8,14 +8,14 @@
 //! - `environment` and `toml_file`: the forms that need more than a few lines.
 //! - `kafka`: the variables of Kafka's container images.
 //! - `membership`: recognizing the settings of a member of a Kafka cluster.
-//! - `origins`: where each value came from.
+//! - `candidates`: where each value came from.
 //! - `warnings`: the settings that do not do what they seem to say.
 
+pub(crate) mod candidates;
 mod environment;
 pub(crate) mod error;
 mod kafka;
 mod membership;
-pub(crate) mod origins;
 mod pair;
 mod toml_file;
 pub(crate) mod unknown_names;

@@ -31,14 +31,14 @@ impl SettingSyntax {
 }
 
 impl BrokerSettings {
-    /// Sets a setting, or notes one of Kafka's settings that this broker does not have. `origin` is
+    /// Sets a setting, or notes one of Kafka's settings that this broker does not have. `place` is
     /// the line, variable or flag that has the pair.
     pub(super) fn apply(
         &mut self,
         form: SettingSyntax,
         name: &str,
         value: &str,
-        origin: &str,
+        place: &str,
     ) -> Result<(), StartupError> {
         let value = value.trim();
         if let Some(reason) = refusal(form, name, value) {
@@ -48,7 +48,7 @@ impl BrokerSettings {
             return self.apply_foreign(form, name, value);
         }
         let earlier = self.layer(Layer::File).get(name).cloned();
-        self.set_from(form.layer(), name, value, origin)?;
+        self.set_from(form.layer(), name, value, place)?;
         if earlier.is_some() && earlier.as_ref() != self.layer(Layer::File).get(name) {
             let name = name.escape_default();
             self.remarks.push(format!("{name} is in the file more than once; only the last value has an effect"));

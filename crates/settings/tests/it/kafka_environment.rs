@@ -376,7 +376,7 @@ fn each_of_kafkas_security_settings_is_applied_or_refused() {
         if let Ok(settings) = load(&format!("{variable}=1"), &[]) {
             let is_applied = registry::broker(name).is_some() && settings.chosen(name).is_some();
             assert!(is_applied, "{variable} is ignored");
-            assert_eq!(settings.origin(Layer::KafkaEnvironment, name), Some(&variable[..]));
+            assert_eq!(settings.place(Layer::KafkaEnvironment, name), Some(&variable[..]));
         }
     }
     for typo in ["KAFKA_SUPER_USER", "KAFKA_SSL_CLIENT_AUHT", "KAFKA_CFG_TLS_ON", "KAFKA_LISTENER_NAME_A_SSL_X"] {

@@ -153,12 +153,12 @@ impl JournalFiles {
 
     /// Reserves the next `size` bytes of the head for a commit. Returns the file and the position
     /// of the commit.
-    pub(crate) fn claim(&mut self, size: u64) -> (File, u64) {
+    pub(crate) fn allocate(&mut self, size: u64) -> (File, u64) {
         let head = self.live.back_mut().expect("there is space, so there is a head");
         let at = head.end;
         head.end += size;
         assert!(head.end <= head.inner.bytes, "a commit of {size} bytes at {at} leaves the journal file");
-        head.inner.remnants.on_claimed(head.end);
+        head.inner.remnants.on_allocated(head.end);
         (head.inner.file.clone(), at)
     }
 
@@ -171,7 +171,7 @@ impl JournalFiles {
     pub(crate) fn take_spare(&mut self, bytes: u64) -> Option<JournalFile> {
         let fits = self.spares.iter().enumerate().filter(|(_, spare)| spare.remnants.writable() >= bytes);
         let place = fits.min_by_key(|(_, spare)| spare.bytes)?.0;
-        self.spares[place].remnants.on_claimed(bytes);
+        self.spares[place].remnants.on_allocated(bytes);
         Some(self.spares.swap_remove(place))
     }
 

@@ -593,7 +593,7 @@ impl Journal {
         }
         let (sealed, file_seq) = self.seal(commit, clean);
         let Sealed { number, mut pages, members, size } = sealed;
-        let (file, at) = self.files.borrow_mut().claim(size);
+        let (file, at) = self.files.borrow_mut().allocate(size);
         if let Err(error) = pages.write(&file, IoClass::Produce, at).await
             && !Box::pin(self.write_again(error, &mut pages, &file, at)).await
         {

@@ -5,9 +5,9 @@
 //!
 //! ```text
 //! | commits of this use | last use ......... | an earlier, longer use | zeros |
-//! 0                  claimed            layers[0].to             layers[1].to
+//! 0                 allocated           layers[0].to             layers[1].to
 //! ```
-//! Invariant: zeros are written only after `claimed`, and commits only before `writable`. While
+//! Invariant: zeros are written only after `allocated`, and commits only before `writable`. While
 //! zeros are written, `writable` is where they begin, so the two writers never meet.
 //!
 //! The zeros are not flushed. After a restart, all bytes after the commits count as remnants again.
@@ -30,8 +30,8 @@ pub(crate) struct Remnants {
     file: File,
     bytes: u64,
     /// The end of the bytes that the journal needs or is writing; 0 in a spare file.
-    claimed: Cell<u64>,
-    /// The end of the bytes that the journal may claim.
+    allocated: Cell<u64>,
+    /// The end of the bytes that the journal may allocate.
     writable: Cell<u64>,
     /// The earlier uses of which bytes may be left, the latest first.
     layers: RefCell<Vec<RemnantLayer>>,
@@ -48,7 +48,13 @@ struct RemnantLayer {
 impl Remnants {
     /// Returns the remnants of a new file of `bytes` bytes.
     pub(crate) fn none(file: File, bytes: u64) -> Rc<Self> {
-        Rc::new(Remnants { file, bytes, claimed: Cell::new(0), writable: Cell::new(bytes), layers: RefCell::default() })
+        Rc::new(Remnants {
+            file,
+            bytes,
+            allocated: Cell::new(0),
+            writable: Cell::new(bytes),
+            layers: RefCell::default(),
+        })
     }
 
     /// Returns the remnants of a file that an earlier process has used.
@@ -58,20 +64,20 @@ impl Remnants {
         remnants
     }
 
-    /// Returns the end of the bytes that the journal may claim now.
+    /// Returns the end of the bytes that the journal may allocate now.
     pub(crate) fn writable(&self) -> u64 {
         self.writable.get()
     }
 
     /// Records that the journal needs the bytes before `end`.
-    pub(crate) fn on_claimed(&self, end: u64) {
+    pub(crate) fn on_allocated(&self, end: u64) {
         assert!(end <= self.writable.get(), "a commit that ends at {end} would be overwritten with zeros");
-        self.claimed.set(end);
+        self.allocated.set(end);
     }
 
     /// Records that the commits in the file, from `first_commit` on, are no longer needed.
     pub(crate) fn on_freed(&self, first_commit: u64) {
-        let (to, mut layers) = (self.claimed.take(), self.layers.borrow_mut());
+        let (to, mut layers) = (self.allocated.take(), self.layers.borrow_mut());
         layers.retain(|layer| layer.to > to);
         layers.insert(0, RemnantLayer { to, first_commit });
     }
@@ -111,7 +117,7 @@ impl Remnants {
 
     /// Writes zeros to `range`, while commits must end at `writable` or before.
     async fn write_zeros(&self, writable: u64, range: Range<u64>) -> io::Result<()> {
-        assert!(self.claimed.get() <= writable && writable <= range.start, "zeros would overwrite a commit");
+        assert!(self.allocated.get() <= writable && writable <= range.start, "zeros would overwrite a commit");
         let zeros = DmaBuf::from_slice(&vec![0; (range.end - range.start) as usize]);
         self.writable.set(writable);
         let (written, _) = self.file.write_at(IoClass::Background, range.start, zeros).await;
@@ -124,7 +130,7 @@ impl Remnants {
         let mut layers = self.layers.borrow_mut();
         loop {
             let (oldest, later) = layers.split_last().filter(|(oldest, _)| oldest.first_commit < commit)?;
-            let from = later.last().map_or(0, |later| later.to).max(self.claimed.get());
+            let from = later.last().map_or(0, |later| later.to).max(self.allocated.get());
             if from < oldest.to {
                 return Some(from.max(oldest.to.saturating_sub(PIECE_BYTES))..oldest.to);
             }

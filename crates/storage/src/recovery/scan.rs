@@ -58,7 +58,7 @@ pub(crate) async fn scan(
             let looked = chain.look_for_later(&file.inner, Some(&file.head), end).await;
             looked.map_err(StorageError::io("a read", &file.inner.path))?;
         }
-        file.inner.remnants.on_claimed(end);
+        file.inner.remnants.on_allocated(end);
         // A file has one version, so nothing is appended to a file of a version that no format
         // level has.
         let end = if file.head.version >= WRITTEN_VERSION_MIN { end } else { file.inner.bytes };

@@ -27,9 +27,9 @@ use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Lane, ObjectStoreError};
 
 use self::rules::LedList;
-use super::claim::{self, ClaimError};
 use super::manifests::format::{Manifest, ManifestError, SavedContent};
 use super::manifests::index::{ManifestIndex, SavedList};
+use super::ownership::{self, OwnershipError};
 use super::{concerns, status};
 use crate::shard::standing::SavedLists;
 use crate::shard::{Tiering, TieringShard};
@@ -43,7 +43,7 @@ const CONTROLLER_TIME_MAX: Duration = Duration::from_secs(30);
 /// in any partition usually finds that out first, and so replaces no entry of the manifests.
 const QUIET_TIME: Duration = Duration::from_secs(3);
 
-/// Claims the store and admits this broker, and again whenever the owner or the term changes. Runs
+/// Takes the store and admits this broker, and again whenever the owner or the term changes. Runs
 /// on shard 0 until it is dropped.
 pub(super) async fn admit_broker(cluster: Rc<TieringShard>, tiering: Rc<Tiering>) {
     let (mut index, mut scanned) = (ManifestIndex::default(), (Revision::default(), false));
@@ -53,14 +53,14 @@ pub(super) async fn admit_broker(cluster: Rc<TieringShard>, tiering: Rc<Tiering>
         if scanned.0 != revision {
             scanned = (revision, uses_store(&cluster));
         }
-        let is_done = claim::confirmed_owner(&cluster)
+        let is_done = ownership::confirmed_owner(&cluster)
             .filter(|owner| tiering.standing.admitted_as() == Some(*owner))
-            .is_some_and(|owner| claim::led_term(&cluster).is_none_or(|term| has_compared(&tiering, owner, term)));
+            .is_some_and(|owner| ownership::led_term(&cluster).is_none_or(|term| has_compared(&tiering, owner, term)));
         if is_done || !scanned.1 {
             index = ManifestIndex::default();
         } else if let Err(error) = admit(&cluster, &tiering, &mut index).await {
             // A restore is about to replace the former owner. Until then, health shows the refusal.
-            if !(matches!(error, ClaimError::Taken(_)) && cluster.state().is_restoring()) {
+            if !(matches!(error, OwnershipError::Taken(_)) && cluster.state().is_restoring()) {
                 tiering.note_failure("the check of the store's owner, which all uploads await,", &error);
             }
             tiering.pause().await;
@@ -79,19 +79,19 @@ fn has_compared(tiering: &Tiering, owner: u128, term: Term) -> bool {
     tiering.standing.compared.get() == Some((owner, term))
 }
 
-async fn admit(cluster: &TieringShard, tiering: &Tiering, index: &mut ManifestIndex) -> Result<(), ClaimError> {
-    let (owner, term) = (claim::check(cluster, tiering).await?, claim::led_term(cluster));
+async fn admit(cluster: &TieringShard, tiering: &Tiering, index: &mut ManifestIndex) -> Result<(), OwnershipError> {
+    let (owner, term) = (ownership::check(cluster, tiering).await?, ownership::led_term(cluster));
     index.refresh(tiering.store()).await?;
     if let Some(term) = term.filter(|term| !has_compared(tiering, owner, *term)) {
         if let Some(why) = compare_cluster(cluster, tiering, index, term).await? {
-            return claim::renounce(cluster, owner, &why).await;
+            return ownership::renounce(cluster, owner, &why).await;
         }
         tiering.standing.compared.set(Some((owner, term)));
     }
     if tiering.standing.admitted_as() != Some(owner) {
         let deadline = rt::now() + CONTROLLER_TIME_MAX;
         while term.is_none() && !concerns::controller_has_compared(cluster).await && rt::now() < deadline {
-            if claim::led_term(cluster).is_some() || claim::confirmed_owner(cluster) != Some(owner) {
+            if ownership::led_term(cluster).is_some() || ownership::confirmed_owner(cluster) != Some(owner) {
                 return Ok(());
             }
             rt::sleep(INTERVAL).await;
@@ -108,8 +108,8 @@ async fn compare_cluster(
     tiering: &Tiering,
     index: &ManifestIndex,
     term: Term,
-) -> Result<Option<String>, ClaimError> {
-    let generation = claim::generation(cluster);
+) -> Result<Option<String>, OwnershipError> {
+    let generation = ownership::generation(cluster);
     let Some((name, version)) = index.latest(CONTROLLER).filter(|(name, _)| name.generation >= generation) else {
         return Ok(None);
     };
@@ -121,7 +121,8 @@ async fn compare_cluster(
     // After this, no later controller can have written the entry.
     cluster.submit(Command::CatchUp).await?;
     let inherited = cluster.revision_before(term);
-    let inherited = inherited.filter(|_| claim::led_term(cluster) == Some(term)).ok_or(ClaimError::NoController)?;
+    let inherited =
+        inherited.filter(|_| ownership::led_term(cluster) == Some(term)).ok_or(OwnershipError::NoController)?;
     if name.generation > generation {
         return Ok(Some("a restore has taken the store over".to_owned()));
     }
@@ -137,7 +138,7 @@ async fn compare_cluster(
 fn install(cluster: &TieringShard, owner: u128, lists: SavedLists) {
     let Some(tiering) = cluster.tiering() else { return };
     cluster.partitions().iter().for_each(|partition| partition.remote().set_admitted(false));
-    let has_saved = lists.values().any(|saved| saved.manifest.generation >= claim::generation(cluster));
+    let has_saved = lists.values().any(|saved| saved.manifest.generation >= ownership::generation(cluster));
     tiering.standing.quiet_until.set(has_saved.then(|| rt::now() + QUIET_TIME));
     tiering.standing.admitted.replace(Some((owner, lists)));
 }
@@ -167,11 +168,11 @@ pub(super) async fn admit_leaders(cluster: Rc<TieringShard>, tiering: Rc<Tiering
             }
             behind.insert(id);
             // A restore has taken the store over from an earlier generation, and names such topics.
-            if saved.manifest.generation >= claim::generation(&cluster)
-                && claim::confirmed_owner(&cluster) == Some(owner)
+            if saved.manifest.generation >= ownership::generation(&cluster)
+                && ownership::confirmed_owner(&cluster) == Some(owner)
             {
                 let why = format!("the store has a later state of {}", status::name_of(&cluster, id));
-                if let Err(error) = claim::renounce(&cluster, owner, &why).await {
+                if let Err(error) = ownership::renounce(&cluster, owner, &why).await {
                     tiering.note_failure("giving up the object store", &error);
                     break;
                 }
@@ -186,7 +187,7 @@ pub(super) async fn admit_leaders(cluster: Rc<TieringShard>, tiering: Rc<Tiering
 fn compare_list(cluster: &TieringShard, partition: &Partition, saved: Option<&SavedList>) -> Option<bool> {
     let led = LedList::of(partition)?;
     let is_behind = |saved: &SavedList| {
-        if saved.manifest.generation < claim::generation(cluster) {
+        if saved.manifest.generation < ownership::generation(cluster) {
             let is_restored = rules::is_restored_since(&cluster.state(), partition.id(), saved.term);
             return !is_restored && led.is_behind_former(saved.term, &saved.position);
         }

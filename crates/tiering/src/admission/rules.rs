@@ -51,7 +51,7 @@ impl LedList {
 
 /// Returns whether a restore has created the partition after its list was saved in `term`.
 pub(crate) fn is_restored_since(state: &ClusterState, partition: TopicIdPartition, term: Term) -> bool {
-    state.origin(partition).is_some_and(|origin| origin.refoundings > refoundings_before(term))
+    state.restore_point(partition).is_some_and(|point| point.refoundings > refoundings_before(term))
 }
 
 /// Returns why the `saved` cluster cannot be in the past of `state`. The controller leads in

@@ -14,7 +14,7 @@ use ailurus_partition::{CheckDepth, Partition};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
-use crate::claim::{self, ClaimError};
+use crate::ownership::{self, OwnershipError};
 use crate::shard::Tiering;
 
 /// The folder of the marks.
@@ -37,7 +37,7 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
     loop {
         rt::sleep_coarse(INTERVAL).await;
         let has_level = cluster.state().format_level() >= FormatLevel::THIRD;
-        let Some(owner) = claim::admitted_owner(&cluster, &tiering).filter(|_| has_level) else { continue };
+        let Some(owner) = ownership::admitted_owner(&cluster, &tiering).filter(|_| has_level) else { continue };
         if let Err(error) = (MarkKeeper { cluster: &cluster, tiering: &tiering, owner }).update(&mut marked).await {
             tiering.note_failure("the marking of damaged objects", &error);
             rt::sleep(FAILURE_PAUSE).await;
@@ -53,7 +53,7 @@ struct MarkKeeper<'a> {
 }
 
 impl MarkKeeper<'_> {
-    async fn update(&self, marked: &mut MarkedOffsets) -> Result<(), ClaimError> {
+    async fn update(&self, marked: &mut MarkedOffsets) -> Result<(), OwnershipError> {
         let is_kept = |it: &Rc<Partition>| it.is_leader() && it.remote().offsets().is_some();
         let led = self.cluster.partitions().into_iter().filter(is_kept);
         let led: BTreeMap<_, _> = led.map(|it| (it.id(), (it.leader_epoch(), it))).collect();
@@ -81,7 +81,7 @@ impl MarkKeeper<'_> {
     }
 
     /// Returns the marks in the store. Deletes those of topics that are deleted, or not tiered.
-    async fn read(&self) -> Result<BTreeMap<TopicIdPartition, BTreeSet<Offset>>, ClaimError> {
+    async fn read(&self) -> Result<BTreeMap<TopicIdPartition, BTreeSet<Offset>>, OwnershipError> {
         let (mut stored, mut spent) = (BTreeMap::<_, BTreeSet<_>>::new(), Vec::new());
         for name in self.tiering.store().list_all(MARKS_FOLDER).await? {
             let (Some((id, offset)), state) = (parse_name(&name), self.cluster.state()) else { continue };
@@ -95,11 +95,11 @@ impl MarkKeeper<'_> {
     }
 
     /// Changes the marks of a partition from the `marked` offsets to those of its known damage.
-    async fn write(&self, partition: &Partition, marked: &mut BTreeSet<Offset>) -> Result<(), ClaimError> {
+    async fn write(&self, partition: &Partition, marked: &mut BTreeSet<Offset>) -> Result<(), OwnershipError> {
         let known = partition.remote().damage().into_iter().map(|(damage, _)| damage.offsets.end.plus(-1));
         let wanted: BTreeSet<Offset> = known.take(MARKS_MAX).collect();
         for offset in &wanted - marked {
-            claim::check_as(self.cluster, self.tiering, self.owner).await?;
+            ownership::check_as(self.cluster, self.tiering, self.owner).await?;
             self.tiering.store().put(name_of(partition.id(), offset), vec![Bytes::from_static(CONTENT)]).await?;
             self.tiering.note_write(CONTENT.len() as u64);
             marked.insert(offset);
@@ -109,13 +109,13 @@ impl MarkKeeper<'_> {
         Ok(())
     }
 
-    async fn delete(&self, names: Vec<String>) -> Result<(), ClaimError> {
-        if names.is_empty() { Ok(()) } else { claim::delete(self.cluster, self.tiering, self.owner, names).await }
+    async fn delete(&self, names: Vec<String>) -> Result<(), OwnershipError> {
+        if names.is_empty() { Ok(()) } else { ownership::delete(self.cluster, self.tiering, self.owner, names).await }
     }
 }
 
 /// Checks each segment that has one of the `offsets`.
-async fn check(partition: &Partition, offsets: &BTreeSet<Offset>) -> Result<(), ClaimError> {
+async fn check(partition: &Partition, offsets: &BTreeSet<Offset>) -> Result<(), OwnershipError> {
     let mut checked_below = partition.log_start();
     for offset in offsets {
         // A check that the list has overtaken names its own offset as the next one.

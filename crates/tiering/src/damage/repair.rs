@@ -13,7 +13,7 @@ pub use ailurus_tier::TierDamage;
 use ailurus_tier::TierError;
 
 use crate::shard::{Tiering, TieringShard};
-use crate::{claim, status};
+use crate::{ownership, status};
 
 /// The time between two looks at the partitions.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -87,7 +87,7 @@ async fn repair(
     let Some(mut object) = object.filter(|_| mode != RepairMode::Plan) else { return Ok(lost) };
     let (name, attempts) = (object.name.to_string(), Cell::new(0));
     let is_wanted = || partition.is_leader() && attempts.replace(attempts.get() + 1) < ATTEMPTS_MAX;
-    if !claim::put(cluster, tiering, &name, std::mem::take(&mut object.parts), &is_wanted).await {
+    if !ownership::put(cluster, tiering, &name, std::mem::take(&mut object.parts), &is_wanted).await {
         return Err(UploadError::Outdated);
     }
     drop(turn);

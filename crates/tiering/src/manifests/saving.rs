@@ -14,7 +14,7 @@ use ailurus_settings::{BrokerSettings, Texts, TopicOverrides, describe_topic, re
 
 use super::format::{EntryVersion, ManifestEntry, SavedCluster, SavedContent, SavedTopic};
 use super::writer::ManifestWriter;
-use crate::claim;
+use crate::ownership;
 use crate::shard::{Tiering, TieringShard};
 
 /// The settings that delete records. A cluster with other defaults must not apply them to the
@@ -55,7 +55,7 @@ pub(crate) async fn save_cluster(cluster: Rc<TieringShard>, tiering: Rc<Tiering>
     let (mut writer, mut last) = (ManifestWriter::default(), None::<((u128, Term), u32, rt::Instant)>);
     loop {
         writer.pause(&cluster).await;
-        let leading = claim::admitted_owner(&cluster, &tiering).zip(claim::led_term(&cluster));
+        let leading = ownership::admitted_owner(&cluster, &tiering).zip(ownership::led_term(&cluster));
         let Some((owner, term)) = leading.filter(|_| tiering.standing.compared.get() == leading) else { continue };
         let period = ManifestWriter::interval(&cluster).clamp(HEARTBEAT.0, HEARTBEAT.1);
         let recent = last.filter(|(saved_in, _, at)| *saved_in == (owner, term) && at.elapsed() < period);
@@ -83,7 +83,7 @@ pub(crate) async fn save_cluster(cluster: Rc<TieringShard>, tiering: Rc<Tiering>
 pub(crate) async fn until_cluster_saved(cluster: &TieringShard, tiering: &Tiering) -> bool {
     let revision = cluster.state().revision();
     while tiering.saved_revision.get() < revision
-        && claim::led_term(cluster).and(claim::confirmed_owner(cluster)).is_some()
+        && ownership::led_term(cluster).and(ownership::confirmed_owner(cluster)).is_some()
     {
         rt::sleep(SAVED_POLL).await;
     }
@@ -91,7 +91,7 @@ pub(crate) async fn until_cluster_saved(cluster: &TieringShard, tiering: &Tierin
 }
 
 fn is_leading(cluster: &TieringShard, owner: u128, term: Term) -> bool {
-    (claim::confirmed_owner(cluster), claim::led_term(cluster)) == (Some(owner), Some(term))
+    (ownership::confirmed_owner(cluster), ownership::led_term(cluster)) == (Some(owner), Some(term))
 }
 
 fn saved_cluster(cluster: &TieringShard) -> SavedCluster {

@@ -10,7 +10,7 @@ use ailurus_model::TopicIdPartition;
 use ailurus_rt::{self as rt, ObjectStoreError};
 
 use super::format::{Manifest, ManifestEntry, ManifestError, ManifestName};
-use crate::claim;
+use crate::ownership;
 use crate::shard::TieringShard;
 
 /// The shortest time between two checks for unsaved state.
@@ -35,7 +35,7 @@ pub(crate) struct ManifestWriter {
 impl ManifestWriter {
     /// Returns whether the cluster owns a store, and this shard may write there.
     pub(crate) fn is_needed(cluster: &TieringShard) -> bool {
-        cluster.tiering().is_some_and(|tiering| claim::admitted_owner(cluster, tiering).is_some())
+        cluster.tiering().is_some_and(|tiering| ownership::admitted_owner(cluster, tiering).is_some())
     }
 
     /// Returns the longest time for which a change stays unsaved while the store works.
@@ -73,8 +73,8 @@ impl ManifestWriter {
         entries: &mut dyn Iterator<Item = ManifestEntry>,
     ) -> bool {
         let Some(tiering) = cluster.tiering() else { return false };
-        let (owner, generation) = (claim::admitted_owner(cluster, tiering), claim::generation(cluster));
-        let is_owner = || owner.is_some() && claim::confirmed_owner(cluster) == owner;
+        let (owner, generation) = (ownership::admitted_owner(cluster, tiering), ownership::generation(cluster));
+        let is_owner = || owner.is_some() && ownership::confirmed_owner(cluster) == owner;
         let (mut entries, mut replaced) = (entries.peekable(), take(&mut self.previous));
         while entries.peek().is_some() {
             let _turn = tiering.manifest_turn.acquire(1).await;
@@ -87,7 +87,7 @@ impl ManifestWriter {
             // The objects can replace a root, but not the names and the settings of topics.
             let (copies, content) = (if partitions.contains(&CONTROLLER) { 2 } else { 1 }, Manifest::seal(body));
             for name in (0..copies).map(|_| ManifestName { generation, id: rt::random_u128() }) {
-                if !claim::put(cluster, tiering, &name.to_string(), vec![content.clone()], &is_owner).await {
+                if !ownership::put(cluster, tiering, &name.to_string(), vec![content.clone()], &is_owner).await {
                     return false;
                 }
                 self.bytes += content.len();
@@ -99,7 +99,7 @@ impl ManifestWriter {
         let saved: BTreeSet<_> = self.previous.iter().flat_map(|(_, partitions)| partitions).collect();
         replaced.retain(|(name, all)| name.generation == generation && all.iter().all(|it| saved.contains(it)));
         if !replaced.is_empty()
-            && claim::holds(cluster, tiering).await
+            && ownership::holds(cluster, tiering).await
             && let Err(error) =
                 tiering.store().delete(replaced.iter().map(|(name, _)| name.to_string()).collect()).await
         {

@@ -2,7 +2,7 @@
 
 use ailurus_cluster::controller::restore::OWNS_STORE;
 use ailurus_cluster::metadata::deleted::DeletedTopic;
-use ailurus_cluster::metadata::restore::PartitionOrigin;
+use ailurus_cluster::metadata::restore::RestorePoint;
 use ailurus_cluster::metadata::state::{ClusterState, is_set};
 use ailurus_model::TopicId;
 use ailurus_rt as rt;
@@ -51,7 +51,7 @@ fn saved(id: TopicId, topic: &DeletedTopic) -> SavedTopic {
 /// Returns the topic `name` if a restore has created it, so that a request can be repeated.
 fn restored(state: &ClusterState, name: &str) -> Option<SavedTopic> {
     let topic = state.topic(name).or_else(|| state.topic_by_id(generated_id(name)?))?;
-    state.origin(topic.iter().next()?.0).filter(|origin| *origin != PartitionOrigin::empty(origin.refoundings))?;
+    state.restore_point(topic.iter().next()?.0).filter(|point| *point != RestorePoint::empty(point.refoundings))?;
     Some(SavedTopic {
         id: topic.id,
         name: topic.name.to_string(),

@@ -38,8 +38,8 @@ pub use report::{
 
 use self::sources::RestoreSources;
 use self::topics::TopicRestorer;
-use super::claim;
 use super::manifests::catalog::ManifestCatalog;
+use super::ownership;
 use crate::shard::{Tiering, TieringShard};
 
 /// Producer ids that are skipped, because the former cluster may have given them out after it last
@@ -72,8 +72,8 @@ pub async fn run<'a>(
         return Err(RestoreError::refused("a new name needs exactly one topic"));
     }
     let is_owner = match tiering.store().is_read_only() {
-        true => claim::confirmed_owner(cluster).is_some(),
-        false => claim::is_owner(cluster, tiering).await,
+        true => ownership::confirmed_owner(cluster).is_some(),
+        false => ownership::is_owner(cluster, tiering).await,
     };
     let restorer = ClusterRestorer { cluster, tiering, submit };
     if tiering.store().is_read_only() {
@@ -96,7 +96,7 @@ impl ClusterRestorer<'_> {
     /// Performs a step of a restore that takes the store over.
     async fn replace_owner(&self, request: &RestoreRequest, is_owner: bool) -> Result<RestoreReport, RestoreError> {
         let (cluster, tiering) = (self.cluster, self.tiering);
-        if cluster.state().restore().is_some_and(|restore| restore.origins.values().any(|origin| origin.is_view())) {
+        if cluster.state().restore().is_some_and(|restore| restore.points.values().any(|point| point.is_view())) {
             return Err(RestoreError::refused(HAS_VIEWS));
         }
         let owners = tiering.store().list_all(OWNER_FOLDER).await?;
@@ -105,7 +105,7 @@ impl ClusterRestorer<'_> {
         match request.step {
             RestoreStep::Plan => {}
             _ if is_owner => {
-                claim::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?
+                ownership::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?
             }
             RestoreStep::Topics => {
                 // Nothing is taken over for a request that is refused.
@@ -164,7 +164,7 @@ impl ClusterRestorer<'_> {
         }
         let topics = deleted::chosen(&cluster.state(), request)?;
         cluster.state().format_level().allows(UNDELETE_LEVEL.0, UNDELETE_LEVEL.1).map_err(RestoreError::Refused)?;
-        claim::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?;
+        ownership::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?;
         let catalog = self.catalog(false).await?;
         let mut sources = RestoreSources::find(cluster, tiering, &catalog, topics, &|_| false, request).await?;
         sources.found.others.clear();
@@ -213,11 +213,11 @@ impl ClusterRestorer<'_> {
     async fn take_over(&self, catalog: &ManifestCatalog, owners: Vec<String>) -> Result<(), RestoreError> {
         let used = catalog.clusters().iter().map(|saving| saving.cluster.next_producer_id).max().unwrap_or(0);
         let generation = catalog.generation().unwrap_or(0).saturating_add(1);
-        if let Some(lost) = claim::confirmed_owner(self.cluster) {
+        if let Some(lost) = ownership::confirmed_owner(self.cluster) {
             self.cluster.submit(Command::RenounceStore(lost)).await?;
         }
         self.order(RestoreOrder::Begin { generation, next_producer_id: used + PRODUCER_IDS_SKIPPED }).await?;
-        claim::take_over(self.cluster, self.tiering, owners).await.map_err(|error| RestoreError::refused(&error))
+        ownership::take_over(self.cluster, self.tiering, owners).await.map_err(|error| RestoreError::refused(&error))
     }
 
     async fn order(&self, order: RestoreOrder) -> Result<(), RestoreError> {

@@ -5,8 +5,8 @@ use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::restore::RestoreOrder;
 use ailurus_cluster::controller::topics::{NewTopic, PARTITIONS_PER_REQUEST_MAX, TopicRefusal};
-use ailurus_cluster::metadata::restore::PartitionOrigin;
-use ailurus_cluster::store::origin;
+use ailurus_cluster::metadata::restore::RestorePoint;
+use ailurus_cluster::store::restore_point;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::Background;
 use ailurus_replica::REFOUNDINGS_MAX;
@@ -65,7 +65,8 @@ impl TopicRestorer<'_> {
         topic.status = match present {
             Some(name) => {
                 topic.name = name;
-                topic.ends = partitions(saved).map_while(|id| Some(self.cluster.state().origin(id)?.end)).collect();
+                topic.ends =
+                    partitions(saved).map_while(|id| Some(self.cluster.state().restore_point(id)?.end)).collect();
                 let objection = match self.kind {
                     RestoreKind::Takeover => super::present::objection(self.cluster, self.catalog, saved).await?,
                     RestoreKind::Undelete | RestoreKind::ReadOnly => None,
@@ -127,10 +128,12 @@ impl TopicRestorer<'_> {
         let Some(submit) = submit else { return Ok(()) };
         let (id, until_ms) = (saved.id, self.request.until_ms);
         let order = match self.kind {
-            RestoreKind::Takeover => RestoreOrder::Topic(topic, id, self.write_origins(saved).await?, until_ms),
-            RestoreKind::Undelete => RestoreOrder::Undelete(topic, id, self.write_origins(saved).await?, until_ms),
+            RestoreKind::Takeover => RestoreOrder::Topic(topic, id, self.write_restore_points(saved).await?, until_ms),
+            RestoreKind::Undelete => {
+                RestoreOrder::Undelete(topic, id, self.write_restore_points(saved).await?, until_ms)
+            }
             RestoreKind::ReadOnly => {
-                let view = |(id, end): (_, &i64)| PartitionOrigin::view(*end, self.refoundings(id) + 1);
+                let view = |(id, end): (_, &i64)| RestorePoint::view(*end, self.refoundings(id) + 1);
                 RestoreOrder::View(topic, id, partitions(saved).zip(&report.ends).map(view).collect())
             }
         };
@@ -277,7 +280,7 @@ impl TopicRestorer<'_> {
     }
 
     /// Writes the roots with which the partitions of a topic begin, and returns their places.
-    async fn write_origins(&self, saved: &SavedTopic) -> Result<Vec<PartitionOrigin>, RestoreError> {
+    async fn write_restore_points(&self, saved: &SavedTopic) -> Result<Vec<RestorePoint>, RestoreError> {
         let mut roots = Vec::new();
         for partition in partitions(saved) {
             let (empty, refoundings) =
@@ -286,10 +289,10 @@ impl TopicRestorer<'_> {
             roots.push((self.write_root(draft, refoundings + 1).await.map_err(unreadable)?, refoundings));
             rt::yield_if_needed().await;
         }
-        let object = origin::new_id(saved.id);
-        let (parts, origins) = origin::encode(object, &roots);
-        self.tiering.store().put(origin::name_of(object), parts).await?;
-        Ok(origins)
+        let object = restore_point::new_id(saved.id);
+        let (parts, points) = restore_point::encode(object, &roots);
+        self.tiering.store().put(restore_point::name_of(object), parts).await?;
+        Ok(points)
     }
 
     /// Completes a list, and cuts it at the time of the request.

@@ -139,7 +139,7 @@ pub(crate) struct Tiering {
     /// partition of `__consumer_offsets` had then.
     pub(crate) saved_groups: RefCell<(Revision, BTreeMap<TopicIdPartition, Offset>)>,
     /// When the store last showed that it belongs to this cluster.
-    pub(crate) claimed_at: Cell<Option<rt::Instant>>,
+    pub(crate) ownership_checked_at: Cell<Option<rt::Instant>>,
     /// The results of the checks of the store's owner and of its saved state.
     pub(crate) standing: StoreStanding,
     /// The compacted partitions that have missed a round of uploads, because they were writing.
@@ -147,7 +147,7 @@ pub(crate) struct Tiering {
     /// Held while a manifest is written. Manifests must not wait for a backlog of uploads.
     pub(crate) manifest_turn: Rc<Semaphore>,
     /// Held while the owner of the store is checked, so that all writers share one check.
-    pub(crate) claim_turn: Rc<Semaphore>,
+    pub(crate) ownership_turn: Rc<Semaphore>,
     /// The store has the cluster's state of this revision, as far as the controller has saved it.
     pub(crate) saved_revision: Cell<Revision>,
     /// The pause after the next failed write.
@@ -170,11 +170,11 @@ impl Tiering {
             urgent: RefCell::default(),
             groups_wanted: Notify::new(),
             saved_groups: RefCell::default(),
-            claimed_at: Cell::new(None),
+            ownership_checked_at: Cell::new(None),
             standing: StoreStanding::default(),
             missed_round: RefCell::default(),
             manifest_turn: Semaphore::new(1),
-            claim_turn: Semaphore::new(1),
+            ownership_turn: Semaphore::new(1),
             saved_revision: Cell::default(),
             retry_after: Cell::new(RETRY_MIN),
             failure: RefCell::default(),

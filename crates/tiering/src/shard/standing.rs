@@ -13,7 +13,7 @@ use crate::manifests::index::SavedList;
 /// The lists that the store had before a broker wrote to it.
 pub(crate) type SavedLists = Arc<BTreeMap<TopicIdPartition, SavedList>>;
 
-/// One shard's results of the checks in `claim`, `admission` and `sweep`.
+/// One shard's results of the checks in `ownership`, `admission` and `sweep`.
 #[derive(Default)]
 pub(crate) struct StoreStanding {
     /// The name of the owner under which this shard may write, with the lists that its leaders must

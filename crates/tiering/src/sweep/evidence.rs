@@ -18,9 +18,9 @@ use ailurus_rt::ObjectStoreError;
 use ailurus_tier::{ObjectName, SegmentContainment, TierRoot, TierRow, TierTree, containment, read_directory};
 
 use super::retired::Retired;
-use crate::claim;
 use crate::manifests::format::{Manifest, ManifestError, ManifestName};
 use crate::manifests::index::{ManifestIndex, SavedList};
+use crate::ownership;
 use crate::shard::Tiering;
 
 /// Segments of a shared object whose batches are compared. One cluster has written all of them, so
@@ -77,7 +77,7 @@ impl<'a> Evidence<'a> {
         index: &'a ManifestIndex,
         expired: &'a BTreeSet<TopicId>,
     ) -> Evidence<'a> {
-        let follows_restore = index.names().any(|name| name.generation < claim::generation(cluster));
+        let follows_restore = index.names().any(|name| name.generation < ownership::generation(cluster));
         Evidence { cluster, tiering, index, expired, follows_restore, has_leftovers: false, roots: None }
     }
 
@@ -103,7 +103,7 @@ impl<'a> Evidence<'a> {
     fn fate(&mut self, partition: TopicIdPartition) -> PartitionFate {
         let (state, saved) = (self.cluster.state(), self.index.list(partition));
         let topic = state.topic_by_id(partition.topic).filter(|_| state.partition(partition).is_some());
-        let is_saved_here = saved.is_some_and(|saved| saved.manifest.generation == claim::generation(self.cluster));
+        let is_saved_here = saved.is_some_and(|saved| saved.manifest.generation == ownership::generation(self.cluster));
         match topic {
             // The list of a former owner says nothing about this one's.
             Some(topic) if self.cluster.topic_config(topic).remote_storage_enable => {
@@ -167,7 +167,7 @@ impl<'a> Evidence<'a> {
             PartitionFate::Unknown => return Ok(Judgement::Unknown),
         };
         let retired = Judgement::Retired(Retired::Object(name.id(), partition.topic));
-        let restored_as = self.cluster.state().origin(partition).map_or(0, |origin| origin.refoundings);
+        let restored_as = self.cluster.state().restore_point(partition).map_or(0, |point| point.refoundings);
         if base < saved.position.rewritten_below || name.refoundings() < restored_as {
             return Ok(retired);
         }
@@ -202,7 +202,7 @@ impl<'a> Evidence<'a> {
         };
         let (mut doubt, mut comparable) = (None, Vec::new());
         for (partition, segment) in &segments {
-            let is_restored = self.follows_restore && self.cluster.state().origin(*partition).is_some();
+            let is_restored = self.follows_restore && self.cluster.state().restore_point(*partition).is_some();
             match self.fate(*partition) {
                 PartitionFate::Deleted(saved) if saved.is_none_or(|saved| segment.end > saved.position.own_end) => {
                     return Ok(Judgement::KeptFor(partition.topic));

@@ -31,9 +31,9 @@ use ailurus_tier::{ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 use self::evidence::{Evidence, Judgement};
 pub(super) use self::needs::unneeded;
 use self::retired::{Retired, RetiredObjects};
-use super::claim::{self, ClaimError};
 use super::manifests::index::ManifestIndex;
 use super::manifests::saving;
+use super::ownership::{self, OwnershipError};
 use crate::shard::standing::UnknownObjects;
 use crate::shard::{Tiering, TieringShard};
 
@@ -43,8 +43,8 @@ const PAUSE_PER_OBJECT: Duration = Duration::from_millis(20);
 /// Time after the delay of a deleted topic for which the cluster remembers it. A write that had
 /// begun before the deletion may arrive late, and other topics may need a shared object for longer.
 const REMEMBER_TIME_MS: i64 = 86_400_000;
-/// The least delay of an origin. A restore writes it before the controller's log names it.
-const ORIGIN_DELAY_MS: i64 = 30_000;
+/// The least delay of a restore point. A restore writes it before the controller's log names it.
+const RESTORE_POINT_DELAY_MS: i64 = 30_000;
 /// The name of the activity in failures.
 const SWEEP: &str = "a sweep of the object store";
 
@@ -54,13 +54,13 @@ pub(super) async fn run(cluster: Rc<TieringShard>, tiering: Rc<Tiering>) {
     loop {
         let interval = Duration::from_millis(cluster.settings().remote_storage_sweep_interval_ms.unsigned_abs());
         rt::sleep(interval + PAUSE_PER_OBJECT * take(&mut listed)).await;
-        let leading = claim::admitted_owner(&cluster, &tiering).zip(claim::led_term(&cluster));
+        let leading = ownership::admitted_owner(&cluster, &tiering).zip(ownership::led_term(&cluster));
         let Some((owner, term)) = leading.filter(|_| tiering.standing.compared.get() == leading) else {
             tiering.standing.unknown.take();
             continue;
         };
         memory.take_if(|memory| memory.owner != owner);
-        let memory = memory.get_or_insert_with(|| SweepMemory::new(owner, claim::generation(&cluster)));
+        let memory = memory.get_or_insert_with(|| SweepMemory::new(owner, ownership::generation(&cluster)));
         let mut sweep = Sweep::new(&cluster, &tiering, owner, term);
         if let Err(error) = sweep.run(memory).await {
             tiering.note_failure(SWEEP, &error);
@@ -134,16 +134,16 @@ impl<'a> Sweep<'a> {
         Sweep { cluster, tiering, owner, term, delays, kept: 0, unknown, shared, topics, is_complete: true }
     }
 
-    async fn run(&mut self, memory: &mut SweepMemory) -> Result<(), ClaimError> {
+    async fn run(&mut self, memory: &mut SweepMemory) -> Result<(), OwnershipError> {
         let (SweepMemory { index, objects, finished_at, .. }, store) = (memory, self.tiering.store());
         index.refresh(store).await?;
         objects.listed.extend(index.take_listed());
         // After this, the state has each partition of these manifests, unless it was deleted.
-        if !self.cluster.catch_up().await || claim::led_term(self.cluster) != Some(self.term) {
+        if !self.cluster.catch_up().await || ownership::led_term(self.cluster) != Some(self.term) {
             return Ok(());
         }
         if self.has_twin(index) {
-            return claim::renounce(self.cluster, self.owner, "a copy of this cluster writes to the store").await;
+            return ownership::renounce(self.cluster, self.owner, "a copy of this cluster writes to the store").await;
         }
         // An open restore may still ask for any object of the former owner.
         if self.cluster.state().is_restoring() {
@@ -178,7 +178,7 @@ impl<'a> Sweep<'a> {
     fn has_twin(&self, index: &ManifestIndex) -> bool {
         let own = self.tiering.standing.written.get().filter(|version| version.term == self.term);
         index.latest(CONTROLLER).is_some_and(|(name, version)| {
-            name.generation == claim::generation(self.cluster) && version.term >= self.term && Some(version) > own
+            name.generation == ownership::generation(self.cluster) && version.term >= self.term && Some(version) > own
         })
     }
 
@@ -187,7 +187,7 @@ impl<'a> Sweep<'a> {
     async fn expire_topics(
         &mut self,
         retired: &mut RetiredObjects,
-    ) -> Result<(BTreeSet<TopicId>, Vec<TopicId>), ClaimError> {
+    ) -> Result<(BTreeSet<TopicId>, Vec<TopicId>), OwnershipError> {
         let (cluster, mut due, mut overdue) = (self.cluster, BTreeSet::new(), Vec::new());
         let mut changes = Vec::new();
         for (id, topic) in cluster.state().deleted_topics() {
@@ -211,7 +211,7 @@ impl<'a> Sweep<'a> {
     }
 
     /// Forgets those of `topics` that have left the store.
-    async fn forget_topics(&self, mut topics: Vec<TopicId>, index: &ManifestIndex) -> Result<(), ClaimError> {
+    async fn forget_topics(&self, mut topics: Vec<TopicId>, index: &ManifestIndex) -> Result<(), OwnershipError> {
         let saved: BTreeSet<TopicId> = index.lists().map(|(partition, _)| partition.topic).collect();
         topics.retain(|id| self.is_complete && !self.topics.contains(id) && !saved.contains(id));
         if !topics.is_empty() && saving::until_cluster_saved(self.cluster, self.tiering).await {
@@ -226,14 +226,14 @@ impl<'a> Sweep<'a> {
         folder: &str,
         evidence: &mut Evidence<'_>,
         memory: &mut ObjectMemory,
-    ) -> Result<(), ClaimError> {
+    ) -> Result<(), OwnershipError> {
         let mut page = None;
         loop {
             let listing = self.tiering.store().list(folder, page).await?;
             let names: BTreeSet<ObjectName> = listing.names.iter().filter_map(|name| ObjectName::parse(name)).collect();
             self.shared.extend(names.iter().filter(|name| name.is_shared()));
             let (mut due, candidates) = (BTreeSet::new(), unneeded(self.cluster, &names).await);
-            let candidates = candidates.ok_or(ClaimError::NoController)?;
+            let candidates = candidates.ok_or(OwnershipError::NoController)?;
             for name in &candidates {
                 match self.is_due(*name, evidence, memory).await {
                     Ok(is_due) => due.extend(is_due.then_some(*name)),
@@ -253,10 +253,10 @@ impl<'a> Sweep<'a> {
             names.iter().filter(may_be_retired).for_each(|name| memory.retired.keep(*name));
             self.kept = self.kept.saturating_add((names.len() - due.len()) as u32);
             // A deleted topic may have been restored since the first answer.
-            let garbage = unneeded(self.cluster, &due).await.ok_or(ClaimError::NoController)?;
+            let garbage = unneeded(self.cluster, &due).await.ok_or(OwnershipError::NoController)?;
             match self.delete(garbage.iter().map(ToString::to_string).collect()).await {
                 // The store may refuse single objects, which must not keep those on later pages.
-                Err(ClaimError::Store(error)) => self.tiering.note_failure(SWEEP, &error),
+                Err(OwnershipError::Store(error)) => self.tiering.note_failure(SWEEP, &error),
                 other => other?,
             }
             page = listing.next;
@@ -345,26 +345,27 @@ impl<'a> Sweep<'a> {
         retired: &mut RetiredObjects,
         expired: &BTreeSet<TopicId>,
         keeps_former: bool,
-    ) -> Result<(), ClaimError> {
+    ) -> Result<(), OwnershipError> {
         let replaced = manifests::replaced(self.cluster, index, expired, keeps_former);
         let mut garbage: Vec<String> = replaced.iter().map(ToString::to_string).collect();
         // Leaders save their entries again, so a damaged manifest is soon of no use.
-        let generation = claim::generation(self.cluster);
+        let generation = ownership::generation(self.cluster);
         let damaged = index.damaged().iter().filter(|name| name.generation >= generation || !keeps_former);
-        let origins = manifests::unused_origins(self.cluster, self.tiering.store()).await?;
-        for (id, name) in damaged.map(|name| (name.id, name.to_string())).chain(origins) {
-            garbage
-                .extend(self.has_waited(retired, Retired::Object(id, TopicId::NONE), ORIGIN_DELAY_MS).then_some(name));
+        let points = manifests::unused_restore_points(self.cluster, self.tiering.store()).await?;
+        for (id, name) in damaged.map(|name| (name.id, name.to_string())).chain(points) {
+            garbage.extend(
+                self.has_waited(retired, Retired::Object(id, TopicId::NONE), RESTORE_POINT_DELAY_MS).then_some(name),
+            );
         }
         self.delete(garbage).await
     }
 
     /// Writes the notices that the store lacks, and deletes those that are spent.
-    async fn save(&self, retired: &mut RetiredObjects) -> Result<(), ClaimError> {
+    async fn save(&self, retired: &mut RetiredObjects) -> Result<(), OwnershipError> {
         while let Some(notice) =
             retired.next_notice().filter(|_| self.cluster.state().format_level() >= FormatLevel::THIRD)
         {
-            claim::check_as(self.cluster, self.tiering, self.owner).await?;
+            ownership::check_as(self.cluster, self.tiering, self.owner).await?;
             self.tiering.store().put(notice.name.clone(), vec![notice.content.clone()]).await?;
             self.tiering.note_write(notice.content.len() as u64);
             retired.note_written(&notice);
@@ -372,10 +373,10 @@ impl<'a> Sweep<'a> {
         self.delete(retired.spent_notices()).await
     }
 
-    async fn delete(&self, names: Vec<String>) -> Result<(), ClaimError> {
+    async fn delete(&self, names: Vec<String>) -> Result<(), OwnershipError> {
         // A restore must know that a topic is deleted, or no longer tiered.
         if !names.is_empty() && saving::until_cluster_saved(self.cluster, self.tiering).await {
-            claim::delete(self.cluster, self.tiering, self.owner, names).await?;
+            ownership::delete(self.cluster, self.tiering, self.owner, names).await?;
         }
         Ok(())
     }

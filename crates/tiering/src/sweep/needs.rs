@@ -119,7 +119,7 @@ async fn answer_on_shard(
     // The tasks run side by side, so that the confirmations of all leaders share their messages.
     let ask = |partition: Rc<Partition>| {
         let (id, names) = (partition.id(), names.clone());
-        let restored_as = cluster.state().origin(id).map_or(0, |origin| origin.refoundings);
+        let restored_as = cluster.state().restore_point(id).map_or(0, |point| point.refoundings);
         (
             id,
             rt::spawn(rt::TaskClass::Compaction, async move {

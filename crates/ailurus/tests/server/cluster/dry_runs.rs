@@ -135,9 +135,9 @@ fn alone(name: &str, settings: &str, compared: &Compared, play: impl FnOnce(&Sce
 
 fn schemas(compared: &Compared) {
     let with_registry = "-s registry.listener=127.0.0.1:0";
-    alone("schemas-origin", with_registry, compared, |origin| {
-        origin.broker.feed(&words("schema register s - --type avro"), "\"int\"");
-        let import = format!("schema import --yes --from {}", origin.broker.banner["registry"].as_str().unwrap());
+    alone("schemas-origin", with_registry, compared, |source| {
+        source.broker.feed(&words("schema register s - --type avro"), "\"int\"");
+        let import = format!("schema import --yes --from {}", source.broker.banner["registry"].as_str().unwrap());
         alone("schemas", with_registry, compared, |scene| {
             scene.compare(&["1 schema take-over --yes", "1 schema delete s", &format!("0 {import}")]);
             scene.compare(&["0 schema delete s", &format!("1 {import}")]);

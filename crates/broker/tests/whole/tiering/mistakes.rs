@@ -180,7 +180,7 @@ fn a_restore_brings_a_cluster_from_a_backup_up_to_its_store() {
 }
 
 #[test]
-fn a_store_without_its_owner_is_claimed_only_by_a_restore() {
+fn a_store_without_its_owner_is_taken_only_by_a_restore() {
     let (_, later) = backup_and_later(FormatLevel::NEWEST, false);
     let orphaned = later.without("owner/");
     check_left_alone(&Site { disk: None, ..orphaned.clone() });

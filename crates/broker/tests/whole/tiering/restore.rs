@@ -411,7 +411,7 @@ fn a_deleted_topic_comes_back_into_its_cluster_until_it_expires() {
             assert!(broker.at_owner("t", 0, |it| it.leader_epoch()).await.0 > epoch);
             check_readable(broker, 0..end).await;
         }
-        let refoundings = cluster.state().origin(broker.target("t", 0)).unwrap().refoundings;
+        let refoundings = cluster.state().restore_point(broker.target("t", 0)).unwrap().refoundings;
         client.delete_topics(&["t".into()]).await.unwrap();
         cluster.submit(Command::DeletedTopics(vec![DeletedTopicChange::Expired(id, refoundings)])).await.unwrap();
         let refusal = step(&client, only("t", -1), "topics").await.unwrap_err().to_string();
@@ -446,7 +446,7 @@ fn a_read_only_cluster_serves_the_topics_and_sends_no_write() {
 }
 
 #[test]
-fn a_partition_that_loses_its_disk_during_a_restore_begins_at_its_origin_again() {
+fn a_partition_that_loses_its_disk_during_a_restore_begins_at_its_restore_point_again() {
     live(2, &[], &lost_cluster(), async |broker| {
         restore(&client(), only("t", -1)).await;
         let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));

@@ -127,8 +127,8 @@ impl SettingRequest {
         };
         let name = if setting == RegistrySetting::Mode { "mode" } else { "compatibility" };
         let owner = subject.map_or("the registry".to_owned(), |subject| format!("subject {subject}"));
-        let origin = if is_inherited { ", which it inherits" } else { "" };
-        let line = Section::line(format!("{owner} has the {name} {value}{origin}"));
+        let remark = if is_inherited { ", which it inherits" } else { "" };
+        let line = Section::line(format!("{owner} has the {name} {value}{remark}"));
         session.output.show(&json!({ "subject": subject, name: value, "inherited": is_inherited }), &[line])
     }
 }

@@ -42,7 +42,7 @@ impl Authority {
 
     /// Opens a CA that [`Authority::create`] has made.
     pub(super) fn open(certificate: String, key: &str, now: i64) -> Result<Authority, CommandError> {
-        let pem = |origin: &str, text: &str| Pem::new(origin, text.into());
+        let pem = |place: &str, text: &str| Pem::new(place, text.into());
         let identity =
             TlsIdentity::parse(&pem("ca.pem", &certificate), &pem("ca.key", key)).map_err(CommandError::local)?;
         identity.check_dates(now).map_err(CommandError::local)?;

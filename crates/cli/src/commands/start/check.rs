@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use ailurus_broker::{BrokerOptions, StartError, memory};
 use ailurus_rt as rt;
-use ailurus_settings::{Layer, Origin, StartupValue};
+use ailurus_settings::{Layer, SettingCandidate, StartupValue};
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -65,10 +65,10 @@ impl CheckArgs {
 }
 
 fn sections(values: &[StartupValue]) -> Vec<Section> {
-    let row = |StartupValue { name, origins }: &StartupValue| {
+    let row = |StartupValue { name, candidates }: &StartupValue| {
         let overridden: Vec<String> =
-            origins[1..].iter().map(|it| format!("{} from {}", shown(it), place(it))).collect();
-        vec![name.clone(), shown(&origins[0]).to_owned(), place(&origins[0]).to_owned(), overridden.join("; ")]
+            candidates[1..].iter().map(|it| format!("{} from {}", shown(it), place(it))).collect();
+        vec![name.clone(), shown(&candidates[0]).to_owned(), place(&candidates[0]).to_owned(), overridden.join("; ")]
     };
     let table = Section::Table {
         headings: vec!["SETTING", "VALUE", "FROM", "OVERRIDES"],
@@ -77,24 +77,25 @@ fn sections(values: &[StartupValue]) -> Vec<Section> {
     (!values.is_empty()).then_some(table).into_iter().chain([Section::line("the settings are valid")]).collect()
 }
 
-fn setting_value(StartupValue { name, origins }: &StartupValue) -> Value {
-    let value = |it: &Origin| json!({ "name": it.name, "value": it.value, "source": source(it), "from": place(it) });
-    let mut applied = value(&origins[0]);
+fn setting_value(StartupValue { name, candidates }: &StartupValue) -> Value {
+    let value =
+        |it: &SettingCandidate| json!({ "name": it.name, "value": it.value, "source": source(it), "from": place(it) });
+    let mut applied = value(&candidates[0]);
     applied["name"] = json!(name);
-    applied["overrides"] = origins[1..].iter().map(value).collect();
+    applied["overrides"] = candidates[1..].iter().map(value).collect();
     applied
 }
 
-fn shown(origin: &Origin) -> &str {
-    origin.value.as_deref().unwrap_or("[hidden]")
+fn shown(candidate: &SettingCandidate) -> &str {
+    candidate.value.as_deref().unwrap_or("[hidden]")
 }
 
 /// Returns the kind of a place, for programs.
-fn source(origin: &Origin) -> &'static str {
-    match origin.layer {
+fn source(candidate: &SettingCandidate) -> &'static str {
+    match candidate.layer {
         None => "default",
-        Some(Layer::Profile) if origin.place.is_some() => "mode",
-        _ if origin.place.is_none() => "derived",
+        Some(Layer::Profile) if candidate.place.is_some() => "mode",
+        _ if candidate.place.is_none() => "derived",
         Some(Layer::Profile | Layer::File) => "file",
         Some(Layer::KafkaEnvironment) => "kafka-environment",
         Some(Layer::Environment) => "environment",
@@ -102,7 +103,7 @@ fn source(origin: &Origin) -> &'static str {
     }
 }
 
-fn place(origin: &Origin) -> &str {
-    let otherwise = if origin.layer.is_some() { "the memory and CPUs of this machine" } else { "default" };
-    origin.place.as_deref().unwrap_or(otherwise)
+fn place(candidate: &SettingCandidate) -> &str {
+    let otherwise = if candidate.layer.is_some() { "the memory and CPUs of this machine" } else { "default" };
+    candidate.place.as_deref().unwrap_or(otherwise)
 }

@@ -23,8 +23,8 @@ pub(super) fn choose(settings: &mut BrokerSettings, choices: &[String]) -> Resul
     let (of_kafka, of_file) = (named(Layer::KafkaEnvironment), named(Layer::File));
     let choices: Vec<&str> = choices.iter().map(String::as_str).filter(|dir| !dir.is_empty()).collect();
     let places = DataDirCandidates { of_kafka: of_kafka.as_deref(), of_file: of_file.as_deref(), choices: &choices };
-    let Some((dir, origin)) = places.decide(|dir| has_identity(Path::new(dir)), mounts) else { return Ok(None) };
-    settings.set_from(Layer::Environment, SETTING, dir, origin).map_err(StartError::settings)?;
+    let Some((dir, place)) = places.decide(|dir| has_identity(Path::new(dir)), mounts) else { return Ok(None) };
+    settings.set_from(Layer::Environment, SETTING, dir, place).map_err(StartError::settings)?;
     Ok(of_kafka
         .as_ref()
         .map(|named| format!("the data directory is {dir}, because it has this broker's data and {named} has none")))

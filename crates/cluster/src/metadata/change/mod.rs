@@ -284,14 +284,14 @@ mod tests {
 
     #[test]
     fn a_restore_needs_version_8() {
-        use crate::metadata::restore::{PartitionOrigin, Restore, RestoreChange};
-        let origin = PartitionOrigin { object: 9, position: 1, length: 2, crc: 3, end: 4, refoundings: 5 };
-        let restore = Restore { generation: 2, is_open: true, origins: [(CONTROLLER, origin)].into() };
+        use crate::metadata::restore::{Restore, RestoreChange, RestorePoint};
+        let point = RestorePoint { object: 9, position: 1, length: 2, crc: 3, end: 4, refoundings: 5 };
+        let restore = Restore { generation: 2, is_open: true, points: [(CONTROLLER, point)].into() };
         let snapshot = Snapshot { restore: Some(restore), ..Snapshot::default() };
         let entry = [1, 0, 9, 1, 2, 3, 8, 5];
         for (change, bytes) in [
             (Change::Restore(RestoreChange::Begun(2)), vec![8, 1, 16, 0, 2]),
-            (Change::Restore(RestoreChange::Partition(CONTROLLER, origin)), [&[8, 1, 16, 1][..], &entry].concat()),
+            (Change::Restore(RestoreChange::Partition(CONTROLLER, point)), [&[8, 1, 16, 1][..], &entry].concat()),
             (Change::Restore(RestoreChange::Ended), vec![8, 1, 16, 2]),
             (Change::Snapshot(Box::new(snapshot)), [&[8, 1, 7][..], &[0; 17], &[1, 2, 1, 1], &entry].concat()),
         ] {

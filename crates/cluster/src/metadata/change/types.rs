@@ -113,7 +113,7 @@ pub enum Change {
         /// Its level.
         level: i16,
     },
-    /// The cluster has begun or completed its claim to an object store.
+    /// The cluster has requested or confirmed its ownership of an object store.
     StoreOwnerSet(StoreOwner),
     /// The restore from the object store has advanced.
     Restore(RestoreChange),
@@ -204,7 +204,7 @@ pub struct Snapshot {
     pub security: Vec<security::SecurityChange>,
     /// The levels of features that were set, ordered by name.
     pub features: Vec<(String, i16)>,
-    /// The cluster's claim to an object store.
+    /// The cluster's ownership of an object store.
     pub store_owner: Option<StoreOwner>,
     /// The restore, if the cluster has begun one.
     pub restore: Option<Restore>,

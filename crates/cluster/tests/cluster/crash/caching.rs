@@ -234,7 +234,7 @@ fn a_duplicate_is_not_acknowledged_from_memory_when_caching_has_ended() {
             assert!(frontiers().durable < frontiers().appended, "it is acknowledged from memory");
             log.set_config(ailurus_storage::LogConfig::keeping());
             let repeated = verify(batch(1, 0, 1), &Limits::PRODUCE).unwrap();
-            let AppendOutcome::Duplicate(known) = partition.append(&repeated, AppendOrigin::Client, rt::unix_ms())
+            let AppendOutcome::Duplicate(known) = partition.append(&repeated, AppendAuthor::Client, rt::unix_ms())
             else {
                 panic!("it is known")
             };
@@ -283,7 +283,7 @@ async fn pipelined(cluster: Sharded<ClusterShard>, pipeline: Rc<RefCell<Pipeline
             let append = move |owner: Rc<ClusterShard>| async move {
                 let partition = owner.partition(target).unwrap();
                 let batch = verify(bytes, &Limits::PRODUCE).unwrap();
-                match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
+                match partition.append(&batch, AppendAuthor::Client, rt::unix_ms()) {
                     AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => {
                         assert_eq!(partition.until_acked(appended.receipt, Acks::All).await, AckOutcome::Acked);
                         Ok(())
@@ -387,7 +387,7 @@ fn an_idempotent_producer_continues_after_lost_records() {
         let append = async |sequence| {
             at_owner(cluster, "cached", 0, move |partition| async move {
                 let batch = verify(batch(1, sequence, 1), &Limits::PRODUCE).unwrap();
-                match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
+                match partition.append(&batch, AppendAuthor::Client, rt::unix_ms()) {
                     AppendOutcome::Refused(refusal) => Some(refusal),
                     _ => None,
                 }

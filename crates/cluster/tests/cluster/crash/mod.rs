@@ -17,7 +17,7 @@ use ailurus_cluster::controller::command::Command;
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterOptions, ClusterShard, node};
 use ailurus_model::{Acks, Offset, PartitionId, TopicIdPartition};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, IsolationLevel, Partition};
 use ailurus_record::{BatchBuilder, Limits, records, verify};
 use ailurus_replica::AckOutcome;
@@ -116,7 +116,7 @@ async fn at_owner<R: Send + 'static, F: Future<Output = R> + 'static>(
 async fn produce(cluster: Sharded<ClusterShard>, topic: &str, partition: i32, bytes: Bytes) -> Option<i64> {
     at_owner(cluster, topic, partition, move |partition| async move {
         let batch = verify(bytes, &Limits::PRODUCE).unwrap();
-        match partition.append(&batch, AppendOrigin::Client, rt::unix_ms()) {
+        match partition.append(&batch, AppendAuthor::Client, rt::unix_ms()) {
             AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => {
                 let outcome = partition.until_acked(appended.receipt, Acks::All).await;
                 (outcome == AckOutcome::Acked).then_some(appended.receipt.base.0)

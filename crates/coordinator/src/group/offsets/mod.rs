@@ -175,10 +175,10 @@ impl CommittedOffsets {
                     CommittedOffset { offset, leader_epoch, metadata, commit_timestamp, expire_timestamp, topic_id };
                 let value = match &request.mirrored {
                     None => Some(value),
-                    Some(origin) => Some(CommittedOffset { leader_epoch: MIRRORED_EPOCH, ..value }).filter(|copy| {
+                    Some(commit) => Some(CommittedOffset { leader_epoch: MIRRORED_EPOCH, ..value }).filter(|copy| {
                         let retention_ms = cx.config.offsets_retention_ms;
                         let own = self.offset(&topic, partition);
-                        own.is_none_or(|own| replaces(copy, own, (origin, &topic, partition), retention_ms))
+                        own.is_none_or(|own| replaces(copy, own, (commit, &topic, partition), retention_ms))
                     }),
                 };
                 if value.is_some() {
@@ -312,7 +312,7 @@ impl CommittedOffsets {
 fn replaces(
     copy: &CommittedOffset,
     stored: &CommittedOffset,
-    (origin, topic, partition): (&MirroredCommit, &str, i32),
+    (commit, topic, partition): (&MirroredCommit, &str, i32),
     retention_ms: i64,
 ) -> bool {
     if stored.topic_id != copy.topic_id {
@@ -324,9 +324,9 @@ fn replaces(
             may_expire || (copy.offset, &copy.metadata) != (stored.offset, &stored.metadata)
         }
         _ => {
-            let received_after_ms = origin.received_after_ms.get(&(topic.to_owned(), partition));
+            let received_after_ms = commit.received_after_ms.get(&(topic.to_owned(), partition));
             let is_later = received_after_ms.is_some_and(|time| stored.commit_timestamp < *time);
-            stored.commit_timestamp < origin.since_ms || (is_later && stored.offset < copy.offset)
+            stored.commit_timestamp < commit.since_ms || (is_later && stored.offset < copy.offset)
         }
     }
 }

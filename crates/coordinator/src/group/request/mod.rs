@@ -247,7 +247,7 @@ pub struct CommitRequest {
     pub mirrored: Option<MirroredCommit>,
 }
 
-/// The origin of offsets that a mirror copies. An offset that a client has committed since the
+/// The times of the offsets that a mirror copies. An offset that a client has committed since the
 /// creation of the mirror is only replaced by a higher one that the source has received later.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MirroredCommit {

@@ -106,7 +106,7 @@ fn translated(request: &RequestContext, body: ConsumerGroupHeartbeatRequest) -> 
         rebalance_timeout_ms: Some(body.rebalance_timeout_ms).filter(|timeout| *timeout >= 0),
         topics: body.subscribed_topic_names.map(|names| names.into_iter().map(text).collect()),
         regex: body.subscribed_topic_regex.map(text),
-        principal: request.has_authorizer().then(|| request.origin().principal().clone()),
+        principal: request.has_authorizer().then(|| request.client().principal().clone()),
         assignor: body.server_assignor.map(text),
         owned: body.topic_partitions.map(|topics| topics.into_iter().flat_map(partitions).collect()),
     }

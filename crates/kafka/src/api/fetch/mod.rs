@@ -104,7 +104,7 @@ pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> O
     let mut limits = if kept.is_some() { limits } else { limits.waiting_at_most(WAIT_WITHOUT_MEMORY) };
     let stay = if kept.is_some() { Duration::MAX } else { STAY_WITHOUT_MEMORY };
     request.keep_of_frame(bytes, kept);
-    let session_end = request.origin().session_end();
+    let session_end = request.client().session_end();
     request.end_turn();
     // Records are read only once all earlier responses have been sent. So a client that does not
     // read its responses holds no memory for further ones.
@@ -185,13 +185,13 @@ impl FetchLimits {
 /// Applies the request to its fetch session, and returns the partitions to fetch. Nothing of the
 /// request's frame is kept.
 fn begin(request: &RequestContext, body: FetchRequest) -> Result<Fetchable, ErrorCode> {
-    let (version, principal) = (request.version(), &*request.origin().principal());
+    let (version, principal) = (request.version(), &*request.client().principal());
     let asked =
         SessionRequest { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
     let new_id = || (rt::random_u64() & i32::MAX as u64) as i32;
     let (partition_fetches, forgotten) = partition_fetches(&body, version >= 13);
     let fetchable = request.shard().sessions().begin(asked, partition_fetches, &forgotten, rt::now(), new_id)?;
-    request.origin().fetch_session().set(fetchable.session);
+    request.client().fetch_session().set(fetchable.session);
     Ok(fetchable)
 }
 
@@ -317,7 +317,7 @@ async fn read_at_owners(
     let refused = |item: &FetchItem| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
     let mut reads: Vec<PartitionRead> = items.iter().map(|item| PartitionRead::failed(refused(item))).collect();
     let (shard, mut owners) = (request.shard(), by_owner(request.cluster(), items));
-    request.origin().note_owners(owners.keys().copied());
+    request.client().note_owners(owners.keys().copied());
     // If there is an error to report already, the fetch does not wait.
     if owners.values().map(|owned| owned.places.len()).sum::<usize>() < items.len() {
         limits.wait = Duration::ZERO;

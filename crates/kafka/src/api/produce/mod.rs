@@ -68,7 +68,7 @@ pub(crate) async fn produce(request: &mut RequestContext, mut body: ProduceReque
     if request.cluster().paused_partition().is_some() {
         Box::pin(request.cluster().until_relocated(|paused| items.iter().any(|item| item.target == paused))).await;
     }
-    request.origin().note_owners(items.iter().filter_map(|item| request.cluster().shard_of(item.target)));
+    request.client().note_owners(items.iter().filter_map(|item| request.cluster().shard_of(item.target)));
     let permit = request.hand_over_permit();
     let calls = match items.iter().any(|item| item.has_own_codec) {
         true => Box::pin(recompress_and_send(request.shard(), items, policy, permit, &mut response)).await,

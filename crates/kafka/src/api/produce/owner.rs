@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_model::Acks;
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AckPolicy, AppendOutcome, AppendedBatch, BacklogSlot, Partition};
 use ailurus_record::{Limits, RecordStream, VerifiedBatch};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
@@ -126,8 +126,8 @@ fn append(
         return Err(AppendFailure::of(ErrorCode::NotEnoughReplicas));
     }
     let outcome = match confirmed {
-        Some(confirmed) => partition.append_confirmed(batch, AppendOrigin::Client, now, **confirmed),
-        None => partition.append(batch, AppendOrigin::Client, now),
+        Some(confirmed) => partition.append_confirmed(batch, AppendAuthor::Client, now, **confirmed),
+        None => partition.append(batch, AppendAuthor::Client, now),
     };
     match outcome {
         AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => Ok((partition, appended)),

@@ -17,12 +17,12 @@ use crate::sasl::exchange;
 const PROBE: &str = "NONE";
 
 pub(crate) async fn sasl_handshake(request: &mut RequestContext, body: SaslHandshakeRequest) -> SaslHandshakeResponse {
-    let reason = if !request.origin().has_sasl() {
+    let reason = if !request.client().has_sasl() {
         "the client uses SASL, and this listener does not"
     } else if request.version() == 0 {
         "a re-authentication needs SaslHandshake version 1"
     } else {
-        return exchange::handshake(request.shard(), request.origin(), &body.mechanism).await;
+        return exchange::handshake(request.shard(), request.client(), &body.mechanism).await;
     };
     if &*body.mechanism != PROBE {
         request.log_refusal(reason);
@@ -34,8 +34,8 @@ pub(crate) async fn sasl_authenticate(
     request: &mut RequestContext,
     body: SaslAuthenticateRequest,
 ) -> SaslAuthenticateResponse {
-    if request.origin().has_sasl() {
-        return exchange::step(request.shard(), request.origin(), &body.auth_bytes).await;
+    if request.client().has_sasl() {
+        return exchange::step(request.shard(), request.client(), &body.auth_bytes).await;
     }
     let error_message = Some(Str::from_static("this listener does not use SASL"));
     SaslAuthenticateResponse { error_code: ErrorCode::IllegalSaslState, error_message, ..Default::default() }

@@ -84,7 +84,7 @@ pub(crate) async fn share_fetch(request: &mut RequestContext, body: ShareFetchRe
 async fn fetch(request: &mut RequestContext, body: ShareFetchRequest) -> Result<ShareFetchResponse, Explained> {
     let (key, epoch) = (key_of(request, body.group_id.as_ref(), body.member_id.as_ref())?, body.share_session_epoch);
     let mut limits = ShareFetchLimits::of(request, &body)?;
-    let session_end = request.origin().session_end();
+    let session_end = request.client().session_end();
     limits.deadline = session_end.map_or(limits.deadline, |end| end.min(limits.deadline));
     check_count(request.cluster(), body.topics.iter().map(|topic| topic.partitions.len()).sum())?;
     let (update, acknowledgements) = parse(body, partitions_max(request.cluster()));

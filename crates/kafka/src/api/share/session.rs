@@ -47,7 +47,7 @@ pub(super) fn key_of(
     Ok(SessionKey {
         group_id,
         member_id: name(member_id, "member id")?,
-        principal: request.origin().principal().clone(),
+        principal: request.client().principal().clone(),
     })
 }
 
@@ -64,7 +64,7 @@ impl ShareSessionHandle {
         let home = if request.nodes().is_direct() { rt::this_shard() } else { home_of(&key) };
         let take_place = |first: &Rc<KafkaShard>| first.share_session_places().try_acquire(1).map(Foreign::new);
         let opens = match epoch {
-            OPEN => Some((request.origin().draw_share_tag(), shards.on(ShardId(0), Lane::Kafka, take_place).await)),
+            OPEN => Some((request.client().draw_share_tag(), shards.on(ShardId(0), Lane::Kafka, take_place).await)),
             _ => None,
         };
         let at_home = key.clone();

@@ -8,7 +8,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_model::{Acks, NodeId, Offset, ReplicaId, ShardId, Term, Voter};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, Partition};
 use ailurus_replica::{AckOutcome, Receipt, Replica, ReplicaHost, ReplicaRole, ReplicaSet, ReplicationConfig};
 use ailurus_rt as rt;
@@ -399,7 +399,7 @@ impl Cluster {
     }
 
     pub(crate) fn try_append(&mut self, node: usize, log: usize, batch: &Batch) -> AppendOutcome {
-        self.on(node, log, |partition| partition.append(&batch.build(), AppendOrigin::Client, rt::unix_ms())).unwrap()
+        self.on(node, log, |partition| partition.append(&batch.build(), AppendAuthor::Client, rt::unix_ms())).unwrap()
     }
 
     /// Appends a new batch, and does not wait for its acknowledgement.

@@ -26,9 +26,9 @@ fn many_logs_share_flushes_and_messages() {
     cluster.run_for(400 * MS);
     let first = cluster.wire.borrow().sent.len();
     cluster.run_for(5 * cluster.setup.replica.round_interval);
-    for (from, to, row_bytes) in [(0, 1, 21), (1, 0, 22)] {
+    for (from, to, memo_bytes) in [(0, 1, 21), (1, 0, 22)] {
         let sizes: Vec<usize> = sent_since(&cluster, first, from, to).iter().map(|one| one.content.bytes()).collect();
-        assert_eq!(sizes, [LOGS * row_bytes; 5], "an idle log costs one row in each round until it is quiescent");
+        assert_eq!(sizes, [LOGS * memo_bytes; 5], "an idle log costs one memo in each round until it is quiescent");
     }
     let flushes = |cluster: &Cluster| [0, 1, 2].map(|node| cluster.shard(node, 0).storage.stats().journal.flushes);
     let (before, first) = (flushes(&cluster), cluster.wire.borrow().sent.len());
@@ -130,7 +130,7 @@ fn garbage_changes_nothing() {
             cluster.deliver(Packet { content, kind: Kind::Request(0), ..valid });
         }
     }
-    // The row is valid, but its sender is not on this broker.
+    // The memo is valid, but its sender is not on this broker.
     cluster.deliver(Packet { from: 1, ..valid.clone() });
     assert_eq!(cluster.replica(2, 0).next_offset().0, 0);
     cluster.deliver(valid);

@@ -179,7 +179,7 @@ fn a_transfer_acknowledges_earlier_batches_and_needs_no_timeout() {
     }
 }
 
-/// The followers of a log have never exchanged a row before its leader fails.
+/// The followers of a log have never exchanged a memo before its leader fails.
 #[test]
 fn the_first_request_for_votes_is_not_lost_while_connections_open() {
     let mut cluster = Cluster::new(1, Setup { nodes: 5, founders: 5, ..Setup::new(Net::Rpc) });

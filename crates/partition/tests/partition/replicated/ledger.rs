@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_model::Offset;
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{
     AppendOutcome, AppendRefusal, BatchesRead, IsolationLevel, Partition, PartitionReadError, TransactionConfirmed,
     TransactionMarker, TransactionOutcome,
@@ -30,10 +30,10 @@ pub(crate) fn marker(producer_id: i64, producer_epoch: i16, outcome: Transaction
 
 /// Appends a batch like a broker whose coordinator confirms every transaction.
 pub(crate) fn append_confirmed(partition: &Partition, batch: &VerifiedBatch) -> AppendOutcome {
-    match partition.append(batch, AppendOrigin::Client, rt::unix_ms()) {
+    match partition.append(batch, AppendAuthor::Client, rt::unix_ms()) {
         AppendOutcome::Refused(AppendRefusal::Unverified(guard)) => partition.append_confirmed(
             batch,
-            AppendOrigin::Client,
+            AppendAuthor::Client,
             rt::unix_ms(),
             TransactionConfirmed { guard, opened_at: Offset(10) },
         ),

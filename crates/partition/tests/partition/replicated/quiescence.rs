@@ -9,7 +9,7 @@ use super::records::Batch;
 const LOGS: usize = 6;
 /// The size of a message that has only a pulse.
 const PULSE_BYTES: usize = 49;
-/// The size of the row of a heartbeat.
+/// The size of the memo of a heartbeat.
 const HEARTBEAT_BYTES: usize = 21;
 
 fn quiescent() -> Cluster {
@@ -54,7 +54,7 @@ fn a_quiescent_leader_that_is_cut_off_in_either_direction_is_replaced() {
 }
 
 #[test]
-fn a_replica_that_closes_is_missed_although_its_last_row_is_lost() {
+fn a_replica_that_closes_is_missed_although_its_last_memo_is_lost() {
     let mut cluster = quiescent();
     for (node, log) in [(0, 0), (1, 1)] {
         cluster.isolate(node);
@@ -119,8 +119,8 @@ fn the_loss_of_a_follower_resumes_no_replica_and_is_reported() {
     cluster.crash(2);
     cluster.run_for(2 * SECOND);
     assert_eq!((in_sync(&mut cluster), cluster.shard(0, 0).host.take_active().len()), (vec![2; LOGS], LOGS));
-    let is_rows = |packet: &Packet| packet.to == 1 && packet.content.bytes() != PULSE_BYTES;
-    assert!(!cluster.wire.borrow().sent[before..].iter().any(is_rows));
+    let is_memos = |packet: &Packet| packet.to == 1 && packet.content.bytes() != PULSE_BYTES;
+    assert!(!cluster.wire.borrow().sent[before..].iter().any(is_memos));
     // The leaders have no majority without the other follower.
     cluster.crash(1);
     cluster.run_for(1400 * MS);

@@ -4,7 +4,7 @@
 use std::rc::Rc;
 
 use ailurus_model::Offset;
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{
     AbortedTransaction, AppendOutcome, AppendRefusal, IsolationLevel, Partition, PartitionReadError, ProducerBudget,
     TransactionConfirmed, TransactionMarker, TransactionOutcome, VerificationGuard,
@@ -46,13 +46,13 @@ fn guard(outcome: AppendOutcome) -> VerificationGuard {
 }
 
 fn append(partition: &Partition, batch: &VerifiedBatch) -> AppendOutcome {
-    partition.append(batch, AppendOrigin::Client, rt::unix_ms())
+    partition.append(batch, AppendAuthor::Client, rt::unix_ms())
 }
 
 fn append_with(partition: &Partition, batch: &VerifiedBatch, guard: VerificationGuard) -> AppendOutcome {
     partition.append_confirmed(
         batch,
-        AppendOrigin::Client,
+        AppendAuthor::Client,
         rt::unix_ms(),
         TransactionConfirmed { guard, opened_at: Offset(10) },
     )
@@ -111,9 +111,9 @@ fn a_batch_never_joins_another_transaction() {
 #[test]
 fn the_batches_of_a_coordinator_have_epochs_but_no_sequence_numbers() {
     alone(async |partition| {
-        let append = |epoch| partition.append(&batch(1, epoch, 0), AppendOrigin::Coordinator, rt::unix_ms());
+        let append = |epoch| partition.append(&batch(1, epoch, 0), AppendAuthor::Coordinator, rt::unix_ms());
         let confirmed = TransactionConfirmed { guard: guard(append(3)), opened_at: Offset(0) };
-        receipt(partition.append_confirmed(&batch(1, 3, 0), AppendOrigin::Coordinator, rt::unix_ms(), confirmed));
+        receipt(partition.append_confirmed(&batch(1, 3, 0), AppendAuthor::Coordinator, rt::unix_ms(), confirmed));
         assert_eq!(receipt(append(3)).base, Offset(1));
         assert_eq!(refusal(append(2)), AppendRefusal::ProducerFenced { current: 3 });
     });

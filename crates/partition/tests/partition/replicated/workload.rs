@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 
 use ailurus_model::{Acks, Offset};
-use ailurus_partition::append::AppendOrigin;
+use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, AppendRefusal, Partition, Waiter};
 use ailurus_replica::{AckOutcome, ReplicaRole};
 use ailurus_rt as rt;
@@ -133,7 +133,7 @@ impl Workload {
 
 /// Appends batches unless `limit` has passed. Returns the offsets of those that are acknowledged.
 async fn send(partition: &Partition, batches: VecDeque<Batch>, limit: rt::Instant) -> Vec<Offset> {
-    let append = |batch: &Batch| match partition.append(&batch.build(), AppendOrigin::Client, rt::unix_ms()) {
+    let append = |batch: &Batch| match partition.append(&batch.build(), AppendAuthor::Client, rt::unix_ms()) {
         AppendOutcome::Appended(appended) | AppendOutcome::Duplicate(appended) => Some(appended.receipt),
         AppendOutcome::Refused(refusal) => {
             // A former leader may lack earlier batches, but none may forget recent ones.

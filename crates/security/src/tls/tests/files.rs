@@ -48,6 +48,6 @@ fn other_formats_are_named_with_the_command_that_converts_them() {
 
     let mixed = Pem::new("store", [relabelled("TRUSTED CERTIFICATE"), relabelled("CERTIFICATE")].concat());
     assert_eq!(certificates(&mixed), Ok(ca.trusted()));
-    assert_eq!(mixed.left_out(), Some(TlsConfigError::TrustedCertificate { origin: "store".into() }));
+    assert_eq!(mixed.left_out(), Some(TlsConfigError::TrustedCertificate { place: "store".into() }));
     assert_eq!(Pem::new("store", ca.keystore().into()).left_out(), None);
 }

@@ -114,12 +114,12 @@ impl BrokerSettings {
         [Layer::Environment, Layer::Flags].into_iter().any(|layer| self.layer(layer).contains_key(name))
     }
 
-    /// Sets a setting that follows from the variable `origin`, unless it is set already.
-    fn derive(&mut self, name: &str, value: &str, origin: &str) -> Result<(), StartupError> {
+    /// Sets a setting that follows from the variable `place`, unless it is set already.
+    fn derive(&mut self, name: &str, value: &str, place: &str) -> Result<(), StartupError> {
         if self.is_written(name) {
             return Ok(());
         }
-        self.set_from(Layer::KafkaEnvironment, name, value, origin).map_err(|error| error.at(origin))
+        self.set_from(Layer::KafkaEnvironment, name, value, place).map_err(|error| error.at(place))
     }
 
     fn adopt_cluster_id(&mut self, environment: &KafkaEnvironment<'_>) -> Result<(), StartupError> {
@@ -138,11 +138,11 @@ impl BrokerSettings {
 
     /// Without `KAFKA_LISTENERS`, the images listen on the advertised ports of all addresses.
     fn derive_listeners(&mut self) -> Result<(), StartupError> {
-        let Some(origin) = self.origin(Layer::KafkaEnvironment, "advertised.listeners").map(str::to_owned) else {
+        let Some(place) = self.place(Layer::KafkaEnvironment, "advertised.listeners").map(str::to_owned) else {
             return Ok(());
         };
         let everywhere = |endpoint: Endpoint| Endpoint { host: String::new(), ..endpoint }.to_string();
         let listeners: Vec<String> = self.config().advertised_listeners.into_iter().map(everywhere).collect();
-        if listeners.is_empty() { Ok(()) } else { self.derive("listeners", &listeners.join(","), &origin) }
+        if listeners.is_empty() { Ok(()) } else { self.derive("listeners", &listeners.join(","), &place) }
     }
 }

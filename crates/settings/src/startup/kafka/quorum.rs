@@ -78,7 +78,7 @@ impl BrokerSettings {
     }
 
     fn refuse_controller_only(&self) -> Result<(), StartupError> {
-        let Some(variable) = self.origin(Layer::KafkaEnvironment, "process.roles") else { return Ok(()) };
+        let Some(variable) = self.place(Layer::KafkaEnvironment, "process.roles") else { return Ok(()) };
         match self.chosen("process.roles").is_some_and(|roles| roles.trim().eq_ignore_ascii_case("controller")) {
             true => Err(StartupError::unsupported(
                 variable,

@@ -100,11 +100,11 @@ impl BrokerSettings {
     }
 
     /// Gives a listener its users of PLAIN, unless a setting lists them.
-    fn list_users(&mut self, listener: &str, entry: &str, origin: &str) -> Result<(), StartupError> {
+    fn list_users(&mut self, listener: &str, entry: &str, place: &str) -> Result<(), StartupError> {
         if self.of_mechanism(listener, "PLAIN").config().sasl_jaas_config.is_some() {
             return Ok(());
         }
-        self.derive(&format!("listener.name.{}.plain.sasl.jaas.config", listener.to_lowercase()), entry, origin)
+        self.derive(&format!("listener.name.{}.plain.sasl.jaas.config", listener.to_lowercase()), entry, place)
     }
 }
 

@@ -21,7 +21,7 @@ use serde_json::json;
 use self::contents::RegistryContents;
 use self::plan::{ImportPlan, ImportStep, placeholder, referenced, with_same_id};
 use super::settings::parse_mode;
-use crate::args::registry::{OriginFlags, RegistryFlags};
+use crate::args::registry::{RegistryFlags, SourceRegistryFlags};
 use crate::args::units::counted;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
@@ -40,7 +40,7 @@ const SENTENCES_MAX: usize = 20;
     copy the versions that were registered in the meantime.")]
 pub(crate) struct ImportRegistryArgs {
     #[command(flatten)]
-    origin: OriginFlags,
+    source: SourceRegistryFlags,
     /// The mode of the target after the import [default: the mode before; readwrite instead of
     /// import].
     #[arg(long, value_name = "MODE", value_parser = parse_mode)]
@@ -53,7 +53,7 @@ pub(crate) struct ImportRegistryArgs {
 
 /// The registries of an import, and the contents that are copied.
 struct RegistryImport {
-    origin: Registry,
+    source: Registry,
     target: Registry,
     contents: RegistryContents,
     output: Output,
@@ -61,11 +61,11 @@ struct RegistryImport {
 
 impl ImportRegistryArgs {
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
-        let (origin, target, output) = (self.origin.open(session)?, self.registry.open(session)?, session.output);
+        let (source, target, output) = (self.source.open(session)?, self.registry.open(session)?, session.output);
         let mode = target.global(RegistrySetting::Mode).await?;
         let bar = output.progress(ProgressUnit::Steps { total: None, unit: "versions read from the origin" });
-        let contents = RegistryContents::read(&origin, Vec::new(), bar).await.map_err(|it| it.about("the origin"))?;
-        let import = RegistryImport { origin, target, contents, output };
+        let contents = RegistryContents::read(&source, Vec::new(), bar).await.map_err(|it| it.about("the origin"))?;
+        let import = RegistryImport { source, target, contents, output };
         let mut plan = import.plan().await?;
         if !self.registry.is_given() {
             import.check_texts(&mut plan).await?;
@@ -115,10 +115,10 @@ impl RegistryImport {
     async fn check_texts(&self, plan: &mut ImportPlan) -> Result<(), RegistryFailure> {
         for step in &plan.steps {
             let ImportStep::Add(name) = step else { continue };
-            match self.origin.parse(context_of(&name.0), &self.contents.versions[name].stored.source).await {
+            match self.source.parse(context_of(&name.0), &self.contents.versions[name].stored.source).await {
                 Err(RegistryFailure::Unusable(why)) => plan.conflicts.push(format!("cannot {}: {why}", step.shown())),
                 Err(failure) if !failure.is_of_one_schema() => return Err(failure),
-                // A reference that the origin lacks may be in the target.
+                // A reference that the source lacks may be in the target.
                 _ => {}
             }
         }
@@ -138,7 +138,7 @@ impl RegistryImport {
         }
         let mut texts = Vec::new();
         for version in [own, other] {
-            let parsed = self.origin.parse(context_of(&own.subject), &version.source).await;
+            let parsed = self.source.parse(context_of(&own.subject), &version.source).await;
             texts.push(
                 parsed.map_err(|it| it.about(&format!("comparing the schemas with the id {}", own.id)))?.identity(),
             );

@@ -20,11 +20,11 @@ pub(super) enum ImportStep {
     Delete(VersionPlace),
     /// The level of a subject, a context, or with `None` of the whole registry.
     SetLevel(Option<String>, String),
-    /// Uses up an id that a context of the origin has deleted, because old records may have it.
+    /// Uses up an id that a context of the source has deleted, because old records may have it.
     Reserve(String, i32),
 }
 
-/// The changes that make the target hold what the origin holds.
+/// The changes that make the target hold what the source holds.
 #[derive(Debug, Default)]
 pub(super) struct ImportPlan {
     /// The steps, in the order in which a registry accepts them.
@@ -37,9 +37,9 @@ pub(super) struct ImportPlan {
     pub(super) warnings: Vec<String>,
 }
 
-/// Returns the pairs of an origin's and a target's version that have the same id in one context.
+/// Returns the pairs of a source's and a target's version that have the same id in one context.
 pub(super) fn with_same_id<'a>(
-    origin: &'a RegistryContents,
+    source: &'a RegistryContents,
     target: &'a RegistryContents,
 ) -> Vec<(&'a RegisteredVersion, &'a RegisteredVersion)> {
     let by_id = |contents: &'a RegistryContents| {
@@ -47,7 +47,7 @@ pub(super) fn with_same_id<'a>(
         BTreeMap::from_iter(all.map(|stored| ((context_of(&stored.subject), stored.id), stored)))
     };
     let there = by_id(target);
-    by_id(origin).into_iter().filter_map(|(id, stored)| Some((stored, *there.get(&id)?))).collect()
+    by_id(source).into_iter().filter_map(|(id, stored)| Some((stored, *there.get(&id)?))).collect()
 }
 
 /// Returns the subject that has an id for a moment, to reserve it.
@@ -62,12 +62,12 @@ pub(super) fn referenced(version: &RegisteredVersion) -> impl Iterator<Item = Ve
 
 impl ImportPlan {
     /// Compares the contents. The caller compares the schemas of [`with_same_id`].
-    pub(super) fn new(origin: &RegistryContents, target: &RegistryContents) -> ImportPlan {
+    pub(super) fn new(source: &RegistryContents, target: &RegistryContents) -> ImportPlan {
         let mut plan = ImportPlan::default();
-        let needed = BTreeSet::from_iter(origin.versions.values().flat_map(|listed| referenced(&listed.stored)));
+        let needed = BTreeSet::from_iter(source.versions.values().flat_map(|listed| referenced(&listed.stored)));
         let mut last_deletions = Vec::new();
-        for name in plan.in_order(origin, target) {
-            let (listed, there) = (&origin.versions[name], target.versions.get(name));
+        for name in plan.in_order(source, target) {
+            let (listed, there) = (&source.versions[name], target.versions.get(name));
             match there {
                 None => plan.steps.push(ImportStep::Add(name.clone())),
                 Some(there) => plan.compare(listed, there),
@@ -79,9 +79,9 @@ impl ImportPlan {
             }
         }
         plan.steps.extend(last_deletions.into_iter().rev());
-        plan.add_levels(origin, target);
-        let listed = origin.highest_listed_ids();
-        for (context, id) in &origin.highest_ids {
+        plan.add_levels(source, target);
+        let listed = source.highest_listed_ids();
+        for (context, id) in &source.highest_ids {
             let is_free = *id > listed[&**context] && target.highest_ids.get(context).is_none_or(|there| there < id);
             let is_unfinished = target.versions.contains_key(&(placeholder(context, *id), 1));
             plan.steps.extend((is_free || is_unfinished).then(|| ImportStep::Reserve(context.clone(), *id)));
@@ -89,11 +89,11 @@ impl ImportPlan {
         plan
     }
 
-    /// Returns the origin's versions, each after its references and its subject's earlier versions.
-    fn in_order<'a>(&mut self, origin: &'a RegistryContents, target: &RegistryContents) -> Vec<&'a VersionPlace> {
-        let names = Vec::from_iter(origin.versions.keys());
+    /// Returns the source's versions, each after its references and its subject's earlier versions.
+    fn in_order<'a>(&mut self, source: &'a RegistryContents, target: &RegistryContents) -> Vec<&'a VersionPlace> {
+        let names = Vec::from_iter(source.versions.keys());
         let (mut waits, mut followers) = (vec![0_usize; names.len()], vec![Vec::new(); names.len()]);
-        for (index, (name, listed)) in origin.versions.iter().enumerate() {
+        for (index, (name, listed)) in source.versions.iter().enumerate() {
             let mut before = Vec::from_iter(index.checked_sub(1).filter(|previous| names[*previous].0 == name.0));
             for other in referenced(&listed.stored) {
                 match names.binary_search(&&other) {
@@ -134,11 +134,11 @@ impl ImportPlan {
         }
     }
 
-    fn add_levels(&mut self, origin: &RegistryContents, target: &RegistryContents) {
+    fn add_levels(&mut self, source: &RegistryContents, target: &RegistryContents) {
         let mut keep = |owner: String, kept: &str, level: &str| {
             self.warnings.push(format!("{owner} keeps its level {kept}, although the origin has {level}"));
         };
-        for (name, level) in &origin.levels {
+        for (name, level) in &source.levels {
             match target.levels.get(name) {
                 None => self.steps.push(ImportStep::SetLevel(Some(name.clone()), level.clone())),
                 Some(kept) if kept != level => keep(format!("subject {name}"), kept, level),
@@ -147,11 +147,11 @@ impl ImportPlan {
         }
         // The level of the registry also applies to the target's own subjects.
         let is_unused =
-            target.level == LEVEL_DEFAULT && target.versions.keys().all(|it| origin.versions.contains_key(it));
-        match target.level == origin.level {
+            target.level == LEVEL_DEFAULT && target.versions.keys().all(|it| source.versions.contains_key(it));
+        match target.level == source.level {
             true => {}
-            false if is_unused => self.steps.push(ImportStep::SetLevel(None, origin.level.clone())),
-            false => keep("the target".to_owned(), &target.level, &origin.level),
+            false if is_unused => self.steps.push(ImportStep::SetLevel(None, source.level.clone())),
+            false => keep("the target".to_owned(), &target.level, &source.level),
         }
     }
 }
@@ -208,8 +208,8 @@ mod tests {
         RegistryContents { versions: words.split_whitespace().map(version).collect(), ..Default::default() }
     }
 
-    fn planned(origin: &str, target: &str) -> String {
-        let plan = ImportPlan::new(&contents(origin), &contents(target));
+    fn planned(source: &str, target: &str) -> String {
+        let plan = ImportPlan::new(&contents(source), &contents(target));
         let lines =
             if plan.conflicts.is_empty() { plan.steps.iter().map(ImportStep::shown).collect() } else { plan.conflicts };
         lines.join(", ").replace("version ", "").replace(" of subject ", "")
@@ -218,15 +218,15 @@ mod tests {
     #[test]
     fn a_reservation_is_repeated_until_its_placeholder_is_gone() {
         let with_highest = || RegistryContents { highest_ids: [(String::new(), 7)].into(), ..contents("a1=1") };
-        let (origin, mut target) = (with_highest(), with_highest());
-        assert!(ImportPlan::new(&origin, &target).steps.is_empty());
+        let (source, mut target) = (with_highest(), with_highest());
+        assert!(ImportPlan::new(&source, &target).steps.is_empty());
         target.versions.extend(contents("r1=7").versions.into_values().map(|it| ((placeholder("", 7), 1), it)));
-        assert_eq!(ImportPlan::new(&origin, &target).steps, [ImportStep::Reserve(String::new(), 7)]);
+        assert_eq!(ImportPlan::new(&source, &target).steps, [ImportStep::Reserve(String::new(), 7)]);
     }
 
     #[test]
     fn plans() {
-        for (origin, target, expected) in [
+        for (source, target, expected) in [
             ("a1=3>b2 b1=1 b2=2", "", "add 1b, add 2b, add 1a"),
             ("a1=3>b2 b1=1 b2=2", "b1=1 c1=9", "add 2b, add 1a"),
             ("-a1=1 a2=1", "", "add 1a, delete 1a, add 2a"),
@@ -238,7 +238,7 @@ mod tests {
             ("a1=1>b1", "", "1a refers to the missing 1b"),
             ("a1=1>b1 b1=2>a1", "", "the references of 1a lead in a circle"),
         ] {
-            assert_eq!(planned(origin, target), expected, "{origin} into {target}");
+            assert_eq!(planned(source, target), expected, "{source} into {target}");
         }
     }
 }

@@ -3,9 +3,9 @@
 //!
 //! The controller gives the cluster a random id. Unlike the cluster id, no operator can repeat it.
 //! A broker writes an object with this name, and then lists the folder. If it finds only that
-//! object, the claim is confirmed in the controller's log. Of two clusters that do this at the same
-//! time, at least one sees the other. From then on the object must exist, which shows that a broker
-//! has the right URL. A place that has objects and no owner is never claimed.
+//! object, the ownership is confirmed in the controller's log. Of two clusters that do this at the
+//! same time, at least one sees the other. From then on the object must exist, which shows that a
+//! broker has the right URL. A place that has objects and no owner is never taken.
 //!
 //! A restore takes a place over: it deletes the object of the former owner, and waits until that
 //! cluster must have noticed, if it still runs.
@@ -25,11 +25,11 @@ use super::manifests::format::{MANIFESTS_FOLDER, ManifestName};
 use super::shard::Tiering;
 
 /// Time after a check of the owner within which a shard may begin writes.
-const CLAIM_TIME: Duration = Duration::from_secs(5);
+const CONTEST_TIME: Duration = Duration::from_secs(5);
 
 /// The reason why the store cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ClaimError {
+pub(super) enum OwnershipError {
     #[error(transparent)]
     Store(#[from] ObjectStoreError),
     #[error("there is no controller")]
@@ -46,16 +46,22 @@ pub(super) enum ClaimError {
     Renounced,
 }
 
-impl ClaimError {
+impl OwnershipError {
     /// Returns whether the store has answered, and is not this cluster's.
     pub(super) fn is_refusal(&self) -> bool {
-        matches!(self, ClaimError::Taken(_) | ClaimError::Used(_) | ClaimError::Lost(_) | ClaimError::OtherPlace(_))
+        matches!(
+            self,
+            OwnershipError::Taken(_)
+                | OwnershipError::Used(_)
+                | OwnershipError::Lost(_)
+                | OwnershipError::OtherPlace(_)
+        )
     }
 }
 
-impl From<Unavailable> for ClaimError {
+impl From<Unavailable> for OwnershipError {
     fn from(_: Unavailable) -> Self {
-        ClaimError::NoController
+        OwnershipError::NoController
     }
 }
 
@@ -94,7 +100,7 @@ pub(super) async fn delete(
     tiering: &Tiering,
     owner: u128,
     names: Vec<String>,
-) -> Result<(), ClaimError> {
+) -> Result<(), OwnershipError> {
     let count = names.len() as u64;
     check_as(cluster, tiering, owner).await?;
     tiering.store().delete(names).await?;
@@ -104,28 +110,28 @@ pub(super) async fn delete(
 
 /// Returns whether this shard may write to the store.
 pub(super) async fn holds(cluster: &ClusterShard, tiering: &Tiering) -> bool {
-    let _turn = tiering.claim_turn.acquire(1).await;
+    let _turn = tiering.ownership_turn.acquire(1).await;
     let Some(owner) = admitted_owner(cluster, tiering) else { return false };
-    if tiering.claimed_at.get().is_some_and(|at| at.elapsed() < CLAIM_TIME) {
+    if tiering.ownership_checked_at.get().is_some_and(|at| at.elapsed() < CONTEST_TIME) {
         return true;
     }
     let activity = "the check of the store's owner, which all uploads await,";
     check_as(cluster, tiering, owner).await.inspect_err(|error| tiering.note_failure(activity, error)).is_ok()
 }
 
-/// Returns the cluster's name as the owner, if its claim is confirmed.
+/// Returns the cluster's name as the owner, if its ownership is confirmed.
 pub(super) fn confirmed_owner(cluster: &ClusterShard) -> Option<u128> {
     cluster.state().store_owner().filter(|owner| owner.is_confirmed).map(|owner| owner.id)
 }
 
-/// Returns whether the claim is confirmed, and the store has not lost the cluster's name. An open
-/// restore that another one has overtaken counts as the owner, so that it does not take the store
-/// back.
+/// Returns whether the ownership is confirmed, and the store has not lost the cluster's name. An
+/// open restore that another one has overtaken counts as the owner, so that it does not take the
+/// store back.
 pub(super) async fn is_owner(cluster: &ClusterShard, tiering: &Tiering) -> bool {
     confirmed_owner(cluster).is_some()
         && match check(cluster, tiering).await {
-            Err(ClaimError::OtherPlace(_)) => false,
-            Err(ClaimError::Lost(_)) => cluster.state().is_restoring(),
+            Err(OwnershipError::OtherPlace(_)) => false,
+            Err(OwnershipError::Lost(_)) => cluster.state().is_restoring(),
             Ok(_) | Err(_) => true,
         }
 }
@@ -147,7 +153,7 @@ pub(super) fn led_term(cluster: &ClusterShard) -> Option<Term> {
 }
 
 /// Gives up the store, unless the cluster is no longer its `owner`.
-pub(super) async fn renounce(cluster: &ClusterShard, owner: u128, why: &str) -> Result<(), ClaimError> {
+pub(super) async fn renounce(cluster: &ClusterShard, owner: u128, why: &str) -> Result<(), OwnershipError> {
     rt::rare!("tiering: a cluster renounces its store");
     cluster.submit(Command::RenounceStore(owner)).await?;
     tracing::error!(
@@ -163,7 +169,7 @@ pub(super) async fn take_over(
     cluster: &ClusterShard,
     tiering: &Tiering,
     mut former: Vec<String>,
-) -> Result<(), ClaimError> {
+) -> Result<(), OwnershipError> {
     let name = name_of(own_name(cluster).await?.0);
     write_name(cluster, tiering, &name).await?;
     former.retain(|other| *other != name);
@@ -172,15 +178,15 @@ pub(super) async fn take_over(
 }
 
 /// Checks that the place belongs to this cluster under the name `owner`.
-pub(super) async fn check_as(cluster: &ClusterShard, tiering: &Tiering, owner: u128) -> Result<(), ClaimError> {
+pub(super) async fn check_as(cluster: &ClusterShard, tiering: &Tiering, owner: u128) -> Result<(), OwnershipError> {
     let is_same = confirmed_owner(cluster) == Some(owner) && check(cluster, tiering).await? == owner;
-    if is_same && confirmed_owner(cluster) == Some(owner) { Ok(()) } else { Err(ClaimError::Renounced) }
+    if is_same && confirmed_owner(cluster) == Some(owner) { Ok(()) } else { Err(OwnershipError::Renounced) }
 }
 
-/// Checks that the place belongs to this cluster, and claims it if it is empty. Returns the name of
+/// Checks that the place belongs to this cluster, and takes it if it is empty. Returns the name of
 /// the owner.
-pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, ClaimError> {
-    let checked = verify_or_claim(cluster, tiering).await;
+pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, OwnershipError> {
+    let checked = verify_or_take(cluster, tiering).await;
     match &checked {
         Ok(_) => _ = tiering.standing.refusal.take(),
         Err(refusal) if refusal.is_refusal() => _ = tiering.standing.refusal.replace(Some(refusal.to_string())),
@@ -189,24 +195,24 @@ pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<u
     checked
 }
 
-async fn verify_or_claim(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, ClaimError> {
+async fn verify_or_take(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, OwnershipError> {
     let ((owner, is_confirmed), asked_at) = (own_name(cluster).await?, rt::now());
     let name = name_of(owner);
     let mut names = tiering.store().list_all(OWNER_FOLDER).await?;
     if is_confirmed && !names.contains(&name) {
-        return Err(other_than(&name, &names).map_or(ClaimError::OtherPlace(name), ClaimError::Lost));
+        return Err(other_than(&name, &names).map_or(OwnershipError::OtherPlace(name), OwnershipError::Lost));
     }
     if !is_confirmed {
         if names.is_empty() {
             if let Some(found) = any_object(tiering).await?.filter(|_| !rt::planted!("claim a store that has objects"))
             {
-                return Err(ClaimError::Used(found));
+                return Err(OwnershipError::Used(found));
             }
             write_name(cluster, tiering, &name).await?;
             names = tiering.store().list_all(OWNER_FOLDER).await?;
         }
         if names == [name.clone()] && cluster.state().is_restoring() {
-            rt::sleep(CLAIM_TIME).await;
+            rt::sleep(CONTEST_TIME).await;
             // Another restore may have owned the store since this one was planned.
             let manifests = tiering.store().list_all(MANIFESTS_FOLDER).await?;
             let latest = manifests.iter().filter_map(|text| ManifestName::parse(text)).map(|it| it.generation).max();
@@ -215,11 +221,11 @@ async fn verify_or_claim(cluster: &ClusterShard, tiering: &Tiering) -> Result<u1
             names = tiering.store().list_all(OWNER_FOLDER).await?;
         }
         if names != [name.clone()] {
-            return Err(other_than(&name, &names).map_or(ClaimError::OtherPlace(name), ClaimError::Taken));
+            return Err(other_than(&name, &names).map_or(OwnershipError::OtherPlace(name), OwnershipError::Taken));
         }
-        cluster.submit(Command::ClaimStore { is_confirmed: true }).await?;
+        cluster.submit(Command::TakeStore { is_confirmed: true }).await?;
     }
-    tiering.claimed_at.set(Some(asked_at));
+    tiering.ownership_checked_at.set(Some(asked_at));
     Ok(owner)
 }
 
@@ -247,12 +253,12 @@ pub(super) fn name_of(owner: u128) -> String {
     format!("{OWNER_FOLDER}/{owner:032x}")
 }
 
-/// Returns the cluster's name as an owner, and whether its claim is confirmed.
-async fn own_name(cluster: &ClusterShard) -> Result<(u128, bool), ClaimError> {
+/// Returns the cluster's name as an owner, and whether its ownership is confirmed.
+async fn own_name(cluster: &ClusterShard) -> Result<(u128, bool), OwnershipError> {
     if cluster.state().store_owner().is_none() {
-        cluster.submit(Command::ClaimStore { is_confirmed: false }).await?;
+        cluster.submit(Command::TakeStore { is_confirmed: false }).await?;
     }
-    let owner = cluster.state().store_owner().ok_or(ClaimError::NoController)?;
+    let owner = cluster.state().store_owner().ok_or(OwnershipError::NoController)?;
     Ok((owner.id, owner.is_confirmed))
 }
 

@@ -12,16 +12,16 @@ use ailurus_storage::{Log, StorageError};
 use ailurus_tier::TierRoot;
 use bytes::Bytes;
 
-use crate::metadata::restore::PartitionOrigin;
+use crate::metadata::restore::RestorePoint;
 
 /// The folder of these objects.
-pub const ORIGINS_FOLDER: &str = "origins";
+pub const RESTORE_POINTS_FOLDER: &str = "origins";
 /// Time limit of the read of a root. Other partitions may wait for their turn to open meanwhile.
 const READ_TIME_MAX: Duration = Duration::from_secs(8);
 
 /// The reason why a restored partition cannot begin yet.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum OriginError {
+pub(crate) enum RestorePointError {
     #[error("the partition is being restored, but this broker has no remote.storage.url")]
     NoStore,
     #[error("the partition is being restored, and {0} cannot be read: {1}")]
@@ -34,7 +34,7 @@ pub(crate) enum OriginError {
 
 /// Returns the name of the object with this id.
 pub fn name_of(object: u128) -> String {
-    format!("{ORIGINS_FOLDER}/{object:032x}")
+    format!("{RESTORE_POINTS_FOLDER}/{object:032x}")
 }
 
 /// Returns an id for an object with the roots of `topic`.
@@ -53,15 +53,15 @@ pub fn id_of(name: &str) -> Option<u128> {
     u128::from_str_radix(name.rsplit('/').next()?, 16).ok().filter(|id| name_of(*id) == name)
 }
 
-/// Returns the content of an object with `roots`, and the origin of each. A root comes with the
-/// number of refoundings that its partition has had.
-pub fn encode(object: u128, roots: &[(TierRoot, u16)]) -> (Vec<Bytes>, Vec<PartitionOrigin>) {
+/// Returns the content of an object with `roots`, and the restore point of each. A root comes with
+/// the number of refoundings that its partition has had.
+pub fn encode(object: u128, roots: &[(TierRoot, u16)]) -> (Vec<Bytes>, Vec<RestorePoint>) {
     let mut next = 0;
     let add = |(root, refoundings): &(TierRoot, u16)| {
         let (bytes, position) = (root.encode(), next);
         let (length, crc) = (bytes.len() as u32, crc32c(&bytes));
         next += length;
-        (bytes, PartitionOrigin { object, position, length, crc, end: root.end().0, refoundings: refoundings + 1 })
+        (bytes, RestorePoint { object, position, length, crc, end: root.end().0, refoundings: refoundings + 1 })
     };
     roots.iter().map(add).unzip()
 }
@@ -69,21 +69,21 @@ pub fn encode(object: u128, roots: &[(TierRoot, u16)]) -> (Vec<Bytes>, Vec<Parti
 /// Lets the log of a restored partition begin after its records in the store, unless it has begun.
 pub(crate) async fn begin_log(
     log: &Rc<Log>,
-    origin: PartitionOrigin,
+    point: RestorePoint,
     store: Option<&ObjectStore>,
-) -> Result<(), OriginError> {
-    if log.end_offset().0 >= origin.end || origin.is_view() {
+) -> Result<(), RestorePointError> {
+    if log.end_offset().0 >= point.end || point.is_view() {
         return Ok(());
     }
-    let (name, position) = (name_of(origin.object), u64::from(origin.position));
-    let read = store.ok_or(OriginError::NoStore)?.get(name.clone(), position..position + u64::from(origin.length));
+    let (name, position) = (name_of(point.object), u64::from(point.position));
+    let read = store.ok_or(RestorePointError::NoStore)?.get(name.clone(), position..position + u64::from(point.length));
     let late = |_| Err(ObjectStoreError::Unavailable(format!("no answer within {} s", READ_TIME_MAX.as_secs())));
     let list = rt::timeout(READ_TIME_MAX, read)
         .await
         .unwrap_or_else(late)
-        .map_err(|error| OriginError::Store(name.clone(), error))?;
-    let root = TierRoot::decode(log.id().topic, &list).filter(|_| crc32c(&list) == origin.crc);
-    let root = root.ok_or(OriginError::Damaged(name))?;
+        .map_err(|error| RestorePointError::Store(name.clone(), error))?;
+    let root = TierRoot::decode(log.id().topic, &list).filter(|_| crc32c(&list) == point.crc);
+    let root = root.ok_or(RestorePointError::Damaged(name))?;
     let (start, end) = (root.start(), root.end());
     let term = root.term_of(end).unwrap_or(Term(0));
     Ok(TierEntry { start, end, list }.restore(log, term).await?)

@@ -1,5 +1,5 @@
-//! Rows: the messages between the replicas of a log. One message between two shards carries the
-//! rows of all their logs.
+//! Memos: the messages between the replicas of a log. One message between two shards carries the
+//! memos of all their logs.
 
 use ailurus_model::{Index, Offset, ReplicaId, ShardId, Term};
 use ailurus_raft::{AppendEntries, AppendResponse, EntryId, LogMatch, MessageBody, TermSpan};
@@ -30,16 +30,16 @@ const URGENT: u8 = 18;
 
 /// A message of one replica to another one.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct MessageRow {
+pub(crate) struct Memo {
     pub(crate) to: ReplicaId,
     pub(crate) from: ReplicaId,
     pub(crate) term: Term,
-    pub(crate) body: RowBody,
+    pub(crate) body: MemoBody,
 }
 
-/// The content of a row.
+/// The content of a memo.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum RowBody {
+pub(crate) enum MemoBody {
     /// A message of the consensus core, with the entries that it names.
     Core(MessageBody, Vec<SegmentFrame>),
     /// The follower has no space for batches now.
@@ -50,50 +50,50 @@ pub(crate) enum RowBody {
     Quiesce,
     /// The sender is not quiescent.
     Resume,
-    /// A row for the receiving shard. The replicas and the term of the row have no meaning.
+    /// A memo for the receiving shard. The replicas and the term of the memo have no meaning.
     Pulse(Pulse),
-    /// Answers [`RowBody::Busy`]: the leader has deleted the records before this offset.
+    /// Answers [`MemoBody::Busy`]: the leader has deleted the records before this offset.
     Deleted(Offset),
-    /// Answers [`RowBody::Busy`]: the entry at this index lets the replicas delete offloaded
+    /// Answers [`MemoBody::Busy`]: the entry at this index lets the replicas delete offloaded
     /// records, so the follower is to accept the entries up to it.
     Urgent(Index),
 }
 
-impl MessageRow {
-    pub(crate) fn of_pulse(pulse: Pulse) -> MessageRow {
-        MessageRow { to: ReplicaId(0), from: ReplicaId(0), term: Term(0), body: RowBody::Pulse(pulse) }
+impl Memo {
+    pub(crate) fn of_pulse(pulse: Pulse) -> Memo {
+        Memo { to: ReplicaId(0), from: ReplicaId(0), term: Term(0), body: MemoBody::Pulse(pulse) }
     }
 
     pub(crate) fn write(&self, out: &mut FieldWriter) {
         out.u64(self.to.0).u64(self.from.0).i32(self.term.0);
         match &self.body {
-            RowBody::Core(body, frames) => write_core(out, body, frames),
-            RowBody::Busy => out.u8(BUSY),
-            RowBody::Behind => out.u8(BEHIND),
-            RowBody::Quiesce => out.u8(QUIESCE),
-            RowBody::Resume => out.u8(RESUME),
-            RowBody::Deleted(start) => out.u8(DELETED).i64(start.0),
-            RowBody::Urgent(index) => out.u8(URGENT).i64(index.0),
-            RowBody::Pulse(Pulse { shard, checksum, sent_at, confirmed }) => {
+            MemoBody::Core(body, frames) => write_core(out, body, frames),
+            MemoBody::Busy => out.u8(BUSY),
+            MemoBody::Behind => out.u8(BEHIND),
+            MemoBody::Quiesce => out.u8(QUIESCE),
+            MemoBody::Resume => out.u8(RESUME),
+            MemoBody::Deleted(start) => out.u8(DELETED).i64(start.0),
+            MemoBody::Urgent(index) => out.u8(URGENT).i64(index.0),
+            MemoBody::Pulse(Pulse { shard, checksum, sent_at, confirmed }) => {
                 out.u8(PULSE).u32(shard.0.into()).u64(*checksum).u64(*sent_at).u64(*confirmed)
             }
         };
     }
 
-    pub(crate) fn read(reader: &mut FieldReader<'_>) -> Result<MessageRow, Malformed> {
+    pub(crate) fn read(reader: &mut FieldReader<'_>) -> Result<Memo, Malformed> {
         let (to, from, term) = (reader.replica()?, reader.replica()?, reader.term()?);
         let body = match reader.u8()? {
-            BUSY => RowBody::Busy,
-            BEHIND => RowBody::Behind,
-            QUIESCE => RowBody::Quiesce,
-            RESUME => RowBody::Resume,
-            DELETED => RowBody::Deleted(reader.offset()?),
-            URGENT => RowBody::Urgent(reader.index()?),
-            PULSE => RowBody::Pulse(read_pulse(reader)?),
+            BUSY => MemoBody::Busy,
+            BEHIND => MemoBody::Behind,
+            QUIESCE => MemoBody::Quiesce,
+            RESUME => MemoBody::Resume,
+            DELETED => MemoBody::Deleted(reader.offset()?),
+            URGENT => MemoBody::Urgent(reader.index()?),
+            PULSE => MemoBody::Pulse(read_pulse(reader)?),
             APPEND => read_append(reader, term)?,
-            kind => RowBody::Core(read_core(reader, kind)?, Vec::new()),
+            kind => MemoBody::Core(read_core(reader, kind)?, Vec::new()),
         };
-        Ok(MessageRow { to, from, term, body })
+        Ok(Memo { to, from, term, body })
     }
 }
 
@@ -135,7 +135,7 @@ fn read_core(reader: &mut FieldReader<'_>, kind: u8) -> Result<MessageBody, Malf
         VOTE => MessageBody::VoteResponse { granted: reader.flag()? },
         OUTDATED => MessageBody::Outdated,
         TAKE_OVER => MessageBody::TimeoutNow,
-        _ => return Err(Malformed("a row is of an unknown kind")),
+        _ => return Err(Malformed("a memo is of an unknown kind")),
     })
 }
 
@@ -144,12 +144,12 @@ fn read_pulse(reader: &mut FieldReader<'_>) -> Result<Pulse, Malformed> {
     Ok(Pulse { shard, checksum: reader.u64()?, sent_at: reader.u64()?, confirmed: reader.u64()? })
 }
 
-fn read_append(reader: &mut FieldReader<'_>, term: Term) -> Result<RowBody, Malformed> {
+fn read_append(reader: &mut FieldReader<'_>, term: Term) -> Result<MemoBody, Malformed> {
     let (previous, committed, frames) = (reader.entry_id()?, reader.index()?, reader.frames()?);
     require(frames.last().map_or(previous.term, |last| last.term) <= term, "an entry is newer than its leader")?;
     let append =
         AppendEntries { attempt: reader.u32()?, round: reader.u64()?, ..describe(previous, &frames, committed)? };
-    Ok(RowBody::Core(MessageBody::AppendEntries(append), frames))
+    Ok(MemoBody::Core(MessageBody::AppendEntries(append), frames))
 }
 
 /// Returns the message that describes `frames` to the consensus core. It belongs to no attempt and

@@ -26,11 +26,9 @@ const OPTIONAL: [OptionalService; 3] = [
     OptionalService {
         name: "registry",
         settings: &["registry.listener", "registry.memory.bytes"],
-        is_needed_by: |cluster| {
-            cluster.state().topic(SCHEMAS_TOPIC).is_some_and(|topic| topic.is_registry())
-                || has_topic(cluster, |config| config.key_schema_validation || config.value_schema_validation)
-        },
-        data: "schemas, or topics that require them",
+        // A topic that requires schemas is no obstacle, because its records are refused.
+        is_needed_by: |cluster| cluster.state().topic(SCHEMAS_TOPIC).is_some_and(|topic| topic.is_registry()),
+        data: "schemas",
     },
     OptionalService {
         name: "mirror",

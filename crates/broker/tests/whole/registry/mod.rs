@@ -22,7 +22,7 @@ fn with_registry(test: impl AsyncFn(Broker) + Copy + 'static) {
     with_settings(&[ON], test);
 }
 
-fn client_of(host: &str) -> Client {
+pub(super) fn client_of(host: &str) -> Client {
     Client::new(ClientConfig { bootstrap: vec![format!("{host}:{PORT}")], ..ClientConfig::default() })
 }
 

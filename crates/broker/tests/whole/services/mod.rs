@@ -98,6 +98,13 @@ fn the_data_of_a_missing_service_is_refused() {
         broker.create("checked", 1, &[REQUIRES_SCHEMAS]).await;
         running.stop().await;
     });
+    // Otherwise no broker would be left to delete the topic that requires schemas.
+    run(machine, async || start(without("registry", &[STORE])).await.0.stop().await);
+    run(machine, async || {
+        let (running, _) = start(with_all(&[STORE, ("registry.listener", "localhost:8081")])).await;
+        registry::register(&registry::client_of("localhost"), "s", &registry::record("a")).await;
+        running.stop().await;
+    });
     for (service, data) in [("tiering", "tiered topics"), ("registry", "schemas")] {
         run(machine, async move || {
             let message = refusal(without(service, &[])).await;

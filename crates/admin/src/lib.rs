@@ -1,7 +1,7 @@
 //! The admin HTTP server. It listens on its own port beside the Kafka port and serves `/metrics`
 //! for Prometheus and the probes `/livez`, `/readyz`, `/healthz` and `/safe-to-restart`.
 //!
-//! The server is one ordinary thread with a tokio current-thread runtime, not a shard. The binary
+//! The server is one ordinary thread with a tokio current-thread runtime, not a shard. `broker`
 //! passes closures that provide the data ([`Sources`]). They reach the shards through
 //! `rt::Outside`, whose bounded queues protect the data path from clients that send too many
 //! requests. These routes only read. The console's requests are passed on ([`Admin::mount`]).

@@ -15,7 +15,7 @@
 //! - `broker`: the start and the stop; `prepare`: the first half of a start; `error`: its failures.
 //! - `services`: the list of the features that the broker starts.
 //! - `listen`: ports and certificates; `data_dir`: the checks of the data directory.
-//! - `admin`: the HTTP server for operators; `metrics`: the names of all metrics.
+//! - `admin`: the HTTP server for operators; `metrics`: the metrics of the core.
 //! - [`embedded`]: brokers in the process of another program; `ephemeral`: the defaults of all
 //!   brokers for tests.
 

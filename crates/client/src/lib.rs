@@ -1,5 +1,5 @@
-//! A small Kafka client built on `ailurus-rt`, for the command line, mirrors and the simulator. It
-//! runs on one shard and needs no tokio.
+//! A small Kafka client built on `ailurus-rt`, for the command line, the console, the proxy,
+//! mirrors and the simulator. It runs on one shard and needs no tokio.
 //!
 //! It is not a client library for applications: its batching is simple. Within that scope it
 //! follows the Kafka protocol: it negotiates API versions with each broker, uses TLS and SASL,

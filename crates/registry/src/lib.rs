@@ -21,7 +21,7 @@
 //! - `error`: refusals with Confluent's codes; `subject`: the names of subjects and contexts.
 //! - `stored`: the values in the log and their records; `state`: the state and its decisions.
 //! - `driver`: the state machine on a log; `session`: one request's access to it; `worker`:
-//!   the thread pool.
+//!   the thread pool; `copying`: keeps the state on the disks while the log is tiered.
 //! - `api`: the routes and their handlers; `validation`: the check of produced records.
 //! - `service`: the part on each shard; `handle`: the access from any shard; `hooks`: the
 //!   registry as a service of the broker.

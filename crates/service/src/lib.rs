@@ -1,6 +1,6 @@
 //! The one way in which a feature joins a broker.
 //!
-//! A feature is a crate that implements [`Service`]. The crate `broker` starts it from one line of
+//! A feature is a crate that implements [`Service`]. The crate `broker` starts it from one row of
 //! its list, and the rest of the broker knows it only as an item of a [`ServiceList`].
 //!
 //! ```text

@@ -1,6 +1,6 @@
 //! State machines on internal topics.
 //!
-//! A service that keeps its state in a compacted topic has one state machine for each partition of
+//! A feature that keeps its state in a compacted topic has one state machine for each partition of
 //! that topic. The shard that leads the partition runs it, and is the *coordinator* of the keys
 //! that are stored there. This crate loads the state when a term begins, appends the records of
 //! each decision, holds replies back until their records are committed, runs the deadlines, and

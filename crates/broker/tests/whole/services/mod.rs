@@ -5,15 +5,16 @@ mod example;
 use ailurus_broker::ServiceRow;
 use ailurus_service::Service;
 use ailurus_service::metric::Number;
-use ailurus_wire::describe_health::DescribeHealthRequest;
-use ailurus_wire::describe_mirrors::DescribeMirrorsRequest;
-use ailurus_wire::describe_upgrade::DescribeUpgradeRequest;
 
 use self::example::EmptyPartitions;
 use super::*;
 
 const STORE: (&str, &str) = ("remote.storage.url", "file:///simulated");
 const REQUIRES_SCHEMAS: (&str, &str) = ("confluent.value.schema.validation", "true");
+
+fn client() -> ailurus_client::Client {
+    registry::client_of("localhost")
+}
 
 fn machine() -> Sim {
     Sim::new(1, SimConfig { shards: 2, ..SimConfig::default() })
@@ -56,7 +57,7 @@ fn one_row_adds_a_service() {
         broker.produce("t", 0, &[(None, b"value")]).await;
         rt::sleep(Duration::from_secs(1)).await;
 
-        let findings = broker.call(0, &DescribeHealthRequest::default()).await.findings;
+        let findings = client().describe_health(None).await.unwrap().unwrap().findings;
         let found = findings.iter().find(|finding| &*finding.what == "partitions are empty");
         assert_eq!(found.map(|finding| finding.partition_count), Some(2), "{findings:?}");
         let service = *broker.shards.local().services().find::<EmptyPartitions>().unwrap();
@@ -70,8 +71,8 @@ fn the_status_of_an_upgrade_names_the_gains_of_the_services() {
     let machine = &mut machine();
     run(machine, async || start(options("localhost", &[], None, FormatLevel::FIRST)).await.0.stop().await);
     run(machine, async || {
-        let (_running, broker) = start(with_all(&[])).await;
-        let gains = broker.call(0, &DescribeUpgradeRequest::default()).await.gains;
+        let _running = start(with_all(&[])).await;
+        let gains = client().describe_upgrade().await.unwrap().unwrap().gains;
         for words in ["busy partitions", "object store", "schema registry", "mirrors"] {
             assert!(gains.iter().any(|gain| gain.contains(words)), "{words}: {gains:?}");
         }
@@ -102,7 +103,7 @@ fn the_data_of_a_missing_service_is_refused() {
     run(machine, async || start(without("registry", &[STORE])).await.0.stop().await);
     run(machine, async || {
         let (running, _) = start(with_all(&[STORE, ("registry.listener", "localhost:8081")])).await;
-        registry::register(&registry::client_of("localhost"), "s", &registry::record("a")).await;
+        registry::register(&client(), "s", &registry::record("a")).await;
         running.stop().await;
     });
     for (service, data) in [("tiering", "tiered topics"), ("registry", "schemas")] {
@@ -120,7 +121,8 @@ fn a_running_broker_refuses_the_work_of_a_missing_service() {
         let mut options = without("registry", &[]);
         options.services.retain(|row| row.name != "mirror");
         let (_running, broker) = start(options).await;
-        assert!(broker.try_call(0, &DescribeMirrorsRequest::default()).await.is_err());
+        let refusal = client().describe_mirrors(None, false).await.unwrap_err();
+        assert!(matches!(refusal, ClientError::Lost { .. }), "{refusal:?}");
 
         broker.create("t", 1, &[REQUIRES_SCHEMAS]).await;
         let mut batch = BatchBuilder::new();

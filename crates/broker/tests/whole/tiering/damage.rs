@@ -437,12 +437,16 @@ async fn until_compacted(broker: Broker, end: i64) {
     until_only_remote(broker, end).await;
 }
 
-/// Removes the listed object with the first offset.
-async fn remove_first_listed(broker: Broker) {
+/// Returns the names of the objects in the leader's list, in the order of their offsets.
+async fn listed_objects(broker: Broker) -> Vec<String> {
     let root = broker.at_owner("t", 0, |it| it.remote().root().unwrap()).await;
     let cache = ailurus_tier::SectionCache::new(rt::ObjectStore::simulated(), 1 << 20);
-    let first = ailurus_tier::TierTree::new(&root, &cache).find_segment(root.start(), &|_| true).await;
-    spoil(&first.unwrap().unwrap().object().to_string(), REMOVED);
+    let (mut names, mut next) = (Vec::new(), root.start());
+    while let Some(row) = ailurus_tier::TierTree::new(&root, &cache).find_segment(next, &|_| true).await.unwrap() {
+        names.push(row.object().to_string());
+        next = row.end;
+    }
+    names
 }
 
 #[test]
@@ -455,12 +459,12 @@ fn an_object_from_before_compaction_repairs_its_successor_unless_a_tombstone_has
         }
         until_compacted(broker, 4).await;
         let expected = table(&read_all(&client).await);
-        remove_first_listed(broker).await;
+        spoil(&listed_objects(broker).await[0], REMOVED);
         until_sound().await;
         until("the copy is compacted, and the tombstone expires", async || read_all(&client).await.len() == 2).await;
         assert_eq!(table(&read_all(&client).await), expected);
 
-        remove_first_listed(broker).await;
+        spoil(&listed_objects(broker).await[0], REMOVED);
         verify_all(&client).await;
         // The cache has the records, and only the objects with the deleted value are left.
         until("the repair has ended", async || !problems(&client).await.iter().any(|it| it.contains("leaders"))).await;
@@ -479,13 +483,15 @@ fn compaction_continues_after_a_skip() {
             put(&client, &key.to_string(), Some("1")).await;
         }
         until_compacted(broker, 100).await;
-        until("no copy is left", async || verify_all(&client).await.unneeded.is_empty()).await;
+        // A manifest may still list the objects from before the compaction, which could repair.
+        until("no copy is left", async || own_objects().len() == listed_objects(broker).await.len()).await;
         let [(name, base), (_, end)] = own_objects()[1..3].to_owned().try_into().unwrap();
         spoil(&name, REMOVED);
         let pairs = Vec::from_iter((95..100).map(|key: i32| (key.to_string(), Some("2".to_owned()))));
         client.produce("t", 0, compaction::keyed(&pairs).build(), Acks::All).await.unwrap();
         until_lost().await;
-        assert_eq!(skip(false).await, [base..end; 1]);
+        // With the object's index in its cache, the leader names each block.
+        assert_eq!(Vec::from_iter(skip(false).await.into_iter().flatten()), Vec::from_iter(base..end));
         until_compacted(broker, 105).await;
         let kept: Vec<_> = read_all(&client).await.iter().map(|(offset, ..)| *offset).collect();
         assert_eq!(kept, Vec::from_iter((0..base).chain(end..95).chain(100..105)));

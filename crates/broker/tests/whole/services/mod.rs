@@ -2,6 +2,8 @@
 
 mod example;
 
+use std::sync::Arc;
+
 use ailurus_broker::ServiceRow;
 use ailurus_service::Service;
 use ailurus_service::metric::Number;
@@ -37,7 +39,7 @@ fn without(service: &str, settings: &[(&str, &str)]) -> BrokerOptions {
 }
 
 /// Starts a broker, and returns it with the handle for requests.
-async fn start(options: BrokerOptions) -> (ailurus_broker::Broker, Broker) {
+pub(super) async fn start(options: BrokerOptions) -> (ailurus_broker::Broker, Broker) {
     let running = ailurus_broker::Broker::start(options).await.unwrap();
     let (cluster, services, shards) = (running.cluster(), running.services(), running.kafka().shards());
     (running, Broker { cluster, services, shards, clients: Sharded::start(|_| Clients::default()).await })
@@ -113,6 +115,30 @@ fn the_data_of_a_missing_service_is_refused() {
         });
     }
     run(machine, async || start(without("mirror", &[STORE])).await.0.stop().await);
+}
+
+#[test]
+fn a_broker_without_tiering_deletes_no_record_of_a_tiered_topic() {
+    run(&mut machine(), async || {
+        // The controller accepts tiered topics, as that of another broker with a store would.
+        let mut options = without("tiering", &[]);
+        let (adjust, settings) = (options.adjust.clone(), with_all(&[STORE]).settings);
+        options.adjust = Arc::new(move |cluster| {
+            adjust(cluster);
+            cluster.settings = settings.clone();
+        });
+        let (_running, broker) = start(options).await;
+        // While uploads are paused, retention does not wait for them.
+        for (topic, is_tiered) in [("tiered", "true"), ("local", "false")] {
+            let configs =
+                [("remote.storage.enable", is_tiered), ("remote.log.copy.disable", "true"), ("retention.ms", "1000")];
+            broker.create(topic, 1, &configs).await;
+            broker.produce(topic, 0, &[(None, b"value")]).await;
+        }
+        rt::sleep(Duration::from_secs(700)).await;
+        let local_start = async |topic| broker.at_owner(topic, 0, |it| it.local_start().0).await;
+        assert_eq!((local_start("tiered").await, local_start("local").await), (0, 1));
+    });
 }
 
 #[test]

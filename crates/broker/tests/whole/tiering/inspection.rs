@@ -101,6 +101,26 @@ fn orphans_and_foreign_objects_are_found() {
 }
 
 #[test]
+fn the_last_page_of_a_listing_may_arrive_after_the_broker_has_stopped() {
+    let main = async || {
+        let (running, broker) =
+            crate::services::start(crate::options("localhost", STORE, None, FormatLevel::NEWEST)).await;
+        let last = VerifyStoreRequest { page: Some("4:".into()), ..Default::default() };
+        assert_eq!(client().verify_store(&last).await.unwrap().next_page, None);
+        let (latency, service) = (Duration::from_secs(60), Rc::downgrade(&broker.tiering()));
+        set_faults(StoreFaults { latency, ..Default::default() });
+        let request = rt::spawn(rt::TaskClass::Admin, async move { client().verify_store(&last).await });
+        rt::sleep(Duration::from_secs(1)).await;
+        running.stop().await;
+        assert_eq!(service.strong_count(), 1, "the verification outlives the stop");
+        rt::sleep(2 * latency).await;
+        assert_eq!(service.strong_count(), 0, "the verification has ended");
+        assert!(request.await.is_err());
+    };
+    Sim::new(1, SimConfig { shards: 2, ..SimConfig::default() }).run(main).finished();
+}
+
+#[test]
 fn lost_manifests_are_found_and_written_again() {
     with_one_broker(async |broker| {
         fill_store(broker).await;

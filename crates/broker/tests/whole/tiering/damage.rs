@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ailurus_model::Offset;
+use ailurus_tier::{ObjectSizes, UploadKind};
 
 use super::compaction::{COMPACTED, put, read_all, table};
 use super::inspection::verify_all;
@@ -188,6 +189,42 @@ fn a_long_backlog_of_checks_is_read_whole() {
 }
 
 #[test]
+fn the_excess_of_a_backlog_that_has_doubled_is_checked_only_for_its_size() {
+    with_settings(&[], async |broker| {
+        broker
+            .create("t", 1, &[ON_BOTH, &[("remote.log.copy.disable", "true"), ("segment.bytes", "1000")]].concat())
+            .await;
+        fill(400).await;
+        alter("t", &[("remote.log.copy.disable", "false")]).await.unwrap();
+        until("all records are uploaded", async || offsets(broker).await[3] == 800).await;
+        let own = own_objects();
+        let (changed, cut, after_cut) = (&own[6], &own[7], own[8].1);
+        spoil(&changed.0, FLIPPED);
+        spoil(&cut.0, CUT);
+        spoil(&own[own.len() - 2].0, FLIPPED);
+
+        set_faults(StoreFaults { latency: Duration::from_secs(5), ..Default::default() });
+        let backlog_with = async |local_bytes: usize| {
+            alter("t", &[("local.retention.bytes", &local_bytes.to_string())]).await.unwrap();
+            rt::sleep(Duration::from_secs(2)).await;
+            broker.at_owner("t", 0, |it| it.remote().awaited_checks().unwrap()).await
+        };
+        let first = backlog_with(120_000).await;
+        rt::sleep(Duration::from_secs(32)).await;
+        let grown = backlog_with(0).await;
+        let excess = grown.start.0..grown.end.0 - 2 * first.end.since(first.start);
+        assert!(excess.contains(&changed.1) && excess.contains(&after_cut), "{first:?}, then {grown:?}");
+
+        set_faults(StoreFaults::default());
+        until_only_remote(broker, 800).await;
+        assert_eq!(broker.tiering().stats().unwrap().repairs, 2);
+        check_readable(broker, cut.1..800).await;
+        let unnoticed = verify_all(&client()).await.problems;
+        assert!(unnoticed.len() == 1 && unnoticed[0].contains(&changed.0), "{unnoticed:?}");
+    });
+}
+
+#[test]
 fn records_that_leave_the_disk_before_they_expire_are_read_first() {
     with_one_broker(async |broker| {
         fill_own(broker, &[("remote.storage.enable", "true")]).await;
@@ -235,6 +272,29 @@ fn a_shared_object_that_the_store_refuses_is_not_given_up() {
         set_faults(StoreFaults::default());
         until_only_remote(broker, 204).await;
         check_readable(broker, 0..204).await;
+    });
+}
+
+#[test]
+fn a_rewrite_gives_damaged_records_up_only_after_their_repair_has_failed() {
+    with_settings(&[], async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(1).await;
+        until_only_remote(broker, 2).await;
+        let partition = broker.cluster.local().partition(broker.target("t", 0)).unwrap();
+        let rewrites =
+            async |upload: &PartitionUpload| upload.collect(UploadKind::Rewrite, ObjectSizes::tiny()).await.is_ok();
+        // The repair waits for the end of this upload.
+        let upload = PartitionUpload::begin(&partition).unwrap();
+        spoil(&objects()[0], REMOVED);
+        assert!(!rewrites(&upload).await);
+        // This is longer than a rewrite waits for an object to return.
+        rt::sleep(Duration::from_secs(90)).await;
+        assert!(matches!(partition.remote().damage()[..], [(_, false)]), "the damage awaits its repair");
+        assert!(!rewrites(&upload).await);
+        drop(upload);
+        until_lost().await;
+        assert!(rewrites(&PartitionUpload::begin(&partition).unwrap()).await);
     });
 }
 

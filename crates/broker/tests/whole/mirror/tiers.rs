@@ -48,6 +48,33 @@ fn a_copy_without_replicas_continues_from_the_store_although_its_source_is_lost(
 }
 
 #[test]
+fn a_compacted_copy_that_continues_from_the_store_is_unchecked_until_it_is_compared() {
+    on_stage(async |stage| {
+        let (old, new) =
+            (MirrorSide::start(&stage, "old", 1, &[]).await, MirrorSide::start(&stage, "new", 3, STORE).await);
+        old.create("t", 1, &[("cleanup.policy", "compact")]).await;
+        old.fill("t", 20).await;
+        mirror_into_store(&old, &new, 20).await;
+        // A manifest must have the complete list, because a tentative one is not continued.
+        rt::sleep(ROUNDS).await;
+        let unchecked = async || new.status().await.total.unchecked_partitions;
+        assert_eq!(unchecked().await, 0);
+        let leader = new.leader("t", 0).await;
+        old.crash(1);
+        new.crash(leader);
+        stage.replace_disk("new", leader);
+        new.start_again(&[leader]).await;
+        new.until_range("t", 0, 0..20).await;
+        rt::sleep(ROUNDS).await;
+        assert_eq!(unchecked().await, 1);
+
+        old.start_again(&[1]).await;
+        until_equal("the comparison finds nothing", unchecked, 0).await;
+        new.until_healthy().await;
+    });
+}
+
+#[test]
 fn a_recopy_leaves_out_the_records_in_the_store() {
     on_stage(async |stage| {
         let (old, new) =

@@ -62,20 +62,22 @@ impl FolderStore {
             StoreRequest::List { folder, page } => self.list(&folder, page).map(StoreResponse::Listing),
             StoreRequest::Delete { names } => self.delete_all(&names).map(|()| StoreResponse::Done),
         };
-        served.map_err(|error| {
-            let text = |why: &dyn std::fmt::Display| format!("{}: {why}", self.root.display());
-            match error.kind() {
-                // The file system may not be mounted, so the object may still exist.
-                ErrorKind::NotFound if !self.root.is_dir() => {
-                    ObjectStoreError::Unavailable(text(&"the folder does not exist"))
-                }
-                ErrorKind::NotFound if is_read => ObjectStoreError::NotFound,
-                ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => ObjectStoreError::Denied(text(&error)),
-                // A bad sector affects one file for good, like a missing right.
-                _ if is_read && error.raw_os_error() == Some(EIO) => ObjectStoreError::Denied(text(&error)),
-                _ => ObjectStoreError::Unavailable(text(&error)),
+        served.map_err(|error| self.classify(&error, is_read))
+    }
+
+    fn classify(&self, error: &io::Error, is_read: bool) -> ObjectStoreError {
+        let text = |why: &dyn std::fmt::Display| format!("{}: {why}", self.root.display());
+        match error.kind() {
+            // The file system may not be mounted, so the object may still exist.
+            ErrorKind::NotFound if !self.root.is_dir() => {
+                ObjectStoreError::Unavailable(text(&"the folder does not exist"))
             }
-        })
+            ErrorKind::NotFound if is_read => ObjectStoreError::NotFound,
+            ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => ObjectStoreError::Denied(text(error)),
+            // A bad sector affects one file for good, like a missing right.
+            _ if is_read && error.raw_os_error() == Some(EIO) => ObjectStoreError::Denied(text(error)),
+            _ => ObjectStoreError::Unavailable(text(error)),
+        }
     }
 
     fn path(&self, name: &str) -> io::Result<PathBuf> {
@@ -232,4 +234,19 @@ fn remove_if_abandoned(temporary: &Path) {
 /// Returns a number that differs between calls and between machines.
 fn random() -> u64 {
     RandomState::new().hash_one(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Readers take an object for damaged if the store denies only this one.
+    #[test]
+    fn an_io_error_denies_a_read_and_is_an_outage_for_other_requests() {
+        let store = FolderStore { root: "store".into(), walks: Mutex::default() };
+        let bad_sector = io::Error::from_raw_os_error(EIO);
+        assert!(matches!(store.classify(&bad_sector, true), ObjectStoreError::Denied(_)));
+        assert!(matches!(store.classify(&bad_sector, false), ObjectStoreError::Unavailable(_)));
+        assert!(matches!(store.classify(&ErrorKind::TimedOut.into(), true), ObjectStoreError::Unavailable(_)));
+    }
 }

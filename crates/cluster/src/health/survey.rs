@@ -65,7 +65,7 @@ pub fn partition(cluster: &ClusterShard, id: TopicIdPartition) -> Option<Partiti
         topic: topic.name.clone(),
         replicas: state.partition(id)?.brokers().map(replica).filter(counts).collect(),
         in_sync_min: state.in_sync_min(id, cluster.topic_config(topic).min_insync_replicas),
-        is_resumed: cluster.topic_config(topic).remote_storage_enable && !topic.is_mirrored(),
+        is_resumed: cluster.topic_config(topic).remote_storage_enable && state.may_resume(topic),
         age: status.map(|status| status.since().elapsed()),
     })
 }

@@ -406,6 +406,12 @@ impl ClusterState {
         self.restore().is_some_and(|restore| restore.is_open)
     }
 
+    /// Returns whether a partition of the tiered `topic` continues from the store if it loses its
+    /// replicas. A controller of release `03f02289` empties a copy without a restore point.
+    pub(crate) fn may_resume(&self, topic: &Topic) -> bool {
+        !topic.is_mirrored() || self.brokers().all(|broker| broker.levels().contains(&FormatLevel::THIRD))
+    }
+
     /// Returns where a restored partition has begun.
     pub fn restore_point(&self, partition: TopicIdPartition) -> Option<RestorePoint> {
         self.restore()?.points.get(&partition).copied()

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Semaphore, race};
-use ailurus_model::{FormatLevel, NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
+use ailurus_model::{NodeId, OwnerEpoch, ReplicaId, ShardId, TopicId, TopicIdPartition, Voter};
 use ailurus_partition::{MirrorRole, Partition, PartitionInTransit, ProducerBudget};
 use ailurus_replica::{ReplicaHost, ReplicaRole, StatusChanges};
 use ailurus_rt::{self as rt, Lane, Sharded};
@@ -380,10 +380,7 @@ impl Reconciler {
         let (topic, placed) = (state.topic_by_id(partition.topic)?.name.clone(), state.partition(partition)?);
         let founders = placed.founders().iter().map(|founder| founder.voter()).collect();
         let refoundings = placed.refoundings;
-        // A controller of release `03f02289` empties a copy without giving it a restore point.
-        let may_be_emptied = state.topic_by_id(partition.topic)?.is_mirrored()
-            && state.brokers().any(|broker| !broker.levels().contains(&FormatLevel::THIRD));
-        let is_resumed = config.remote_storage_enable && !may_be_emptied;
+        let is_resumed = config.remote_storage_enable && state.may_resume(state.topic_by_id(partition.topic)?);
         let restore_point =
             state.restore_point(partition).filter(|point| point.refoundings == refoundings || is_resumed);
         Some(DesiredReplica { replica, topic, founders, refoundings, restore_point, is_resumed, config, log_config })

@@ -173,7 +173,7 @@ impl PartitionObjects {
         let rolled = builder.roll_forward(root, *refoundings..=latest, &self.rows).await?;
         let is_complete = rolled.as_ref().is_some_and(|draft| self.missing(draft, shared).is_none());
         let rolled = rolled.unwrap_or_else(|| TierRoot::clone(root).into());
-        if is_complete || root.is_tentative() {
+        if is_complete && !root.is_tentative() {
             return Ok(rolled);
         }
         self.read_own(store, |base| !is_later(base)).await?;
@@ -181,8 +181,10 @@ impl PartitionObjects {
         let is_outdated = self.follows_refoundings && self.own.iter().any(|name| name.refoundings() > *refoundings);
         let saved = (!is_outdated).then_some((root, *refoundings));
         let rebuilt = builder.rebuild(saved, &self.rows).await?;
+        // The objects of a tentative list count once they complete it, as they do for its leader.
+        let end_min = rolled.end().max(root.compaction().diverse_below);
         // A missing object stays in the list, so that it can be put back.
-        let is_better = rebuilt.end() >= rolled.end() && rebuilt.gaps().all(|gap| gap.start >= root.end());
+        let is_better = rebuilt.end() >= end_min && rebuilt.gaps().all(|gap| gap.start >= root.end());
         let is_used = is_better && !(store.is_read_only() && rebuilt.needs_objects());
         self.ignores_saved = is_used && is_outdated;
         Ok(if is_used { rebuilt } else { rolled })

@@ -55,8 +55,7 @@ fn a_compacted_copy_that_continues_from_the_store_is_unchecked_until_it_is_compa
         old.create("t", 1, &[("cleanup.policy", "compact")]).await;
         old.fill("t", 20).await;
         mirror_into_store(&old, &new, 20).await;
-        // A manifest must have the complete list, because a tentative one is not continued.
-        rt::sleep(ROUNDS).await;
+        // The latest manifest still has the tentative list, which the objects have completed.
         let unchecked = async || new.status().await.total.unchecked_partitions;
         assert_eq!(unchecked().await, 0);
         let leader = new.leader("t", 0).await;
@@ -67,6 +66,8 @@ fn a_compacted_copy_that_continues_from_the_store_is_unchecked_until_it_is_compa
         new.until_range("t", 0, 0..20).await;
         rt::sleep(ROUNDS).await;
         assert_eq!(unchecked().await, 1);
+        let findings = new.client.describe_health(None).await.unwrap().unwrap().findings;
+        assert!(findings.iter().all(|finding| !finding.why.contains("begun at 0")), "{findings:?}");
 
         old.start_again(&[1]).await;
         until_equal("the comparison finds nothing", unchecked, 0).await;

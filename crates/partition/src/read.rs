@@ -151,20 +151,41 @@ impl Partition {
         max_bytes: usize,
         at_least_one: bool,
     ) -> Result<ReadOutcome, PartitionReadError> {
-        let outcome = match self.source_of(from) {
+        let read = match self.source_of(from) {
+            // Most reads are of this kind. Each nested future would cost them 100 instructions.
+            ReadSource::Disk if isolation == IsolationLevel::ReadUncommitted => {
+                let mut read = self.empty_read(from)?;
+                if from < read.high_watermark
+                    && let Err(error) = self.add_batches(&mut read, Offset(i64::MAX), max_bytes, at_least_one).await
+                {
+                    return self.wait_or_fail(from, error);
+                }
+                read.last_stable = self.stable_below(read.high_watermark);
+                read
+            }
             ReadSource::Disk => {
-                let read = self.read_disk(from..Offset(i64::MAX), isolation, max_bytes, at_least_one).await;
-                read.inspect(|read| self.note_served(from, read)).map(ReadOutcome::Batches)
+                match self.read_disk(from..Offset(i64::MAX), isolation, max_bytes, at_least_one).await {
+                    Ok(read) => read,
+                    Err(error) => return self.wait_or_fail(from, error),
+                }
             }
-            ReadSource::Store => Box::pin(self.remote().read(from, isolation, max_bytes, at_least_one)).await,
+            ReadSource::Store => {
+                let outcome = Box::pin(self.remote().read(from, isolation, max_bytes, at_least_one)).await;
+                return outcome.or_else(|error| self.wait_or_fail(from, error));
+            }
         };
-        match outcome {
-            Err(PartitionReadError::OutOfRange) if self.has_left_disk(from) => {
-                self.replica().notify_readers();
-                Ok(ReadOutcome::Waiting)
-            }
-            outcome => outcome,
+        self.note_served(from, &read);
+        Ok(ReadOutcome::Batches(read))
+    }
+
+    /// Lets a reader try again whose records have left the disk for the object store meanwhile.
+    #[cold]
+    fn wait_or_fail(&self, from: Offset, error: PartitionReadError) -> Result<ReadOutcome, PartitionReadError> {
+        if error == PartitionReadError::OutOfRange && self.has_left_disk(from) {
+            self.replica().notify_readers();
+            return Ok(ReadOutcome::Waiting);
         }
+        Err(error)
     }
 
     #[inline]
@@ -197,14 +218,16 @@ impl Partition {
         at_least_one: bool,
     ) -> Result<BatchesRead, PartitionReadError> {
         if isolation == IsolationLevel::ReadUncommitted {
-            let read = self.read_below(from, end, max_bytes, at_least_one).await?;
+            let mut read = self.empty_read(from)?;
+            self.add_batches(&mut read, end, max_bytes, at_least_one).await?;
             return Ok(BatchesRead { last_stable: self.stable_below(read.high_watermark), ..read });
         }
         loop {
             let last_stable = self.fetchable_stable_end().ok_or(PartitionReadError::NotLeader)?;
             let index = self.producers().transactions().aborts_within(&(from..last_stable));
             let revision = (!index.is_empty()).then(|| self.replica().log().revision());
-            let read = self.read_below(from, last_stable.min(end), max_bytes, at_least_one).await?;
+            let mut read = self.empty_read(from)?;
+            self.add_batches(&mut read, last_stable.min(end), max_bytes, at_least_one).await?;
             if revision.is_none() || ailurus_rt::planted!("leave aborted transactions out of a fetch") {
                 return Ok(BatchesRead { last_stable, ..read });
             }
@@ -285,27 +308,31 @@ impl Partition {
         stable.max(self.local_start()).min(high_watermark)
     }
 
-    /// Reads from the disk. The caller sets the last stable offset and the aborted transactions.
-    async fn read_below(
-        &self,
-        from: Offset,
-        below: Offset,
-        max_bytes: usize,
-        at_least_one: bool,
-    ) -> Result<BatchesRead, PartitionReadError> {
+    /// Begins a read from the disk. The caller sets its last stable offset.
+    #[inline]
+    fn empty_read(&self, from: Offset) -> Result<BatchesRead, PartitionReadError> {
         let (log_start, high_watermark) =
             (self.log_start(), self.fetchable_end().ok_or(PartitionReadError::NotLeader)?);
-        let below = below.min(high_watermark);
         // Offsets between the high watermark and the log's end are valid, but there is nothing to
         // read yet.
         if from < self.local_start() || from > self.replica().next_offset() {
             return Err(self.read_error(&storage::LogReadError::OutOfRange));
         }
         let (batches, aborted) = (Vec::new(), Vec::new());
-        let mut read =
-            BatchesRead { batches, bytes: 0, aborted, high_watermark, last_stable: below, log_start, next: from };
-        if from >= below || (max_bytes == 0 && !at_least_one) {
-            return Ok(read);
+        Ok(BatchesRead { batches, bytes: 0, aborted, high_watermark, last_stable: from, log_start, next: from })
+    }
+
+    /// Adds the batches before `below` to an empty read.
+    async fn add_batches(
+        &self,
+        read: &mut BatchesRead,
+        below: Offset,
+        max_bytes: usize,
+        at_least_one: bool,
+    ) -> Result<(), PartitionReadError> {
+        let below = below.min(read.high_watermark);
+        if read.next >= below || (max_bytes == 0 && !at_least_one) {
+            return Ok(());
         }
         loop {
             let found = self.replica().log().reader().read(read.next, below, max_bytes, at_least_one).await;
@@ -316,7 +343,7 @@ impl Partition {
             }
         }
         read.bytes = read.batches.iter().map(Bytes::len).sum();
-        Ok(read)
+        Ok(())
     }
 
     /// Returns the damaged records that readers have found, and those in the segment that holds

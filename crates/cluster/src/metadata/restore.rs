@@ -46,7 +46,7 @@ impl RestorePoint {
     }
 
     /// Returns the restore point of a partition that begins without its records in the store.
-    /// Nobody reads the root of a point that ends at 0, so no object exists.
+    /// A restore point that ends at 0 needs no object, because its root is never read.
     pub fn empty(refoundings: u16) -> RestorePoint {
         RestorePoint { length: 1, refoundings, ..RestorePoint::default() }
     }

@@ -68,7 +68,7 @@ pub enum Anonymous {
 #[derive(Clone, Copy, Debug)]
 enum HostCheck {
     Never,
-    /// Those that a browser sends to the loopback address.
+    /// Requests that a browser sends to the loopback address.
     LocalBrowsers,
     Always,
 }

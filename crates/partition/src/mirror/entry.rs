@@ -1,5 +1,5 @@
-//! What a log records about a copy, as a progress entry of the kind [`ProgressKind::Import`]. The
-//! bytes are described in `docs/formats/replication.md`.
+//! The state of a mirrored log, stored as a progress entry of the kind [`ProgressKind::Import`].
+//! The bytes are described in `docs/formats/replication.md`.
 
 use ailurus_model::Offset;
 use ailurus_replica::{ProgressEntry, ProgressKind};

@@ -1,4 +1,4 @@
-//! What a log records about its remote tier, as a progress entry of the kind
+//! The state of a log's remote tier, stored as a progress entry of the kind
 //! [`ProgressKind::Offload`].
 
 use std::rc::Rc;

@@ -52,7 +52,7 @@ pub mod time;
 
 pub use calls::foreign::Foreign;
 pub use calls::notice::{Notice, Posted};
-pub use calls::outside::{BorrowingFuture, CallRefused, LocalBoxFuture, Outside, OutsideCall, start_thread};
+pub use calls::outside::{CallRefused, Outside, OutsideCall, start_thread};
 pub use calls::owners::{Share, by_owner};
 pub use calls::sharded::{Call, Lane, Overloaded, Sharded};
 pub use config::{Backend, Pinning, RuntimeConfig, RuntimeError, Spin};
@@ -79,6 +79,7 @@ pub use reactor::pinning::{PinState, pin_state};
 pub use reactor::shard::{shard_count, this_shard};
 pub use stats::{Histogram, ShardStats, stats};
 pub use task::blocking::run_blocking;
+pub use task::boxed::{BorrowingFuture, LocalBoxFuture};
 pub use task::class::TaskClass;
 pub use task::gate::{Closed, Gate, Pass, StopRequest};
 pub use task::{Task, need_preempt, spawn, spawn_now, yield_if_needed, yield_now};

@@ -5,6 +5,7 @@ use crate::calls::hub::Hub;
 use crate::calls::sharded::{Lane, Sharded};
 use crate::reactor::shard::Shard;
 use crate::reactor::thread::start_thread_on;
+use crate::task::boxed::LocalBoxFuture;
 use crate::task::spawn_inline;
 use ailurus_model::ShardId;
 use std::future::Future;
@@ -15,15 +16,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll};
 use std::thread::JoinHandle;
-
-/// A future that stays on its shard.
-///
-/// The body of an `async fn` is compiled again in each crate that awaits it, together with all that
-/// it awaits or spawns. Large public functions off the hot paths therefore return a boxed future.
-pub type LocalBoxFuture<T> = BorrowingFuture<'static, T>;
-
-/// Like [`LocalBoxFuture`], for a future that borrows its arguments.
-pub type BorrowingFuture<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
 
 /// A handle with which any thread can call services on all shards. Each shard has a bounded queue
 /// for these calls and checks it after the queues from other shards.
@@ -71,11 +63,9 @@ impl Outside {
         let job = move |shard: &Rc<Shard>| {
             let Some(part) = service.try_local() else { return };
             let future = f(part);
-            spawn_inline(shard, Lane::Admin.class(), async move {
-                // The caller may have dropped the receiver. The answer is then not needed.
-                _ = sender.send(future.await);
-            })
-            .detach();
+            // The caller may have dropped the receiver. The answer is then not needed.
+            let answer: LocalBoxFuture<()> = Box::pin(async move { _ = sender.send(future.await) });
+            spawn_inline(shard, Lane::Admin.class(), answer).detach();
         };
         let inbox = self.hub.inboxes.get(usize::from(to.0)).ok_or(CallRefused::Stopped)?;
         if self.hub.phase.is_stopping() || inbox.closed.load(Ordering::Acquire) {

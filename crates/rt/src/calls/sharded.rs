@@ -2,6 +2,7 @@
 
 use crate::calls::crossing::{Body, CallAnswer, Homeward};
 use crate::reactor::shard::Shard;
+use crate::task::boxed::LocalBoxFuture;
 use crate::task::class::TaskClass;
 use crate::task::{Task, spawn_inline};
 use ailurus_model::ShardId;
@@ -109,7 +110,7 @@ impl<S: 'static> Sharded<S> {
         let start = move |shard: &Rc<Shard>| f(this.part(shard));
         Shard::with(|shard| {
             if shard.id == to {
-                let future = start(shard);
+                let future: LocalBoxFuture<R> = Box::pin(start(shard));
                 return Call(Way::Here(Some(spawn_inline(shard, lane.class(), future))));
             }
             Call(Way::There(shard.crossing.call(shard, to, lane, Deferred(lane.class(), start))))
@@ -213,7 +214,8 @@ where
 {
     fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>) {
         let future = (self.1)(shard);
-        spawn_inline(shard, self.0, async move { homeward.answer(future.await) }).detach();
+        let answer: LocalBoxFuture<()> = Box::pin(async move { homeward.answer(future.await) });
+        spawn_inline(shard, self.0, answer).detach();
     }
 }
 

@@ -17,7 +17,6 @@
 
 use crate::calls::crossing::{Crossing, connect};
 use crate::calls::hub::{BARRIERS, Hub, HubMessage};
-use crate::calls::outside::LocalBoxFuture;
 use crate::calls::sharded::Lane;
 use crate::config::{RuntimeConfig, RuntimeError, Spin};
 use crate::fs::space::SpaceLimit;
@@ -31,6 +30,7 @@ use crate::reactor::spin::SpinHistory;
 use crate::reactor::thread::start_thread_on;
 use crate::reactor::watchdog::Watchdog;
 use crate::task::blocking::pool::Pool;
+use crate::task::boxed::LocalBoxFuture;
 use crate::task::class::{QUOTA_NS, TaskClass};
 use crate::task::{spawn, stop_or_resume};
 use ailurus_model::ShardId;

@@ -10,7 +10,6 @@
 //! without ready tasks is visited only for an event or after a notification.
 
 use crate::calls::lane::Direction;
-use crate::calls::outside::LocalBoxFuture;
 use crate::process::failure::FatalPayload;
 use crate::random::generator::mix;
 use crate::reactor::shard::Shard;
@@ -21,6 +20,7 @@ use crate::sim::network::{NetworkFaults, SimNetwork};
 use crate::sim::process::{Life, Process, ProcessHandle, Seat};
 use crate::sim::shared::{ProcessShard, SharedWorld, TimedEvent};
 use crate::sim::store::SimStore;
+use crate::task::boxed::LocalBoxFuture;
 use crate::task::class::TaskClass;
 use crate::task::spawn;
 use crate::time::Instant;

@@ -8,6 +8,7 @@
 //! task may do.
 
 pub(crate) mod blocking;
+pub(crate) mod boxed;
 pub(crate) mod class;
 pub mod gate;
 pub(crate) mod registry;
@@ -15,6 +16,7 @@ pub(crate) mod registry;
 use crate::calls::hub::{HubMessage, Inbox};
 use crate::process::containment::Containment;
 use crate::reactor::shard::Shard;
+use crate::task::boxed::LocalBoxFuture;
 use crate::task::class::TaskClass;
 use async_task::Runnable;
 use registry::RegistryEntry;
@@ -74,6 +76,12 @@ impl<T> Future for Task<T> {
 /// # Panics
 /// Panics outside a shard.
 pub fn spawn<T: 'static>(class: TaskClass, future: impl Future<Output = T> + 'static) -> Task<T> {
+    spawn_boxed(class, Box::pin(future))
+}
+
+/// Starts a boxed future as a task. The code that runs, wakes and drops a task is compiled once for
+/// each type of its future, so all boxed tasks with the same result share it.
+fn spawn_boxed<T: 'static>(class: TaskClass, future: LocalBoxFuture<T>) -> Task<T> {
     Shard::with(|shard| {
         let (runnable, task) = make(shard, class, future);
         runnable.schedule();
@@ -82,7 +90,7 @@ pub fn spawn<T: 'static>(class: TaskClass, future: impl Future<Output = T> + 'st
 }
 
 /// Like [`spawn`], but polls the task once within this call. This saves the switches between the
-/// tasks if the caller would wait for the first step anyway.
+/// tasks if the caller would wait for the first step anyway. The future is not boxed.
 ///
 /// # Panics
 /// Panics outside a shard.

@@ -10,7 +10,7 @@ use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::Relay;
-use ailurus_kafka::{AuditLog, KafkaServer, KafkaServices};
+use ailurus_kafka::{AuditLog, KafkaParts, KafkaServer};
 use ailurus_rt as rt;
 use ailurus_service::ServiceList;
 
@@ -41,7 +41,7 @@ pub(crate) enum StoppingBrokers {
 /// A running broker.
 pub struct Broker {
     cluster: rt::Sharded<ClusterShard>,
-    parts: KafkaServices,
+    parts: KafkaParts,
     services: ServiceList,
     kafka: KafkaServer,
     /// See [`BrokerOptions::companion`].
@@ -85,8 +85,10 @@ impl Broker {
             let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
             let transactions = Transactions::start(groups).await;
             let services = services::start(&options.services, BrokerCore { cluster, groups }).await;
-            let parts = KafkaServices { groups, transactions, audit: AuditLog::start(cluster).await };
-            let kafka = KafkaServer::start(cluster, parts, services.clone(), listeners, config.shard_direct).await;
+            let parts = KafkaParts { groups, transactions, audit: AuditLog::start(cluster).await };
+            let control = ailurus_kafka_control::handle;
+            let kafka =
+                KafkaServer::start(cluster, parts, control, services.clone(), listeners, config.shard_direct).await;
             kafka.load_token_keys(admin::download);
             let files = data_dir::files(config, &data_dir).await;
             let relays = Relay::start(kafka.shards()).await;
@@ -154,7 +156,7 @@ impl Broker {
     }
 
     /// Returns the coordinators and the audit log.
-    pub fn services(&self) -> KafkaServices {
+    pub fn parts(&self) -> KafkaParts {
         self.parts
     }
 

@@ -21,6 +21,7 @@ const CRATES: &[&str] = &[
     "ailurus_coordinator",
     "ailurus_http",
     "ailurus_kafka",
+    "ailurus_kafka_control",
     "ailurus_mirror",
     "ailurus_partition",
     "ailurus_registry",

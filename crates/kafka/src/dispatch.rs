@@ -1,18 +1,17 @@
-//! The table of all APIs: the handler of each, and what happens to requests that have none.
+//! What happens to each request before and after its handler, and the handlers of this crate.
 
 use std::pin::pin;
 
 use ailurus_rt as rt;
 use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 
-use crate::api::cluster::{balance, configs, features, health, metadata, quorum, reassignments, topics};
-use crate::api::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
-use crate::api::logs::{damage, delete_records, list_offsets, log_dirs};
-use crate::api::security::{acls, quotas, sasl, users};
-use crate::api::{api_versions, fetch, produce, services, share, telemetry};
-use crate::request::{Answer, RequestContext};
+use crate::api::{api_versions, fetch, produce, sasl, share, telemetry};
+use crate::request::{Answer, Handling, RequestContext};
 use crate::sasl::exchange;
 use crate::throttling::payer::paid_by;
+
+/// Handles the requests of all APIs that have no handler in this crate.
+pub type ControlHandlers = fn(ApiKey, &mut RequestContext) -> Handling<'_>;
 
 /// Calls the handler of a request and returns its outcome. This never fails: a request that cannot
 /// be decoded closes its connection.
@@ -112,20 +111,21 @@ fn unsupported(request: &RequestContext) -> Answer {
     encoded.map_or(Answer::Close, |parts| Answer::Send(parts, Vec::new()))
 }
 
-#[expect(clippy::too_many_lines, reason = "a flat table of all APIs")]
+/// Decodes a request, calls its handler and encodes the response. The result is a boxed future, so
+/// that the task of each produce and fetch request stays small.
+#[macro_export]
+macro_rules! handler {
+    ($request:ident, $handler:path) => {
+        Box::pin(async {
+            let body = $request.take().await?;
+            let mut response = $handler($request, body).await;
+            $request.tell_throttle(&mut response);
+            $request.reply(&response)
+        })
+    };
+}
+
 async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, WireError> {
-    // Handlers are boxed, so that the task of each produce and fetch request stays small.
-    macro_rules! handle {
-        ($handler:path) => {
-            Box::pin(async {
-                let body = request.take().await?;
-                let mut response = $handler(request, body).await;
-                request.tell_throttle(&mut response);
-                request.reply(&response)
-            })
-            .await
-        };
-    }
     match api {
         ApiKey::Produce => {
             let body = request.take().await?;
@@ -148,81 +148,20 @@ async fn handle(api: ApiKey, request: &mut RequestContext) -> Result<Answer, Wir
                 None => Ok(Answer::Close),
             }
         }
-        ApiKey::ListOffsets => handle!(list_offsets::list_offsets),
-        ApiKey::OffsetForLeaderEpoch => handle!(list_offsets::offset_for_leader_epoch),
-        ApiKey::Metadata => handle!(metadata::metadata),
-        ApiKey::DescribeTopicPartitions => handle!(metadata::describe_topic_partitions),
-        ApiKey::DescribeCluster => handle!(metadata::describe_cluster),
-        ApiKey::ApiVersions => handle!(api_versions::api_versions),
-        ApiKey::InitProducerId => handle!(producers::init_producer_id),
-        ApiKey::CreateTopics => handle!(topics::create_topics),
-        ApiKey::DeleteTopics => handle!(topics::delete_topics),
-        ApiKey::CreatePartitions => handle!(topics::create_partitions),
-        ApiKey::DeleteRecords => handle!(delete_records::delete_records),
-        ApiKey::DescribeConfigs => handle!(configs::describe_configs),
-        ApiKey::AlterConfigs => handle!(configs::alter_configs),
-        ApiKey::IncrementalAlterConfigs => handle!(configs::incremental_alter_configs),
-        ApiKey::ListConfigResources => handle!(configs::list_config_resources),
-        ApiKey::DescribeLogDirs => handle!(log_dirs::describe_log_dirs),
-        ApiKey::DescribeProducers => handle!(producers::describe_producers),
-        ApiKey::DescribeHealth => handle!(health::describe_health),
-        ApiKey::RecoverPartition => handle!(health::recover_partition),
-        ApiKey::DescribeBalance => handle!(balance::describe_balance),
-        ApiKey::AlterBalance => handle!(balance::alter_balance),
-        ApiKey::UpdateFeatures => handle!(features::update_features),
-        ApiKey::DescribeUpgrade => handle!(features::describe_upgrade),
-        ApiKey::SkipDamage => handle!(damage::skip_damage),
-        ApiKey::ElectLeaders => handle!(reassignments::elect_leaders),
-        ApiKey::AlterPartitionReassignments => handle!(reassignments::alter_partition_reassignments),
-        ApiKey::ListPartitionReassignments => handle!(reassignments::list_partition_reassignments),
-        ApiKey::AlterReplicaLogDirs => handle!(log_dirs::alter_replica_log_dirs),
-        ApiKey::DescribeQuorum => handle!(quorum::describe_quorum),
-        ApiKey::AddPartitionsToTxn => handle!(transactions::add_partitions_to_txn),
-        ApiKey::AddOffsetsToTxn => handle!(transactions::add_offsets_to_txn),
-        ApiKey::EndTxn => handle!(transactions::end_txn),
-        ApiKey::WriteTxnMarkers => handle!(transactions::write_txn_markers),
-        ApiKey::TxnOffsetCommit => handle!(offsets::txn_offset_commit),
-        ApiKey::ListTransactions => handle!(transactions::list_transactions),
-        ApiKey::DescribeTransactions => handle!(transactions::describe_transactions),
-        ApiKey::DescribeAcls => handle!(acls::describe_acls),
-        ApiKey::CreateAcls => handle!(acls::create_acls),
-        ApiKey::DeleteAcls => handle!(acls::delete_acls),
-        ApiKey::DescribeRoles => handle!(acls::describe_roles),
-        ApiKey::AlterRoles => handle!(acls::alter_roles),
-        ApiKey::ExplainAccess => handle!(acls::explain_access),
-        ApiKey::DescribeClientQuotas => handle!(quotas::describe_client_quotas),
-        ApiKey::AlterClientQuotas => handle!(quotas::alter_client_quotas),
-        ApiKey::DescribeThrottling => handle!(quotas::describe_throttling),
-        ApiKey::DescribeUserScramCredentials => handle!(users::describe_user_scram_credentials),
-        ApiKey::AlterUserScramCredentials => handle!(users::alter_user_scram_credentials),
-        ApiKey::SaslHandshake => handle!(sasl::sasl_handshake),
-        ApiKey::SaslAuthenticate => handle!(sasl::sasl_authenticate),
+        ApiKey::ApiVersions => handler!(request, api_versions::api_versions).await,
+        ApiKey::SaslHandshake => handler!(request, sasl::sasl_handshake).await,
+        ApiKey::SaslAuthenticate => handler!(request, sasl::sasl_authenticate).await,
         ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry if !request.shard().settings().telemetry_enable => {
             request.log_refusal("the client sends telemetry, and telemetry.enable is false");
             Ok(Answer::Close)
         }
-        ApiKey::GetTelemetrySubscriptions => handle!(telemetry::get_subscriptions),
-        ApiKey::PushTelemetry => handle!(telemetry::push),
-        ApiKey::FindCoordinator => handle!(find_coordinator::find_coordinator),
-        ApiKey::JoinGroup => handle!(groups::join_group),
-        ApiKey::SyncGroup => handle!(groups::sync_group),
-        ApiKey::Heartbeat => handle!(groups::heartbeat),
-        ApiKey::LeaveGroup => handle!(groups::leave_group),
-        ApiKey::DescribeGroups => handle!(groups::describe_groups),
-        ApiKey::ListGroups => handle!(groups::list_groups),
-        ApiKey::DeleteGroups => handle!(groups::delete_groups),
-        ApiKey::ConsumerGroupHeartbeat => handle!(consumer_groups::consumer_group_heartbeat),
-        ApiKey::ConsumerGroupDescribe => handle!(consumer_groups::consumer_group_describe),
-        ApiKey::OffsetCommit => handle!(offsets::offset_commit),
-        ApiKey::OffsetFetch => handle!(offsets::offset_fetch),
-        ApiKey::OffsetDelete => handle!(offsets::offset_delete),
-        ApiKey::ShareGroupHeartbeat => handle!(share::groups::share_group_heartbeat),
-        ApiKey::ShareGroupDescribe => handle!(share::groups::share_group_describe),
-        ApiKey::ShareFetch => handle!(share::fetch::share_fetch),
-        ApiKey::ShareAcknowledge => handle!(share::acknowledge::share_acknowledge),
-        ApiKey::DescribeShareGroupOffsets => handle!(share::offsets::describe_share_group_offsets),
-        ApiKey::AlterShareGroupOffsets => handle!(share::offsets::alter_share_group_offsets),
-        ApiKey::DeleteShareGroupOffsets => handle!(share::offsets::delete_share_group_offsets),
-        _ => Box::pin(services::serve(api, request)).await,
+        ApiKey::GetTelemetrySubscriptions => handler!(request, telemetry::get_subscriptions).await,
+        ApiKey::PushTelemetry => handler!(request, telemetry::push).await,
+        ApiKey::ShareFetch => handler!(request, share::fetch::share_fetch).await,
+        ApiKey::ShareAcknowledge => handler!(request, share::acknowledge::share_acknowledge).await,
+        _ => {
+            let control: ControlHandlers = *request.shard().control().downcast_ref().expect("the server has set them");
+            control(api, request).await
+        }
     }
 }

@@ -10,7 +10,7 @@ use ailurus_coordinator::transaction::{MarkerError, TransactionError};
 use ailurus_partition::{AppendRefusal, EpochMismatch, PartitionReadError, ProposeError};
 use ailurus_record::RecordError;
 use ailurus_replica::AckOutcome;
-pub(crate) use ailurus_service::protocol::of_topic;
+pub use ailurus_service::protocol::of_topic;
 use ailurus_settings::AlterError;
 use ailurus_wire::{ErrorCode, Str};
 
@@ -18,21 +18,21 @@ use ailurus_wire::{ErrorCode, Str};
 const MIRRORED: &str = "the topic is a mirror, and is read-only until `ailurus mirror promote`";
 
 /// An error code, and its reason as a text for users.
-pub(crate) type Explained = (ErrorCode, String);
+pub type Explained = (ErrorCode, String);
 
 /// Returns `code` with its standard reason.
-pub(crate) fn explained(code: ErrorCode) -> Explained {
+pub fn explained(code: ErrorCode) -> Explained {
     (code, code.message().to_owned())
 }
 
 /// Returns the code for the result of an operation on a consumer group. `None` stands for success.
-pub(crate) fn of_group(error: Option<CoordinatorError>) -> ErrorCode {
+pub fn of_group(error: Option<CoordinatorError>) -> ErrorCode {
     error.map_or(ErrorCode::None, ErrorCode::from)
 }
 
 /// Returns the code for a refusal of the transaction coordinator. `knows_fenced` says whether the
 /// client's version knows PRODUCER_FENCED.
-pub(crate) fn of_transaction(error: TransactionError, knows_fenced: bool) -> ErrorCode {
+pub fn of_transaction(error: TransactionError, knows_fenced: bool) -> ErrorCode {
     match error {
         TransactionError::Coordinator(error) => error.into(),
         TransactionError::InvalidId => ErrorCode::InvalidRequest,
@@ -50,7 +50,7 @@ pub(crate) fn of_transaction(error: TransactionError, knows_fenced: bool) -> Err
 
 /// Returns the code for a TxnOffsetCommit that was refused as a whole. `knows_abortable` says
 /// whether the client's version knows TRANSACTION_ABORTABLE.
-pub(crate) fn of_transactional_commit(error: TransactionError, knows_abortable: bool) -> ErrorCode {
+pub fn of_transactional_commit(error: TransactionError, knows_abortable: bool) -> ErrorCode {
     match error {
         TransactionError::PartitionNotAdded if knows_abortable => ErrorCode::TransactionAbortable,
         // Old clients do not expect CONCURRENT_TRANSACTIONS here.
@@ -80,7 +80,7 @@ pub(crate) fn of_add_partitions(error: TransactionError, knows_abortable: bool) 
 }
 
 /// Returns the code for the result of writing a marker.
-pub(crate) fn of_marker(result: Result<(), MarkerError>) -> ErrorCode {
+pub fn of_marker(result: Result<(), MarkerError>) -> ErrorCode {
     match result {
         Ok(()) => ErrorCode::None,
         Err(MarkerError::NotLeader) => ErrorCode::NotLeaderOrFollower,
@@ -91,12 +91,12 @@ pub(crate) fn of_marker(result: Result<(), MarkerError>) -> ErrorCode {
 }
 
 /// Returns the error code and the error message of a response. `None` stands for success.
-pub(crate) fn fields(error: Option<Explained>) -> (ErrorCode, Option<Str>) {
+pub fn fields(error: Option<Explained>) -> (ErrorCode, Option<Str>) {
     error.map_or((ErrorCode::None, None), |(code, reason)| (code, Some(reason.into())))
 }
 
 /// Returns the code and the reason for a request that the coordinator of a share group has refused.
-pub(crate) fn of_share_group(error: CoordinatorError) -> Explained {
+pub fn of_share_group(error: CoordinatorError) -> Explained {
     let code = ErrorCode::from(error);
     match error {
         CoordinatorError::GroupIdNotFound => of_share(ShareError::NoGroup),
@@ -131,7 +131,7 @@ pub(crate) fn of_share_fetch(error: ShareError) -> Explained {
 }
 
 /// Returns the code for a read that failed.
-pub(crate) fn of_read(error: PartitionReadError) -> ErrorCode {
+pub fn of_read(error: PartitionReadError) -> ErrorCode {
     match error {
         PartitionReadError::OutOfRange => ErrorCode::OffsetOutOfRange,
         PartitionReadError::NotLeader => ErrorCode::NotLeaderOrFollower,
@@ -143,7 +143,7 @@ pub(crate) fn of_read(error: PartitionReadError) -> ErrorCode {
 }
 
 /// Returns the code for a deletion of records that was not committed.
-pub(crate) fn of_deletion(refused: ProposeError) -> ErrorCode {
+pub fn of_deletion(refused: ProposeError) -> ErrorCode {
     match refused {
         ProposeError::NotLeader => ErrorCode::NotLeaderOrFollower,
         ProposeError::Log(_) => ErrorCode::KafkaStorageError,
@@ -151,7 +151,7 @@ pub(crate) fn of_deletion(refused: ProposeError) -> ErrorCode {
 }
 
 /// Returns the code for a leader epoch in a request that is not the partition's.
-pub(crate) fn of_epoch(mismatch: EpochMismatch) -> ErrorCode {
+pub fn of_epoch(mismatch: EpochMismatch) -> ErrorCode {
     match mismatch {
         EpochMismatch::Fenced => ErrorCode::FencedLeaderEpoch,
         EpochMismatch::Unknown => ErrorCode::UnknownLeaderEpoch,
@@ -164,7 +164,7 @@ pub(crate) fn of_record(error: &RecordError) -> Explained {
 }
 
 /// Returns the code and the explanation for levels of features that were not changed.
-pub(crate) fn of_features(refusal: FeatureRefusal) -> Explained {
+pub fn of_features(refusal: FeatureRefusal) -> Explained {
     match refusal {
         FeatureRefusal::Invalid(why) => (ErrorCode::InvalidUpdateVersion, why),
         FeatureRefusal::Unprepared(why) => (ErrorCode::FeatureUpdateFailed, why),
@@ -243,7 +243,7 @@ pub(crate) fn of_ack(outcome: AckOutcome) -> Result<(), ErrorCode> {
 }
 
 /// Returns the code and the reason for a refused change of ACLs, roles, users or quotas.
-pub(crate) fn of_security(refusal: &ailurus_security::SecurityRefusal) -> Explained {
+pub fn of_security(refusal: &ailurus_security::SecurityRefusal) -> Explained {
     use ailurus_security::SecurityRefusal::*;
     let code = match refusal {
         Invalid(_) => ErrorCode::InvalidRequest,
@@ -255,7 +255,7 @@ pub(crate) fn of_security(refusal: &ailurus_security::SecurityRefusal) -> Explai
 }
 
 /// Returns the code and the reason for a refused change of settings.
-pub(crate) fn of_config(refusal: ConfigRefusal) -> Explained {
+pub fn of_config(refusal: ConfigRefusal) -> Explained {
     match refusal {
         ConfigRefusal::UnknownTopic => (ErrorCode::UnknownTopicOrPartition, "the topic was deleted".into()),
         ConfigRefusal::Factor(text) => (ErrorCode::InvalidConfig, text),
@@ -266,6 +266,6 @@ pub(crate) fn of_config(refusal: ConfigRefusal) -> Explained {
 }
 
 /// Returns the code and the reason for a setting that is unknown or has an invalid value.
-pub(crate) fn of_alteration(error: &AlterError) -> Explained {
+pub fn of_alteration(error: &AlterError) -> Explained {
     (ErrorCode::from_code(error.code()), error.to_string())
 }

@@ -17,9 +17,9 @@
 //! - [`server`]: starts and stops the API; [`listener`]: its listeners; [`shard`]: the state that a
 //!   shard's connections and handlers share.
 //! - `connection`: reads requests and sends the responses in order.
-//! - `request`: a request that is being handled; `dispatch`: the handler of each API; `api`: the
-//!   handlers, one module for each family of APIs.
-//! - [`routing`]: the nodes and leaders that responses name; `errors`: Kafka's code for each
+//! - [`request`]: a request that is being handled; `dispatch`: its way to its handler; [`api`]: the
+//!   handlers that carry records or concern a connection. `kafka-control` has the others.
+//! - [`routing`]: the nodes and leaders that responses name; [`errors`]: Kafka's code for each
 //!   refusal.
 //! - Security: [`sasl`], `authorization`, `throttling` and [`audit`].
 //! - [`telemetry`]: the metrics that clients send; [`stats`]: those of this crate.
@@ -28,17 +28,17 @@
 //! - [`in_process`]: requests without sockets, for benchmarks; `testing`: the parts that tests of
 //!   whole brokers need.
 
-mod api;
+pub mod api;
 pub mod audit;
 mod authorization;
 mod connection;
 mod dispatch;
-mod errors;
+pub mod errors;
 pub mod in_process;
 pub mod listener;
 pub mod loggers;
 pub mod relay;
-mod request;
+pub mod request;
 pub mod routing;
 pub mod sasl;
 pub mod server;
@@ -47,11 +47,11 @@ pub mod stats;
 pub mod telemetry;
 #[cfg(feature = "testing")]
 pub mod testing;
-mod throttling;
+pub mod throttling;
 
 pub use audit::log::AuditLog;
 pub use authorization::denials::DenialCounts;
 pub use listener::{BoundListener, ClientListener};
 pub use routing::nodes::{NodeEndpoint, Nodes};
-pub use server::{KafkaServer, KafkaServices};
+pub use server::{KafkaParts, KafkaServer};
 pub use shard::KafkaShard;

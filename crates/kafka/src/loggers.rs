@@ -70,6 +70,7 @@ pub fn install(control: impl LogControl + 'static) {
     assert!(CONTROL.set(Box::new(control)).is_ok(), "a process has one subscriber");
 }
 
-pub(crate) fn installed() -> Option<&'static dyn LogControl> {
+/// Returns the control of the log levels, if the program has installed one.
+pub fn installed() -> Option<&'static dyn LogControl> {
     CONTROL.get().map(Box::as_ref)
 }

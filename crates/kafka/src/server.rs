@@ -12,10 +12,11 @@ use ailurus_service::ServiceList;
 
 use crate::connection;
 use crate::connection::sweeper;
+pub use crate::dispatch::ControlHandlers;
 use crate::listener::{BoundListener, ClientListener};
 use crate::routing::nodes::Nodes;
 use crate::sasl::{self, Download};
-pub use crate::shard::KafkaServices;
+pub use crate::shard::KafkaParts;
 use crate::shard::KafkaShard;
 use crate::throttling::accounts::Accounts;
 
@@ -36,7 +37,8 @@ impl KafkaServer {
     /// If a listener lacks the socket or the address of a node, or the certificates for its TLS.
     pub fn start(
         cluster: Sharded<ClusterShard>,
-        parts: KafkaServices,
+        parts: KafkaParts,
+        control: ControlHandlers,
         services: ServiceList,
         bound: Vec<BoundListener>,
         is_direct: bool,
@@ -51,7 +53,7 @@ impl KafkaServer {
                 endpoints.push(advertised);
             }
             let nodes = Arc::new(Nodes::new(cluster.local().node(), is_direct, endpoints));
-            let shards = start_shards(cluster, parts, services, nodes.clone(), listeners.clone()).await;
+            let shards = start_shards(cluster, parts, control, services, nodes.clone(), listeners.clone()).await;
             sasl::startup::start(&shards.local()).await;
             let local_addrs = sockets.iter().map(|sockets| sockets[0].local_addr()).collect();
             for (listener, sockets) in listeners.into_iter().zip(sockets) {
@@ -87,7 +89,7 @@ impl KafkaServer {
 
     /// Stops accepting connections, closes all open ones and waits until they have ended, for at
     /// most `patience`. Then waits as long again, at most, for fetches between shards to end.
-    /// Afterwards the server makes no more calls to its [`KafkaServices`] and to the services.
+    /// Afterwards the server makes no more calls to its [`KafkaParts`] and to the services.
     pub fn close(&self, patience: Duration) -> rt::BorrowingFuture<'_, ()> {
         Box::pin(async move {
             let stop_accepting = |shard: Rc<KafkaShard>| async move { shard.connections().stop_accepting().await };
@@ -126,14 +128,24 @@ fn accept(shard: &KafkaShard, listener: Arc<ClientListener>, socket: Listener) {
 /// Starts the server's part on each shard, without sockets.
 async fn start_shards(
     cluster: Sharded<ClusterShard>,
-    parts: KafkaServices,
+    parts: KafkaParts,
+    control: ControlHandlers,
     services: ServiceList,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
 ) -> Sharded<KafkaShard> {
     let accounts = Sharded::start(|_| Accounts::default()).await;
-    let make =
-        move |_| KafkaShard::new(cluster.local(), parts, services.clone(), nodes.clone(), listeners.clone(), accounts);
+    let make = move |_| {
+        KafkaShard::new(
+            cluster.local(),
+            parts,
+            Box::new(control),
+            services.clone(),
+            nodes.clone(),
+            listeners.clone(),
+            accounts,
+        )
+    };
     let shards = Sharded::start(make).await;
     let start = move |shard: &Rc<KafkaShard>| {
         shard.join(shards);

@@ -1,5 +1,6 @@
 //! The state of the Kafka API on one shard, which connections and handlers share.
 
+use std::any::Any;
 use std::cell::{OnceCell, RefCell, RefMut};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -36,7 +37,7 @@ use crate::throttling::accounts::Accounts;
 /// The parts of the Kafka API that have their own start and stop. They start before the server, and
 /// stop after it is closed.
 #[derive(Clone, Copy)]
-pub struct KafkaServices {
+pub struct KafkaParts {
     /// The coordinator of groups.
     pub groups: Groups,
     /// The coordinator of transactions.
@@ -50,6 +51,9 @@ pub struct KafkaShard {
     cluster: Rc<ClusterShard>,
     groups: Groups,
     transactions: Transactions,
+    /// The `ControlHandlers`. Their type names a request, which holds this shard, so only
+    /// `dispatch` knows it.
+    control: Box<dyn Any>,
     services: ServiceList,
     nodes: Arc<Nodes>,
     listeners: Vec<Arc<ClientListener>>,
@@ -77,7 +81,8 @@ pub struct KafkaShard {
 impl KafkaShard {
     pub(crate) fn new(
         cluster: Rc<ClusterShard>,
-        KafkaServices { groups, transactions, audit }: KafkaServices,
+        KafkaParts { groups, transactions, audit }: KafkaParts,
+        control: Box<dyn Any>,
         services: ServiceList,
         nodes: Arc<Nodes>,
         listeners: Vec<Arc<ClientListener>>,
@@ -99,6 +104,7 @@ impl KafkaShard {
             cluster,
             groups,
             transactions,
+            control,
             services,
             nodes,
             listeners,
@@ -136,11 +142,13 @@ impl KafkaShard {
         &self.cluster
     }
 
-    pub(crate) fn name_limit(&self) -> ailurus_security::NameLimit {
+    /// Returns the limit for the length of names.
+    pub fn name_limit(&self) -> ailurus_security::NameLimit {
         ailurus_cluster::name_limit(&self.settings())
     }
 
-    pub(crate) fn settings(&self) -> Rc<BrokerConfig> {
+    /// Returns the current settings of this broker.
+    pub fn settings(&self) -> Rc<BrokerConfig> {
         self.cluster.settings()
     }
 
@@ -148,7 +156,8 @@ impl KafkaShard {
         self.groups
     }
 
-    pub(crate) fn nodes(&self) -> &Arc<Nodes> {
+    /// Returns the nodes of this broker.
+    pub fn nodes(&self) -> &Arc<Nodes> {
         &self.nodes
     }
 
@@ -158,7 +167,7 @@ impl KafkaShard {
     }
 
     /// Returns the cluster's brokers, as responses describe them.
-    pub(crate) fn brokers(&self) -> BrokerDirectory<'_> {
+    pub fn brokers(&self) -> BrokerDirectory<'_> {
         BrokerDirectory::new(&self.cluster, &self.nodes)
     }
 
@@ -190,7 +199,7 @@ impl KafkaShard {
     }
 
     /// Returns the state of quotas on this shard.
-    pub(crate) fn accounts(&self) -> &Rc<Accounts> {
+    pub fn accounts(&self) -> &Rc<Accounts> {
         &self.accounts
     }
 
@@ -229,6 +238,10 @@ impl KafkaShard {
 
     pub(crate) fn transactions(&self) -> Transactions {
         self.transactions
+    }
+
+    pub(crate) fn control(&self) -> &dyn Any {
+        &*self.control
     }
 
     /// Returns the services of the broker.

@@ -161,13 +161,13 @@ fn crates_import_only_lower_layers() {
 /// A change to a service must not rebuild the Kafka API, and a broker must build without it.
 #[test]
 fn the_kafka_api_imports_no_service() {
-    let (mut reached, mut next) = (BTreeSet::new(), vec!["kafka".to_owned()]);
+    let (mut reached, mut next) = (BTreeSet::new(), vec!["kafka-control".to_owned()]);
     while let Some(importer) = next.pop() {
         let imported =
             dependencies_of(&importer).into_iter().filter_map(|it| Some(it.strip_prefix(PREFIX)?.to_owned()));
         next.extend(imported.filter(|name| reached.insert(name.clone())));
     }
-    assert!(reached.contains("service") && reached.contains("storage"), "the test reads the manifests wrongly");
+    assert!(reached.contains("kafka") && reached.contains("storage"), "the test reads the manifests wrongly");
     let features = ["mirror", "registry", "schema", "tiering"];
     assert!(features.iter().all(|name| crates().contains(*name)), "the test names a crate that does not exist");
     let complaints: Vec<String> = reached.into_iter().filter(|name| features.contains(&name.as_str())).collect();

@@ -10,10 +10,6 @@ const LINES_MAX: usize = 900;
 /// The maximum width of a comment, which is prose and therefore narrower than code.
 const COMMENT_COLUMNS_MAX: usize = 100;
 
-/// The files with a function of more lines than `clippy.toml` allows. Each such function is one
-/// flat table of cases. This list may only become shorter.
-const LONG_FUNCTIONS: [&str; 1] = ["crates/kafka/src/dispatch.rs"];
-
 /// The crates that may contain unsafe code.
 const UNSAFE_ALLOWED: [&str; 2] = ["crates/rt/", "crates/base/"];
 
@@ -184,8 +180,6 @@ fn every_file_has_a_head_comment() {
 }
 
 #[test]
-fn no_more_long_functions_exist_than_listed() {
-    let allowed = |path: &Path| LONG_FUNCTIONS.contains(&short(path).as_str());
-    let complaints = complain_of(&["clippy::too_many_lines"], allowed);
-    no_complaints("a function that is too long is split, and not added to LONG_FUNCTIONS", &complaints);
+fn no_function_is_allowed_to_be_too_long() {
+    no_complaints("a function that is too long is split", &complain_of(&["clippy::too_many_lines"], |_| false));
 }

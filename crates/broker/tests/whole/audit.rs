@@ -292,7 +292,7 @@ fn a_change_cannot_hide_among_many_and_files_are_bounded() {
         broker.create("t", 1, &[]).await;
         let names = (0..600).map(|number| format!("decoy-{number}")).chain(["t".to_owned()]);
         ask(ALONE, "admin", 5, &delete(names)).await.unwrap();
-        broker.services.audit.stop(Duration::from_secs(3)).await;
+        broker.parts.audit.stop(Duration::from_secs(3)).await;
         let log = log(ALONE).await;
         assert_eq!(count(&log, &json!({ "type": "change", "outcome": "requested" })), 601);
         assert_eq!(count(&log, &json!({ "resource": "t", "outcome": "succeeded" })), 1);
@@ -315,7 +315,7 @@ fn repeated_requests_are_merged_and_a_stop_writes_their_count() {
         for _ in 0..50 {
             broker.produce("t", 0, &[(None, b"v")]).await;
         }
-        broker.services.audit.stop(Duration::from_secs(3)).await;
+        broker.parts.audit.stop(Duration::from_secs(3)).await;
         let (log, writes) = (log(ALONE).await, json!({ "operation": "Write", "resource": "t", "api": "Produce" }));
         assert_eq!((matching(&log, &writes).len(), count(&log, &writes)), (2, 50));
     });

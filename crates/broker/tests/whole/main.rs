@@ -58,7 +58,7 @@ use ailurus_client::ClientError;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::NewTopic;
 use ailurus_cluster::{ClusterShard, Peering};
-use ailurus_kafka::{KafkaServices, KafkaShard};
+use ailurus_kafka::{KafkaParts, KafkaShard};
 use ailurus_model::{FormatLevel, PartitionId, TopicIdPartition};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{Sim, SimConfig};
@@ -132,7 +132,7 @@ fn options(host: &str, settings: &[(&str, &str)], peering: Option<Peering>, leve
 #[derive(Clone, Copy)]
 struct Broker {
     cluster: Sharded<ClusterShard>,
-    services: KafkaServices,
+    parts: KafkaParts,
     shards: Sharded<KafkaShard>,
     clients: Sharded<Clients>,
 }
@@ -156,13 +156,13 @@ impl Broker {
         level_max: FormatLevel,
     ) -> Result<Broker, StartError> {
         let broker = ailurus_broker::Broker::start(options(host, settings, peering, level_max)).await?;
-        let (cluster, services, shards) = (broker.cluster(), broker.services(), broker.kafka().shards());
+        let (cluster, parts, shards) = (broker.cluster(), broker.parts(), broker.kafka().shards());
         rt::spawn(rt::TaskClass::Admin, async move {
             let _serves_until_the_machine_ends = broker;
             std::future::pending::<()>().await;
         })
         .detach();
-        Ok(Broker { cluster, services, shards, clients: Sharded::start(|_| Clients::default()).await })
+        Ok(Broker { cluster, parts, shards, clients: Sharded::start(|_| Clients::default()).await })
     }
 
     /// Creates a topic with these settings. Every partition has a leader when this returns.

@@ -108,7 +108,7 @@ fn each_node_coordinates_and_lists_the_groups_of_its_shard() {
         assert!(found.iter().all(|one| one.error_code == ErrorCode::None && one.port == 9092 + one.node_id - 1000));
         let mut here = Vec::new();
         for (group, found) in groups.iter().zip(&mut found) {
-            let partition = broker.services.groups.partition_of(group).expect("it was found");
+            let partition = broker.parts.groups.partition_of(group).expect("it was found");
             let shard = broker.cluster.local().shard_of(partition).expect("it is placed");
             assert_eq!(found.node_id, 1000 + i32::from(shard.0), "{group}");
             let partition = OffsetCommitRequestPartition { committed_offset: 1, ..Default::default() };

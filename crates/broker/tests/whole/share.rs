@@ -317,7 +317,7 @@ fn a_topic_that_is_created_again_is_read_from_its_start() {
         let (told, mut again) = (a.heartbeat(epoch).await, member("a").await);
         let assigned = told.assignment.unwrap().topic_partitions.remove(0);
         assert_eq!((told.member_epoch, assigned.topic_id, assigned.partitions), (epoch + 1, again.topic, vec![0, 1]));
-        assert_eq!(broker.services.groups.share_progress("g").await.unwrap().len(), 2);
+        assert_eq!(broker.parts.groups.share_progress("g").await.unwrap().len(), 2);
         batch(broker, 0, 1).await;
         assert_eq!(again.fetch(2).await, "0:0-0#1");
     });

@@ -16,7 +16,7 @@ use ailurus_wire::{ApiKey, ErrorCode, RequestHeader, WireError};
 use crate::request::{Answer, RequestContext};
 
 /// Without a service for the request, the connection is closed as for any unknown API.
-pub(crate) async fn serve(api: ApiKey, request: &mut RequestContext) -> Result<Answer, WireError> {
+pub async fn serve(api: ApiKey, request: &mut RequestContext) -> Result<Answer, WireError> {
     let shard = request.shard().clone();
     for service in shard.services().iter() {
         let frame = match service.serve(api, request) {

@@ -23,7 +23,7 @@ use crate::loggers::LogLevelChange;
 const REFUSAL_DELAY: Duration = Duration::from_millis(500);
 
 /// The audit log as one request, or one connection, uses it.
-pub(crate) struct AuditHandle<'a> {
+pub struct AuditHandle<'a> {
     recorder: &'a Recorder,
     client: &'a ClientContext,
     principal: Principal,
@@ -105,11 +105,7 @@ impl<'a> AuditHandle<'a> {
     }
 
     /// Calls `apply`, which changes log levels, between the same two records as a command has.
-    pub(crate) async fn change_log_levels(
-        &self,
-        levels: &[LogLevelChange],
-        apply: impl FnOnce(),
-    ) -> Result<(), Unavailable> {
+    pub async fn change_log_levels(&self, levels: &[LogLevelChange], apply: impl FnOnce()) -> Result<(), Unavailable> {
         let (change, number) = (changes::of_loggers(self.recorder.cluster().node(), levels), rt::random_u64());
         self.note_change(number, &change, ChangeStage::Requested).await;
         if !self.settle().await {

@@ -12,7 +12,7 @@ use crate::request::RequestContext;
 impl RequestContext {
     /// Returns whether rights are checked at all.
     #[inline]
-    pub(crate) fn has_authorizer(&self) -> bool {
+    pub fn has_authorizer(&self) -> bool {
         self.cluster().authorizer().is_some()
     }
 
@@ -31,25 +31,25 @@ impl RequestContext {
     }
 
     /// Like [`RequestContext::allows`], for an operation on the cluster.
-    pub(crate) fn allows_cluster(&self, operation: Operation) -> bool {
+    pub fn allows_cluster(&self, operation: Operation) -> bool {
         self.allows(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
     /// Like [`RequestContext::allows`], but any one resource of the type is sufficient.
-    pub(crate) fn allows_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
+    pub fn allows_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
         self.check(operation, resource_type, None)
     }
 
     /// Like [`RequestContext::allows`], but a denial is not logged or audited. Use this to filter a
     /// list of resources that the client has not named.
-    pub(crate) fn allows_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+    pub fn allows_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         !self.has_authorizer() || self.as_caller(|caller| self.cluster().allows(caller, operation, resource_type, name))
     }
 
     /// Like [`RequestContext::allows_quietly`], but false for a missing right even if
     /// `authorizer.mode` is `observe`. Use this for the first of two alternative rights, so that
     /// the second is checked and reported in either mode.
-    pub(crate) fn is_granted(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
+    pub fn is_granted(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.cluster().authorizer().is_none_or(|authorizer| {
             let state = self.cluster().state();
             self.as_caller(|caller| authorizer.allows(state.security().acls(), caller, operation, resource_type, name))
@@ -58,7 +58,7 @@ impl RequestContext {
 
     /// Returns the operations that the client may perform on a resource, as the bit field of
     /// responses.
-    pub(crate) fn authorized_operations(&self, resource_type: ResourceType, name: &str) -> i32 {
+    pub fn authorized_operations(&self, resource_type: ResourceType, name: &str) -> i32 {
         let cluster = self.cluster();
         let operations = match cluster.authorizer().filter(|_| cluster.enforces_acls()) {
             Some(authorizer) => self.as_caller(|caller| {

@@ -22,35 +22,39 @@ impl RequestContext {
         if self.allows(operation, resource_type, name) { Ok(()) } else { Err(denial(resource_type)) }
     }
 
-    pub(crate) fn check_topic(&self, operation: Operation, topic: &str) -> Result<(), ErrorCode> {
+    /// Checks a right on a topic.
+    pub fn check_topic(&self, operation: Operation, topic: &str) -> Result<(), ErrorCode> {
         self.require(operation, ResourceType::Topic, topic)
     }
 
-    pub(crate) fn check_group(&self, operation: Operation, group_id: &str) -> Result<(), ErrorCode> {
+    /// Checks a right on a group.
+    pub fn check_group(&self, operation: Operation, group_id: &str) -> Result<(), ErrorCode> {
         self.require(operation, ResourceType::Group, group_id)
     }
 
-    pub(crate) fn check_transactional_id(&self, operation: Operation, id: &str) -> Result<(), ErrorCode> {
+    /// Checks a right on a transactional id.
+    pub fn check_transactional_id(&self, operation: Operation, id: &str) -> Result<(), ErrorCode> {
         self.require(operation, ResourceType::TransactionalId, id)
     }
 
-    pub(crate) fn check_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {
+    /// Checks a right on the cluster.
+    pub fn check_cluster(&self, operation: Operation) -> Result<(), ErrorCode> {
         self.require(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
     /// Returns whether the client has a right on the cluster that takes the place of another right.
     /// A denial is not logged, because the caller checks the other right next.
-    pub(crate) fn has_cluster_right(&self, operation: Operation) -> bool {
+    pub fn has_cluster_right(&self, operation: Operation) -> bool {
         self.is_granted(operation, ResourceType::Cluster, CLUSTER_NAME) && self.allows_cluster(operation)
     }
 
     /// Returns whether a response may mention a resource that the client has not named.
-    pub(crate) fn may_see(&self, resource_type: ResourceType, name: &str) -> bool {
+    pub fn may_see(&self, resource_type: ResourceType, name: &str) -> bool {
         self.allows_quietly(Operation::Describe, resource_type, name)
     }
 
     /// Removes the entries whose resources are denied, and returns them.
-    pub(crate) fn take_denied<T>(
+    pub fn take_denied<T>(
         &self,
         operation: Operation,
         resource_type: ResourceType,
@@ -61,12 +65,7 @@ impl RequestContext {
     }
 
     /// Removes the entries whose resources the client may not describe.
-    pub(crate) fn retain_visible<T>(
-        &self,
-        resource_type: ResourceType,
-        entries: &mut Vec<T>,
-        name: impl Fn(&T) -> &str,
-    ) {
+    pub fn retain_visible<T>(&self, resource_type: ResourceType, entries: &mut Vec<T>, name: impl Fn(&T) -> &str) {
         if self.has_authorizer() {
             entries.retain(|entry| self.may_see(resource_type, name(entry)));
         }
@@ -74,7 +73,7 @@ impl RequestContext {
 
     /// Returns the field `authorized_operations` of a response. It is `i32::MIN` unless the client
     /// has asked for it.
-    pub(crate) fn operations_if(&self, is_asked: bool, resource_type: ResourceType, name: &str) -> i32 {
+    pub fn operations_if(&self, is_asked: bool, resource_type: ResourceType, name: &str) -> i32 {
         if is_asked { self.authorized_operations(resource_type, name) } else { i32::MIN }
     }
 }

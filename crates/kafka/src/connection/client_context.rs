@@ -29,7 +29,7 @@ enum FirstRequest {
 
 /// The client of one connection.
 #[derive(Clone)]
-pub(crate) struct ClientContext {
+pub struct ClientContext {
     address: SocketAddr,
     connected_at: Instant,
     listener: Arc<ClientListener>,
@@ -117,7 +117,7 @@ impl ClientContext {
     }
 
     /// Borrows the client's identity. The borrow must not be held across an await.
-    pub(crate) fn principal(&self) -> Ref<'_, Principal> {
+    pub fn principal(&self) -> Ref<'_, Principal> {
         self.principal.borrow()
     }
 

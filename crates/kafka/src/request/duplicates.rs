@@ -6,14 +6,14 @@ use std::hash::Hash;
 use ailurus_base::{HashMap, HashSet};
 
 /// Returns the keys that occur more than once.
-pub(crate) fn repeated<K: Hash + Eq + Clone>(keys: impl IntoIterator<Item = K>) -> HashSet<K> {
+pub fn repeated<K: Hash + Eq + Clone>(keys: impl IntoIterator<Item = K>) -> HashSet<K> {
     let mut seen = HashSet::default();
     keys.into_iter().filter(|key| !seen.insert(key.clone())).collect()
 }
 
 /// Returns, for each name, the numbers that occur more than once with it. A name is hashed once
 /// for each entry and not for each number, because a client may send a very long one.
-pub(crate) fn repeated_numbers<'a>(
+pub fn repeated_numbers<'a>(
     entries: impl Iterator<Item = (&'a str, impl Iterator<Item = i32>)>,
 ) -> HashMap<&'a str, HashSet<i32>> {
     let mut all: HashMap<&str, Vec<i32>> = HashMap::default();
@@ -26,14 +26,14 @@ pub(crate) fn repeated_numbers<'a>(
 /// Keeps the first entry of each key. Handlers with long responses use this to describe an item
 /// once per request, however often it is named. Otherwise a short request could cause a response of
 /// a thousand times its size.
-pub(crate) fn once<T, K: Hash + Eq>(entries: Vec<T>, key: impl Fn(&T) -> K) -> Vec<T> {
+pub fn once<T, K: Hash + Eq>(entries: Vec<T>, key: impl Fn(&T) -> K) -> Vec<T> {
     let mut seen = HashSet::default();
     entries.into_iter().filter(|entry| seen.insert(key(entry))).collect()
 }
 
 /// Removes repeated pairs of name and number, and keeps the first of each. A name may still occur
 /// more than once, with different numbers.
-pub(crate) fn distinct<K: Hash + Eq + Clone>(entries: impl Iterator<Item = (K, Vec<i32>)>) -> Vec<(K, Vec<i32>)> {
+pub fn distinct<K: Hash + Eq + Clone>(entries: impl Iterator<Item = (K, Vec<i32>)>) -> Vec<(K, Vec<i32>)> {
     let mut seen: HashMap<K, HashSet<i32>> = HashMap::default();
     let rest = |(name, mut numbers): (K, Vec<i32>)| {
         let seen = seen.entry(name.clone()).or_default();

@@ -4,7 +4,7 @@
 //! `request_memory` divides a shard's memory among the kinds of requests, and `duplicates` finds
 //! the items that a request names more than once.
 
-pub(crate) mod duplicates;
+pub mod duplicates;
 pub(crate) mod request_memory;
 
 use std::borrow::Cow;
@@ -23,18 +23,20 @@ use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::orders;
 use ailurus_cluster::controller::topics::TopicRefusal;
+use ailurus_cluster::metadata::features::Feature;
 use ailurus_cluster::shard::order_through;
 use ailurus_coordinator::Groups;
-use ailurus_coordinator::transaction::Transactions;
+use ailurus_coordinator::transaction::{TransactionError, Transactions};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_security as security;
-use ailurus_wire::{Message, Reader, RequestHeader, Response, WireError, encode_response};
+use ailurus_wire::{ErrorCode, Message, Reader, RequestHeader, Response, WireError, encode_response};
 use bytes::Bytes;
 
 use crate::api::fetch::lasting::LastingWaits;
 use crate::audit::handle::AuditHandle;
 use crate::audit::recorder::Recorder;
 use crate::connection::client_context::ClientContext;
+use crate::errors::Explained;
 use crate::listener::ClientListener;
 use crate::routing::brokers::BrokerDirectory;
 use crate::routing::nodes::Nodes;
@@ -42,7 +44,7 @@ use crate::shard::KafkaShard;
 use crate::throttling::throttle::Throttled;
 
 /// The outcome of a request.
-pub(crate) enum Answer {
+pub enum Answer {
     /// A whole response frame, and the memory of other shards that is held until the frame is
     /// written.
     Send(Vec<Bytes>, Vec<Foreign<Permit>>),
@@ -56,6 +58,9 @@ pub(crate) enum Answer {
     Reset,
 }
 
+/// The work of a handler. It fails if the request cannot be decoded or the response not encoded.
+pub type Handling<'a> = rt::BorrowingFuture<'a, Result<Answer, WireError>>;
+
 impl Answer {
     /// Returns the number of bytes that the response holds until it is sent.
     pub(crate) fn len(&self) -> usize {
@@ -67,7 +72,7 @@ impl Answer {
 }
 
 /// A request that is being handled.
-pub(crate) struct RequestContext {
+pub struct RequestContext {
     shard: Rc<KafkaShard>,
     header: RequestHeader,
     client: Rc<ClientContext>,
@@ -141,37 +146,37 @@ impl RequestContext {
     }
 
     /// Returns the shard that handles the request.
-    pub(crate) fn shard(&self) -> &Rc<KafkaShard> {
+    pub fn shard(&self) -> &Rc<KafkaShard> {
         &self.shard
     }
 
     /// Returns this shard's view of the cluster.
-    pub(crate) fn cluster(&self) -> &Rc<ClusterShard> {
+    pub fn cluster(&self) -> &Rc<ClusterShard> {
         self.shard.cluster()
     }
 
     /// Returns the handle to all consumer groups.
-    pub(crate) fn groups(&self) -> Groups {
+    pub fn groups(&self) -> Groups {
         self.shard.groups()
     }
 
     /// Returns the handle to the transaction coordinator.
-    pub(crate) fn transactions(&self) -> Transactions {
+    pub fn transactions(&self) -> Transactions {
         self.shard.transactions()
     }
 
     /// Returns the cluster's brokers, as responses describe them.
-    pub(crate) fn brokers(&self) -> BrokerDirectory<'_> {
+    pub fn brokers(&self) -> BrokerDirectory<'_> {
         self.shard.brokers()
     }
 
     /// Returns the listener through which the request has arrived.
-    pub(crate) fn listener(&self) -> &ClientListener {
+    pub fn listener(&self) -> &ClientListener {
         self.client.listener()
     }
 
     /// Returns the nodes of this broker.
-    pub(crate) fn nodes(&self) -> &Arc<Nodes> {
+    pub fn nodes(&self) -> &Arc<Nodes> {
         self.shard.nodes()
     }
 
@@ -181,27 +186,27 @@ impl RequestContext {
     }
 
     /// Returns the API version of the request, which determines the layout of the body.
-    pub(crate) fn version(&self) -> i16 {
+    pub fn version(&self) -> i16 {
         self.header.api_version
     }
 
     /// Returns the client id, or "" if the client sent none.
-    pub(crate) fn client_id(&self) -> &str {
+    pub fn client_id(&self) -> &str {
         self.header.client_id.as_deref().unwrap_or_default()
     }
 
     /// Returns the client's address.
-    pub(crate) fn client_host(&self) -> IpAddr {
+    pub fn client_host(&self) -> IpAddr {
         self.client.address().ip()
     }
 
     /// Returns when the request's connection was accepted.
-    pub(crate) fn connected_at(&self) -> Instant {
+    pub fn connected_at(&self) -> Instant {
         self.client.connected_at()
     }
 
     /// Returns the client of the request's connection.
-    pub(crate) fn client(&self) -> &ClientContext {
+    pub fn client(&self) -> &ClientContext {
         &self.client
     }
 
@@ -232,19 +237,19 @@ impl RequestContext {
 
     /// Returns the time until which a client waits that sent this timeout. It counts from the
     /// arrival of the request.
-    pub(crate) fn deadline(&self, timeout_ms: i32) -> Instant {
+    pub fn deadline(&self, timeout_ms: i32) -> Instant {
         self.received + Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
     }
 
     /// Logs that the broker does not serve this request, or refuses what it asks for, and why.
-    pub(crate) fn log_refusal(&self, reason: impl Into<Cow<'static, str>>) {
+    pub fn log_refusal(&self, reason: impl Into<Cow<'static, str>>) {
         self.shard.refusals().note(self.client_host(), self.header.client_id.as_deref(), reason);
     }
 
     /// Returns whether this broker is cut off from the cluster. If so, the connection is closed in
     /// place of the response. Call this if another broker may have a better answer: after an error
     /// code, clients would ask the same broker again.
-    pub(crate) fn close_if_cut_off(&self) -> bool {
+    pub fn close_if_cut_off(&self) -> bool {
         if !self.closes.get() && self.cluster().is_cut_off() {
             self.close("this broker reaches no majority of the brokers, so the client must ask another one");
         }
@@ -252,7 +257,7 @@ impl RequestContext {
     }
 
     /// Returns whether the request comes from a user of the console.
-    pub(crate) fn is_relayed(&self) -> bool {
+    pub fn is_relayed(&self) -> bool {
         self.client.is_relayed()
     }
 
@@ -276,8 +281,34 @@ impl RequestContext {
         self.closes.set(true);
     }
 
+    /// Logs a refusal of the transaction coordinator that operators must know of, and closes the
+    /// connection if the refusal needs that.
+    pub fn note_transaction_refusal(&self, error: TransactionError) {
+        match error {
+            TransactionError::OldConnection => self.close(
+                "the request may belong to an earlier transaction, so the client must send it over a new connection",
+            ),
+            TransactionError::NoMemory => {
+                self.log_refusal("the memory for transactions or for their offsets is used up")
+            }
+            _ => {}
+        }
+    }
+
+    /// Checks that the requests of `feature` are served. As in Kafka, this comes before the rights.
+    pub fn check_enabled(&self, feature: Feature) -> Result<(), Explained> {
+        if self.cluster().feature_level(feature) > 0 {
+            return Ok(());
+        }
+        let name = feature.name();
+        Err((
+            ErrorCode::UnsupportedVersion,
+            format!("{name} is 0; `kafka-features upgrade --feature {name}=1` enables it"),
+        ))
+    }
+
     /// Returns the audit log for the events of this request, if `audit.enable` is set.
-    pub(crate) fn audit_handle(&self) -> Option<AuditHandle<'_>> {
+    pub fn audit_handle(&self) -> Option<AuditHandle<'_>> {
         Some(self.audit_handle_for(self.shard.recorder()?))
     }
 
@@ -287,7 +318,7 @@ impl RequestContext {
 
     /// Waits until the audit records of this request are durable, if `audit.lossless` requires it.
     /// If this returns false, the request must do nothing more; it will not be answered.
-    pub(crate) async fn until_audited(&self) -> bool {
+    pub async fn until_audited(&self) -> bool {
         self.client.pending_audits().is_settled() || Box::pin(self.settle_pending_audits()).await
     }
 
@@ -296,7 +327,7 @@ impl RequestContext {
     }
 
     /// Sends a command to the controller, unless this broker is cut off.
-    pub(crate) async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
+    pub async fn submit(&self, command: Command) -> Result<Reply, Unavailable> {
         if self.close_if_cut_off() {
             return Err(Unavailable);
         }
@@ -310,14 +341,14 @@ impl RequestContext {
 
     /// Like [`RequestContext::submit`], for orders that change the plan. Returns the result of
     /// each.
-    pub(crate) async fn order(&self, orders: Vec<orders::Order>) -> Vec<Result<(), TopicRefusal>> {
+    pub async fn order(&self, orders: Vec<orders::Order>) -> Vec<Result<(), TopicRefusal>> {
         let unavailable = vec![Err(TopicRefusal::Unavailable); orders.len()];
         order_through(orders, |command| self.submit(command)).await.unwrap_or(unavailable)
     }
 
     /// Like [`RequestContext::submit`], for changes of ACLs, roles, users and quotas. Returns the
     /// changes that each command has caused.
-    pub(crate) async fn submit_security(
+    pub async fn submit_security(
         &self,
         commands: Vec<security::SecurityCommand>,
     ) -> Vec<Result<Vec<security::SecurityChange>, security::SecurityRefusal>> {
@@ -333,7 +364,7 @@ impl RequestContext {
 
     /// Allows the connection to read its next request. Call this when the request only waits, and
     /// everything that must keep its order is enqueued.
-    pub(crate) fn end_turn(&mut self) {
+    pub fn end_turn(&mut self) {
         self.turn = None;
     }
 
@@ -344,7 +375,7 @@ impl RequestContext {
 
     /// Releases the frame and all of its memory. Call this before a request waits: the requests
     /// that it waits for may need the memory.
-    pub(crate) fn let_go_of_frame(&mut self) {
+    pub fn let_go_of_frame(&mut self) {
         self.keep_of_frame(0, None);
     }
 
@@ -373,7 +404,7 @@ impl RequestContext {
 
     /// Releases the memory granted for the decoded request. Call this once the decoded request has
     /// been dropped, if the handler keeps no more bytes of it than the frame had.
-    pub(crate) fn let_go_of_decoded(&mut self) {
+    pub fn let_go_of_decoded(&mut self) {
         self.decoded = None;
     }
 
@@ -384,7 +415,7 @@ impl RequestContext {
 
     /// Decodes the request. Memory for this is granted first, and decoding fails if it would take
     /// more than was granted.
-    pub(crate) fn take<M: Message>(&mut self) -> impl Future<Output = Result<M, WireError>> {
+    pub fn take<M: Message>(&mut self) -> impl Future<Output = Result<M, WireError>> {
         self.take_with(M::decode_within)
     }
 
@@ -414,7 +445,7 @@ impl RequestContext {
     ///
     /// # Errors
     /// The response contains a value that this version cannot represent.
-    pub(crate) fn reply<R: Response>(&mut self, response: &R) -> Result<Answer, WireError> {
+    pub fn reply<R: Response>(&mut self, response: &R) -> Result<Answer, WireError> {
         if self.closes.get() {
             return Ok(self.closing_answer());
         }
@@ -430,7 +461,7 @@ impl RequestContext {
 
 /// Runs `work` and ends the request's turn at the first point where `work` waits. By then, `work`
 /// must have enqueued everything that has to keep its order.
-pub(crate) async fn enqueued<F: Future>(request: &mut RequestContext, work: F) -> F::Output {
+pub async fn enqueued<F: Future>(request: &mut RequestContext, work: F) -> F::Output {
     let mut work = pin!(work);
     let first = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await;
     request.end_turn();

@@ -19,36 +19,45 @@ use crate::routing::nodes::{NodeEndpoint, Nodes, id_of_shard};
 
 /// A broker node with the address at which clients reach it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Node {
-    pub(crate) id: i32,
-    pub(crate) broker: NodeId,
-    pub(crate) host: Str,
-    pub(crate) port: i32,
-    pub(crate) rack: Option<Str>,
+pub struct Node {
+    /// The id by which clients know the node.
+    pub id: i32,
+    /// The broker to which the node belongs.
+    pub broker: NodeId,
+    /// The advertised host.
+    pub host: Str,
+    /// The advertised port.
+    pub port: i32,
+    /// The rack of the broker.
+    pub rack: Option<Str>,
 }
 
 /// The leader of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Leader {
+pub struct Leader {
     pub(crate) broker: NodeId,
     /// The node to which clients send their requests for the partition.
-    pub(crate) node: i32,
+    pub node: i32,
     pub(crate) epoch: i32,
 }
 
 /// The nodes that hold the replicas of a partition, in the order of preference.
-pub(crate) struct Replicas {
-    pub(crate) leader: Option<i32>,
+pub struct Replicas {
+    /// The leader, if one is known.
+    pub leader: Option<i32>,
     /// The epoch of the latest known leader, or -1.
-    pub(crate) epoch: i32,
-    pub(crate) all: Vec<i32>,
-    pub(crate) in_sync: Vec<i32>,
-    pub(crate) offline: Vec<i32>,
+    pub epoch: i32,
+    /// All replicas.
+    pub all: Vec<i32>,
+    /// The replicas that are in sync.
+    pub in_sync: Vec<i32>,
+    /// The replicas that are offline.
+    pub offline: Vec<i32>,
 }
 
 /// One shard's view of the brokers.
 #[derive(Clone, Copy)]
-pub(crate) struct BrokerDirectory<'a> {
+pub struct BrokerDirectory<'a> {
     cluster: &'a ClusterShard,
     /// The nodes of this broker.
     own: &'a Nodes,
@@ -60,7 +69,7 @@ impl<'a> BrokerDirectory<'a> {
     }
 
     /// Returns the nodes of all brokers that have `listener`, alive or not, ordered by id.
-    pub(crate) fn nodes(self, listener: &ClientListener) -> Vec<Node> {
+    pub fn nodes(self, listener: &ClientListener) -> Vec<Node> {
         let rack: Option<Str> = self.cluster.settings().broker_rack.as_deref().map(Into::into);
         let node = |(id, endpoint): (i32, &NodeEndpoint)| {
             let host = endpoint.host.as_str().into();
@@ -76,12 +85,12 @@ impl<'a> BrokerDirectory<'a> {
     }
 
     /// Returns the node `id`, if a broker has registered it with an address for `listener`.
-    pub(crate) fn node(self, id: i32, listener: &ClientListener) -> Option<Node> {
+    pub fn node(self, id: i32, listener: &ClientListener) -> Option<Node> {
         self.nodes(listener).into_iter().find(|node| node.id == id)
     }
 
     /// Returns the nodes of other brokers that cannot be reached through `listener`.
-    pub(crate) fn lacking(self, listener: &ClientListener) -> Vec<i32> {
+    pub fn lacking(self, listener: &ClientListener) -> Vec<i32> {
         let state = self.cluster.state();
         let lacking = state.brokers().filter(|it| it.broker != self.cluster.node() && it.lacks(&listener.name));
         lacking.flat_map(node_ids).collect()
@@ -89,7 +98,7 @@ impl<'a> BrokerDirectory<'a> {
 
     /// Returns whether clients can use `broker`, as far as this broker knows. A broker that has not
     /// answered since this one has started may never do so.
-    pub(crate) fn is_alive(self, broker: NodeId) -> bool {
+    pub fn is_alive(self, broker: NodeId) -> bool {
         broker == self.cluster.node()
             || match self.cluster.broker_status(broker) {
                 Some(status) => !matches!(status.presence, Presence::Starting | Presence::Unreachable),
@@ -100,7 +109,7 @@ impl<'a> BrokerDirectory<'a> {
 
     /// Returns the node to which clients should send commands. Every broker forwards them, so this
     /// broker stands in while there is no controller.
-    pub(crate) fn controller(self, listener: &ClientListener) -> i32 {
+    pub fn controller(self, listener: &ClientListener) -> i32 {
         // A founder can be elected before it has registered its addresses.
         let has_address = |it: &BrokerRegistration| it.endpoints.iter().any(|it| it.listener.name() == listener.name);
         let is_listed = |broker| self.cluster.state().broker(broker).is_some_and(has_address);
@@ -109,18 +118,18 @@ impl<'a> BrokerDirectory<'a> {
     }
 
     /// Returns the node of `broker` that has its replica of the controller's log.
-    pub(crate) fn first_node(self, broker: NodeId) -> i32 {
+    pub fn first_node(self, broker: NodeId) -> i32 {
         self.node_on(broker, ShardId(0))
     }
 
     /// Returns the leader of `partition`, or `None` while it has none.
-    pub(crate) fn leader(self, partition: TopicIdPartition) -> Option<Leader> {
+    pub fn leader(self, partition: TopicIdPartition) -> Option<Leader> {
         let (broker, epoch) = self.cluster.leader(partition).filter(|(broker, _)| self.is_alive(*broker))?;
         Some(Leader { broker, node: self.node_of(broker, partition), epoch: epoch.0 })
     }
 
     /// Returns the replicas of `partition`, whose desired state is `placed`.
-    pub(crate) fn replicas(self, partition: TopicIdPartition, placed: &PartitionState) -> Replicas {
+    pub fn replicas(self, partition: TopicIdPartition, placed: &PartitionState) -> Replicas {
         let (status, count) = (self.cluster.status(partition), placed.replicas.len());
         let status = status.as_deref();
         let leader = status.and_then(PartitionStatus::leader).map(|(broker, _)| broker);
@@ -149,7 +158,7 @@ impl<'a> BrokerDirectory<'a> {
 
     /// Returns the node of `broker` that clients ask about `partition`. While the owner is not
     /// known, this is the first node: each node of a broker serves all of its partitions.
-    pub(crate) fn node_of(self, broker: NodeId, partition: TopicIdPartition) -> i32 {
+    pub fn node_of(self, broker: NodeId, partition: TopicIdPartition) -> i32 {
         let owner = match broker == self.cluster.node() {
             true => self.cluster.shard_of(partition),
             false => self.cluster.status(partition).and_then(|status| status.shard_on(broker)),
@@ -172,7 +181,7 @@ impl<'a> BrokerDirectory<'a> {
     ///
     /// # Errors
     /// Returns a message for users that names the first unknown id.
-    pub(crate) fn behind(self, ids: &[i32]) -> Result<Vec<i32>, String> {
+    pub fn behind(self, ids: &[i32]) -> Result<Vec<i32>, String> {
         let state = self.cluster.state();
         let others = || state.nodes().filter(|broker| *broker != self.cluster.node());
         let has = |broker: &NodeId, id| state.broker(*broker).is_some_and(|it| node_ids(it).any(|node| node == id));

@@ -16,7 +16,7 @@ const WAIT_MAX: Duration = Duration::from_millis(300);
 
 /// Waits for new leaders of `partitions`, which have refused a request or have no leader. Returns
 /// whether one of them was changing its leader.
-pub(crate) async fn until_succeeded(cluster: &ClusterShard, partitions: Vec<TopicIdPartition>) -> bool {
+pub async fn until_succeeded(cluster: &ClusterShard, partitions: Vec<TopicIdPartition>) -> bool {
     let changing = partitions.into_iter().filter(|partition| is_changing(cluster, *partition));
     let mut pending: Vec<_> = changing.map(|partition| (partition, cluster.leader(partition))).collect();
     if pending.is_empty() {
@@ -32,7 +32,7 @@ pub(crate) async fn until_succeeded(cluster: &ClusterShard, partitions: Vec<Topi
 
 /// Returns whether a partition that has refused a request, or has no leader, will probably have
 /// another leader in a moment.
-pub(crate) fn is_changing(cluster: &ClusterShard, partition: TopicIdPartition) -> bool {
+pub fn is_changing(cluster: &ClusterShard, partition: TopicIdPartition) -> bool {
     let is_replicated = cluster.state().partition(partition).is_some_and(|placed| placed.replicas.len() > 1);
     is_replicated
         && cluster.status(partition).is_some_and(|status| match status.leader() {

@@ -3,7 +3,7 @@
 //! [`nodes`] has the nodes of this broker, and `brokers` those of the cluster. `partitions` finds
 //! the partitions of a request, and `leader_wait` lets a response wait for their next leader.
 
-pub(crate) mod brokers;
-pub(crate) mod leader_wait;
+pub mod brokers;
+pub mod leader_wait;
 pub mod nodes;
-pub(crate) mod partitions;
+pub mod partitions;

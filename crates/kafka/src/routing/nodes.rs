@@ -85,7 +85,7 @@ impl Nodes {
     }
 
     /// Returns the id of the node to which `shard` belongs.
-    pub(crate) fn id(&self, shard: ShardId) -> i32 {
+    pub fn id(&self, shard: ShardId) -> i32 {
         match self.direct {
             true => id_of_shard(self.broker, shard),
             false => self.broker.0,
@@ -107,7 +107,7 @@ impl Nodes {
     /// nodes. In shard-direct mode, fewer brokers may be behind these nodes, and a broker holds one
     /// replica of a partition. A factor that exceeds the number of nodes is returned unchanged, so
     /// that it is refused.
-    pub(crate) fn copies(&self, factor: i16, brokers: usize) -> i16 {
+    pub fn copies(&self, factor: i16, brokers: usize) -> i16 {
         match usize::try_from(factor) {
             Ok(asked) if self.direct && asked > brokers && asked <= brokers * self.count() => brokers as i16,
             _ => factor,

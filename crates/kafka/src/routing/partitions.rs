@@ -7,7 +7,7 @@ use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
 use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Instant, Lane};
-pub(crate) use ailurus_service::protocol::find_partition as find;
+pub use ailurus_service::protocol::find_partition as find;
 use ailurus_wire::ErrorCode;
 
 /// One partition of a request and what is wanted from it, or the error if the partition cannot be
@@ -21,7 +21,7 @@ pub(crate) type RequestedPartition<W> = Result<(TopicIdPartition, W), ErrorCode>
 /// The futures run one after the other. If an owner has not answered by `deadline`, the answer for
 /// its partitions is REQUEST_TIMED_OUT. All calls are made when the returned future is first
 /// polled, unless a partition is being relocated.
-pub(crate) fn ask_leaders<W, R, F>(
+pub fn ask_leaders<W, R, F>(
     cluster: &ClusterShard,
     wanted: Vec<RequestedPartition<W>>,
     deadline: Option<Instant>,
@@ -36,7 +36,7 @@ where
 }
 
 /// Like [`ask_leaders`], for the replicas on this broker for which `answers_here` returns true.
-pub(crate) async fn ask_replicas<W, R, F>(
+pub async fn ask_replicas<W, R, F>(
     cluster: &ClusterShard,
     wanted: Vec<RequestedPartition<W>>,
     deadline: Option<Instant>,

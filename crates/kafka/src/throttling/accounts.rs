@@ -25,7 +25,7 @@ pub(crate) struct Payer {
 
 /// The state of quotas on one shard.
 #[derive(Default)]
-pub(crate) struct Accounts {
+pub struct Accounts {
     is_active: Cell<bool>,
     rules: RefCell<Rules>,
     /// The revision of the cluster's state at which `rules` last changed.
@@ -41,7 +41,7 @@ pub(crate) struct Accounts {
 }
 
 /// Returns the time for the ledger.
-pub(crate) fn ledger_time() -> Duration {
+pub fn ledger_time() -> Duration {
     rt::now() - rt::Instant::ZERO
 }
 
@@ -78,7 +78,7 @@ impl Accounts {
     }
 
     /// Borrows the ledger. The borrow must not be held across an await.
-    pub(crate) fn ledger(&self) -> RefMut<'_, Ledger> {
+    pub fn ledger(&self) -> RefMut<'_, Ledger> {
         self.ledger.borrow_mut()
     }
 

@@ -13,7 +13,7 @@
 //! `requests` (charges and waits), `payer` (CPU time), `mutations` (changes of topics), `arrivals`
 //! (new connections).
 
-pub(crate) mod accounts;
+pub mod accounts;
 pub(crate) mod arrivals;
 mod mutations;
 pub(crate) mod payer;

@@ -10,7 +10,7 @@ use crate::request::RequestContext;
 impl RequestContext {
     /// Like [`RequestContext::submit`], for a command that creates or deletes partitions. The
     /// topics that exceed the client's quota get [`TopicRefusal::Throttled`].
-    pub(crate) async fn submit_mutations(&self, command: Command) -> Result<Reply, Unavailable> {
+    pub async fn submit_mutations(&self, command: Command) -> Result<Reply, Unavailable> {
         if !self.has_mutation_quota() {
             return self.submit(command).await;
         }

@@ -106,7 +106,7 @@ impl RequestContext {
     }
 
     /// Enters the throttle time in `response`.
-    pub(crate) fn tell_throttle(&self, response: &mut impl Response) {
+    pub fn tell_throttle(&self, response: &mut impl Response) {
         if !self.throttled().get().told.is_zero() {
             response.set_throttle_time_ms(self.throttle_time_ms());
         }

@@ -143,7 +143,7 @@ fn each_library_that_logs_is_a_logger() {
     for folder in std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("..")).unwrap().map(Result::unwrap) {
         let name = folder.file_name().into_string().unwrap();
         let logs = std::fs::read_to_string(folder.path().join("Cargo.toml")).unwrap().contains("\ntracing.");
-        let is_listed = loggers.contains(&format!("ailurus_{name} "));
+        let is_listed = loggers.contains(&format!("ailurus_{} ", name.replace('-', "_")));
         assert!(name == "cli" || logs == is_listed, "CRATES in crates/cli/src/logging.rs is wrong about {name}");
     }
 }

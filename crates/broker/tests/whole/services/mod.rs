@@ -41,8 +41,8 @@ fn without(service: &str, settings: &[(&str, &str)]) -> BrokerOptions {
 /// Starts a broker, and returns it with the handle for requests.
 pub(super) async fn start(options: BrokerOptions) -> (ailurus_broker::Broker, Broker) {
     let running = ailurus_broker::Broker::start(options).await.unwrap();
-    let (cluster, services, shards) = (running.cluster(), running.services(), running.kafka().shards());
-    (running, Broker { cluster, services, shards, clients: Sharded::start(|_| Clients::default()).await })
+    let (cluster, parts, shards) = (running.cluster(), running.parts(), running.kafka().shards());
+    (running, Broker { cluster, parts, shards, clients: Sharded::start(|_| Clients::default()).await })
 }
 
 async fn refusal(options: BrokerOptions) -> String {

@@ -52,7 +52,7 @@ use session::{Fetchable, PartitionFetch, PartitionKey, SentOffsets, SessionReque
 use waits::WaitingFetch;
 
 /// The value of `isolation_level` for `read_committed`.
-pub(crate) const READ_COMMITTED: i8 = 1;
+pub const READ_COMMITTED: i8 = 1;
 
 /// The first version whose responses name leaders with their addresses (KIP-951).
 const HINTS_VERSION_MIN: i16 = 16;

@@ -22,7 +22,6 @@ use ailurus_wire::produce::ProduceResponse;
 
 use super::response::{AppendFailure, RequestPosition, fill};
 use super::verify::ProduceItem;
-use crate::api::coordinator::transactions;
 use crate::errors;
 use crate::request::RequestContext;
 use crate::routing::partitions::ask_leaders;
@@ -113,7 +112,7 @@ async fn verify(
             }
         }
         Err(error) => {
-            transactions::note_refusal(request, error);
+            request.note_transaction_refusal(error);
             let (code, message) = errors::of_add_partitions(error, request.version() >= ABORTABLE_VERSION_MIN);
             let places: BTreeSet<RequestPosition> = unverified.iter().map(|(index, _)| items[*index].place).collect();
             let refused: Vec<ProduceItem> = items.extract_if(.., |item| places.contains(&item.place)).collect();

@@ -15,7 +15,8 @@ use ailurus_wire::share_acknowledge::{
     ShareAcknowledgeResponse, ShareAcknowledgeTopicResponse,
 };
 
-use super::leaders::{Hints, Owners, check_count, partition_id};
+use super::leaders::{Hints, Owners, check_count};
+use super::partition_id;
 use super::session::{ShareSessionHandle, key_of};
 use super::table::{CLOSE, OPEN};
 use crate::api::fetch::calls::OwnerCall;

@@ -18,8 +18,9 @@ use ailurus_wire::share_fetch::{
 use ailurus_wire::{ErrorCode, Records};
 
 use super::acknowledge::{Acknowledgements, Outcomes, failures};
-use super::leaders::{Hints, Owners, check_count, partition_id, partitions_max};
+use super::leaders::{Hints, Owners, check_count, partitions_max};
 use super::owner::{OwnerShareFetch, acquire_here, wait_here};
+use super::partition_id;
 use super::session::{ShareSessionHandle, key_of};
 use super::table::{CLOSE, OPEN, SessionPartition, Update};
 use crate::api::fetch::calls::{OwnerCall, first_ends_the_others};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ailurus_cluster::ClusterShard;
-use ailurus_model::{PartitionId, ShardId, TopicId, TopicIdPartition};
+use ailurus_model::{ShardId, TopicId, TopicIdPartition};
 use ailurus_security::acl::Operation;
 use ailurus_wire::ErrorCode;
 
@@ -29,10 +29,6 @@ pub(super) fn check_count(cluster: &ClusterShard, partitions: usize) -> Result<(
         true => Ok(()),
         false => Err((ErrorCode::InvalidRequest, why.to_owned())),
     }
-}
-
-pub(super) fn partition_id(topic: TopicId, partition: i32) -> TopicIdPartition {
-    TopicIdPartition { topic, partition: PartitionId(partition) }
 }
 
 /// Finds the shards that own partitions, if the client may read their topics. Must not be kept

@@ -1,6 +1,5 @@
-//! Handles the requests of share groups (KIP-932).
+//! Handles the requests that carry the records of share groups (KIP-932).
 //!
-//! - `groups` and `offsets` translate the requests to a group's coordinator.
 //! - `table` has the share sessions of a shard, and `session` reaches them from any shard.
 //! - `acknowledge` and `fetch` handle the requests to the leaders of partitions. `owner` is the
 //!   part of a fetch that runs on the shards that own its partitions. `leaders` finds them.
@@ -10,9 +9,14 @@
 
 pub(crate) mod acknowledge;
 pub(crate) mod fetch;
-pub(crate) mod groups;
 mod leaders;
-pub(crate) mod offsets;
 mod owner;
 pub(crate) mod session;
 pub(crate) mod table;
+
+use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
+
+/// Returns the partition that a request names by the id of its topic and its number.
+pub fn partition_id(topic: TopicId, partition: i32) -> TopicIdPartition {
+    TopicIdPartition { topic, partition: PartitionId(partition) }
+}

@@ -16,7 +16,6 @@ use ailurus_security::acl::Operation;
 use ailurus_wire::{ErrorCode, Str};
 
 use super::table::{OPEN, SessionKey, SessionOpening, SessionPartition, Update};
-use crate::api::cluster::features::check_enabled;
 use crate::errors::{self, Explained};
 use crate::request::RequestContext;
 use crate::shard::KafkaShard;
@@ -36,7 +35,7 @@ pub(super) fn key_of(
     group_id: Option<&Str>,
     member_id: Option<&Str>,
 ) -> Result<SessionKey, Explained> {
-    check_enabled(request, Feature::Share)?;
+    request.check_enabled(Feature::Share)?;
     let name = |name: Option<&Str>, what: &str| {
         let name = name.filter(|name| (1..=i16::MAX as usize).contains(&name.len()));
         name.map(|name| Arc::from(name.as_str()))

@@ -1,0 +1,290 @@
+//! Handles ElectLeaders, AlterPartitionReassignments and ListPartitionReassignments.
+//!
+//! Leaders return to their preferred replicas by themselves, so an election only waits for that. A
+//! reassignment begins a move and pins the partition. The list also has the moves of the planner.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ailurus_cluster::ClusterShard;
+use ailurus_cluster::balancing::report::{self, Loads};
+use ailurus_cluster::controller::orders::Order;
+use ailurus_cluster::controller::topics::check_replicas;
+use ailurus_cluster::metadata::moves::{Move, MoveReason};
+use ailurus_cluster::shard::status::Presence;
+use ailurus_model::{NodeId, TopicIdPartition};
+use ailurus_rt as rt;
+use ailurus_security::acl::Operation;
+use ailurus_wire::alter_partition_reassignments::{
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
+    ReassignablePartitionResponse, ReassignableTopicResponse,
+};
+use ailurus_wire::elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult};
+use ailurus_wire::list_partition_reassignments::{
+    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, OngoingPartitionReassignment,
+    OngoingTopicReassignment,
+};
+use ailurus_wire::{ErrorCode, Str};
+
+use ailurus_kafka::errors;
+use ailurus_kafka::request::RequestContext;
+use ailurus_kafka::routing::leader_wait::is_changing;
+use ailurus_kafka::routing::partitions;
+use ailurus_kafka::shard::KafkaShard;
+
+/// Elects the first replica in the list.
+const PREFERRED: i8 = 0;
+/// Elects any replica, even one that lacks records.
+const UNCLEAN: i8 = 1;
+/// The longest wait for the end of a cancelled move. In Kafka, it ends at once.
+const CANCEL_WAIT_MAX: Duration = Duration::from_secs(3);
+
+pub(crate) async fn elect_leaders(request: &mut RequestContext, body: ElectLeadersRequest) -> ElectLeadersResponse {
+    if let Err(denial) = request.check_cluster(Operation::Alter) {
+        return refused_elections(request.version(), body, denial);
+    }
+    let cluster = request.cluster();
+    let mut response = ElectLeadersResponse::default();
+    if !matches!(body.election_type, PREFERRED | UNCLEAN) {
+        return refused_elections(request.version(), body, ErrorCode::InvalidRequest);
+    }
+    let (everything, election_type) = (body.topic_partitions.is_none(), body.election_type);
+    let mut results: BTreeMap<Str, Vec<PartitionResult>> = BTreeMap::new();
+    let deadline = request.deadline(body.timeout_ms);
+    let asked = elected(cluster, body);
+    let at_once: Vec<_> = asked.iter().map(|(topic, id)| election(cluster, topic, *id, election_type)).collect();
+    for ((topic, partition_id), at_once) in asked.into_iter().zip(at_once) {
+        let error_code = match at_once {
+            Some(error_code) => error_code,
+            None => until_preferred_leads(cluster, &topic, partition_id, deadline).await,
+        };
+        // A request for all partitions returns only those for which there was something to do.
+        if everything && error_code == ErrorCode::ElectionNotNeeded {
+            continue;
+        }
+        let error_message = error_code.is_error().then(|| Str::from_static(error_code.message()));
+        results.entry(topic).or_default().push(PartitionResult { partition_id, error_code, error_message });
+    }
+    let result = |(topic, partition_result)| ReplicaElectionResult { topic, partition_result };
+    response.replica_election_results = results.into_iter().map(result).collect();
+    response
+}
+
+/// Returns the response in which the request and each partition that it names have an error.
+fn refused_elections(version: i16, body: ElectLeadersRequest, error_code: ErrorCode) -> ElectLeadersResponse {
+    let partition = |partition_id| PartitionResult { partition_id, error_code, error_message: None };
+    let topics = body.topic_partitions.into_iter().flatten().map(|topic| ReplicaElectionResult {
+        topic: topic.topic,
+        partition_result: topic.partitions.into_iter().map(partition).collect(),
+    });
+    ElectLeadersResponse {
+        // Version 0 has no field for this code.
+        error_code: if version >= 1 { error_code } else { ErrorCode::None },
+        replica_election_results: topics.collect(),
+        ..Default::default()
+    }
+}
+
+fn elected(cluster: &ClusterShard, body: ElectLeadersRequest) -> Vec<(Str, i32)> {
+    match body.topic_partitions {
+        Some(topics) => {
+            let each = |topic: ailurus_wire::elect_leaders::TopicPartitions| {
+                topic.partitions.into_iter().map(move |partition| (topic.topic.clone(), partition))
+            };
+            topics.into_iter().flat_map(each).collect()
+        }
+        None => {
+            let state = cluster.state();
+            let each = |topic: &ailurus_cluster::metadata::state::Topic| {
+                let name = Str::from(&*topic.name);
+                (0..topic.partitions.len() as i32).map(move |partition| (name.clone(), partition)).collect::<Vec<_>>()
+            };
+            state.topics().flat_map(each).collect()
+        }
+    }
+}
+
+/// Returns the result of an election, or `None` if the preferred replica is about to lead. No
+/// replica is ever elected that may lack committed records.
+fn election(cluster: &ClusterShard, topic: &str, partition: i32, election_type: i8) -> Option<ErrorCode> {
+    let target = match partitions::find(cluster, topic, partition) {
+        Ok(target) => target,
+        Err(error) => return Some(error),
+    };
+    let preferred = cluster.state().partition(target).and_then(|state| state.brokers().next());
+    let can_lead = |broker| {
+        !cluster.state().plan().modes.contains_key(&broker)
+            && cluster.status(target).is_some_and(|status| status.in_sync().contains(&broker))
+            && cluster.broker_status(broker).is_some_and(|status| status.presence == Presence::Serving)
+    };
+    match cluster.leader(target) {
+        Some((leader, _)) if election_type == UNCLEAN || Some(leader) == preferred => {
+            Some(ErrorCode::ElectionNotNeeded)
+        }
+        None if election_type == UNCLEAN => Some(ErrorCode::EligibleLeadersNotAvailable),
+        None if is_changing(cluster, target) => None,
+        _ if preferred.is_some_and(can_lead) => None,
+        _ => Some(ErrorCode::PreferredLeaderNotAvailable),
+    }
+}
+
+async fn until_preferred_leads(
+    cluster: &ClusterShard,
+    topic: &str,
+    partition: i32,
+    deadline: rt::Instant,
+) -> ErrorCode {
+    let outcome = || match election(cluster, topic, partition, PREFERRED)? {
+        ErrorCode::ElectionNotNeeded => Some(ErrorCode::None),
+        // During the transfer, the partition has no leader for a moment.
+        ErrorCode::PreferredLeaderNotAvailable => None,
+        error => Some(error),
+    };
+    rt::timeout(deadline - rt::now(), cluster.changed().until(outcome)).await.unwrap_or(ErrorCode::RequestTimedOut)
+}
+
+pub(crate) async fn alter_partition_reassignments(
+    request: &mut RequestContext,
+    body: AlterPartitionReassignmentsRequest,
+) -> AlterPartitionReassignmentsResponse {
+    if let Err(denial) = request.check_cluster(Operation::Alter) {
+        return denied_reassignments(body, denial);
+    }
+    let change_factor = body.allow_replication_factor_change;
+    let loads = report::loads(request.cluster()).await;
+    let (mut responses, mut orders) = (Vec::new(), Vec::new());
+    for topic in body.topics {
+        let partition = |partition: &ReassignablePartition| {
+            let checked = reassign(request.shard(), &loads, &topic.name, partition, change_factor);
+            reassigned(partition.partition_index, checked.map(|order| orders.push(order)).err())
+        };
+        let partitions = topic.partitions.iter().map(partition).collect();
+        responses.push(ReassignableTopicResponse { name: topic.name, partitions });
+    }
+    if !orders.is_empty() {
+        let results = request.order(orders.clone()).await;
+        until_cancelled(request.cluster(), &orders).await;
+        let answers = responses.iter_mut().flat_map(|topic| &mut topic.partitions);
+        for (answer, result) in answers.filter(|answer| !answer.error_code.is_error()).zip(results) {
+            *answer = reassigned(answer.partition_index, result.err().as_ref().map(errors::of_topic));
+        }
+    }
+    AlterPartitionReassignmentsResponse {
+        allow_replication_factor_change: change_factor,
+        error_message: None,
+        responses,
+        ..Default::default()
+    }
+}
+
+/// Returns the response in which the request and each of its partitions have an error.
+fn denied_reassignments(
+    body: AlterPartitionReassignmentsRequest,
+    error_code: ErrorCode,
+) -> AlterPartitionReassignmentsResponse {
+    let partition = |partition: &ReassignablePartition| reassigned(partition.partition_index, Some((error_code, None)));
+    let topics = body.topics.into_iter().map(|topic| ReassignableTopicResponse {
+        name: topic.name,
+        partitions: topic.partitions.iter().map(partition).collect(),
+    });
+    AlterPartitionReassignmentsResponse {
+        error_code,
+        error_message: None,
+        responses: topics.collect(),
+        ..Default::default()
+    }
+}
+
+async fn until_cancelled(cluster: &ClusterShard, orders: &[Order]) {
+    let is_pending =
+        |order: &Order| matches!(order, Order::Cancel(id) if cluster.state().plan().moves.contains_key(id));
+    let _ends_later =
+        rt::timeout(CANCEL_WAIT_MAX, cluster.changed().until(|| (!orders.iter().any(is_pending)).then_some(()))).await;
+}
+
+fn reassigned(partition_index: i32, refusal: Option<(ErrorCode, Option<String>)>) -> ReassignablePartitionResponse {
+    let (error_code, text) = refusal.unwrap_or((ErrorCode::None, None));
+    ReassignablePartitionResponse { partition_index, error_code, error_message: text.map(Into::into) }
+}
+
+/// Returns the order for one partition of the request.
+fn reassign(
+    shard: &KafkaShard,
+    loads: &Loads,
+    topic: &str,
+    partition: &ReassignablePartition,
+    change_factor: bool,
+) -> Result<Order, (ErrorCode, Option<String>)> {
+    let cluster = shard.cluster();
+    let target = match partitions::find(cluster, topic, partition.partition_index) {
+        Ok(target) => target,
+        Err(error) => return Err((error, Some(error.message().into()))),
+    };
+    let Some(replicas) = &partition.replicas else { return Ok(Order::Cancel(target)) };
+    let invalid = |why| (ErrorCode::InvalidReplicaAssignment, Some(why));
+    let brokers: Vec<NodeId> = shard.brokers().behind(replicas).map_err(invalid)?.into_iter().map(NodeId).collect();
+    let state = cluster.state();
+    let placed = state.partition(target).ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
+    let ids: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
+    check_replicas(&state, &ids, &Vec::from_iter(placed.brokers())).map_err(invalid)?;
+    let factor = state.target(target, placed).len();
+    if !change_factor && brokers.len() != factor {
+        let text = format!("the replication factor is {factor} and may not change to {}", brokers.len());
+        return Err((ErrorCode::InvalidReplicationFactor, Some(text)));
+    }
+    let shown = shard.brokers().replicas(target, placed).all;
+    if replicas.iter().zip(&brokers).any(|(node, broker)| placed.replica_on(*broker).is_some() && !shown.contains(node))
+    {
+        return Err(invalid(format!("the partition is on node {shown:?}, and each broker chooses the shard itself")));
+    }
+    let mut added = brokers.iter().filter(|broker| placed.replica_on(**broker).is_none());
+    added.try_for_each(|broker| check_disk(loads, target, *broker)).map_err(invalid)?;
+    Ok(Order::Place(target, brokers))
+}
+
+/// Refuses a replica that would fill a disk, and so stop the producers of other partitions.
+fn check_disk(loads: &Loads, partition: TopicIdPartition, broker: NodeId) -> Result<(), String> {
+    let bytes = loads.values().filter_map(|load| load.replica(partition)).map(|it| it.bytes).max().unwrap_or(0);
+    match loads.get(&broker).and_then(|load| Some(load.broker.disk_bytes?.saturating_sub(load.broker.used_bytes))) {
+        Some(free) if free < bytes => {
+            Err(format!("the partition has {bytes} bytes, and broker {broker} has room for {free}"))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(crate) async fn list_partition_reassignments(
+    request: &mut RequestContext,
+    body: ListPartitionReassignmentsRequest,
+) -> ListPartitionReassignmentsResponse {
+    if let Err(error_code) = request.check_cluster(Operation::Describe) {
+        return ListPartitionReassignmentsResponse { error_code, error_message: None, ..Default::default() };
+    }
+    let (cluster, state) = (request.cluster(), request.cluster().state());
+    let named = body
+        .topics
+        .iter()
+        .flatten()
+        .flat_map(|topic| topic.partition_indexes.iter().map(|index| (&topic.name, *index)));
+    let named: BTreeSet<_> = named.filter_map(|(topic, index)| partitions::find(cluster, topic, index).ok()).collect();
+    let mut topics: BTreeMap<Str, Vec<_>> = BTreeMap::new();
+    for (id, under_way) in state.plan().moves.iter().filter(|(id, _)| body.topics.is_none() || named.contains(id)) {
+        if let Some(topic) = state.topic_by_id(id.topic).filter(|_| under_way.reason != MoveReason::Cancelled) {
+            topics.entry((&*topic.name).into()).or_default().push(ongoing(request, *id, under_way));
+        }
+    }
+    let topics = topics.into_iter().map(|(name, partitions)| OngoingTopicReassignment { name, partitions }).collect();
+    ListPartitionReassignmentsResponse { error_message: None, topics, ..Default::default() }
+}
+
+fn ongoing(request: &RequestContext, id: TopicIdPartition, under_way: &Move) -> OngoingPartitionReassignment {
+    let node = |broker: NodeId| request.brokers().node_of(broker, id);
+    // As in Kafka, the added and the removed replicas are in the order of their ids.
+    let removed = BTreeSet::from_iter(under_way.origin.iter().copied().filter(|it| !under_way.target.contains(it)));
+    OngoingPartitionReassignment {
+        partition_index: id.partition.0,
+        replicas: under_way.target.iter().chain(&removed).copied().map(node).collect(),
+        adding_replicas: BTreeSet::from_iter(under_way.added()).into_iter().map(node).collect(),
+        removing_replicas: removed.into_iter().map(node).collect(),
+    }
+}

@@ -1,6 +1,0 @@
-//! The APIs about who a client is and what it may do: SASL, users, ACLs and quotas.
-
-pub(crate) mod acls;
-pub(crate) mod quotas;
-pub(crate) mod sasl;
-pub(crate) mod users;

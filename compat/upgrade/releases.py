@@ -53,7 +53,7 @@ def build(repository: pathlib.Path, release: Release, cache: pathlib.Path, out: 
 
 
 def _build(repository: pathlib.Path, commit: str, folder: pathlib.Path, out: typing.TextIO) -> None:
-    """Builds with the profile `dev`, which compiles fastest, and keeps only the program."""
+    """Builds with the profile `dev`, which compiles faster than `release`, and keeps only the program."""
     source, archive = folder / "source", folder / "source.tar"
     source.mkdir(parents=True)
     tools.run(out, "git", "archive", "--output", archive, commit, cwd=repository)

@@ -101,5 +101,5 @@ fn cargo_run_runs_the_broker() {
         .filter_map(|manifest| Some(manifest.get("package")?.get("default-run")?.as_str()?.to_owned()))
         .collect();
     assert_eq!(defaults, ["ailurus"]);
-    assert!(read(&root().join("README.md")).contains("\ncargo run --release -- start --mode dev\n"));
+    assert!(read(&root().join("README.md")).contains("\ncargo run -- start --mode dev\n"));
 }

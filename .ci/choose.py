@@ -28,6 +28,7 @@ class Suite:
     seconds: int
     command: str
     background: bool = False
+    needs: str | None = None
     paths: list[str] = dataclasses.field(default_factory=list)
 
     def cause(self, changed: list[str]) -> str | None:
@@ -39,6 +40,15 @@ class Suite:
             if any(re.search(pattern, path) for pattern in patterns):
                 return path
         return None
+
+
+def causes_of(suites: list[Suite], changed: list[str]) -> dict[str, str | None]:
+    """Returns, for each suite that does not always run, the changed file that chooses it."""
+    causes = {suite.name: suite.cause(changed) for suite in suites if suite.paths}
+    for suite in suites:
+        if suite.needs:
+            causes[suite.needs] = causes[suite.needs] or causes[suite.name]
+    return causes
 
 
 def read_suites() -> list[Suite]:
@@ -87,7 +97,7 @@ def by_changes(suites: list[Suite], since: str | None) -> list[Suite]:
     changed = changed_files(ROOT, base)
     if changed is None:
         sys.exit(f"error: this repository has no commit {base}")
-    causes = {suite.name: suite.cause(changed) for suite in suites if suite.paths}
+    causes = causes_of(suites, changed)
     print(f"{len(changed)} files differ from {base[:12]}.", file=sys.stderr)
     for name, cause in causes.items():
         if cause:

@@ -13,13 +13,13 @@ SUITES = choose.read_suites()
 
 
 def chosen_by(path):
-    return {suite.name for suite in SUITES if suite.cause([path])}
+    return {name for name, cause in choose.causes_of(SUITES, [path]).items() if cause}
 
 
 class Table(unittest.TestCase):
     def test_the_basic_suites_always_run(self):
         always = {suite.name for suite in SUITES if not suite.paths}
-        self.assertLessEqual({"test", "fmt", "lint", "clippy", "sim", "planted", "seeds", "crash", "faults", "clients", "cluster"}, always)
+        self.assertLessEqual({"program", "test", "fmt", "lint", "clippy", "sim", "planted", "seeds", "crash", "faults", "clients", "cluster"}, always)
 
     def test_each_expression_finds_a_file(self):
         folders = (".ci", "bench", "compat", "crates", "docs", "fuzz", "packaging", "xtask")
@@ -38,7 +38,7 @@ class Table(unittest.TestCase):
     def test_a_file_chooses_the_suites_that_use_it(self):
         self.assertEqual(chosen_by("crates/mirror/src/lib.rs"), {"mirror"})
         self.assertEqual(chosen_by("crates/broker/tests/whole/mirror/mod.rs"), set())
-        self.assertEqual(chosen_by("packaging/helm/ailurus/values.yaml"), {"helm"})
+        self.assertEqual(chosen_by("packaging/helm/ailurus/values.yaml"), {"helm", "release"})
         self.assertLessEqual({"helm", "mirror", "small"}, chosen_by("compat/driver/tools.py"))
 
     def test_a_page_chooses_only_the_suites_that_follow_it(self):

@@ -448,7 +448,7 @@ fn respond(
     let mut redirects = Redirects::from(shard.cluster().node());
     let mut sessions = shard.sessions();
     let mut got_records = Vec::new();
-    for (item, read) in items.iter().zip(reads) {
+    for (place, (item, read)) in items.iter().zip(reads).enumerate() {
         let told = SentOffsets {
             high_watermark: read.high_watermark,
             last_stable: read.last_stable,
@@ -458,7 +458,7 @@ fn respond(
         let news = fetchable.session != 0 && sessions.is_news(fetchable.session, &item.key, told);
         let has_records = !read.batches.is_empty();
         if has_records {
-            got_records.push(&item.key);
+            got_records.extend((fetchable.session != 0).then_some(&item.key));
             shard.stats().bytes_fetched.update(|sum| sum + read.batches.iter().map(|it| it.len() as u64).sum::<u64>());
         }
         if !fetchable.incremental || news || has_records || read.advice.is_some() || read.error.is_error() {
@@ -469,10 +469,10 @@ fn respond(
             {
                 data.current_leader = LeaderIdAndEpoch { leader_id: leader.node, leader_epoch: leader.epoch };
             }
-            push(&mut response, &item.key, data);
+            push(&mut response, &item.key, data, if fetchable.incremental { &[] } else { &items[place + 1..] });
         }
     }
-    if fetchable.session != 0 && !got_records.is_empty() {
+    if !got_records.is_empty() {
         let got_records: ailurus_base::HashSet<&PartitionKey> = got_records.into_iter().collect();
         sessions.served(fetchable.session, |key| got_records.contains(key));
     }
@@ -481,7 +481,8 @@ fn respond(
     response
 }
 
-fn push(response: &mut FetchResponse, key: &PartitionKey, data: PartitionData) {
+/// Adds a partition to the response. `following` has those that are known to be added next.
+fn push(response: &mut FetchResponse, key: &PartitionKey, data: PartitionData, following: &[FetchItem]) {
     let same_topic = |topic: &FetchableTopicResponse| match &key.0 {
         TopicKey::Name(name) => topic.topic == *name,
         TopicKey::Id(id) => topic.topic_id == *id,
@@ -493,7 +494,9 @@ fn push(response: &mut FetchResponse, key: &PartitionKey, data: PartitionData) {
                 TopicKey::Name(name) => (name.clone(), TopicId::NONE),
                 TopicKey::Id(id) => (Str::new(), *id),
             };
-            response.responses.push(FetchableTopicResponse { topic, topic_id, partitions: vec![data] });
+            let mut partitions = Vec::with_capacity(1 + following.iter().take_while(|it| it.key.0 == key.0).count());
+            partitions.push(data);
+            response.responses.push(FetchableTopicResponse { topic, topic_id, partitions });
         }
     }
 }

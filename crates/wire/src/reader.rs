@@ -69,19 +69,24 @@ impl Reader {
         self.frame.slice(self.at..)
     }
 
-    fn need(&self, needed: u64) -> Result<()> {
-        if needed > self.remaining() as u64 {
-            return Err(WireError::Truncated { needed, remaining: self.remaining(), at: self.at });
-        }
-        Ok(())
+    #[cold]
+    fn truncated(&self, needed: u64) -> WireError {
+        WireError::Truncated { needed, remaining: self.remaining(), at: self.at }
     }
 
+    fn need(&self, needed: u64) -> Result<()> {
+        if needed > self.remaining() as u64 { Err(self.truncated(needed)) } else { Ok(()) }
+    }
+
+    #[inline]
     fn fixed<const N: usize>(&mut self) -> Result<[u8; N]> {
-        self.need(N as u64)?;
-        let mut value = [0; N];
-        value.copy_from_slice(&self.frame[self.at..self.at + N]);
-        self.at += N;
-        Ok(value)
+        match self.frame.get(self.at..).and_then(<[u8]>::first_chunk) {
+            Some(&value) => {
+                self.at += N;
+                Ok(value)
+            }
+            None => Err(self.truncated(N as u64)),
+        }
     }
 
     fn slice(&mut self, len: usize) -> Result<Bytes> {
@@ -112,11 +117,13 @@ impl Reader {
     }
 
     /// Reads a signed number of four bytes.
+    #[inline]
     pub fn i32(&mut self) -> Result<i32> {
         self.fixed().map(i32::from_be_bytes)
     }
 
     /// Reads a signed number of eight bytes.
+    #[inline]
     pub fn i64(&mut self) -> Result<i64> {
         self.fixed().map(i64::from_be_bytes)
     }

@@ -54,42 +54,42 @@ impl Writer {
 
     /// Writes a signed byte.
     pub fn i8(&mut self, value: i8) {
-        self.head.extend(value.to_be_bytes());
+        self.head.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Writes a signed number of two bytes. All numbers are big-endian.
     pub fn i16(&mut self, value: i16) {
-        self.head.extend(value.to_be_bytes());
+        self.head.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Writes an unsigned number of two bytes.
     pub fn u16(&mut self, value: u16) {
-        self.head.extend(value.to_be_bytes());
+        self.head.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Writes a signed number of four bytes.
     pub fn i32(&mut self, value: i32) {
-        self.head.extend(value.to_be_bytes());
+        self.head.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Writes a signed number of eight bytes.
     pub fn i64(&mut self, value: i64) {
-        self.head.extend(value.to_be_bytes());
+        self.head.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Writes an IEEE 754 double.
     pub fn f64(&mut self, value: f64) {
-        self.head.extend(value.to_be_bytes());
+        self.head.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Writes a UUID of 16 bytes.
     pub fn uuid(&mut self, value: u128) {
-        self.head.extend(value.to_be_bytes());
+        self.head.extend_from_slice(&value.to_be_bytes());
     }
 
     /// Writes a topic id of 16 bytes.
     pub fn topic_id(&mut self, value: TopicId) {
-        self.head.extend(value.to_bytes());
+        self.head.extend_from_slice(&value.to_bytes());
     }
 
     /// Writes an error code.
@@ -152,15 +152,17 @@ impl Writer {
     /// Writes the records of a partition in a produce request, or null. They are not copied.
     pub fn opt_record_bytes(&mut self, value: &Option<Bytes>) {
         self.length(value.as_ref().map(Bytes::len), true);
-        let part = value.iter().filter(|part| !part.is_empty());
-        self.cuts.extend(part.map(|part| (self.head.len(), part.clone())));
+        if let Some(part) = value.as_ref().filter(|part| !part.is_empty()) {
+            self.cuts.push((self.head.len(), part.clone()));
+        }
     }
 
     /// Writes the records of a partition in a fetch response, or null. They are not copied.
     pub fn opt_records(&mut self, value: &Option<Records>) {
         self.length(value.as_ref().map(Records::len), true);
-        let parts = value.iter().flat_map(Records::parts);
-        self.cuts.extend(parts.map(|part| (self.head.len(), part.clone())));
+        for part in value.as_ref().map(Records::parts).unwrap_or_default() {
+            self.cuts.push((self.head.len(), part.clone()));
+        }
     }
 
     /// Writes an array. `write` writes one element.

@@ -17,6 +17,8 @@ use ailurus_settings::BrokerConfig;
 
 use crate::api::fetch::session::Sessions;
 use crate::api::fetch::waits::Waits;
+use crate::api::fetch::watcher::SessionWatchers;
+use crate::api::fetch::watchlist::Watchlists;
 use crate::api::share::table::SessionTable;
 use crate::audit::log::AuditLog;
 use crate::audit::recorder::Recorder;
@@ -62,6 +64,8 @@ pub struct KafkaShard {
     connections: Rc<Connections>,
     address_counts: Rc<AddressCounts>,
     sessions: RefCell<Sessions>,
+    watchers: Rc<SessionWatchers>,
+    watchlists: Rc<Watchlists>,
     waits: Waits,
     load: RefCell<ShardCpuLoad>,
     share_partitions: SharePartitions,
@@ -114,6 +118,8 @@ impl KafkaShard {
             admission: RequestMemory::of(rt::memory().free()),
             connections: Rc::default(),
             address_counts: Rc::default(),
+            watchers: Rc::default(),
+            watchlists: Rc::default(),
             waits: Waits::default(),
             load: RefCell::default(),
             denials: Denials::new(),
@@ -187,6 +193,16 @@ impl KafkaShard {
     /// Borrows the fetch sessions. The borrow must not be held across an await.
     pub(crate) fn sessions(&self) -> RefMut<'_, Sessions> {
         self.sessions.borrow_mut()
+    }
+
+    /// Returns the watchers of this shard's fetch sessions.
+    pub(crate) fn watchers(&self) -> &Rc<SessionWatchers> {
+        &self.watchers
+    }
+
+    /// Returns the watchlists of the partitions that this shard owns.
+    pub(crate) fn watchlists(&self) -> &Rc<Watchlists> {
+        &self.watchlists
     }
 
     pub(crate) fn denials(&self) -> &Denials {

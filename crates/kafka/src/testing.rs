@@ -20,6 +20,8 @@ use crate::telemetry::{Report, Unreadable, otlp};
 pub const REVIEW_REQUESTS: u32 = crate::connection::affinity::REVIEW_REQUESTS;
 /// The longest time that the call of a fetch to another shard lasts between two fetches.
 pub const UNUSED_MAX: Duration = crate::api::fetch::lasting::UNUSED_MAX;
+/// The shortest time for which the watchlists of an unused fetch session are kept.
+pub const WATCHER_KEPT: Duration = crate::api::fetch::watcher::WATCHER_KEPT;
 /// The number of batches that do not fit, after which a small fetch response ends.
 pub const MISFITS_MAX: u32 = crate::api::fetch::owner::MISFITS_MAX;
 
@@ -49,6 +51,11 @@ impl InProcessClient {
 /// Returns the numbers of the fetches that wait at a shard, in any order.
 pub fn waiting_fetches(shard: &KafkaShard) -> Vec<u64> {
     shard.waits().numbers()
+}
+
+/// Returns for each watchlist at a shard the number of partitions that fetches do not visit.
+pub fn quiet_partitions(shard: &KafkaShard) -> Vec<usize> {
+    shard.watchlists().quiet_counts()
 }
 
 /// Closes all connections of a shard, as the sweeper does with those of clients that are gone.

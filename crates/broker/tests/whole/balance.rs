@@ -23,7 +23,7 @@ use super::{PORT, on_shards};
 const SLOW: &[(&str, &str)] = &[("follower.replication.throttled.rate", "1")];
 const SEEDS: &[i32] = &[1, 2, 3];
 
-fn client_of(hosts: &[&str]) -> Client {
+pub(super) fn client_of(hosts: &[&str]) -> Client {
     Client::new(ClientConfig {
         bootstrap: hosts.iter().map(|host| format!("{host}:{PORT}")).collect(),
         ..ClientConfig::default()
@@ -49,7 +49,7 @@ async fn until_on(broker: i32, topic: &str, replicas: &[i32]) {
     .await;
 }
 
-fn request(action: &str, broker_id: i32) -> AlterBalanceRequest {
+pub(super) fn request(action: &str, broker_id: i32) -> AlterBalanceRequest {
     AlterBalanceRequest { action: action.into(), broker_id, topic: "t".into(), partition_indexes: vec![0], shards: 0 }
 }
 

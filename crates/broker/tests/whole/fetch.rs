@@ -230,7 +230,7 @@ fn a_small_response_ends_after_a_few_batches_that_do_not_fit() {
 }
 
 /// Opens a transaction of producer 7 with one record in partition 0, without a coordinator.
-async fn open_transaction(broker: Broker) {
+pub(super) async fn open_transaction(broker: Broker) {
     let append = |partition: &ailurus_partition::Partition| {
         let mut batch = BatchBuilder::new().producer(7, 0, 0).transactional();
         batch.push(rt::unix_ms(), None, Some(b"open"), &[]);
@@ -241,7 +241,7 @@ async fn open_transaction(broker: Broker) {
     assert!(matches!(broker.at_owner("t", 0, append).await, AppendOutcome::Appended(_)));
 }
 
-async fn abort_transaction(broker: Broker) {
+pub(super) async fn abort_transaction(broker: Broker) {
     let marker = TransactionMarker {
         producer_id: 7,
         producer_epoch: 0,

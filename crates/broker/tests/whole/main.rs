@@ -49,6 +49,7 @@ mod tiering;
 mod transactions;
 mod trio;
 mod user;
+mod watchlists;
 
 use std::rc::Rc;
 use std::time::Duration;

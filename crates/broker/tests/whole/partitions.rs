@@ -22,7 +22,7 @@ async fn flushes(broker: Broker) -> u64 {
     broker.cluster.map(Lane::Kafka, flushes).await.into_iter().sum()
 }
 
-fn delete(offsets: impl IntoIterator<Item = (i32, i64)>, timeout_ms: i32) -> DeleteRecordsRequest {
+pub(super) fn delete(offsets: impl IntoIterator<Item = (i32, i64)>, timeout_ms: i32) -> DeleteRecordsRequest {
     let partition = |(partition_index, offset)| DeleteRecordsPartition { partition_index, offset };
     let partitions = offsets.into_iter().map(partition).collect();
     DeleteRecordsRequest { topics: vec![DeleteRecordsTopic { name: "t".into(), partitions }], timeout_ms }

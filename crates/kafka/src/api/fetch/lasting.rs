@@ -5,6 +5,7 @@
 //! twice. Instead, an owner that waits posts the offsets of its partitions, and withdraws them in
 //! the step in which one of the partitions changes. While they are posted, a response takes them in
 //! place of the owner's answer, and the next fetch of the same offsets continues the call.
+//! An owner with a watchlist posts no offsets, but only the fact that no partition is due.
 //!
 //! Invariants:
 //! - A response shows all records that were acknowledged before its request arrived, as far as its

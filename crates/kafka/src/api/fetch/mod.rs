@@ -12,6 +12,9 @@
 //!
 //! Records are read only once all owners together have enough, or the wait is over.
 //!
+//! An incremental fetch visits only the partitions that have changed or have unread records. The
+//! owners keep the others in watchlists (see `watchlist` and `watcher`).
+//!
 //! A fetch that waits has released its frame. It keeps copies of the data that it needs, and memory
 //! is granted for them.
 //!
@@ -19,22 +22,23 @@
 //! before the response if the cluster's state has changed while the fetch waited.
 
 pub(crate) mod calls;
+mod item;
 pub(crate) mod lasting;
 pub(crate) mod owner;
+mod plan;
 pub(crate) mod session;
 pub(crate) mod waits;
+pub(crate) mod watcher;
+pub(crate) mod watchlist;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_base::HashMap;
 use ailurus_cluster::ClusterShard;
-use ailurus_cluster::metadata::state::Topic;
 use ailurus_cluster::shard::locality::Locality;
-use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
+use ailurus_model::{ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
-use ailurus_security::acl::Operation;
 use ailurus_wire::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
     NodeEndpoint, PartitionData,
@@ -46,10 +50,14 @@ use crate::routing::brokers::{Node, Redirects};
 use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
 use calls::{OwnerCall, first_ends_the_others};
+use item::{FetchItem, OwnedPartitions};
 use lasting::FetchPart;
 use owner::{Advice, KEPT_PER_PARTITION, OwnerFetch, OwnerRead, PartitionRead};
-use session::{Fetchable, PartitionFetch, PartitionKey, SentOffsets, SessionRequest, TopicKey};
+use plan::{TopicFinder, is_denial, plan};
+use session::{Fetchable, PartitionFetch, PartitionKey, SessionRequest, TopicKey};
 use waits::WaitingFetch;
+use watcher::{SessionWatcher, WatchBasis};
+use watchlist::WatchlistUpdate;
 
 /// The value of `isolation_level` for `read_committed`.
 pub const READ_COMMITTED: i8 = 1;
@@ -65,23 +73,6 @@ pub(crate) const WAIT_WITHOUT_MEMORY: Duration = Duration::from_millis(100);
 /// sent. After that, the connection is closed.
 const STAY_WITHOUT_MEMORY: Duration = Duration::from_secs(5);
 
-/// The first version whose clients can read zstd (KIP-110).
-const ZSTD_VERSION_MIN: i16 = 10;
-
-/// One partition of a fetch, and the topic that it was resolved to.
-struct FetchItem {
-    key: PartitionKey,
-    target: Result<TopicIdPartition, ErrorCode>,
-    partition_fetch: PartitionFetch,
-}
-
-impl FetchItem {
-    /// Returns whether the partition is denied. An unknown id counts too, since no ACL can name it.
-    fn lacks_right(&self) -> bool {
-        matches!(self.target, Err(ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicId))
-    }
-}
-
 /// Handles a fetch request. Returns `None` if the connection must be closed, because there is no
 /// memory for a waiting fetch and earlier responses were not sent in time.
 pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> Option<FetchResponse> {
@@ -93,13 +84,17 @@ pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> O
         Ok(fetchable) => fetchable,
         Err(error_code) => return Some(FetchResponse { error_code, ..Default::default() }),
     };
-    let (items, planned_at) = (plan(request, &fetchable, is_replica), shard.cluster().state().revision());
+    let (revision, mut relocations) = (shard.cluster().state().revision(), shard.cluster().relocations());
+    let basis = WatchBasis { revision, relocations, version: request.version(), read_committed: limits.read_committed };
+    let (mut items, mut watcher) =
+        plan(TopicFinder::new(request, &fetchable, is_replica), &mut fetchable, basis, &locality);
     // A client without rights must take neither sessions nor memory for waits from others.
-    let is_denied = request.has_authorizer() && items.iter().all(FetchItem::lacks_right);
+    let is_denied =
+        request.has_authorizer() && watcher.is_none() && items.iter().all(|it| it.target.is_err_and(is_denial));
     if is_denied {
         shard.sessions().end(std::mem::take(&mut fetchable.session));
     }
-    let bytes = request.client_id().len() as u64 + kept_bytes(&items);
+    let bytes = request.client_id().len() as u64 + if watcher.is_some() { 0 } else { kept_bytes(&items) };
     let kept = if is_denied { None } else { shard.admission().for_waits().try_acquire(bytes) };
     let mut limits = if kept.is_some() { limits } else { limits.waiting_at_most(WAIT_WITHOUT_MEMORY) };
     let stay = if kept.is_some() { Duration::MAX } else { STAY_WITHOUT_MEMORY };
@@ -118,19 +113,24 @@ pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> O
     let Some(allowance) = request.fetch_allowance() else { return Some(throttled(&shard, &fetchable)) };
     limits = limits.returning_at_most(allowance);
     loop {
-        let (begun, relocations) = (rt::now(), shard.cluster().relocations());
-        let (mut reads, held) = read_at_owners(request, &items, limits, &locality).await;
+        let (begun, relocations_before_read) = (rt::now(), shard.cluster().relocations());
+        let (mut reads, held) = read_at_owners(request, &mut items, watcher.as_mut(), limits, &locality).await;
         let not_led = items.iter().zip(&reads).filter(|(_, read)| read.error == ErrorCode::NotLeaderOrFollower);
         let not_led: Vec<_> = not_led.filter_map(|(item, _)| item.target.ok()).collect();
         if !not_led.is_empty() {
             if Box::pin(has_relocated(shard.cluster(), &not_led, relocations)).await {
                 limits.wait = limits.wait.saturating_sub(begun.elapsed());
+                // A watched partition that has moved during this read is refused only in the next.
+                relocations = relocations_before_read;
                 continue;
             }
             Box::pin(until_succeeded(shard.cluster(), not_led)).await;
         }
-        if request.has_authorizer() && shard.cluster().state().revision() != planned_at {
-            withhold_denied(&plan(request, &fetchable, is_replica), &mut reads);
+        if request.has_authorizer() && shard.cluster().state().revision() != revision {
+            withhold_denied(TopicFinder::new(request, &fetchable, is_replica), &items, &mut reads);
+        }
+        if let Some(watcher) = watcher {
+            shard.watchers().keep(watcher, reported(&items, &reads));
         }
         request.hold(held);
         return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), limits.read_committed));
@@ -182,15 +182,14 @@ impl FetchLimits {
     }
 }
 
-/// Applies the request to its fetch session, and returns the partitions to fetch. Nothing of the
-/// request's frame is kept.
+/// Applies the request to its fetch session.
 fn begin(request: &RequestContext, body: FetchRequest) -> Result<Fetchable, ErrorCode> {
     let (version, principal) = (request.version(), &*request.client().principal());
     let asked =
         SessionRequest { principal, id: body.session_id, epoch: if version < 7 { -1 } else { body.session_epoch } };
     let new_id = || (rt::random_u64() & i32::MAX as u64) as i32;
     let (partition_fetches, forgotten) = partition_fetches(&body, version >= 13);
-    let fetchable = request.shard().sessions().begin(asked, partition_fetches, &forgotten, rt::now(), new_id)?;
+    let fetchable = request.shard().sessions().begin(asked, partition_fetches, forgotten, rt::now(), new_id)?;
     request.client().fetch_session().set(fetchable.session);
     Ok(fetchable)
 }
@@ -225,7 +224,7 @@ fn kept_bytes(items: &[FetchItem]) -> u64 {
     let mut last = None;
     let bytes = |item: &FetchItem| {
         // The partitions of a topic share one copy of its name.
-        let name = match &item.key.0 {
+        let name = match &item.wanted.key.0 {
             TopicKey::Name(name) if last.replace(name.as_ptr()) != Some(name.as_ptr()) => name.len(),
             TopicKey::Name(_) | TopicKey::Id(_) => 0,
         };
@@ -234,92 +233,64 @@ fn kept_bytes(items: &[FetchItem]) -> u64 {
     items.iter().map(bytes).sum()
 }
 
-/// Finds the partitions that the client may read. As in Kafka, a client that claims to be a replica
-/// needs a right on the cluster in place of those on the topics.
-fn plan(request: &RequestContext, fetchable: &Fetchable, is_replica: bool) -> Vec<FetchItem> {
-    let state = request.cluster().state();
-    let as_replica = is_replica.then(|| request.allows_cluster(Operation::ClusterAction));
-    let find = |key: &TopicKey| -> Result<&Topic, ErrorCode> {
-        let (name, topic) = match key {
-            _ if as_replica == Some(false) => return Err(ErrorCode::TopicAuthorizationFailed),
-            TopicKey::Name(name) => (name.as_str(), state.topic(name)),
-            TopicKey::Id(id) => {
-                state.topic_by_id(*id).map(|it| (&*it.name, Some(it))).ok_or(ErrorCode::UnknownTopicId)?
-            }
-        };
-        if !is_replica {
-            request.check_topic(Operation::Read, name)?;
-        }
-        match topic {
-            Some(topic) if request.version() < ZSTD_VERSION_MIN && stores_zstd(request.cluster(), topic) => {
-                Err(ErrorCode::UnsupportedCompressionType)
-            }
-            _ => topic.ok_or(ErrorCode::UnknownTopicOrPartition),
-        }
-    };
-    // In a session, the partitions of a topic do not stay together.
-    let mut found = (fetchable.incremental && request.is_watched()).then(HashMap::default);
-    let mut items = Vec::with_capacity(fetchable.partitions.len());
-    for run in fetchable.partitions.chunk_by(|((one, _), _), ((next, _), _)| one == next) {
-        let ((key, _), _) = &run[0];
-        let topic = found.as_mut().map_or_else(|| find(key), |found| *found.entry(key).or_insert_with(|| find(key)));
-        let target = |topic: &Topic, number| match (0..topic.partitions.len() as i32).contains(&number) {
-            true => Ok(topic.partition(PartitionId(number))),
-            false => Err(ErrorCode::UnknownTopicOrPartition),
-        };
-        let item = |(key, partition_fetch): &(PartitionKey, PartitionFetch)| FetchItem {
-            key: key.clone(),
-            target: topic.and_then(|topic| target(topic, key.1)),
-            partition_fetch: *partition_fetch,
-        };
-        items.extend(run.iter().map(item));
-    }
-    items
-}
-
-/// Returns whether the broker compresses the batches of a topic with zstd.
-#[cold]
-fn stores_zstd(cluster: &ClusterShard, topic: &Topic) -> bool {
-    let compression = super::produce::recompress::compression_of(topic, &cluster.topic_config(topic));
-    compression.is_some_and(|compression| compression.codec == ailurus_record::Codec::Zstd)
-}
-
-/// Replaces the reads of the partitions to which the client has lost its right. `items` is a new
-/// plan of the same partitions.
-fn withhold_denied(items: &[FetchItem], reads: &mut [PartitionRead]) {
+/// Replaces the reads of the partitions to which the client has lost its right.
+fn withhold_denied(mut finder: TopicFinder<'_>, items: &[FetchItem], reads: &mut [PartitionRead]) {
     for (item, read) in items.iter().zip(reads) {
-        if let Err(denial @ ErrorCode::TopicAuthorizationFailed) = item.target {
+        if let Err(denial @ ErrorCode::TopicAuthorizationFailed) = finder.target(&item.wanted.key) {
             *read = PartitionRead::failed(denial);
         }
     }
 }
 
-/// The partitions that one shard owns, with their places in the request, and what the client wants
-/// from each.
-type Owned = rt::Share<usize, (TopicIdPartition, PartitionFetch)>;
+/// Returns the partitions with records, new offsets or an error. The response changes their state
+/// in the session, or they must be resolved again.
+fn reported(items: &[FetchItem], reads: &[PartitionRead]) -> Vec<PartitionKey> {
+    let is_reported = |(item, read): &(&FetchItem, &PartitionRead)| {
+        !read.batches.is_empty() || read.error.is_error() || read.offsets() != item.wanted.told
+    };
+    items.iter().zip(reads).filter(is_reported).map(|(item, _)| item.wanted.key.clone()).collect()
+}
 
 /// Divides the partitions among the shards that own them. Partitions that do not exist, or that
 /// this broker does not have, are left out.
-fn by_owner(cluster: &ClusterShard, items: &[FetchItem]) -> BTreeMap<ShardId, Owned> {
-    let owned = items.iter().enumerate().filter_map(|(place, item)| {
-        let target = item.target.ok()?;
-        Some((cluster.shard_of(target)?, place, (target, item.partition_fetch)))
-    });
-    rt::by_owner(owned)
+fn by_owner(cluster: &ClusterShard, items: &[FetchItem]) -> BTreeMap<ShardId, OwnedPartitions> {
+    let each = items.len().div_ceil(rt::active_shards().into());
+    let empty =
+        || OwnedPartitions { places: Vec::with_capacity(each), listed: Vec::with_capacity(each), ..Default::default() };
+    let mut owners = BTreeMap::new();
+    for (place, item) in items.iter().enumerate() {
+        if let Ok(target) = item.target
+            && let Some(owner) = cluster.shard_of(target)
+        {
+            let owned = owners.entry(owner).or_insert_with(empty);
+            owned.places.push(place);
+            owned.listed.push((target, item.wanted.partition_fetch));
+            owned.count += 1;
+        }
+    }
+    owners
 }
 
+/// Returns the result for each of `items`. With a watcher, `items` are first sent to the
+/// watchlists, and then replaced by the partitions that are due or have no owner.
 async fn read_at_owners(
     request: &RequestContext,
-    items: &[FetchItem],
+    items: &mut Vec<FetchItem>,
+    watcher: Option<&mut SessionWatcher>,
     mut limits: FetchLimits,
     locality: &Locality,
 ) -> (Vec<PartitionRead>, Vec<Foreign<Permit>>) {
+    let (shard, is_watched) = (request.shard(), watcher.is_some());
+    let mut owners = match watcher {
+        Some(watcher) => watcher.place(items, |target| shard.cluster().shard_of(target)),
+        None => by_owner(shard.cluster(), items),
+    };
     let refused = |item: &FetchItem| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
     let mut reads: Vec<PartitionRead> = items.iter().map(|item| PartitionRead::failed(refused(item))).collect();
-    let (shard, mut owners) = (request.shard(), by_owner(request.cluster(), items));
     request.client().note_owners(owners.keys().copied());
     // If there is an error to report already, the fetch does not wait.
-    if owners.values().map(|owned| owned.places.len()).sum::<usize>() < items.len() {
+    let unowned = items.len() - owners.values().map(|owned| owned.places.len()).sum::<usize>();
+    if unowned > 0 {
         limits.wait = Duration::ZERO;
     }
     if owners.is_empty() {
@@ -330,16 +301,25 @@ async fn read_at_owners(
     }
     if owners.len() > 1 && limits.min_bytes > 1 {
         let deadline = rt::now() + limits.wait;
-        wait_at_owners(shard, &owners, limits, deadline, locality).await;
+        wait_at_owners(shard, &mut owners, limits, deadline, locality).await;
         (limits.min_bytes, limits.wait) = (1, deadline - rt::now());
     }
-    let got = call_owners(request, &mut owners, items.len(), limits, locality).await;
+    let count = unowned + owners.values().map(|owned| owned.count).sum::<usize>();
+    let got = call_owners(request, &mut owners, count, limits, locality).await;
     let mut held = Vec::new();
     for (owned, read) in owners.into_values().zip(got) {
         held.extend(read.held);
-        for (place, read) in owned.places.into_iter().zip(read.partitions) {
-            reads[place] = read;
+        if is_watched {
+            items.extend(read.due.into_iter().map(|(target, wanted)| FetchItem { wanted, target: Ok(target) }));
+            reads.extend(read.partitions);
+        } else {
+            owned.places.into_iter().zip(read.partitions).for_each(|(place, read)| reads[place] = read);
         }
+    }
+    if is_watched && !items.is_sorted_by_key(|item| item.wanted.turn) {
+        let mut results: Vec<_> = items.drain(..).zip(reads).collect();
+        results.sort_by_cached_key(|(item, _)| item.wanted.turn);
+        (*items, reads) = results.into_iter().unzip();
     }
     (reads, held)
 }
@@ -348,7 +328,7 @@ async fn read_at_owners(
 /// The results of an owner have the order in which its places are afterwards.
 async fn call_owners(
     request: &RequestContext,
-    owners: &mut BTreeMap<ShardId, Owned>,
+    owners: &mut BTreeMap<ShardId, OwnedPartitions>,
     count: usize,
     FetchLimits { min_bytes, max_bytes, wait, read_committed }: FetchLimits,
     locality: &Locality,
@@ -356,11 +336,11 @@ async fn call_owners(
     let shard = request.shard();
     let may_last = owners.len() > 1 && min_bytes > 0 && !wait.is_zero();
     let deadline = (!may_last).then(|| rt::now() + wait);
-    let parts = owners.iter_mut().map(|(owner, Owned { places, items: partitions })| {
-        let (partitions, locality) = (std::mem::take(partitions), locality.clone());
-        let max_bytes = share_of(max_bytes, places.len(), count);
-        let fetch = OwnerFetch { partitions, min_bytes, max_bytes, deadline, locality, read_committed };
-        FetchPart { owner: *owner, fetch, places }
+    let parts = owners.iter_mut().map(|(owner, owned)| {
+        let (partitions, watchlist) = (std::mem::take(&mut owned.listed), owned.watchlist.take());
+        let (max_bytes, locality) = (share_of(max_bytes, owned.count, count), locality.clone());
+        let fetch = OwnerFetch { partitions, watchlist, min_bytes, max_bytes, deadline, locality, read_committed };
+        FetchPart { owner: *owner, fetch, places: &mut owned.places }
     });
     match may_last {
         true => request.lasting_waits().read(shard, parts, wait).await,
@@ -379,7 +359,7 @@ fn start_read(shard: &Rc<KafkaShard>, FetchPart { owner, fetch, .. }: FetchPart<
 /// or `deadline` has passed.
 async fn wait_at_owners(
     shard: &Rc<KafkaShard>,
-    owners: &BTreeMap<ShardId, Owned>,
+    owners: &mut BTreeMap<ShardId, OwnedPartitions>,
     FetchLimits { min_bytes, read_committed, .. }: FetchLimits,
     deadline: Instant,
     locality: &Locality,
@@ -387,10 +367,10 @@ async fn wait_at_owners(
     let count = owners.len() as u64;
     let mut min_bytes_each = vec![min_bytes.div_ceil(count); owners.len()];
     loop {
-        let call = |((owner, owned), min_bytes): ((&ShardId, &Owned), &u64)| {
-            let partitions = owned.items.clone();
+        let call = |((owner, owned), min_bytes): ((&ShardId, &mut OwnedPartitions), &u64)| {
             let fetch = OwnerFetch {
-                partitions,
+                partitions: owned.listed.clone(),
+                watchlist: owned.watchlist.as_mut().map(WatchlistUpdate::take),
                 min_bytes: *min_bytes,
                 max_bytes: 0,
                 deadline: Some(deadline),
@@ -398,11 +378,11 @@ async fn wait_at_owners(
                 read_committed,
             };
             let look = move |owner: Rc<KafkaShard>, waiting: Rc<WaitingFetch>| async move {
-                owner::wait_here(owner.cluster(), fetch, &waiting).await
+                owner::wait_here(&owner, fetch, &waiting).await
             };
             OwnerCall::start(shard, *owner, look)
         };
-        let got = first_ends_the_others(owners.iter().zip(&min_bytes_each).map(call).collect()).await;
+        let got = first_ends_the_others(owners.iter_mut().zip(&min_bytes_each).map(call).collect()).await;
         let available: u64 = got.iter().map(|standing| standing.available).sum();
         if available >= min_bytes || rt::now() >= deadline || got.iter().any(|standing| standing.urgent) {
             return;
@@ -447,18 +427,14 @@ fn respond(
     let mut response = FetchResponse { session_id: fetchable.session, ..Default::default() };
     let mut redirects = Redirects::from(shard.cluster().node());
     let mut sessions = shard.sessions();
-    let mut got_records = Vec::new();
     for (place, (item, read)) in items.iter().zip(reads).enumerate() {
-        let told = SentOffsets {
-            high_watermark: read.high_watermark,
-            last_stable: read.last_stable,
-            log_start: read.log_start,
-        };
-        let told = (!read.error.is_error()).then_some(told);
-        let news = fetchable.session != 0 && sessions.is_news(fetchable.session, &item.key, told);
+        let key = &item.wanted.key;
+        let news = fetchable.session != 0 && sessions.is_news(fetchable.session, key, read.offsets());
         let has_records = !read.batches.is_empty();
         if has_records {
-            got_records.extend((fetchable.session != 0).then_some(&item.key));
+            if fetchable.session != 0 {
+                sessions.served(fetchable.session, key);
+            }
             shard.stats().bytes_fetched.update(|sum| sum + read.batches.iter().map(|it| it.len() as u64).sum::<u64>());
         }
         if !fetchable.incremental || news || has_records || read.advice.is_some() || read.error.is_error() {
@@ -469,12 +445,8 @@ fn respond(
             {
                 data.current_leader = LeaderIdAndEpoch { leader_id: leader.node, leader_epoch: leader.epoch };
             }
-            push(&mut response, &item.key, data, if fetchable.incremental { &[] } else { &items[place + 1..] });
+            push(&mut response, key, data, if fetchable.incremental { &[] } else { &items[place + 1..] });
         }
-    }
-    if !got_records.is_empty() {
-        let got_records: ailurus_base::HashSet<&PartitionKey> = got_records.into_iter().collect();
-        sessions.served(fetchable.session, |key| got_records.contains(key));
     }
     let endpoint = |node: Node| NodeEndpoint { node_id: node.id, host: node.host, port: node.port, rack: node.rack };
     response.node_endpoints = redirects.nodes(shard.brokers(), request.listener()).into_iter().map(endpoint).collect();
@@ -494,7 +466,8 @@ fn push(response: &mut FetchResponse, key: &PartitionKey, data: PartitionData, f
                 TopicKey::Name(name) => (name.clone(), TopicId::NONE),
                 TopicKey::Id(id) => (Str::new(), *id),
             };
-            let mut partitions = Vec::with_capacity(1 + following.iter().take_while(|it| it.key.0 == key.0).count());
+            let mut partitions =
+                Vec::with_capacity(1 + following.iter().take_while(|it| it.wanted.key.0 == key.0).count());
             partitions.push(data);
             response.responses.push(FetchableTopicResponse { topic, topic_id, partitions });
         }
@@ -508,7 +481,7 @@ fn partition_data(shard: &KafkaShard, item: &FetchItem, read: PartitionRead, rea
         _ => (Default::default(), -1),
     };
     PartitionData {
-        partition_index: item.key.1,
+        partition_index: item.wanted.key.1,
         error_code: read.error,
         high_watermark: read.high_watermark,
         last_stable_offset: read.last_stable,

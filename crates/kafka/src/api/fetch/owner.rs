@@ -15,6 +15,7 @@ use bytes::Bytes;
 
 use super::session::{PartitionFetch, SentOffsets};
 use super::waits::WaitingFetch;
+use super::watchlist::{WatchedPartition, Watchlist, WatchlistUpdate};
 use crate::errors;
 use crate::shard::KafkaShard;
 
@@ -40,6 +41,8 @@ pub(crate) const MISFITS_MAX: u32 = 8;
 /// The part of a fetch that concerns one owner.
 pub(crate) struct OwnerFetch {
     pub(crate) partitions: Vec<(TopicIdPartition, PartitionFetch)>,
+    /// If this is set, the due partitions of the watchlist take the place of `partitions`.
+    pub(crate) watchlist: Option<WatchlistUpdate>,
     pub(crate) min_bytes: u64,
     pub(crate) max_bytes: usize,
     /// Without a deadline, only the shard that asked ends a wait for too few records.
@@ -73,6 +76,8 @@ pub(crate) enum Advice {
 /// The results of one owner in the order of the request, with the memory that they take.
 pub(crate) struct OwnerRead {
     pub(crate) partitions: Vec<PartitionRead>,
+    /// With a watchlist, the partitions to which the results belong.
+    pub(crate) due: Vec<WatchedPartition>,
     /// Set if there is something to report to the client at once, even if there are no records.
     pub(crate) urgent: bool,
     pub(crate) held: Option<Foreign<Permit>>,
@@ -103,10 +108,20 @@ impl OwnerFetch {
     /// equal to `other`, if that is possible. Clients rotate their partitions from fetch to fetch.
     pub(super) fn rotation_to(&self, other: &OwnerFetch) -> Option<usize> {
         let terms = |it: &OwnerFetch| (it.min_bytes, it.max_bytes, it.deadline, it.read_committed);
-        let rotation = self.partitions.iter().position(|partition| Some(partition) == other.partitions.first())?;
+        let rotation = match (&self.watchlist, &other.watchlist) {
+            (Some(update), Some(earlier)) => update.continues(earlier).then_some(0)?,
+            _ => self.partitions.iter().position(|partition| Some(partition) == other.partitions.first())?,
+        };
         let (front, back) = self.partitions.split_at(rotation);
         let has_same_terms = terms(self) == terms(other) && self.locality == other.locality;
         (has_same_terms && back.iter().chain(front).eq(&other.partitions)).then_some(rotation)
+    }
+
+    /// Returns the due partitions of `watchlist`, and a fetch of them on the same terms.
+    fn of_due(&self, cluster: &ClusterShard, watchlist: &Watchlist) -> (Vec<WatchedPartition>, OwnerFetch) {
+        let due = watchlist.due(|watched| find_quiet(cluster, watched, self.read_committed));
+        let partitions = due.iter().map(|(target, wanted)| (*target, wanted.partition_fetch)).collect();
+        (due, OwnerFetch { partitions, watchlist: None, locality: self.locality.clone(), ..*self })
     }
 
     /// Returns whether the deadline has passed, or the shard that asked has ended the wait.
@@ -134,6 +149,12 @@ impl PartitionRead {
             batches: Vec::new(),
             aborted: Vec::new(),
         }
+    }
+
+    /// Returns the offsets that the client is told, or `None` with an error.
+    pub(super) fn offsets(&self) -> Option<SentOffsets> {
+        let &PartitionRead { high_watermark, last_stable, log_start, .. } = self;
+        (!self.error.is_error()).then_some(SentOffsets { high_watermark, last_stable, log_start })
     }
 
     fn of(read: BatchesRead) -> Self {
@@ -170,7 +191,7 @@ impl OwnerRead {
             log_start,
             ..PartitionRead::failed(ErrorCode::None)
         };
-        OwnerRead { partitions: offsets.iter().map(read).collect(), urgent: false, held: None }
+        OwnerRead { partitions: offsets.iter().map(read).collect(), due: Vec::new(), urgent: false, held: None }
     }
 
     /// Returns whether there are neither records nor anything else to report to the client.
@@ -189,6 +210,10 @@ pub(crate) async fn fetch_here(
     waiting: &WaitingFetch,
     notice: Option<Notice<Vec<SentOffsets>>>,
 ) -> OwnerRead {
+    if let Some(update) = &fetch.watchlist {
+        let watchlist = shard.watchlists().apply(update, waiting.waiter());
+        return fetch_due(shard, fetch, &watchlist, waiting, notice).await;
+    }
     let cluster = shard.cluster();
     let (mut standing, mut registered) = (look(cluster, fetch), None);
     if let Some(notice) = notice.filter(|_| standing.available == 0 && !standing.suffices(fetch))
@@ -214,22 +239,82 @@ pub(crate) async fn fetch_here(
     }
 }
 
-/// Waits like [`fetch_here`], but reads no records. Returns the amount of data that could be read
-/// then.
-pub(crate) async fn wait_here(cluster: &ClusterShard, fetch: OwnerFetch, waiting: &WaitingFetch) -> ReadableAmount {
-    until_enough(cluster, &fetch, waiting, look(cluster, &fetch), &mut None).await
+/// Like [`fetch_here`], for the due partitions of a watchlist. The notice has no offsets, and is
+/// posted once no partition is due.
+async fn fetch_due(
+    shard: &KafkaShard,
+    terms: &OwnerFetch,
+    watchlist: &Watchlist,
+    waiting: &WaitingFetch,
+    mut notice: Option<Notice<Vec<SentOffsets>>>,
+) -> OwnerRead {
+    let (cluster, mut has_read_nothing) = (shard.cluster(), false);
+    loop {
+        let (due, fetch) = terms.of_due(cluster, watchlist);
+        let standing = look(cluster, &fetch);
+        let reads = standing.suffices(&fetch) || fetch.is_over(waiting);
+        // After a read that has found nothing, the next one is followed by a wait.
+        let registered = (!reads || has_read_nothing).then(|| register(cluster, &fetch, waiting.waiter()));
+        if reads {
+            let read = read_all(shard, &fetch, standing).await;
+            if fetch.min_bytes == 0 || !read.is_empty() || fetch.is_over(waiting) {
+                return OwnerRead { due, ..read };
+            }
+            has_read_nothing = true;
+        } else if let Some(notice) = notice.take_if(|_| due.is_empty()) {
+            waiting.waiter().post_until_notified(notice.post(Vec::new()));
+        }
+        if registered.is_some() {
+            fetch.until_notified(waiting).await;
+        }
+    }
 }
 
-/// Returns the offsets of all partitions, unless one of them is not led here. A follower may cease
-/// to serve reads without a notification.
-fn offsets_of_leaders(cluster: &ClusterShard, fetch: &OwnerFetch) -> Option<Vec<SentOffsets>> {
-    let offsets = |(target, _): &(TopicIdPartition, PartitionFetch)| {
-        let partition = cluster.partition(*target)?;
-        let high_watermark = partition.high_watermark()?;
-        let (last_stable, log_start) = (partition.stable_below(high_watermark).0, partition.log_start().0);
-        Some(SentOffsets { high_watermark: high_watermark.0, last_stable, log_start })
+/// Waits like [`fetch_here`], but reads no records. Returns the amount of data that could be read
+/// then.
+pub(crate) async fn wait_here(shard: &KafkaShard, fetch: OwnerFetch, waiting: &WaitingFetch) -> ReadableAmount {
+    let cluster = shard.cluster();
+    let Some(update) = &fetch.watchlist else {
+        return until_enough(cluster, &fetch, waiting, look(cluster, &fetch), &mut None).await;
     };
-    fetch.partitions.iter().map(offsets).collect()
+    let watchlist = shard.watchlists().apply(update, waiting.waiter());
+    loop {
+        let (_, due) = fetch.of_due(cluster, &watchlist);
+        let standing = look(cluster, &due);
+        if standing.suffices(&fetch) || fetch.is_over(waiting) {
+            return standing;
+        }
+        let _registered = register(cluster, &due, waiting.waiter());
+        fetch.until_notified(waiting).await;
+    }
+}
+
+/// Returns the partition if it has nothing to report until it notifies its waiters: it leads, and
+/// the client knows its offsets and has read all records.
+fn find_quiet(
+    cluster: &ClusterShard,
+    (target, wanted): &WatchedPartition,
+    read_committed: bool,
+) -> Option<Rc<Partition>> {
+    let told = wanted.told?;
+    let end = if read_committed { told.last_stable } else { told.high_watermark };
+    let partition = (wanted.partition_fetch.offset >= end).then(|| cluster.partition(*target))??;
+    let is_quiet =
+        offsets_of_leader(&partition)? == told && check_position(&partition, &wanted.partition_fetch).is_ok();
+    is_quiet.then_some(partition)
+}
+
+/// Returns the offsets of all partitions, unless one of them is not led here.
+fn offsets_of_leaders(cluster: &ClusterShard, fetch: &OwnerFetch) -> Option<Vec<SentOffsets>> {
+    fetch.partitions.iter().map(|(target, _)| offsets_of_leader(&*cluster.partition(*target)?)).collect()
+}
+
+/// Returns the offsets of a partition that leads. A follower may cease to serve reads without a
+/// notification.
+fn offsets_of_leader(partition: &Partition) -> Option<SentOffsets> {
+    let high_watermark = partition.high_watermark()?;
+    let (last_stable, log_start) = (partition.stable_below(high_watermark).0, partition.log_start().0);
+    Some(SentOffsets { high_watermark: high_watermark.0, last_stable, log_start })
 }
 
 /// Registers for the notifications of every partition. No event after this call is missed.
@@ -300,7 +385,7 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: ReadableAmou
         drop(permit.split(permit.bytes().saturating_sub(total as u64)));
     }
     let held = permit.filter(|_| total > 0).map(Foreign::unawaited);
-    OwnerRead { partitions, urgent: standing.urgent, held }
+    OwnerRead { partitions, due: Vec::new(), urgent: standing.urgent, held }
 }
 
 async fn read_one(

@@ -27,8 +27,8 @@ use ailurus_wire::{ErrorCode, Str, TopicId};
 /// `min.incremental.fetch.session.eviction.ms`).
 const EVICTABLE_AFTER: Duration = Duration::from_secs(120);
 
-/// Largest number of bytes that one partition of a session takes: its entries in a map and in a
-/// list that may both be half empty, and a topic name of up to 249 bytes.
+/// Largest number of bytes that one partition of a session takes: its entries in two maps that may
+/// both be half empty, and a topic name of up to 249 bytes.
 const PARTITION_BYTES: u64 = 512;
 const _: () = assert!(TOPIC_NAME_MAX as u64 <= PARTITION_BYTES / 2);
 
@@ -60,8 +60,19 @@ pub(crate) struct SentOffsets {
     pub(crate) log_start: i64,
 }
 
+/// A partition that a fetch wants, with its state in the session.
+#[derive(Clone)]
+pub(crate) struct WantedPartition {
+    pub(crate) key: PartitionKey,
+    pub(crate) partition_fetch: PartitionFetch,
+    /// Partitions are served in the order of their turns. No turn is used twice in a session.
+    pub(crate) turn: u64,
+    pub(crate) told: Option<SentOffsets>,
+}
+
 struct CachedPartition {
     partition_fetch: PartitionFetch,
+    turn: u64,
     told: Option<SentOffsets>,
 }
 
@@ -70,9 +81,10 @@ pub(crate) struct FetchSession {
     principal: Principal,
     epoch: i32,
     partitions: HashMap<PartitionKey, CachedPartition>,
-    /// The order in which partitions are served. Partitions that returned records move to the end,
-    /// so that none starves.
-    order: Vec<PartitionKey>,
+    /// The number of partitions of each topic.
+    topics: HashMap<TopicKey, usize>,
+    /// The next turn. Partitions that returned records get a new one, so that none starves.
+    next_turn: u64,
     last_used: Instant,
 }
 
@@ -96,14 +108,18 @@ pub(crate) struct SessionRequest<'a> {
     pub(crate) epoch: i32,
 }
 
-/// The partitions that a request fetches, and the form of its response.
+/// The partitions that a request names, and the form of its response.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Fetchable {
     /// The session id in the response, or 0 for none.
     pub(crate) session: i32,
     /// Whether the response contains only the partitions with news.
     pub(crate) incremental: bool,
+    /// The session epoch of the request.
+    pub(crate) epoch: i32,
+    /// An incremental fetch also wants the other partitions of its session.
     pub(crate) partitions: Vec<(PartitionKey, PartitionFetch)>,
+    pub(crate) forgotten: Vec<PartitionKey>,
 }
 
 impl Sessions {
@@ -121,12 +137,12 @@ impl Sessions {
         self.by_id.len()
     }
 
-    /// Applies a request to its session and returns the partitions to fetch.
+    /// Applies a request to its session.
     pub(crate) fn begin(
         &mut self,
         asked: SessionRequest<'_>,
         partition_fetches: Vec<(PartitionKey, PartitionFetch)>,
-        forgotten: &[PartitionKey],
+        forgotten: Vec<PartitionKey>,
         now: Instant,
         new_id: impl FnMut() -> i32,
     ) -> Result<Fetchable, ErrorCode> {
@@ -142,14 +158,20 @@ impl Sessions {
             0 if !partition_fetches.is_empty() => self.open(asked.principal, &partition_fetches, now, new_id),
             _ => 0,
         };
-        Ok(Fetchable { session, incremental: false, partitions: partition_fetches })
+        Ok(Fetchable {
+            session,
+            incremental: false,
+            epoch: asked.epoch,
+            partitions: partition_fetches,
+            forgotten: Vec::new(),
+        })
     }
 
     fn go_on(
         &mut self,
         asked: SessionRequest<'_>,
         partition_fetches: Vec<(PartitionKey, PartitionFetch)>,
-        forgotten: &[PartitionKey],
+        forgotten: Vec<PartitionKey>,
         now: Instant,
     ) -> Result<Fetchable, ErrorCode> {
         let session = self.by_id.get_mut(&asked.id).filter(|session| session.principal == *asked.principal);
@@ -157,30 +179,33 @@ impl Sessions {
         if session.epoch != asked.epoch {
             return Err(ErrorCode::InvalidFetchSessionEpoch);
         }
-        let names = |key: &PartitionKey| matches!(key.0, TopicKey::Name(_));
-        let known = session.order.first().map(names);
-        if partition_fetches.iter().any(|(key, _)| known.is_some_and(|known| known != names(key))) {
+        let names = |topic: &TopicKey| matches!(topic, TopicKey::Name(_));
+        let known = session.topics().next().map(names);
+        if partition_fetches.iter().any(|(key, _)| known.is_some_and(|known| known != names(&key.0))) {
             return Err(ErrorCode::FetchSessionTopicIdError);
         }
         session.epoch = next_epoch(session.epoch);
         session.last_used = now;
-        let before = session.order.len();
-        session.forget(forgotten);
-        session.partition_fetch(partition_fetches);
-        self.partitions = self.partitions - before + session.order.len();
+        let before = session.len();
+        session.forget(&forgotten);
+        session.partition_fetch(&partition_fetches);
+        self.partitions = self.partitions - before + session.len();
         if self.partitions > self.partitions_max {
             // On this error, the client names all of its partitions at once. If they are too many
             // for a session, it is served without one.
             self.end(asked.id);
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        let partitions =
-            session.order.iter().map(|key| (key.clone(), session.partitions[key].partition_fetch)).collect();
-        if session.order.is_empty() {
-            self.end(asked.id);
-            return Ok(Fetchable { session: 0, incremental: true, partitions });
+        let mut id = asked.id;
+        if session.partitions.is_empty() {
+            self.end(std::mem::take(&mut id));
         }
-        Ok(Fetchable { session: asked.id, incremental: true, partitions })
+        Ok(Fetchable { session: id, incremental: true, epoch: asked.epoch, partitions: partition_fetches, forgotten })
+    }
+
+    /// Returns the session with this id.
+    pub(crate) fn get(&self, id: i32) -> Option<&FetchSession> {
+        self.by_id.get(&id)
     }
 
     /// Ends a session. Returns whether it existed.
@@ -190,14 +215,14 @@ impl Sessions {
 
     /// Removes a session and returns it, so that it can move with its connection.
     pub(crate) fn take(&mut self, id: i32) -> Option<FetchSession> {
-        self.by_id.remove(&id).inspect(|session| self.partitions -= session.order.len())
+        self.by_id.remove(&id).inspect(|session| self.partitions -= session.len())
     }
 
     /// Adds a session from another shard. Drops it if there is no space, or its id is in use.
     pub(crate) fn adopt(&mut self, id: i32, session: FetchSession, now: Instant) {
-        if !self.by_id.contains_key(&id) && self.make_space(session.order.len(), now) {
+        if !self.by_id.contains_key(&id) && self.make_space(session.len(), now) {
             self.used_since = self.used_since.min(session.last_used);
-            self.partitions += session.order.len();
+            self.partitions += session.len();
             self.by_id.insert(id, session);
         }
     }
@@ -233,11 +258,12 @@ impl Sessions {
             principal: principal.clone(),
             epoch: 1,
             partitions: HashMap::default(),
-            order: Vec::new(),
+            topics: HashMap::default(),
+            next_turn: 0,
             last_used: now,
         };
-        session.partition_fetch(partition_fetches.iter().cloned());
-        self.partitions += session.order.len();
+        session.partition_fetch(partition_fetches);
+        self.partitions += session.len();
         self.by_id.insert(id, session);
         id
     }
@@ -266,43 +292,83 @@ impl Sessions {
         news
     }
 
-    /// Moves the partitions that returned records to the end of the order.
-    pub(crate) fn served(&mut self, session: i32, mut got_records: impl FnMut(&PartitionKey) -> bool) {
-        if let Some(session) = self.by_id.get_mut(&session) {
-            let (served, waiting): (Vec<_>, Vec<_>) = session.order.drain(..).partition(|key| got_records(key));
-            session.order = waiting;
-            session.order.extend(served);
+    /// Moves a partition that returned records to the end of the order.
+    pub(crate) fn served(&mut self, session: i32, key: &PartitionKey) {
+        if let Some(session) = self.by_id.get_mut(&session)
+            && let Some(entry) = session.partitions.get_mut(key)
+        {
+            entry.turn = session.next_turn;
+            session.next_turn += 1;
         }
     }
 }
 
 impl FetchSession {
-    fn partition_fetch(&mut self, partition_fetches: impl IntoIterator<Item = (PartitionKey, PartitionFetch)>) {
-        // The partitions of a topic follow each other in the list and share one copy of its name.
-        let mut last: Option<TopicKey> = None;
+    /// Returns the number of partitions.
+    pub(crate) fn len(&self) -> usize {
+        self.partitions.len()
+    }
+
+    /// Returns the topics of the partitions, each once.
+    pub(crate) fn topics(&self) -> impl ExactSizeIterator<Item = &TopicKey> {
+        self.topics.keys()
+    }
+
+    /// Returns all partitions, in the order in which they are served.
+    pub(crate) fn all(&self) -> Vec<WantedPartition> {
+        in_order(self.partitions.iter().collect())
+    }
+
+    /// Like [`FetchSession::all`], for the partitions that are among `keys`.
+    pub(crate) fn select<'a>(&self, keys: impl Iterator<Item = &'a PartitionKey>) -> Vec<WantedPartition> {
+        in_order(keys.filter_map(|key| self.partitions.get_key_value(key)).collect())
+    }
+
+    fn partition_fetch(&mut self, partition_fetches: &[(PartitionKey, PartitionFetch)]) {
         for (key, partition_fetch) in partition_fetches {
-            match self.partitions.get_mut(&key) {
-                Some(entry) => entry.partition_fetch = partition_fetch,
-                None => {
-                    let (topic, partition) = key;
-                    let topic = last.take().filter(|last| *last == topic).unwrap_or_else(|| topic.detached());
-                    last = Some(topic.clone());
-                    self.order.push((topic.clone(), partition));
-                    self.partitions.insert((topic, partition), CachedPartition { partition_fetch, told: None });
-                }
+            match self.partitions.get_mut(key) {
+                Some(entry) => entry.partition_fetch = *partition_fetch,
+                None => self.add(key, *partition_fetch),
             }
         }
     }
 
+    fn add(&mut self, (topic, partition): &PartitionKey, partition_fetch: PartitionFetch) {
+        // The partitions of a topic share one copy of its name.
+        let topic = self.topics.get_key_value(topic).map_or_else(|| topic.detached(), |(known, _)| known.clone());
+        *self.topics.entry(topic.clone()).or_default() += 1;
+        let entry = CachedPartition { partition_fetch, turn: self.next_turn, told: None };
+        self.partitions.insert((topic, *partition), entry);
+        self.next_turn += 1;
+    }
+
     fn forget(&mut self, forgotten: &[PartitionKey]) {
-        if forgotten.is_empty() {
-            return;
-        }
         for key in forgotten {
-            self.partitions.remove(key);
+            if self.partitions.remove(key).is_some() {
+                let count = self.topics.get_mut(&key.0).expect("the topic of each partition is counted");
+                *count -= 1;
+                if *count == 0 {
+                    self.topics.remove(&key.0);
+                }
+            }
         }
-        let partitions = &self.partitions;
-        self.order.retain(|key| partitions.contains_key(key));
+    }
+}
+
+/// Returns each of `entries` once, in the order of their turns.
+fn in_order(mut entries: Vec<(&PartitionKey, &CachedPartition)>) -> Vec<WantedPartition> {
+    entries.sort_by_key(|(_, entry)| entry.turn);
+    entries.dedup_by_key(|(_, entry)| entry.turn);
+    let wanted = |(key, &CachedPartition { partition_fetch, turn, told }): (&PartitionKey, &CachedPartition)| {
+        WantedPartition { key: key.clone(), partition_fetch, turn, told }
+    };
+    entries.into_iter().map(wanted).collect()
+}
+
+impl From<(PartitionKey, PartitionFetch)> for WantedPartition {
+    /// Returns a partition of a full fetch, which is served in the order of its request.
+    fn from((key, partition_fetch): (PartitionKey, PartitionFetch)) -> Self {
+        WantedPartition { key, partition_fetch, turn: 0, told: None }
     }
 }
 
@@ -316,7 +382,8 @@ impl TopicKey {
     }
 }
 
-fn next_epoch(epoch: i32) -> i32 {
+/// Returns the epoch of the request after one with `epoch`.
+pub(crate) fn next_epoch(epoch: i32) -> i32 {
     if epoch == i32::MAX { 1 } else { epoch + 1 }
 }
 
@@ -352,11 +419,15 @@ mod tests {
         let fetchable = sessions.begin(
             SessionRequest { principal: &Principal::ANONYMOUS, id, epoch },
             partition_fetches(partitions),
-            &forgotten,
+            forgotten,
             now,
             new_id,
         )?;
-        Ok((fetchable.session, fetchable.partitions.iter().map(|(key, _)| key.1).collect()))
+        let wanted = match sessions.get(fetchable.session) {
+            Some(session) => session.all().iter().map(|wanted| wanted.key.1).collect(),
+            None => fetchable.partitions.iter().map(|(key, _)| key.1).collect(),
+        };
+        Ok((fetchable.session, wanted))
     }
 
     const NOW: Instant = Instant::ZERO;
@@ -448,7 +519,7 @@ mod tests {
             .begin(
                 SessionRequest { principal: &Principal::ANONYMOUS, id: 0, epoch: 0 },
                 partition_fetches,
-                &[],
+                Vec::new(),
                 NOW,
                 || 1,
             )
@@ -457,7 +528,7 @@ mod tests {
             TopicKey::Name(name) => name.as_str().as_ptr(),
             TopicKey::Id(_) => panic!("it has a name"),
         };
-        let order = &sessions.by_id[&1].order;
+        let order: Vec<_> = sessions.by_id[&1].partitions.keys().cloned().collect();
         assert!(order.iter().all(|key| address(key) == address(&order[0])), "one copy");
         assert!(!frame.as_ptr_range().contains(&address(&order[0])), "which does not hold the frame");
     }
@@ -468,15 +539,24 @@ mod tests {
         begin(&mut sessions, (0, 0), &[1], &[], NOW).expect("a new session");
         let by_id = vec![((TopicKey::Id(TopicId(7)), 1), partition_fetch(0))];
         let asked = SessionRequest { principal: &Principal::ANONYMOUS, id: 1, epoch: 1 };
-        assert_eq!(sessions.begin(asked, by_id, &[], NOW, || 9), Err(ErrorCode::FetchSessionTopicIdError));
+        assert_eq!(sessions.begin(asked, by_id, Vec::new(), NOW, || 9), Err(ErrorCode::FetchSessionTopicIdError));
     }
 
     #[test]
     fn partitions_that_returned_records_move_to_the_end() {
         let mut sessions = Sessions::new(4, u64::MAX);
         begin(&mut sessions, (0, 0), &[1, 2, 3], &[], NOW).expect("a new session");
-        sessions.served(1, |key| key.1 == 1);
+        sessions.served(1, &key(1));
         assert_eq!(begin(&mut sessions, (1, 1), &[], &[], NOW), Ok((1, vec![2, 3, 1])));
+    }
+
+    #[test]
+    fn a_selection_has_each_partition_once_and_in_its_turn() {
+        let mut sessions = Sessions::new(4, u64::MAX);
+        begin(&mut sessions, (0, 0), &[1, 2, 3], &[], NOW).expect("a new session");
+        sessions.served(1, &key(1));
+        let selected = sessions.by_id[&1].select([1, 3, 9, 1].map(key).iter());
+        assert_eq!(selected.iter().map(|wanted| wanted.key.1).collect::<Vec<_>>(), [3, 1]);
     }
 
     #[test]

@@ -20,6 +20,9 @@ pub struct RuntimeConfig {
     /// together. Each shard grants permits for an equal share ([`crate::decompression_memory`]).
     /// With less than 16 MiB per shard, some batches of ordinary clients are refused.
     pub decompression_memory: u64,
+    /// Bytes that are reserved for the buffers of storage on all shards together. As far as buffers
+    /// do not use this memory, the shards keep free buffers in it.
+    pub storage_memory: u64,
     /// When each shard is pinned to one CPU.
     pub pin: Pinning,
     /// How a shard waits for messages from other shards before it sleeps.
@@ -48,7 +51,7 @@ pub struct RuntimeConfig {
     /// wait for.
     pub blocking_threads: usize,
     /// Returns the free pages of the global allocator to the operating system. Each shard calls it
-    /// whenever it frees its unused buffers.
+    /// whenever it frees its unused buffers, unless it is busy.
     pub trim_allocator: fn(),
 }
 
@@ -59,6 +62,7 @@ impl Default for RuntimeConfig {
             backend: Backend::Auto,
             memory: 1 << 30,
             decompression_memory: 512 << 20,
+            storage_memory: 0,
             pin: Pinning::Auto,
             spin: Spin::Auto,
             ring_entries: 1024,

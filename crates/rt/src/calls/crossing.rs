@@ -536,7 +536,7 @@ impl Return {
                 }
             }
             Return::Value(value) | Return::Unawaited(value) => drop(value),
-            Return::Buffer(block) => Shard::with(|shard| shard.slab.put(block)),
+            Return::Buffer(block) => Shard::with(|shard| shard.slab.give_back(block)),
         }
     }
 

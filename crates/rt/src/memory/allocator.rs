@@ -1,10 +1,29 @@
 //! Returns the free pages of the global allocator to the operating system.
 
-// SAFETY: this is the signature in `mimalloc.h`. Any thread may call the function at any time, and
-// it releases only memory that is free.
+use std::ffi::{c_int, c_long};
+
+/// `mi_option_purge_delay` in `mimalloc.h`.
+const PURGE_DELAY_OPTION: c_int = 15;
+/// The time in milliseconds after which a busy process returns free pages, with
+/// [`delay_mimalloc_purges`].
+const PURGE_DELAY_MS: c_long = 60_000;
+
+// SAFETY: these are the signatures in `mimalloc.h`. Any thread may call the functions at any time.
+// `mi_collect` releases only memory that is free. `mi_option_set` checks the option, and stores one
+// word, of which other threads read the old or the new value.
 #[allow(unsafe_code, reason = "see SAFETY above")]
 unsafe extern "C" {
     safe fn mi_collect(force: bool);
+    safe fn mi_option_set(option: c_int, value: c_long);
+}
+
+/// Lets mimalloc keep free pages for a minute instead of a second, unless [`trim_mimalloc`] is
+/// called. Small tails lie on the heap, and are freed and allocated again several times a second.
+///
+/// A program that uses this function must link mimalloc.
+#[inline]
+pub fn delay_mimalloc_purges() {
+    mi_option_set(PURGE_DELAY_OPTION, PURGE_DELAY_MS);
 }
 
 /// Returns this thread's free pages of mimalloc, for [`crate::RuntimeConfig::trim_allocator`].

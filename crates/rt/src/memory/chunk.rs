@@ -34,7 +34,7 @@ struct ChunkPiece {
 impl Chunk {
     /// Creates a chunk for at least `capacity` bytes, rounded as by [`DmaBuf::new`].
     pub fn new(capacity: usize) -> Chunk {
-        let memory = DmaBuf::new(capacity);
+        let memory = DmaBuf::for_chunk(capacity);
         let capacity = memory.capacity();
         Chunk { memory: Arc::new(ChunkMemory(UnsafeCell::new(memory))), filled: 0, capacity }
     }

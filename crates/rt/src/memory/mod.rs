@@ -23,6 +23,15 @@ pub fn memory() -> Rc<Memory> {
     Shard::with(|shard| shard.memory.clone())
 }
 
+/// Returns whether the machine is about to run out of memory, for example because of other
+/// processes. This takes a few system calls. A simulated machine always has enough memory.
+///
+/// # Panics
+/// Panics outside a shard.
+pub fn is_scarce() -> bool {
+    !Shard::with(|shard| shard.is_simulated()) && crate::process::cgroup::is_memory_scarce()
+}
+
 /// Returns this shard's budget for decompression.
 ///
 /// # Panics

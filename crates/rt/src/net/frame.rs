@@ -128,7 +128,7 @@ impl IoBufMut for Frame {
 /// Returns the bytes of memory that [`ConnRx::read`] uses for `len` bytes. This is up to twice as
 /// many, because there are few buffer sizes. Memory limits must use this number.
 pub fn footprint(len: usize) -> usize {
-    if len <= SMALL_FRAME { len } else { slab::rounded(len) }
+    if len <= SMALL_FRAME { len } else { slab::rounded_to_class(len) }
 }
 
 /// Returns the memory as a target for writes by the kernel.

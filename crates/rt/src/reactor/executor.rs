@@ -447,8 +447,12 @@ impl<'a> Loop<'a> {
     fn trim(&mut self, now: u64) {
         if now - self.trimmed_ns >= TRIM_PERIOD_NS {
             self.trimmed_ns = now;
+            // A load needs the free pages of the allocator again at once.
+            let is_busy = self.shard.slab.is_busy();
             self.shard.slab.trim();
-            (self.shard.hub.config.trim_allocator)();
+            if !is_busy {
+                (self.shard.hub.config.trim_allocator)();
+            }
         }
     }
 }

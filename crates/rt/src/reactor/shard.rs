@@ -85,7 +85,7 @@ impl Shard {
             random: Random::new(seed),
             services: RefCell::default(),
             crossing,
-            slab: Slab::new(memory / 4),
+            slab: Slab::new(memory / 4, hub.config.storage_memory / u64::from(hub.shards())),
             memory: Memory::new(memory),
             decompression: DecompressionMemory::new(decompression),
             disk: DiskQueue::new(),

@@ -2,8 +2,8 @@
 //!
 //! A [`DmaBuf`] starts at a 4 KiB boundary and its capacity is a whole number of 4 KiB pages, as
 //! direct I/O requires. Each buffer belongs to the shard that created it (its home shard). Blocks
-//! of the size classes from 4 KiB to 1 MiB return to the slab of their home shard, which keeps them
-//! up to a budget. Larger blocks are not reused.
+//! of the size classes from 4 KiB to 32 MiB return to the slab of their home shard, which keeps
+//! them up to a limit. Other blocks are not reused.
 //!
 //! Invariants: every byte of a block was written at least once, because new blocks are zeroed. A
 //! buffer that is dropped on another shard returns to its home shard with the next batch of
@@ -15,8 +15,8 @@ use crate::calls::crossing::Return;
 use crate::calls::hub::{HubMessage, Inbox};
 use crate::reactor::shard::Shard;
 use bytes::Bytes;
-use slab::{PageBlock, class, rounded};
-use std::ops::{Deref, DerefMut};
+use slab::{PageBlock, class, rounded, rounded_to_class};
+use std::ops::{Deref, DerefMut, Range};
 use std::ptr::NonNull;
 use std::slice;
 use std::sync::Arc;
@@ -38,27 +38,33 @@ impl DmaBuf {
     /// this is called outside a shard.
     pub fn new(capacity: usize) -> DmaBuf {
         let capacity = rounded(capacity);
-        let (block, home) = Shard::try_with(|shard| (shard.slab.take_or_make(capacity), Some(shard.inbox.clone())))
+        let (block, home) = Shard::try_with(|shard| (shard.slab.lend(capacity), Some(shard.inbox.clone())))
             .unwrap_or_else(|| (PageBlock::new(capacity), None));
         DmaBuf { block: Some(block), len: 0, home }
     }
 
     /// Like [`DmaBuf::new`], for bytes that a peer has announced but may never send. This
     /// creates an arena only while other buffers of this size need arenas too. Any other new block
-    /// that is not on the heap uses no memory for a page until the page is written.
+    /// that is not on the heap uses no memory for a page until the page is written. The capacity is
+    /// rounded up to a size class above 1 MiB, too.
     pub(crate) fn announced(capacity: usize) -> DmaBuf {
-        let capacity = rounded(capacity);
-        let (kept, home) =
-            Shard::try_with(|shard| (shard.slab.take_or_join_growth(capacity), Some(shard.inbox.clone())))
-                .unwrap_or((None, None));
-        DmaBuf { block: Some(kept.unwrap_or_else(|| PageBlock::new(capacity))), len: 0, home }
+        let capacity = rounded_to_class(capacity);
+        let (block, home) = Shard::try_with(|shard| (shard.slab.lend_announced(capacity), Some(shard.inbox.clone())))
+            .unwrap_or_else(|| (PageBlock::new(capacity), None));
+        DmaBuf { block: Some(block), len: 0, home }
     }
 
-    /// Like [`DmaBuf::announced`], but never reuses a kept block. All pages of a kept block use
-    /// memory, even those that are not needed.
+    /// Like [`DmaBuf::announced`], but does not use the slab. All pages of a kept block use memory,
+    /// even those that are not needed.
     pub(crate) fn untouched(capacity: usize) -> DmaBuf {
-        let home = Shard::try_with(|shard| shard.inbox.clone());
-        DmaBuf { block: Some(PageBlock::new(rounded(capacity))), len: 0, home }
+        DmaBuf { block: Some(PageBlock::new(rounded(capacity))), len: 0, home: None }
+    }
+
+    /// Like [`DmaBuf::new`], for a buffer that [`chunk_around`] finds.
+    pub(crate) fn for_chunk(capacity: usize) -> DmaBuf {
+        let buf = DmaBuf::new(capacity);
+        Shard::try_with(|shard| shard.slab.list_chunk(buf.block()));
+        buf
     }
 
     /// Creates a buffer with a copy of `bytes`.
@@ -190,6 +196,12 @@ impl Drop for DmaBuf {
     }
 }
 
+/// Returns the addresses of the memory that `bytes` keep allocated, if they are a piece of a
+/// [`Chunk`](crate::Chunk) of this shard whose capacity is a size class.
+pub fn chunk_around(bytes: &[u8]) -> Option<Range<usize>> {
+    Shard::try_with(|shard| shard.slab.chunk_around(bytes.as_ptr().addr())).flatten()
+}
+
 /// Returns `bytes` for code that depends on their offset within a page. The allocator chooses this
 /// offset for bytes on the heap, so a simulation gets a page-aligned copy.
 pub fn with_repeatable_alignment(bytes: &Bytes) -> Bytes {
@@ -222,7 +234,7 @@ pub(crate) fn go_home(home: &Arc<Inbox>, value: Return) {
 
 #[cfg(test)]
 mod tests {
-    use super::slab::{ARENA, KEPT_MAX, MAPPED_MIN};
+    use super::slab::{ARENA, CUT_MAX, MAPPED_MIN};
     use super::*;
 
     #[test]
@@ -254,7 +266,7 @@ mod tests {
         const TOTAL: usize = 32 << 20;
         let machine = crate::run(crate::RuntimeConfig { shards: 1, ..crate::RuntimeConfig::small() }, || async {
             let kept = || Shard::with(|shard| shard.slab.kept_bytes() as usize);
-            for size in [MAPPED_MIN, 256 << 10, KEPT_MAX, KEPT_MAX + PAGE, 3 << 20] {
+            for size in [MAPPED_MIN, 256 << 10, CUT_MAX, CUT_MAX + PAGE, 3 << 20] {
                 // With this many buffers, [`DmaBuf::new`] would have created arenas and kept some
                 // blocks of the last one.
                 let mut announced: Vec<DmaBuf> = (0..=TOTAL / size).map(|_| DmaBuf::announced(size)).collect();
@@ -271,16 +283,38 @@ mod tests {
                 }
             }
             // A kept block may be reused, because its pages already use memory.
-            let mut used = DmaBuf::new(KEPT_MAX);
+            let mut used = DmaBuf::new(CUT_MAX);
             used.whole_mut().fill(7);
             let place = used.start();
             drop(used);
-            assert_eq!(kept(), KEPT_MAX);
-            let again = DmaBuf::announced(KEPT_MAX);
+            assert_eq!(kept(), CUT_MAX);
+            let again = DmaBuf::announced(CUT_MAX);
             assert_eq!((again.start(), again.len(), kept()), (place, 0, 0));
             // The block returns to the slab like that of any other buffer.
             drop(again);
-            assert_eq!(kept(), KEPT_MAX);
+            assert_eq!(kept(), CUT_MAX);
+        });
+        machine.expect("the machine runs");
+    }
+
+    #[test]
+    fn large_frames_of_similar_sizes_use_the_same_pages() {
+        let machine = crate::run(crate::RuntimeConfig { shards: 1, ..crate::RuntimeConfig::small() }, || async {
+            DmaBuf::announced(1_600_000).whole_mut().fill(7);
+            assert!(DmaBuf::announced(1_700_000).whole().iter().all(|byte| *byte == 7));
+        });
+        machine.expect("the machine runs");
+    }
+
+    #[test]
+    fn a_chunk_is_found_as_long_as_a_piece_keeps_it_allocated() {
+        let machine = crate::run(crate::RuntimeConfig { shards: 1, ..crate::RuntimeConfig::small() }, || async {
+            let piece = crate::Chunk::new(MAPPED_MIN).push(100, |bytes| bytes.fill(1));
+            let start = piece.as_ptr().addr();
+            assert_eq!(chunk_around(&piece[50..]), Some(start..start + MAPPED_MIN));
+            drop(piece);
+            let reused = DmaBuf::from_slice(&vec![2; MAPPED_MIN]);
+            assert_eq!((reused.as_ptr().addr(), chunk_around(&reused)), (start, None));
         });
         machine.expect("the machine runs");
     }

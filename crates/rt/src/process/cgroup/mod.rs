@@ -17,6 +17,9 @@ use std::sync::LazyLock;
 /// The usual place of the hierarchy of version 2, and of the directories of those of version 1.
 const USUAL_MOUNT: &str = "/sys/fs/cgroup";
 
+/// Memory is scarce if less than that of the machine divided by this number is available.
+const SCARCE_PART: u64 = 16;
+
 /// The table of mounts may be long, so it is read once. The process may change its groups.
 static MOUNTS: LazyLock<Vec<Mount>> =
     LazyLock::new(|| mounts(&read("/proc/self/mountinfo".as_ref()).unwrap_or_default()));
@@ -25,6 +28,11 @@ static MOUNTS: LazyLock<Vec<Mount>> =
 /// killed or throttled: that of the machine, or the lowest limit of its cgroups.
 pub fn memory_bytes() -> Option<u64> {
     MachineFiles { mounts: &MOUNTS, read: &read }.memory_bytes()
+}
+
+/// Returns whether little of the machine's memory is available to any process.
+pub(crate) fn is_memory_scarce() -> bool {
+    MachineFiles { mounts: &[], read: &read }.is_memory_scarce()
 }
 
 /// Returns the number of CPUs that the calling thread may use at the same time, given its affinity
@@ -77,6 +85,11 @@ impl MachineFiles<'_> {
         let version_1 = limits.filter_map(|it| self.number(&it.join("memory.limit_in_bytes"))).chain(inherited);
         // Without a limit, version 1 has a number close to the largest one.
         version_2.chain(version_1).filter(|bytes| *bytes < 1 << 62).chain(machine).min()
+    }
+
+    fn is_memory_scarce(&self) -> bool {
+        let [available, total] = ["MemAvailable:", "MemTotal:"].map(|name| self.field("/proc/meminfo".as_ref(), name));
+        available.zip(total).is_some_and(|(available, total)| available < total / SCARCE_PART)
     }
 
     /// A part of a CPU is not counted: a shard that used it would make the kernel pause all shards.

@@ -127,3 +127,11 @@ fn no_limit_is_not_an_amount_of_memory() {
     };
     assert_eq!(MachineFiles { mounts: &[], read: &read }.memory_bytes(), None);
 }
+
+#[test]
+fn memory_is_scarce_if_less_than_a_sixteenth_is_available() {
+    for (line, is_scarce) in [("MemAvailable: 99 kB", true), ("MemAvailable: 100 kB", false), ("", false)] {
+        let read = |_: &Path| Some(format!("MemTotal: 1600 kB\nMemFree: 1 kB\n{line}\n"));
+        assert_eq!(MachineFiles { mounts: &[], read: &read }.is_memory_scarce(), is_scarce, "{line}");
+    }
+}

@@ -68,6 +68,7 @@ impl Replica {
         let term = self.leads_in()?;
         assert_eq!(base, self.next_offset(), "a proposal follows the log's end");
         let index = self.log.writer().append(term, entry)?;
+        self.log.reader().offer_until(last.next());
         self.consensus.take(RaftEvent::Proposed { last: index });
         if self.log.frontiers().visible >= index {
             // Consumers may read the entry from memory, and the log does not notify the driver in

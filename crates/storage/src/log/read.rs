@@ -129,6 +129,12 @@ impl<'a> LogReader<'a> {
         self.log.segments().reader().note_consumer(from, to);
     }
 
+    /// Records that consumers may come for the batches before `end`, because this replica has
+    /// appended them as the leader. A large cache keeps them for minutes after they were drained.
+    pub fn offer_until(self, end: Offset) {
+        self.log.segments().reader().offer_until(end);
+    }
+
     /// Returns the approximate size in bytes of the batches that a read of `from..below` would
     /// find. The number may be a little too high, and closed segments count completely.
     /// This is cheap and precise enough to decide whether a fetch waits.

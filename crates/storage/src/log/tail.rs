@@ -37,8 +37,11 @@ const SMALL_SHARE: usize = 8;
 // A chunk is up to twice as large as the entries in it, and the new one must be smaller.
 const _: () = assert!(SMALL_SHARE > 2, "the entries would move to a chunk of the same size");
 
-/// A tail that postpones its chunks uses them from this many times their minimum size on.
-const POSTPONED_FACTOR: u64 = 4;
+/// Chunks grow beyond this size in bytes only for large entries. The last chunk of a tail is half
+/// unused on average, and the cache keeps it allocated.
+const ORDINARY_CHUNK_BYTES: usize = 128 << 10;
+/// Chunks grow until they hold at least this many entries, so that little is unused at their ends.
+const CHUNK_ENTRIES: usize = 8;
 
 /// An entry of the tail, with its sequence number in the journal.
 #[derive(Clone, Debug)]
@@ -95,8 +98,6 @@ pub(crate) struct Tail {
     entries: VecDeque<TailEntry>,
     chunk: Option<Chunk>,
     chunk_sizes: (usize, usize),
-    /// Whether the first chunk is postponed; see [`Tail::postpone_chunks`].
-    is_postponing: bool,
     cost: u64,
     /// The unused bytes of all entries.
     unused: u64,
@@ -106,13 +107,7 @@ impl Tail {
     /// Creates an empty tail. `chunk_sizes` are the minimum and the maximum size of its chunks in
     /// bytes.
     pub(crate) fn new(chunk_sizes: (usize, usize)) -> Self {
-        Tail { entries: VecDeque::new(), chunk: None, chunk_sizes, is_postponing: false, cost: 0, unused: 0 }
-    }
-
-    /// Lets the tail become larger before it uses chunks, until it is empty. Thousands of tails
-    /// that are drained at about the size of a chunk would leave their first one mostly unused.
-    pub(crate) fn postpone_chunks(&mut self) {
-        self.is_postponing = true;
+        Tail { entries: VecDeque::new(), chunk: None, chunk_sizes, cost: 0, unused: 0 }
     }
 
     /// Appends a copy of a batch, with `header` written over its first bytes. Returns the copy. It
@@ -148,8 +143,7 @@ impl Tail {
 
     /// Returns whether the tail needs no chunk with `len` more bytes.
     fn stays_small(&self, len: usize) -> bool {
-        let factor = if self.is_postponing { POSTPONED_FACTOR } else { 1 };
-        self.chunk.is_none() && self.cost + (len as u64) < factor * self.chunk_sizes.0 as u64
+        self.chunk.is_none() && self.cost + (len as u64) < self.chunk_sizes.0 as u64
     }
 
     /// Returns a copy of `bytes`, and the number of unused bytes that it adds.
@@ -171,7 +165,7 @@ impl Tail {
         let gap_in = |chunk: &Chunk| gap_to_align(chunk.capacity() - chunk.space(), position);
         if self.chunk.as_ref().is_none_or(|chunk| chunk.space() < gap_in(chunk) + len) {
             let (needed, most) = (gap_to_align(0, position) + len, self.chunk_sizes.1);
-            // Chunks above the maximum size are not reused, which costs more than a copy.
+            // Chunks above the maximum size are rarely reused, which costs more than a copy.
             if len <= most && needed > most {
                 return 0;
             }
@@ -252,7 +246,8 @@ impl Tail {
         // proportion to it.
         let (least, most) = self.chunk_sizes;
         let held = usize::try_from(self.cost).unwrap_or(most).next_power_of_two();
-        self.chunk = Some(Chunk::new(held.clamp(least, most).max(len)));
+        let enough = (CHUNK_ENTRIES * len.next_power_of_two()).max(ORDINARY_CHUNK_BYTES);
+        self.chunk = Some(Chunk::new(held.min(enough).clamp(least, most).max(len)));
     }
 
     /// Removes the entries from `to` on.
@@ -465,6 +460,15 @@ mod tests {
         let next = tail.entries.back().expect("it has entries").last.next();
         push(&mut tail, next.0, 128 << 10);
         assert_eq!(tail.chunk.as_ref().map(Chunk::space), Some(0));
+    }
+
+    #[test]
+    fn only_large_entries_get_large_chunks() {
+        for (len, kib) in [(1000, 128), (16 << 10, 128), (100 << 10, 1024)] {
+            let mut tail = Tail::new(StorageConfig::new("/data").tail_chunk_bytes);
+            (0..(2 << 20) / len).for_each(|at| _ = push(&mut tail, at as i64, len));
+            assert_eq!(tail.chunk.as_ref().map(Chunk::capacity), Some(kib << 10), "entries of {len} bytes");
+        }
     }
 
     #[test]

@@ -143,9 +143,6 @@ impl<'a> LogWriter<'a> {
                 {
                     shared.journal.delay.add(delay);
                 }
-                if shared.extra_memory().is_in_use() {
-                    state.tail.postpone_chunks();
-                }
                 let payload = state.tail.push_batch(sequence, term, index, &header, &bytes, position);
                 state.frontiers.on_appended(index.plus(header.offsets_count() - 1));
                 state.end_offset = header.next_offset();

@@ -16,6 +16,7 @@ const OVERDUE_MAX: usize = 256;
 
 /// Batches leave the cache if they are not used for this many
 /// [housekeeping intervals](crate::StorageConfig::housekeeping_interval), or twice as many at most.
+/// Unread batches of a large cache stay longer.
 const CACHE_IDLE_INTERVALS: u32 = 2;
 
 /// Spilling needs free disk space of this many times the spill files and the next one. Their
@@ -31,13 +32,16 @@ const SPILL_SPACE_FACTOR: u64 = 3;
 /// interval.
 ///
 /// This task also removes unused batches from the cache, so that an idle shard does not wake up for
-/// that.
+/// that, and shrinks a large cache while the machine is short of memory.
 pub(crate) async fn check_space(shared: Rc<SharedStorage>) {
     let mut expired = rt::now();
     loop {
         if expired.elapsed() >= CACHE_IDLE_INTERVALS * shared.config.housekeeping_interval {
             shared.segments.cache.borrow_mut().expire();
             expired = rt::now();
+        }
+        if shared.segments.cache.borrow().holds_much() && rt::memory::is_scarce() {
+            shared.segments.cache.borrow_mut().halve();
         }
         let turned = shared.journal.turned().notified();
         let short = match rt::fs::free_space(&shared.config.dir).await {

@@ -6,12 +6,17 @@
 //!
 //! Invariants:
 //! - Runs of the same log do not overlap.
-//! - The total cost of all runs is within the budget. The least recently used run is evicted first.
+//! - The total cost of all runs is within the budget. Runs that all consumers have read are evicted
+//!   first, and otherwise the least recently used run.
 //!
-//! The budget is a limit, not a goal: runs also leave when all consumers have read them, and when
-//! they are not used for a while. Batches that were returned stay valid after their run has left.
+//! The budget is a limit, not a goal: each run has a [`RunUse`], which limits its share of the
+//! budget and its time. Batches that were returned stay valid after their run has left.
+//!
+//! A *large* cache also keeps recent batches for consumers that are behind or not known yet. Its
+//! memory is costly only when it is first touched. So a run that was read stays until a new run
+//! takes its place, or until it expires.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 
 use ailurus_model::{Offset, ReplicaId};
@@ -23,9 +28,33 @@ const RUN_OVERHEAD: u64 = 256;
 /// Cost of each batch of a run in bytes: its handle and the reference count of its memory.
 const BATCH_OVERHEAD: u64 = 112;
 
-/// Batches that no known consumer wants are kept while the cache is below its budget divided by
-/// this number. So a small topic that many clients read from its start is served from memory.
-const UNWANTED_SHARE: u64 = 16;
+/// A cache is large from this budget on, in bytes.
+const LARGE_BYTES: u64 = 64 << 20;
+
+/// The cache grows for [`RunUse::Passed`] up to its budget divided by this number. So a small topic
+/// that many clients read from its start is served from memory, and so is a consumer that returns
+/// to its committed offset.
+const PASSED_SHARE: u64 = 16;
+/// [`RunUse::Wanted`] may take the budget divided by this number, or [`WANTED_BYTES`] if that is
+/// more. A scan of a long log would otherwise displace all recent batches.
+const WANTED_SHARE: u64 = 4;
+/// Enough to read ahead for a hundred readers, in bytes.
+const WANTED_BYTES: u64 = 256 << 20;
+
+/// Runs of [`RunUse::Unread`] stay for this many calls of [`BatchCache::expire`] without use.
+const UNREAD_PERIODS: usize = 30;
+
+/// The reason why a run is in the cache.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum RunUse {
+    /// No known consumer needs the run.
+    Passed,
+    /// A reader is about to read the run.
+    Wanted,
+    /// The run was written recently, and a consumer may read it minutes later. Only a large cache
+    /// has such runs.
+    Unread,
+}
 
 /// A batch in the cache.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -55,12 +84,20 @@ pub struct CacheStats {
 pub struct BatchCache {
     budget: u64,
     runs: BTreeMap<(ReplicaId, Offset), CachedRun>,
+    /// The runs of each [`RunUse`].
+    queues: [RunQueue; 3],
+    clock: u64,
+    /// The values of `clock` at the latest calls of [`BatchCache::expire`], oldest first.
+    expired_at: VecDeque<u64>,
+    stats: CacheStats,
+}
+
+#[derive(Default)]
+struct RunQueue {
     /// Runs by time of last use, oldest first.
     recency: BTreeMap<u64, (ReplicaId, Offset)>,
-    clock: u64,
-    /// The value of `clock` at the last call of [`BatchCache::expire`].
-    expired_at: u64,
-    stats: CacheStats,
+    /// The total cost of these runs.
+    bytes: u64,
 }
 
 struct CachedRun {
@@ -68,6 +105,7 @@ struct CachedRun {
     end: Offset,
     cost: u64,
     used: u64,
+    reason: RunUse,
 }
 
 impl BatchCache {
@@ -76,11 +114,21 @@ impl BatchCache {
         BatchCache {
             budget,
             runs: BTreeMap::new(),
-            recency: BTreeMap::new(),
+            queues: Default::default(),
             clock: 0,
-            expired_at: 0,
+            expired_at: VecDeque::new(),
             stats: CacheStats::default(),
         }
+    }
+
+    /// Returns whether the cache keeps runs of [`RunUse::Unread`].
+    pub(crate) fn is_large(&self) -> bool {
+        self.budget >= LARGE_BYTES
+    }
+
+    /// Returns whether the cache holds more than a cache that is not large ever does.
+    pub(crate) fn holds_much(&self) -> bool {
+        self.stats.bytes > LARGE_BYTES
     }
 
     /// Returns the statistics since the creation of the cache.
@@ -91,7 +139,19 @@ impl BatchCache {
     /// Adds `batches` as a run. They must be all batches of the log between `start` and the end of
     /// the last one. `memory` is the number of bytes that they keep allocated. Batches that are
     /// already in the cache are not replaced.
-    pub fn insert(&mut self, replica: ReplicaId, start: Offset, mut batches: Vec<CachedBatch>, memory: u64) {
+    pub fn insert(&mut self, replica: ReplicaId, start: Offset, batches: Vec<CachedBatch>, memory: u64) {
+        self.insert_as(RunUse::Wanted, replica, start, batches, memory);
+    }
+
+    /// Like [`BatchCache::insert`], for a run with any use.
+    pub(crate) fn insert_as(
+        &mut self,
+        reason: RunUse,
+        replica: ReplicaId,
+        start: Offset,
+        mut batches: Vec<CachedBatch>,
+        memory: u64,
+    ) {
         let cost = memory + RUN_OVERHEAD + BATCH_OVERHEAD * batches.len() as u64;
         let start = self.covered_until(replica, start);
         batches.retain(|batch| batch.end > start);
@@ -102,10 +162,9 @@ impl BatchCache {
         for inner in self.keys(replica, start, end) {
             self.remove(inner);
         }
-        self.clock += 1;
-        self.recency.insert(self.clock, (replica, start));
-        self.runs.insert((replica, start), CachedRun { batches, end, cost, used: self.clock });
-        self.stats.bytes += cost;
+        let size_before = self.stats.bytes;
+        self.add((replica, start), CachedRun { batches, end, cost, used: 0, reason });
+        self.remove_passed(size_before);
         self.evict();
     }
 
@@ -141,7 +200,7 @@ impl BatchCache {
 
     /// Returns whether `bytes` more may be kept although no known consumer wants them.
     pub fn has_space_for_unwanted(&self, bytes: u64) -> bool {
-        self.stats.bytes + bytes <= self.budget / UNWANTED_SHARE
+        self.stats.bytes + bytes <= self.budget / PASSED_SHARE
     }
 
     /// Returns whether a run of the log covers `offset`.
@@ -149,23 +208,36 @@ impl BatchCache {
         self.run_at(replica, offset).is_some()
     }
 
-    /// Removes the runs of the log that end after `from` and not after `to`, because all known
-    /// consumers have read them. They stay if the cache is nearly empty.
+    /// Records that all known consumers have read the runs of the log that end after `from` and not
+    /// after `to`.
     pub fn release(&mut self, replica: ReplicaId, from: Offset, to: Offset) {
         let first = self.run_at(replica, from).map_or(from, |(_, start)| start);
         for key in self.keys(replica, first, to) {
-            if self.runs[&key].end <= to && !self.has_space_for_unwanted(0) {
+            if self.runs[&key].end <= to {
+                let run = self.remove(key);
+                if self.is_large() || self.has_space_for_unwanted(run.cost) {
+                    self.add(key, CachedRun { reason: RunUse::Passed, ..run });
+                }
+            }
+        }
+    }
+
+    /// Removes the runs that were not used since the previous call. Unread runs stay longer.
+    pub fn expire(&mut self) {
+        let previous = self.expired_at.back().copied().unwrap_or(0);
+        let long_ago = if self.expired_at.len() == UNREAD_PERIODS { self.expired_at.pop_front() } else { None };
+        self.expired_at.push_back(self.clock);
+        let limits = [(RunUse::Passed, previous), (RunUse::Wanted, previous), (RunUse::Unread, long_ago.unwrap_or(0))];
+        for (reason, unused_until) in limits {
+            while let Some((_, key)) = self.oldest(reason).filter(|(used, _)| *used <= unused_until) {
                 self.remove(key);
             }
         }
     }
 
-    /// Removes the runs that were not used since the previous call.
-    pub fn expire(&mut self) {
-        let unused_until = std::mem::replace(&mut self.expired_at, self.clock);
-        while let Some((_, key)) = self.recency.first_key_value().filter(|(used, _)| **used <= unused_until) {
-            self.remove(*key);
-        }
+    /// Evicts half of the bytes, because the machine needs the memory.
+    pub(crate) fn halve(&mut self) {
+        self.evict_down_to(self.stats.bytes / 2);
     }
 
     fn count(&mut self, found: Vec<CachedBatch>) -> Vec<CachedBatch> {
@@ -197,21 +269,58 @@ impl BatchCache {
     fn touch(&mut self, key: (ReplicaId, Offset)) {
         self.clock += 1;
         let run = self.runs.get_mut(&key).expect("found just now");
-        self.recency.remove(&run.used);
+        let recency = &mut self.queues[run.reason as usize].recency;
+        recency.remove(&run.used);
         run.used = self.clock;
-        self.recency.insert(self.clock, key);
+        recency.insert(self.clock, key);
     }
 
-    fn remove(&mut self, key: (ReplicaId, Offset)) {
+    /// Adds `run` as the most recently used one.
+    fn add(&mut self, key: (ReplicaId, Offset), run: CachedRun) {
+        self.clock += 1;
+        let queue = &mut self.queues[run.reason as usize];
+        queue.recency.insert(self.clock, key);
+        queue.bytes += run.cost;
+        self.stats.bytes += run.cost;
+        self.runs.insert(key, CachedRun { used: self.clock, ..run });
+    }
+
+    fn remove(&mut self, key: (ReplicaId, Offset)) -> CachedRun {
         let run = self.runs.remove(&key).expect("keys come from the map");
-        self.recency.remove(&run.used);
+        let queue = &mut self.queues[run.reason as usize];
+        queue.recency.remove(&run.used);
+        queue.bytes -= run.cost;
         self.stats.bytes -= run.cost;
+        run
+    }
+
+    /// Returns the time of the last use and the key of the least recently used run of a queue.
+    fn oldest(&self, reason: RunUse) -> Option<(u64, (ReplicaId, Offset))> {
+        self.queues[reason as usize].recency.first_key_value().map(|(used, key)| (*used, *key))
+    }
+
+    /// Removes passed runs beyond their share, until the cache is no larger than `size` bytes.
+    fn remove_passed(&mut self, size: u64) {
+        while self.stats.bytes > size && self.queues[RunUse::Passed as usize].bytes > self.budget / PASSED_SHARE {
+            let (_, key) = self.oldest(RunUse::Passed).expect("bytes are held by runs");
+            self.remove(key);
+        }
     }
 
     fn evict(&mut self) {
-        while self.stats.bytes > self.budget {
-            let (_, key) = self.recency.first_key_value().expect("bytes are held by runs");
-            self.remove(*key);
+        while self.queues[RunUse::Wanted as usize].bytes > WANTED_BYTES.max(self.budget / WANTED_SHARE) {
+            let (_, key) = self.oldest(RunUse::Wanted).expect("bytes are held by runs");
+            self.remove(key);
+            self.stats.evictions += 1;
+        }
+        self.evict_down_to(self.budget);
+    }
+
+    fn evict_down_to(&mut self, size: u64) {
+        while self.stats.bytes > size {
+            let needed = || self.oldest(RunUse::Wanted).into_iter().chain(self.oldest(RunUse::Unread)).min();
+            let (_, key) = self.oldest(RunUse::Passed).or_else(needed).expect("bytes are held by runs");
+            self.remove(key);
             self.stats.evictions += 1;
         }
     }
@@ -317,7 +426,7 @@ mod tests {
 
     #[test]
     fn only_runs_that_were_just_passed_are_released() {
-        let mut cache = BatchCache::new(UNWANTED_SHARE * cost(2));
+        let mut cache = BatchCache::new(PASSED_SHARE * cost(2));
         [0, 20, 40].into_iter().for_each(|from| put(&mut cache, from, 2));
         cache.release(REPLICA, Offset(30), Offset(50));
         assert_eq!([0, 20, 40].map(|at| cache.covers(REPLICA, Offset(at))), [true, false, true]);
@@ -335,6 +444,58 @@ mod tests {
         assert_eq!([0, 100].map(|at| cache.covers(REPLICA, Offset(at))), [true, false]);
         cache.expire();
         assert_eq!(cache.stats().bytes, 0);
+    }
+
+    /// Adds a run of one batch that costs `mib` MiB.
+    fn put_as(cache: &mut BatchCache, reason: RunUse, from: i64, mib: u64) {
+        cache.insert_as(reason, REPLICA, Offset(from), batches(from, 1), (mib << 20) - RUN_OVERHEAD - BATCH_OVERHEAD);
+    }
+
+    fn starts(cache: &BatchCache) -> Vec<i64> {
+        cache.runs.keys().map(|(_, start)| start.0).collect()
+    }
+
+    #[test]
+    fn unread_runs_expire_later_than_others() {
+        let mut cache = BatchCache::new(LARGE_BYTES);
+        put_as(&mut cache, RunUse::Passed, 0, 1);
+        put_as(&mut cache, RunUse::Wanted, 10, 1);
+        put_as(&mut cache, RunUse::Unread, 20, 1);
+        (0..UNREAD_PERIODS).for_each(|_| cache.expire());
+        assert_eq!(starts(&cache), [20]);
+        cache.expire();
+        assert_eq!(cache.stats().bytes, 0);
+    }
+
+    #[test]
+    fn new_runs_take_the_place_of_those_that_were_read() {
+        let mut cache = BatchCache::new(LARGE_BYTES);
+        [0, 10, 20, 30].into_iter().for_each(|from| put_as(&mut cache, RunUse::Unread, from, 4));
+        cache.release(REPLICA, Offset(10), Offset(40));
+        assert_eq!(starts(&cache), [0, 10, 20, 30], "a second consumer may follow");
+        put_as(&mut cache, RunUse::Passed, 40, 4);
+        assert_eq!(starts(&cache), [0, 20, 30, 40]);
+        [50, 60, 70].into_iter().for_each(|from| put_as(&mut cache, RunUse::Unread, from, 4));
+        assert_eq!(starts(&cache), [0, 40, 50, 60, 70], "passed runs keep their share");
+        put_as(&mut cache, RunUse::Unread, 80, 48);
+        assert_eq!(starts(&cache), [0, 50, 60, 70, 80], "they are the first to leave a full cache");
+    }
+
+    #[test]
+    fn a_scan_does_not_displace_unread_runs() {
+        let mut cache = BatchCache::new(1 << 30);
+        put_as(&mut cache, RunUse::Unread, 0, 512);
+        (1..=20).for_each(|run| put_as(&mut cache, RunUse::Wanted, run * 10, 128));
+        assert_eq!(starts(&cache), [0, 190, 200]);
+    }
+
+    #[test]
+    fn halving_removes_the_oldest_runs() {
+        let mut cache = BatchCache::new(1 << 30);
+        [0, 10, 20, 30].into_iter().for_each(|from| put_as(&mut cache, RunUse::Unread, from, 32));
+        assert!(cache.holds_much());
+        cache.halve();
+        assert_eq!((starts(&cache), cache.holds_much()), (vec![20, 30], false));
     }
 
     #[test]

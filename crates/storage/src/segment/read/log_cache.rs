@@ -1,21 +1,24 @@
 //! One log's part of the shard's batch cache, and the positions of the readers that decide what it
 //! holds.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use ailurus_model::{Offset, ReplicaId};
+use ailurus_rt::memory::dma::chunk_around;
 use bytes::BytesMut;
 
-use super::cache::CachedBatch;
+use super::cache::{CachedBatch, RunUse};
 use super::consumers::Consumers;
 use super::readers::Readers;
 use crate::segment::format::frame::{FrameBody, FrameHeader, SegmentFrame};
 use crate::segment::shard::SegmentShard;
 
-/// Drained batches up to this total size are copied for the cache. Without the copy, the cache
-/// would keep the whole chunk of the tail allocated in which they lie.
+/// Drained batches up to this total size are copied for the cache if they would otherwise keep a
+/// much larger block of memory allocated.
 const COPIED_MAX: usize = 64 << 10;
+/// The allocator rounds a block up by at most its size divided by this number.
+const ROUNDING_PART: usize = 4;
 
 /// The cached batches of one log, and the positions of its readers.
 pub(crate) struct LogCache {
@@ -24,11 +27,14 @@ pub(crate) struct LogCache {
     /// The positions of all consumers, including those that read the tail.
     consumers: RefCell<Consumers>,
     readers: Readers,
+    /// The offset before which consumers may come for the batches although none is known.
+    offered_until: Cell<Offset>,
 }
 
 impl LogCache {
     pub(in crate::segment) fn new(shard: Rc<SegmentShard>, replica: ReplicaId) -> Self {
-        LogCache { shard, replica, consumers: RefCell::default(), readers: Readers::default() }
+        let offered_until = Cell::new(Offset(0));
+        LogCache { shard, replica, consumers: RefCell::default(), readers: Readers::default(), offered_until }
     }
 
     /// Returns the sequential readers.
@@ -51,7 +57,12 @@ impl LogCache {
         self.consumers.borrow_mut().on_read(from, to);
     }
 
-    /// Removes the batches in `from..to` that all consumers have read.
+    /// Records that consumers may come for the batches before `end`.
+    pub(super) fn offer_until(&self, end: Offset) {
+        self.offered_until.set(end);
+    }
+
+    /// Releases the batches in `from..to` that all consumers have read.
     pub(super) fn release(&self, from: Offset, to: Offset) {
         let passed = self.consumers.borrow().wanted_from().map_or(to, |wanted| wanted.min(to));
         self.shard.cache.borrow_mut().release(self.replica, from, passed);
@@ -64,35 +75,64 @@ impl LogCache {
         self.readers.forget_cursors();
     }
 
-    /// Returns the first offset from `start` on that is worth caching when `bytes` are drained from
-    /// there on. Returns `None` if no consumer is near.
-    fn worth_caching_from(&self, start: Offset, bytes: u64) -> Option<Offset> {
+    /// Returns why the frames that are drained from `start` on are worth caching, and the number of
+    /// them that are left out at the front. Returns `None` if no consumer is expected.
+    fn worth_caching(&self, start: Offset, headers: &[FrameHeader]) -> Option<(RunUse, usize)> {
+        let end = headers.last()?.end().offset;
         let (cache, mut consumers) = (self.shard.cache.borrow(), self.consumers.borrow_mut());
         consumers.keep_near(|position| position >= start || cache.covers(self.replica, position));
-        if cache.has_space_for_unwanted(bytes) { Some(start) } else { Some(consumers.wanted_from()?.max(start)) }
+        let wanted = consumers.wanted_from();
+        if cache.is_large() && start < self.offered_until.get() {
+            let is_read = wanted.is_some_and(|wanted| wanted >= end);
+            return Some((if is_read { RunUse::Passed } else { RunUse::Unread }, 0));
+        }
+        let has_space = cache.has_space_for_unwanted(headers.iter().map(FrameHeader::frame_len).sum());
+        match wanted.filter(|wanted| *wanted < end) {
+            Some(_) if has_space => Some((RunUse::Wanted, 0)),
+            Some(wanted) => Some((RunUse::Wanted, headers.partition_point(|header| header.end().offset <= wanted))),
+            None => has_space.then_some((RunUse::Passed, 0)),
+        }
     }
 
-    /// Caches the batches among the drained frames that consumers are about to read. The frames
-    /// begin at `start`.
+    /// Caches the batches among the drained frames that consumers may read. The frames begin at
+    /// `start`.
     pub(in crate::segment) fn cache_drained(&self, start: Offset, frames: &[SegmentFrame], headers: &[FrameHeader]) {
-        let drained = headers.iter().map(FrameHeader::frame_len).sum();
-        let Some(wanted) = self.worth_caching_from(start, drained) else { return };
-        let read = headers.partition_point(|header| header.end().offset <= wanted);
+        let Some((reason, read)) = self.worth_caching(start, headers) else { return };
         let start = headers[..read].last().map_or(start, |header| header.end().offset);
-        let mut batches: Vec<CachedBatch> = (frames.iter().zip(headers).skip(read))
-            .filter_map(|(frame, header)| match &frame.body {
-                FrameBody::Batch(bytes) => {
-                    Some(CachedBatch { base: header.offset, end: header.end().offset, bytes: bytes.clone() })
-                }
-                FrameBody::Control { .. } => None,
-            })
-            .collect();
-        let bytes = batches.iter().map(|batch| batch.bytes.len()).sum();
-        if bytes <= COPIED_MAX {
-            copy_together(&mut batches, bytes);
-        }
-        self.insert(start, batches, bytes as u64);
+        let mut batches = Vec::with_capacity(frames.len() - read);
+        batches.extend(frames.iter().zip(headers).skip(read).filter_map(|(frame, header)| match &frame.body {
+            FrameBody::Batch(bytes) => {
+                Some(CachedBatch { base: header.offset, end: header.end().offset, bytes: bytes.clone() })
+            }
+            FrameBody::Control { .. } => None,
+        }));
+        let memory = settle(&mut batches, read > 0);
+        self.shard.cache.borrow_mut().insert_as(reason, self.replica, start, batches, memory as u64);
     }
+}
+
+/// Returns the bytes of memory that `batches` keep allocated. Copies the few that use only a small
+/// part of their memory. `is_partial` says that batches before these were left out, which may share
+/// a block of the heap with them.
+fn settle(mut batches: &mut [CachedBatch], is_partial: bool) -> usize {
+    let mut memory = 0;
+    while let Some(first) = batches.first() {
+        let chunk = chunk_around(&first.bytes);
+        let is_beside = |batch: &&CachedBatch| match &chunk {
+            Some(chunk) => chunk.contains(&batch.bytes.as_ptr().addr()),
+            None => chunk_around(&batch.bytes).is_none(),
+        };
+        let count = 1 + batches[1..].iter().take_while(is_beside).count();
+        let (together, rest) = std::mem::take(&mut batches).split_at_mut(count);
+        let bytes: usize = together.iter().map(|batch| batch.bytes.len()).sum();
+        let is_copied = bytes <= COPIED_MAX && chunk.as_ref().map_or(is_partial, |chunk| 2 * bytes < chunk.len());
+        if is_copied {
+            copy_together(together, bytes);
+        }
+        memory += chunk.filter(|_| !is_copied).map_or(bytes + bytes / ROUNDING_PART, |chunk| chunk.len());
+        batches = rest;
+    }
+    memory
 }
 
 /// Copies the batches into newly allocated memory of `bytes` bytes in total.

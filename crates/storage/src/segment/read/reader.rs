@@ -98,13 +98,18 @@ impl SegmentReader {
         })
     }
 
-    /// Records that a consumer has read `from..to`, and removes the batches from the cache that it
-    /// was the last one to read.
+    /// Records that a consumer has read `from..to`, and releases the cached batches that it was the
+    /// last one to read.
     pub(crate) fn note_consumer(&self, from: Offset, to: Offset) {
         self.cache.on_read(from, to);
         if from < to && from < self.source.end().offset {
             self.cache.release(from, to);
         }
+    }
+
+    /// Records that consumers may come for the batches before `end`, although none is known.
+    pub(crate) fn offer_until(&self, end: Offset) {
+        self.cache.offer_until(end);
     }
 
     fn answer(

@@ -122,7 +122,10 @@ fn small_reads_are_copied_into_the_cache() {
         let set = open.await.expect("opens");
         for (count, copied) in [(1, true), (3, true), (1000, false)] {
             let (from, before) = (set.end(), shard.cache_stats());
-            let frames = batches(from, count);
+            let (mut frames, mut chunk) = (batches(from, count), ailurus_rt::Chunk::new(256 << 10));
+            for bytes in frames.iter_mut().map(|frame| frame.body.bytes_mut()) {
+                *bytes = chunk.push(bytes.len(), |place| place.copy_from_slice(bytes));
+            }
             set.reader().note_consumer(from.offset, from.offset);
             set.writer().append(&frames).await.expect("appends");
             let read = set.reader().read(from.offset, Offset(i64::MAX), 1 << 20, true).await.expect("readable");
@@ -133,7 +136,8 @@ fn small_reads_are_copied_into_the_cache() {
                 assert_eq!(cached.as_ptr() != frame.body.bytes().as_ptr(), copied, "{count} batches");
             }
             let payload: usize = read.batches.iter().map(Bytes::len).sum();
-            assert!(shard.cache_stats().bytes - before.bytes > payload as u64, "its own memory counts, too");
+            let allocated = if copied { payload } else { chunk.capacity() };
+            assert!(shard.cache_stats().bytes - before.bytes > allocated as u64, "its own memory counts, too");
         }
         set.files().close().await;
     };

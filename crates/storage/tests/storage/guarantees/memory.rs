@@ -94,6 +94,31 @@ fn batches_for_a_consumer_that_has_left_are_dropped_and_no_more_are_kept() {
 }
 
 #[test]
+fn a_large_cache_keeps_the_batches_of_a_leader_for_a_consumer_that_comes_minutes_later() {
+    let test = || async {
+        let config = StorageConfig { cache_bytes: 64 << 20, ..eighth() };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
+        for _ in 0..8 {
+            write_and_drain(&storage, &log).await;
+        }
+        rt::sleep(Duration::from_secs(40)).await;
+        assert_eq!(storage.stats().cache.bytes, 0, "a follower has no consumers");
+        let from = log.end_offset();
+        log.reader().offer_until(Offset(i64::MAX));
+        for _ in 0..8 {
+            write_and_drain(&storage, &log).await;
+        }
+        rt::sleep(Duration::from_secs(240)).await;
+        consume(&log, from).await;
+        assert_eq!(storage.stats().cache.misses, 0);
+        rt::sleep(Duration::from_secs(40)).await;
+        assert_eq!(storage.stats().cache.bytes, 0, "the batches were read");
+    };
+    sim(1, DiskFaults::default()).run(test).finished();
+}
+
+#[test]
 fn thousands_of_slow_logs_write_no_file_for_each_record() {
     with_logs(1100, async |storage, logs| {
         let (written, elected) = logs.split_at(10);

@@ -26,8 +26,6 @@ const CLUSTER_PORT: u16 = 9192;
 /// Interval of the storage's background work in a cluster, whose many shards would otherwise take
 /// most steps of a run.
 const BACKGROUND_INTERVAL: Duration = Duration::from_millis(200);
-/// The extra memory for tails on the brokers that have some.
-const EXTRA_TAIL_BYTES: u64 = 32 << 10;
 /// Interval at which a broker looks whether it is to stop.
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -138,14 +136,12 @@ async fn read_log(log: &Rc<Log>) -> Content {
 fn options(arguments: &Arguments) -> BrokerOptions {
     let (is_member, level_max) = (arguments.seeds.is_some(), arguments.level_max);
     let inspect = arguments.is_monitored.then_some(monitor::inspect as _);
-    // The other brokers spill all small tails when their memory is short.
-    let tail_extra_bytes_max = if arguments.direct { EXTRA_TAIL_BYTES } else { 0 };
     let tiering =
         TieringOptions { store: ObjectStore::simulated(), sizes: ObjectSizes::tiny(), cache_bytes: 256 << 10 };
     let tiering = arguments.has_store.then(|| ailurus_tiering::opener(tiering));
     BrokerOptions::simulated(settings(arguments), move |options| {
         options.tiering = tiering.clone();
-        options.storage = StorageConfig { tail_extra_bytes_max, ..StorageConfig::tiny(DATA_DIR) };
+        options.storage = StorageConfig::tiny(DATA_DIR);
         options.release.levels = FormatLevel::FIRST..=level_max;
         options.limits = ClientLimits::default();
         if let Some(peering) = options.peering.as_mut().filter(|_| is_member) {

@@ -116,6 +116,7 @@ impl BrokerOptions {
             },
             memory: memory.requests_in_progress(),
             decompression_memory: memory.size(Part::Compression),
+            storage_memory: memory.storage_buffers(),
             pin: match config.shard_pin {
                 None => rt::Pinning::Auto,
                 Some(true) => rt::Pinning::Always,

@@ -66,6 +66,8 @@ pub struct StorageConfig {
     pub spill_bytes_max: u64,
     /// Maximum number of spill files of this shard. A log has at most one extent in each.
     pub spill_files_max: u64,
+    /// Maximum bytes of records that stay in the journal files of this shard; 0 turns this off.
+    pub kept_bytes_max: u64,
     /// Size of the batch cache for reads on this shard, in bytes.
     pub cache_bytes: u64,
     /// Maximum number of open segment files on this shard.
@@ -120,6 +122,7 @@ impl StorageConfig {
             spill_logs_min: 128,
             spill_bytes_max: 2 << 30,
             spill_files_max: 64,
+            kept_bytes_max: 16 << 30,
             cache_bytes: 32 << 20,
             handles_max: 1024,
             min_free_bytes: 256 << 20,
@@ -157,6 +160,7 @@ impl StorageConfig {
             spill_logs_min: 2,
             spill_bytes_max: 128 << 10,
             spill_files_max: 8,
+            kept_bytes_max: 256 << 10,
             cache_bytes: 64 << 10,
             handles_max: 4,
             min_free_bytes: 0,

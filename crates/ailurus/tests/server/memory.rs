@@ -78,7 +78,8 @@ const AFTER_LOAD: u64 = 12 << 20;
 #[test]
 fn memory_returns_to_the_idle_figure_after_a_load() {
     const PARTITIONS: i32 = 200;
-    let broker = Broker::with_memory("512MiB", &fresh("memory-idle-again"), &[]);
+    // A large cache would keep the unread batches for minutes.
+    let broker = Broker::with_memory("512MiB", &fresh("memory-idle-again"), &["--set", "storage.cache.bytes=32MiB"]);
     let mut client = Client::connect(broker.address());
     client.create("t", PARTITIONS);
     // One request writes to all partitions, so that no tail becomes idle on a slow disk.

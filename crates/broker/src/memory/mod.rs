@@ -45,8 +45,6 @@ const UNKNOWN_LIMIT: u64 = 1 << 30;
 /// The highest default of `max.partitions` in a cluster. `bench/cluster wide-failover` shows that a
 /// cluster recovers from the loss of a broker with this many. A single broker holds no elections.
 const CLUSTER_PARTITIONS_MAX: u64 = 100_000;
-/// The limits that extra memory for tails raises. By default there is none if one is configured.
-const RAISED_BY_EXTRA_TAILS: [&str; 3] = ["storage.tail.max.bytes", "journal.max.bytes", "storage.max.bytes"];
 
 /// Returns the memory in bytes that the kernel allows for this process and its kernel buffers. This
 /// is the memory of the machine, or the smallest limit of the cgroups that contain the process.
@@ -104,7 +102,6 @@ pub fn divide(
     derive("shards.max", shards);
     derive("queued.max.request.bytes", plan.requests_in_progress());
     derive("storage.tail.max.bytes", plan.per_shard(Part::Tails));
-    derive("storage.tail.extra.bytes", plan.per_shard(Part::ExtraTails));
     derive("storage.cache.bytes", plan.per_shard(Part::Cache));
     derive("storage.write.caching.max.bytes", plan.commit_bytes_max());
     derive("log.cleaner.dedupe.buffer.size", plan.size(Part::Compaction));
@@ -127,7 +124,6 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
     let value = |name: &str| settings.chosen(name)?.parse::<u64>().ok();
     let each = |name: &str| Some(value(name)?.saturating_mul(shards));
     let reserve = settings.config().internal_partitions();
-    let has_fixed_limit = RAISED_BY_EXTRA_TAILS.into_iter().any(|name| settings.chosen(name).is_some());
     let parts = [
         (Part::Requests, value("queued.max.request.bytes").map(requests_part)),
         (Part::Replication, replication_part(settings, shards)),
@@ -135,7 +131,7 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
         (Part::Audit, audit_part(settings, shards)),
         (Part::Acls, acls_part(settings, limit, shards)),
         (Part::Tails, each("storage.tail.max.bytes")),
-        (Part::ExtraTails, each("storage.tail.extra.bytes").or(has_fixed_limit.then_some(0))),
+        (Part::ExtraTails, each("storage.tail.extra.bytes")),
         (Part::Cache, each("storage.cache.bytes")),
         (Part::Journal, each("storage.write.caching.max.bytes").map(|bytes| bytes.saturating_mul(JOURNAL_COMMITS))),
         (Part::Compaction, value("log.cleaner.dedupe.buffer.size")),
@@ -238,15 +234,25 @@ mod tests {
     }
 
     #[test]
-    fn tails_get_extra_memory_only_if_no_other_part_and_no_configured_limit_needs_it() {
+    fn the_cache_grows_with_memory_that_no_other_part_needs() {
         for (pairs, mib) in [
-            ("memory.bytes=2GiB", 0),
-            ("memory.bytes=16GiB", 512),
-            ("memory.bytes=16GiB storage.tail.max.bytes=96MiB", 0),
-            ("memory.bytes=16GiB journal.max.bytes=256MiB", 0),
-            ("memory.bytes=16GiB storage.max.bytes=100GiB", 0),
-            ("memory.bytes=2GiB journal.max.bytes=256MiB storage.tail.extra.bytes=200MiB", 200),
+            ("memory.bytes=224MiB", 4..=5),
+            ("memory.bytes=2GiB", 32..=32),
+            ("memory.bytes=23GiB", 1024..=1536),
+            ("memory.bytes=256GiB", 2048..=2048),
+            ("memory.bytes=23GiB storage.cache.bytes=8MiB", 8..=8),
         ] {
+            let mut settings = BrokerSettings::default();
+            pairs.split(' ').for_each(|pair| settings.set_pair(pair).unwrap());
+            divide(&mut settings, None, 2, 2).unwrap();
+            let found = settings.config().storage_cache_bytes >> 20;
+            assert!(mib.contains(&found), "{pairs}: {found} MiB");
+        }
+    }
+
+    #[test]
+    fn extra_memory_for_tails_is_reserved_only_if_it_is_configured() {
+        for (pairs, mib) in [("memory.bytes=16GiB", 0), ("memory.bytes=2GiB storage.tail.extra.bytes=200MiB", 200)] {
             let mut settings = BrokerSettings::default();
             pairs.split(' ').for_each(|pair| settings.set_pair(pair).unwrap());
             let plan = divide(&mut settings, None, 2, 2).unwrap();

@@ -6,7 +6,7 @@
 //! size. All parts grow together from one size to the next, each by the same fraction of the
 //! difference. A configured part has its configured size from the start, and the others share the
 //! remaining memory. Memory beyond the largest sizes is for partitions, [`SHARES_OF_REST`] and the
-//! extra memory of tails.
+//! cache.
 //!
 //! Invariant: the parts together never exceed the limit.
 
@@ -59,10 +59,11 @@ const KEPT_BUFFERS_PART: u64 = 4;
 const SHARES_OF_REST: [(Part, u64); 4] =
     [(Part::Compression, 8), (Part::Groups, 16), (Part::Producers, 16), (Part::Transactions, 32)];
 
-/// [`Part::ExtraTails`] gets the same memory divided by this number.
-const EXTRA_TAILS_PART: u64 = 8;
-/// The largest size of that part on each shard. With it, 17,000 tails need no spill file.
-const EXTRA_TAILS_MAX: u64 = 512 * MIB;
+/// [`Part::Cache`] also gets the same memory divided by this number. An ordinary load may fill this
+/// part, so it is small enough for several brokers without limits on one machine.
+const CACHE_PART: u64 = 8;
+/// The largest size of that part on each shard. It holds many seconds of a shard's highest rate.
+const CACHE_MAX: u64 = 2048 * MIB;
 
 /// One use of memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -103,8 +104,7 @@ pub enum Part {
     Audit,
     /// All copies of the ACLs and roles. Only a broker with an authorizer has it.
     Acls,
-    /// More such entries as in [`Part::Tails`], while thousands of partitions get records quickly:
-    /// `storage.tail.extra.bytes`. Only a broker with much memory has it.
+    /// An addition to [`Part::Tails`]. Only a broker with `storage.tail.extra.bytes` has it.
     ExtraTails,
     /// The part of the service with this name; see [`ailurus_service::MemoryPart`].
     Service(&'static str),
@@ -273,8 +273,9 @@ impl MemoryPlan {
                 *plan.size_mut(part) += rest / divisor;
             }
         }
-        if chosen.size(Part::ExtraTails).is_none() {
-            *plan.size_mut(Part::ExtraTails) = (rest / EXTRA_TAILS_PART).min(EXTRA_TAILS_MAX * shards);
+        if chosen.size(Part::Cache).is_none() {
+            let cache = plan.size_mut(Part::Cache);
+            *cache = (*cache + rest / CACHE_PART).min(CACHE_MAX * shards);
         }
         if chosen.size(Part::Partitions).is_none() {
             let rest = limit - plan.total();
@@ -335,6 +336,22 @@ impl MemoryPlan {
     /// buffers that are kept for later requests.
     pub fn requests_in_progress(&self) -> u64 {
         self.size(Part::Requests) / (KEPT_BUFFERS_PART + 1) * KEPT_BUFFERS_PART
+    }
+
+    /// Returns the bytes of the storage's parts in which free buffers may be kept while they are
+    /// not used. Half of the tails are left out, because small tails lie on the heap.
+    pub(crate) fn storage_buffers(&self) -> u64 {
+        self.tails() / 2 + self.size(Part::Journal) + self.size(Part::Cache)
+    }
+
+    /// Returns whether the limit is so large that the allocator may keep the pages of all tails
+    /// after they were emptied.
+    pub fn has_space_for_free_pages(&self) -> bool {
+        self.limit / ALLOCATOR_PART >= self.tails()
+    }
+
+    fn tails(&self) -> u64 {
+        self.size(Part::Tails) + self.size(Part::ExtraTails)
     }
 
     /// Returns the maximum number of connections, if any of them may have TLS or if none has.

@@ -279,8 +279,11 @@ impl Run {
     }
 }
 
-/// Returns the configuration of the reactor.
+/// Configures the allocator, and returns the configuration of the reactor.
 fn reactor(options: &BrokerOptions) -> rt::RuntimeConfig {
+    if options.memory.has_space_for_free_pages() {
+        rt::memory::allocator::delay_mimalloc_purges();
+    }
     rt::RuntimeConfig { trim_allocator: rt::memory::allocator::trim_mimalloc, ..options.runtime() }
 }
 

@@ -21,7 +21,7 @@ use crate::shard::ClusterShard;
 use crate::shard::status::{BrokerStatus, Presence};
 use crate::shard::view::View;
 
-/// The interval at which the leaders of a shard are checked.
+/// The longest interval at which the leaders of a shard are checked.
 const INTERVAL: Duration = Duration::from_millis(500);
 /// The shortest time between two checks, while the cluster changes.
 const INTERVAL_MIN: Duration = Duration::from_millis(50);
@@ -94,7 +94,7 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
             rt::yield_if_needed().await;
         }
         cluster.reconciler().report_in_steps(&partitions).await;
-        if !is_done || rt::timeout(INTERVAL, changed).await.is_ok() {
+        if !is_done || rt::timeout_lazily(INTERVAL.saturating_sub(rt::LAZY_DELAY_MAX), changed).await.is_ok() {
             let pause_max = if is_stopping { INTERVAL_MIN } else { INTERVAL };
             rt::sleep_coarse((PAUSE_PER_PARTITION * partitions.len() as u32).clamp(INTERVAL_MIN, pause_max)).await;
         }
@@ -258,7 +258,7 @@ pub(crate) async fn renew_offline(cluster: Rc<ClusterShard>) {
         // The status must be newer than the failure. Otherwise two replicas that fail together each
         // consider the other one in sync, and a majority is deleted.
         let failed = cluster.reconciler().failed_logs();
-        rt::sleep_coarse(RENEW_INTERVAL).await;
+        rt::sleep_lazily(RENEW_INTERVAL).await;
         let is_dispensable = |partition| {
             let status = cluster.status(partition).filter(|status| !status.in_sync().contains(&cluster.node()));
             let in_sync = status.map_or(0, |status| status.in_sync().len());

@@ -23,16 +23,19 @@
 //! - Returns are never refused. If their queue is full, they wait in a second queue at the sender.
 //! - Bodies start in the order of the calls, per (from, to, lane). This includes calls that waited
 //!   for a credit.
+//! - A turn visits only the queues that have messages, so its cost does not grow with the shards.
 
 use crate::calls::hub::Hub;
 use crate::calls::lane::{Direction, LANES, Lane};
 use crate::calls::ring::{RingConsumer, RingProducer, ring};
+use crate::calls::shard_bits::{PendingSenders, ShardBits};
 use crate::reactor::shard::Shard;
 use crate::task::class::QUOTA_NS;
 use ailurus_model::ShardId;
 use std::cell::{Cell, RefCell, UnsafeCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Poll, Waker};
 
@@ -100,6 +103,15 @@ struct Load<B, R> {
 
 impl<B: Body<R>, R: Send + 'static> CallCell<B, R> {
     const VERBS: Verbs = Verbs { start: Self::start, arrived: Self::arrived };
+
+    #[inline]
+    fn new(body: B) -> Rc<Self> {
+        Rc::new(CallCell {
+            waker: Cell::new(None),
+            home: Cell::new(false),
+            load: UnsafeCell::new(Load { body: Some(body), answer: None }),
+        })
+    }
 
     /// Creates the parcel for this call. The parcel holds one reference count, which `arrived`
     /// takes back.
@@ -190,6 +202,13 @@ impl<R> Homeward<R> {
             *self.answer = Some(answer);
         }
     }
+
+    /// Returns a call for which nothing waits, and does not wake its sender.
+    pub(crate) fn return_unawaited(self, shard: &Shard) {
+        let mut this = std::mem::ManuallyDrop::new(self);
+        let parcel = this.parcel.take().expect("a call returns to its sender once");
+        shard.crossing.push_home(shard, this.sender, Return::Call(parcel), false);
+    }
 }
 
 impl<R> Drop for Homeward<R> {
@@ -202,18 +221,23 @@ impl<R> Drop for Homeward<R> {
 /// A shard's ends of all queues to and from other shards.
 pub(crate) struct Crossing {
     peers: Vec<Option<PeerQueues>>,
-    /// True if a peer may have to be notified of new messages from this shard.
-    dirty_any: Cell<bool>,
+    /// The peers whose queues to this shard may have messages.
+    senders: Arc<PendingSenders>,
+    /// The peers that may have to be notified of new messages from this shard.
+    dirty: Cell<ShardBits>,
     /// Number of calls that wait for a credit.
     waiting_any: Cell<usize>,
-    /// The index of the peer that is served first: the one after the peer that last used up
-    /// [`QUOTA_NS`].
-    next: Cell<usize>,
+    /// The index of the peer that last used up [`QUOTA_NS`]. It is served after all others.
+    last: Cell<usize>,
     credits: u32,
 }
 
 struct PeerQueues {
     id: ShardId,
+    bit: ShardBits,
+    /// The peer's [`Crossing::senders`], and the bit of this shard in it.
+    senders: Arc<PendingSenders>,
+    own_bit: ShardBits,
     requests_out: RingProducer<CallRequest>,
     returns_out: RingProducer<Return>,
     requests_in: RingConsumer<CallRequest>,
@@ -230,24 +254,30 @@ pub(crate) fn connect(shards: u16, credits: u16) -> Vec<Crossing> {
     let credits = u32::from(credits.max(1));
     let capacity = credits as usize * LANES;
     let mut table: Vec<Vec<Option<PeerQueues>>> = (0..shards).map(|_| (0..shards).map(|_| None).collect()).collect();
+    let senders: Vec<Arc<PendingSenders>> = (0..shards).map(|_| Arc::default()).collect();
     for a in 0..shards {
         for b in 0..a {
             let (ab, ab_in) = ring(capacity);
             let (ba, ba_in) = ring(capacity);
             let (ab_home, ab_home_in) = ring(capacity);
             let (ba_home, ba_home_in) = ring(capacity);
-            table[usize::from(a)][usize::from(b)] = Some(PeerQueues::new(ShardId(b), ab, ab_home, ba_in, ba_home_in));
-            table[usize::from(b)][usize::from(a)] = Some(PeerQueues::new(ShardId(a), ba, ba_home, ab_in, ab_home_in));
+            table[usize::from(a)][usize::from(b)] =
+                Some(PeerQueues::new((ShardId(a), ShardId(b)), &senders, ab, ab_home, ba_in, ba_home_in));
+            table[usize::from(b)][usize::from(a)] =
+                Some(PeerQueues::new((ShardId(b), ShardId(a)), &senders, ba, ba_home, ab_in, ab_home_in));
         }
     }
-    let crossing =
-        |peers| Crossing { peers, dirty_any: Cell::new(false), waiting_any: Cell::new(0), next: Cell::new(0), credits };
-    table.into_iter().map(crossing).collect()
+    let crossing = |(peers, senders)| {
+        let (dirty, waiting_any, last) = Default::default();
+        Crossing { peers, senders, dirty, waiting_any, last, credits }
+    };
+    table.into_iter().zip(senders).map(crossing).collect()
 }
 
 impl PeerQueues {
     fn new(
-        id: ShardId,
+        (own, id): (ShardId, ShardId),
+        senders: &[Arc<PendingSenders>],
         requests_out: RingProducer<CallRequest>,
         returns_out: RingProducer<Return>,
         requests_in: RingConsumer<CallRequest>,
@@ -255,6 +285,9 @@ impl PeerQueues {
     ) -> Self {
         PeerQueues {
             id,
+            bit: ShardBits::of(id),
+            senders: senders[usize::from(id.0)].clone(),
+            own_bit: ShardBits::of(own),
             requests_out,
             returns_out,
             requests_in,
@@ -264,6 +297,21 @@ impl PeerQueues {
             waiting: Default::default(),
             dirty: Cell::new(false),
         }
+    }
+
+    #[inline]
+    fn push_request(&self, shard: &Shard, request: CallRequest) {
+        let sent = &self.sent[request.lane as usize];
+        sent.set(sent.get().wrapping_add(1));
+        assert!(self.requests_out.push(request).is_ok(), "credits of all lanes fit the queue");
+        self.publish(shard, Direction::Request);
+    }
+
+    /// Lets the peer find a message that was added to a queue. Does not wake the peer.
+    #[inline]
+    fn publish(&self, shard: &Shard, direction: Direction) {
+        self.senders.add(self.own_bit);
+        shard.published(self.id, direction);
     }
 
     fn free_credits(&self, hub: &Hub, me: ShardId, lane: Lane, credits: u32) -> u32 {
@@ -286,11 +334,7 @@ impl Crossing {
         lane: Lane,
         body: B,
     ) -> Rc<dyn CallAnswer<R>> {
-        let cell = Rc::new(CallCell {
-            waker: Cell::new(None),
-            home: Cell::new(false),
-            load: UnsafeCell::new(Load { body: Some(body), answer: None }),
-        });
+        let cell = CallCell::<B, R>::new(body);
         let request = CallRequest { parcel: cell.pack(), lane };
         shard.stats.crossings[lane as usize].add(1);
         let peer = self.peer(to);
@@ -305,6 +349,17 @@ impl Crossing {
         cell
     }
 
+    /// Sends a call that does not wake its owner, unless it takes the last credit, for which other
+    /// calls may have to wait. There must be [space](Crossing::has_space).
+    pub(crate) fn post(&self, shard: &Shard, to: ShardId, lane: Lane, body: impl Body<()>) {
+        let (peer, cell) = (self.peer(to), CallCell::<_, ()>::new(body));
+        shard.stats.crossings[lane as usize].add(1);
+        if peer.free_credits(&shard.hub, shard.id, lane, self.credits) == 1 {
+            self.mark(peer);
+        }
+        peer.push_request(shard, CallRequest { parcel: cell.pack(), lane });
+    }
+
     /// Returns true if a call would be sent immediately.
     pub(crate) fn has_space(&self, shard: &Shard, to: ShardId, lane: Lane) -> bool {
         let peer = self.peer(to);
@@ -313,21 +368,23 @@ impl Crossing {
     }
 
     fn send(&self, shard: &Shard, peer: &PeerQueues, request: CallRequest) {
-        let sent = &peer.sent[request.lane as usize];
-        sent.set(sent.get().wrapping_add(1));
-        assert!(peer.requests_out.push(request).is_ok(), "credits of all lanes fit the queue");
-        shard.published(peer.id, Direction::Request);
+        peer.push_request(shard, request);
         self.mark(peer);
     }
 
     /// Sends a value to its home shard. Never refused.
     pub(crate) fn send_home(&self, shard: &Shard, to: ShardId, value: Return) {
+        let is_awaited = !matches!(value, Return::Unawaited(_));
+        self.push_home(shard, to, value, is_awaited);
+    }
+
+    #[inline]
+    fn push_home(&self, shard: &Shard, to: ShardId, value: Return, is_awaited: bool) {
         let peer = self.peer(to);
         let mut backlog = peer.backlog.borrow_mut();
-        let is_awaited = !matches!(value, Return::Unawaited(_));
         let refused = if backlog.is_empty() { peer.returns_out.push(value).err() } else { Some(value) };
         match refused {
-            None => shard.published(to, Direction::Return),
+            None => peer.publish(shard, Direction::Return),
             Some(value) => backlog.push_back(value),
         }
         if is_awaited || !backlog.is_empty() {
@@ -337,12 +394,12 @@ impl Crossing {
 
     fn mark(&self, peer: &PeerQueues) {
         peer.dirty.set(true);
-        self.dirty_any.set(true);
+        self.dirty.set(self.dirty.get().with(peer.bit));
     }
 
     /// Returns true if a peer may have to be notified, so that [`Crossing::flush`] is due.
     pub(crate) fn is_dirty(&self) -> bool {
-        self.dirty_any.get()
+        !self.dirty.get().is_empty()
     }
 
     /// Sends the waiting messages for which there is a credit or a free slot, and wakes each
@@ -351,14 +408,16 @@ impl Crossing {
         if self.waiting_any.get() > 0 {
             self.send_waiting(shard);
         }
-        if !self.dirty_any.replace(false) {
+        let dirty = self.dirty.take();
+        if dirty.is_empty() {
             return;
         }
-        for peer in self.peers.iter().flatten().filter(|peer| peer.dirty.get()) {
+        for at in dirty.after(0, self.peers.len()) {
+            let Some(peer) = self.peers[at].as_ref().filter(|peer| peer.dirty.take()) else { continue };
             let mut backlog = peer.backlog.borrow_mut();
             while let Some(value) = backlog.pop_front() {
                 match peer.returns_out.push(value) {
-                    Ok(()) => shard.published(peer.id, Direction::Return),
+                    Ok(()) => peer.publish(shard, Direction::Return),
                     Err(value) => {
                         backlog.push_front(value);
                         break;
@@ -367,8 +426,9 @@ impl Crossing {
             }
             // If returns are still waiting, the peer first has to empty its full queue. This shard
             // tries again in its next turn.
-            peer.dirty.set(!backlog.is_empty());
-            self.dirty_any.set(self.dirty_any.get() | !backlog.is_empty());
+            if !backlog.is_empty() {
+                self.mark(peer);
+            }
             drop(backlog);
             shard.hub.inbox(peer.id).wake_if_parked();
         }
@@ -394,19 +454,22 @@ impl Crossing {
 
     /// Receives returned values and runs calls from other shards, for a limited time.
     pub(crate) fn serve_all(&self, shard: &Rc<Shard>) {
-        for peer in self.peers.iter().flatten() {
-            for _ in 0..SERVE_MAX {
-                if !self.take_home(peer) {
-                    break;
-                }
+        if self.senders.is_empty() {
+            return;
+        }
+        let (senders, shards) = (self.senders.take(), self.peers.len());
+        for at in senders.after(0, shards) {
+            let Some(peer) = &self.peers[at] else { continue };
+            if (0..SERVE_MAX).all(|_| self.take_home(peer)) {
+                self.senders.add(peer.bit);
             }
         }
         let mut clock = None;
-        for place in 0..self.peers.len() {
-            let at = (self.next.get() + place) % self.peers.len();
+        for at in senders.after(self.last.get(), shards) {
             let Some(peer) = &self.peers[at] else { continue };
             if !self.serve_peer(shard, peer, &mut clock) {
-                self.next.set(at + 1);
+                self.last.set(at);
+                self.senders.add(senders.with(peer.bit));
                 return;
             }
         }
@@ -419,7 +482,7 @@ impl Crossing {
     fn serve_peer(&self, shard: &Rc<Shard>, peer: &PeerQueues, clock: &mut Option<(u64, u64)>) -> bool {
         for _ in 0..SERVE_MAX {
             if peer.requests_in.is_empty() {
-                break;
+                return true;
             }
             let (begun, now) = *clock.get_or_insert_with(|| {
                 let now = shard.now_ns();
@@ -431,6 +494,7 @@ impl Crossing {
                 return false;
             }
         }
+        self.senders.add(peer.bit);
         true
     }
 
@@ -479,8 +543,7 @@ impl Crossing {
 
     /// Returns true if [`Crossing::serve_all`] or [`Crossing::flush`] would have something to do.
     pub(crate) fn has_news(&self, shard: &Shard) -> bool {
-        self.peers.iter().flatten().any(|peer| !peer.returns_in.is_empty() || !peer.requests_in.is_empty())
-            || (self.waiting_any.get() > 0 && self.may_send_waiting(shard))
+        !self.senders.is_empty() || (self.waiting_any.get() > 0 && self.may_send_waiting(shard))
     }
 
     fn may_send_waiting(&self, shard: &Shard) -> bool {

@@ -132,6 +132,30 @@ impl<S: 'static> Sharded<S> {
         }
     }
 
+    /// Runs `f` with the instance on shard `to` when that shard is awake for another reason, or
+    /// earlier. Periodic reports between idle shards therefore cost no wake-ups.
+    ///
+    /// Returns false, and drops `f`, if no credit is free. `f` is also dropped if the service has
+    /// stopped.
+    pub fn post(&self, to: ShardId, lane: Lane, f: impl FnOnce(&Rc<S>) + Send + 'static) -> bool {
+        let this = *self;
+        let run = move |shard: &Rc<Shard>| {
+            if let Some(part) = this.try_part(shard) {
+                f(&part);
+            }
+        };
+        Shard::with(|shard| {
+            if shard.id == to {
+                run(shard);
+            } else if shard.crossing.has_space(shard, to, lane) {
+                shard.crossing.post(shard, to, lane, PostedBody(run));
+            } else {
+                return false;
+            }
+            true
+        })
+    }
+
     /// Runs `f` with every instance, concurrently. Returns the results in the order of the shards.
     pub async fn map<R: Send + 'static>(&self, lane: Lane, f: impl Fn(&Rc<S>) -> R + Clone + Send + 'static) -> Vec<R> {
         self.gather(|id| {
@@ -199,6 +223,16 @@ struct Inline<F>(F);
 impl<R: 'static, F: FnOnce(&Rc<Shard>) -> R + Send + 'static> Body<R> for Inline<F> {
     fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>) {
         homeward.answer((self.0)(shard));
+    }
+}
+
+/// A body for which its sender does not wait.
+struct PostedBody<F>(F);
+
+impl<F: FnOnce(&Rc<Shard>) + Send + 'static> Body<()> for PostedBody<F> {
+    fn start(self, shard: &Rc<Shard>, homeward: Homeward<()>) {
+        (self.0)(shard);
+        homeward.return_unawaited(shard);
     }
 }
 

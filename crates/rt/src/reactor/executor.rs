@@ -484,7 +484,7 @@ impl Shard {
     }
 
     pub(crate) fn fire_timers(&self) {
-        if self.timers.borrow().next_ns().is_none() {
+        if self.timers.borrow().is_empty() {
             return;
         }
         let due = self.timers.borrow_mut().take_due(self.now_ns());

@@ -13,6 +13,7 @@ use crate::reactor::shard::Shard;
 use kernel::{monotonic_ns, wall_ms};
 use std::future::Future;
 use std::marker::PhantomData;
+use std::num::NonZeroU64;
 use std::ops::{Add, Sub};
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
@@ -83,7 +84,8 @@ pub fn unix_ms() -> i64 {
 #[must_use = "a sleep does nothing until it is awaited"]
 pub struct Sleep {
     deadline: Instant,
-    ticket: Option<u64>,
+    ticket: Option<NonZeroU64>,
+    is_lazy: bool,
     _on_its_shard: PhantomData<*const ()>,
 }
 
@@ -104,10 +106,10 @@ impl Future for Sleep {
             }
             let mut timers = shard.timers.borrow_mut();
             let ticket = *self.ticket.get_or_insert_with(|| timers.ticket());
-            timers.set(self.deadline.0, ticket, context.waker().clone());
+            timers.set(self.deadline.0, self.is_lazy, ticket, context.waker().clone());
             #[cfg(feature = "sim")]
             if let Machine::Sim(machine) = &shard.machine {
-                machine.arm_timer(shard.id, self.deadline.0);
+                machine.arm_timer(shard.id, timers::latest_ns(self.deadline.0, self.is_lazy));
             }
             Poll::Pending
         })
@@ -117,7 +119,8 @@ impl Future for Sleep {
 impl Drop for Sleep {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket {
-            let waker = Shard::try_with(|shard| shard.timers.borrow_mut().remove(self.deadline.0, ticket));
+            let waker =
+                Shard::try_with(|shard| shard.timers.borrow_mut().remove(self.deadline.0, self.is_lazy, ticket));
             drop(waker);
         }
     }
@@ -130,7 +133,7 @@ pub fn sleep(duration: Duration) -> Sleep {
 
 /// Sleeps until `deadline`.
 pub(crate) fn sleep_until(deadline: Instant) -> Sleep {
-    Sleep { deadline, ticket: None, _on_its_shard: PhantomData }
+    Sleep { deadline, ticket: None, is_lazy: false, _on_its_shard: PhantomData }
 }
 
 /// Sleeps for `duration`, rounded up to a multiple of 10 ms on the clock. Thousands of idle
@@ -139,6 +142,12 @@ pub fn sleep_coarse(duration: Duration) -> Sleep {
     const GRID_NS: u64 = 10_000_000;
     let exact = (now() + duration).0;
     sleep_until(Instant(exact.div_ceil(GRID_NS).saturating_mul(GRID_NS)))
+}
+
+/// Sleeps for `duration`, and then until the shard is awake for another reason, but for at most
+/// [`crate::LAZY_DELAY_MAX`] longer. The periodic tasks of an idle shard then share its wake-ups.
+pub fn sleep_lazily(duration: Duration) -> Sleep {
+    Sleep { deadline: now() + duration, ticket: None, is_lazy: true, _on_its_shard: PhantomData }
 }
 
 /// The error of [`timeout`]: the time limit passed before the future was ready.
@@ -152,11 +161,24 @@ pub struct Elapsed;
 pub async fn timeout<F: Future>(duration: Duration, future: F) -> Result<F::Output, Elapsed> {
     let mut future = pin!(future);
     let mut sleep = pin!(sleep(duration));
-    std::future::poll_fn(|context| {
-        if let Poll::Ready(output) = future.as_mut().poll(context) {
-            return Poll::Ready(Ok(output));
-        }
-        sleep.as_mut().poll(context).map(|()| Err(Elapsed))
-    })
-    .await
+    std::future::poll_fn(|context| poll_until(future.as_mut(), sleep.as_mut(), context)).await
+}
+
+/// Like [`timeout`], with the timer of [`sleep_lazily`].
+pub async fn timeout_lazily<F: Future>(duration: Duration, future: F) -> Result<F::Output, Elapsed> {
+    let mut future = pin!(future);
+    let mut sleep = pin!(sleep_lazily(duration));
+    std::future::poll_fn(|context| poll_until(future.as_mut(), sleep.as_mut(), context)).await
+}
+
+#[inline]
+fn poll_until<F: Future>(
+    future: Pin<&mut F>,
+    sleep: Pin<&mut Sleep>,
+    context: &mut Context<'_>,
+) -> Poll<Result<F::Output, Elapsed>> {
+    if let Poll::Ready(output) = future.poll(context) {
+        return Poll::Ready(Ok(output));
+    }
+    sleep.poll(context).map(|()| Err(Elapsed))
 }

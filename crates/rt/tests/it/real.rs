@@ -706,3 +706,20 @@ fn urgent_operations_overtake_blocking_work() {
     })
     .expect("the machine runs");
 }
+
+#[test]
+fn a_post_runs_before_the_next_call_and_the_last_credit_wakes_its_owner() {
+    let (posted, counted) = on_machine(|| async {
+        let counters = Sharded::start(|_| Cell::new(0u32)).await;
+        let mut posted = 0;
+        // This loop would never end if the other shard slept while posts hold all credits.
+        while posted < 100 {
+            posted += u32::from(counters.post(ShardId(1), Lane::Raft, |counter| counter.update(|count| count + 1)));
+            rt::sleep(Duration::from_micros(200)).await;
+        }
+        let counted: u32 = counters.on(ShardId(1), Lane::Raft, |counter| counter.get()).await;
+        counters.stop().await;
+        (posted, counted)
+    });
+    assert_eq!(counted, posted);
+}

@@ -234,3 +234,15 @@ fn repeated_log_lines_are_counted_and_summarised() {
 fn an_endless_wait_is_detected() {
     Sim::new(1, shards(2)).run(std::future::pending::<()>).finished();
 }
+
+#[test]
+fn a_lazy_sleep_ends_with_another_timer_or_after_its_longest_delay() {
+    const MS: Duration = Duration::from_millis(1);
+    let slept = async |other: Duration| {
+        let (begun, _other) = (rt::now(), rt::spawn(TaskClass::Admin, rt::sleep(other)));
+        rt::sleep_lazily(500 * MS).await;
+        (begun.elapsed().as_millis() + 5) / 10 * 10
+    };
+    let all = move || async move { [slept(400 * MS).await, slept(550 * MS).await, slept(900 * MS).await] };
+    assert_eq!(Sim::new(1, shards(1)).run(all).finished(), [660, 550, 660]);
+}

@@ -2,6 +2,9 @@
 
 use ailurus_rt::TaskClass;
 
+/// The number in a frame that marks a message as a probe. A probe only asks for a confirmation.
+pub(crate) const PROBE_CODE: u8 = 0;
+
 /// The part of the broker that a message or a request is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Channel {
@@ -27,11 +30,13 @@ pub enum Channel {
     Proxy,
     /// Requests to the leaders of mirrored partitions, and copied offsets for coordinators.
     Mirror,
+    /// The pulses of all shards of a broker for the shards of another one.
+    Pulses,
 }
 
 impl Channel {
     /// All channels, in the order of their numbers in a frame, which begin at 1.
-    pub const ALL: [Channel; 11] = [
+    pub const ALL: [Channel; 12] = [
         Channel::Raft,
         Channel::CatchUp,
         Channel::Controller,
@@ -43,12 +48,13 @@ impl Channel {
         Channel::Schemas,
         Channel::Proxy,
         Channel::Mirror,
+        Channel::Pulses,
     ];
 
     /// Returns the task class in which requests are served.
     pub fn class(self) -> TaskClass {
         match self {
-            Channel::Raft => TaskClass::Raft,
+            Channel::Raft | Channel::Pulses => TaskClass::Raft,
             Channel::CatchUp => TaskClass::Recovery,
             Channel::Controller | Channel::Mirror => TaskClass::Cluster,
             Channel::Transactions | Channel::Shares | Channel::Audit | Channel::Schemas => TaskClass::Kafka,

@@ -133,6 +133,12 @@ impl Core {
         self.open.borrow().len()
     }
 
+    /// Probes the connections with a broker.
+    pub(crate) fn probe(&self, node: NodeId) {
+        let open = self.open.borrow();
+        open.iter().filter(|it| it.remote().broker.node == Some(node)).for_each(|it| it.probe());
+    }
+
     /// Ends the connections for which `condition` is true.
     pub(crate) fn end_where(&self, reason: CloseReason, condition: impl Fn(&Connection) -> bool) {
         // The end of a connection may wake tasks, but it runs none of them.

@@ -12,7 +12,7 @@
 //! - Everything that waits for a peer is limited. A sender waits for space or gets an error; memory
 //!   never grows with the number of messages.
 //! - No peer delays another one. A peer that is silent, stops reading, or violates the protocol
-//!   loses its connection.
+//!   loses its connection. An idle connection is probed only twice a minute.
 //! - The heads of messages and all fields of the protocol are protected by checksums. Payloads are
 //!   not: see [`Content`].
 //!

@@ -112,6 +112,12 @@ impl Rpc {
         rt::timeout(self.core.config.opening_max, self.peer(node, ShardId(0)).until_refused()).await.is_ok()
     }
 
+    /// Checks the idle connections with a broker that may have failed. Otherwise the next message
+    /// on such a connection would be lost, even long after the broker has returned.
+    pub fn probe(&self, node: NodeId) {
+        self.core.probe(node);
+    }
+
     /// Returns the metrics of this shard.
     pub fn stats(&self) -> &RpcStats {
         &self.core.stats

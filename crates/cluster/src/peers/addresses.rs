@@ -71,6 +71,13 @@ impl Addresses {
         }
     }
 
+    /// Lets all shards check their idle connections with a broker.
+    pub(crate) fn probe(&self, broker: NodeId) {
+        for shard in 0..rt::shard_count() {
+            drop(self.rpcs.on(ShardId(shard), Lane::Cluster, move |rpc| rpc.probe(broker)));
+        }
+    }
+
     /// Returns the addresses that were guessed.
     pub(crate) fn guessed(&self) -> Vec<Address> {
         self.guessed.borrow().values().cloned().collect()

@@ -92,6 +92,9 @@ async fn poll(views: Sharded<View>, broker: NodeId, addresses: Rc<Addresses>) {
             Err(_) => (Presence::Unreachable, None, Vec::new()),
         };
         let is_outdated = known.is_some_and(|known| mark.is_none_or(|mark| mark.process != known.process));
+        if is_outdated {
+            addresses.probe(broker);
+        }
         if told != Some(presence) || is_outdated || !reports.is_empty() {
             log_change(broker, told, presence);
             let reports: Arc<[OwnerReport]> = reports.into();

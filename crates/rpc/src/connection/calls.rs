@@ -115,6 +115,11 @@ impl Calls {
         Ok(())
     }
 
+    /// Returns whether all requests have their responses.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.open.borrow().is_empty()
+    }
+
     /// Fails all requests.
     pub(crate) fn clear(&self) {
         let dropped = self.open.take();
@@ -150,6 +155,11 @@ impl Served {
     /// Removes a request. Returns its task and its space, or `None` if it has ended.
     pub(crate) fn end(&self, id: u32) -> Option<(rt::Task<()>, Units)> {
         self.tasks.borrow_mut().remove(&id)
+    }
+
+    /// Returns whether all requests have ended.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tasks.borrow().is_empty()
     }
 
     /// Cancels all requests.

@@ -6,9 +6,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Units;
+use ailurus_model::FormatLevel;
 use ailurus_rt::{self as rt, TaskClass};
 use bytes::Bytes;
 
+use crate::channel::PROBE_CODE;
 use crate::connection::calls::{self, CallOutcome};
 use crate::connection::outbox::frame_bytes_max;
 use crate::connection::transport::{TransportReader, TransportStream, TransportWriter};
@@ -19,6 +21,8 @@ use crate::protocol::frame::{Content, FrameError, HEAD_BYTES, Head, Item, ItemKi
 
 /// Number of checks within the time after which a silent connection is closed.
 const CHECKS: u32 = 4;
+/// An idle connection is probed after this time, so that firewalls keep it open.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
 /// A frame that arrives in many parts must grow by this much from one check to the next.
 const PACE_BYTES_MIN: u64 = 16 << 10;
 
@@ -55,32 +59,67 @@ async fn write(connection: Rc<Connection>, mut tx: TransportWriter) {
         let frame = connection.outbox.next_frame();
         connection.stats.frames_sent.add(1);
         connection.stats.items_sent.add(frame.items);
+        let has_items = frame.items > 0;
+        if has_items {
+            connection.usage.need_confirmation();
+            connection.usage.begin_transfer();
+        }
         if let Err(error) = tx.write(frame.writer.finish(connection.received())).await {
             connection.end(error.into());
+        }
+        if has_items {
+            connection.usage.end_transfer();
         }
         drop(frame.space);
     }
 }
 
-/// Ends the connection if the other end confirms nothing for `silence_max`.
+/// Ends the connection if the other end does not confirm what this end sends.
 ///
-/// Each end sends at least one frame between two checks. So there is always something to confirm,
-/// and a confirmation proves that both directions work. While an end sends a long frame, it cannot
-/// confirm anything, and the arriving bytes of this frame count instead.
+/// An idle connection has no checks, because two brokers may have one connection for each pair of
+/// their shards. Its failure is noticed as soon as it is used.
 async fn check(connection: Rc<Connection>, silence_max: Duration) {
-    let (mut progress, mut received, mut silent) = (ReceiveProgress::default(), 0, 0);
+    // The handshake has not been confirmed yet.
+    connection.usage.need_confirmation();
+    while check_until_idle(&connection, silence_max).await {
+        if rt::timeout_lazily(IDLE_TIME_MAX, connection.usage.until_used()).await.is_err() {
+            connection.probe();
+        }
+    }
+    rt::rare!("rpc: the other end of a connection is silent");
+    connection.end(CloseReason::Silent(silence_max));
+}
+
+/// Returns true when all items are confirmed and no request is open, or false if the other end
+/// confirms nothing for `silence_max`.
+///
+/// Until then, this end sends at least one frame between two checks. So there is always something
+/// to confirm, and a confirmation proves that both directions work. While an end sends a long
+/// frame, it cannot confirm anything, and the arriving bytes of this frame count instead.
+async fn check_until_idle(connection: &Connection, silence_max: Duration) -> bool {
+    let (mut progress, mut received, mut silent) = (connection.progress.get(), connection.received(), 0);
+    let (may_idle, mut has_probed) = (connection.supports(FormatLevel::THIRD), false);
     // The checks are counted, not the time. After a pause of this process, the other end therefore
     // has time to confirm.
     while silent < CHECKS {
         rt::sleep_coarse(silence_max / CHECKS).await;
-        connection.outbox.request_frame();
         let (before, now) = (progress, connection.progress.get());
         let is_in_frame = now.frames == before.frames && connection.received() >= received + PACE_BYTES_MIN;
-        silent = if now.confirmed > before.confirmed || is_in_frame { 0 } else { silent + 1 };
+        let has_progress = now.confirmed > before.confirmed || is_in_frame;
         (progress, received) = (now, connection.received());
+        let (needs_confirmation, owes_confirmation) = connection.usage.take();
+        let is_used = needs_confirmation || !may_idle || !connection.calls.is_empty() || !connection.served.is_empty();
+        has_probed = is_used || (has_probed && !has_progress);
+        if !has_probed {
+            if owes_confirmation {
+                connection.outbox.request_frame();
+            }
+            return true;
+        }
+        silent = if has_progress { 0 } else { silent + 1 };
+        if may_idle { connection.outbox.request_probe() } else { connection.outbox.request_frame() }
     }
-    rt::rare!("rpc: the other end of a connection is silent");
-    connection.end(CloseReason::Silent(silence_max));
+    false
 }
 
 /// Takes frames until the connection ends.
@@ -97,7 +136,13 @@ async fn read(
         connection.progress.set(ReceiveProgress { frames: frames + 1, confirmed: confirmed.max(head.received) });
         let body = match head.body_bytes() {
             0 => Bytes::new(),
-            bytes => rx.read(bytes as usize).await?.ok_or(CloseReason::Closed)?,
+            bytes => {
+                connection.usage.owe_confirmation();
+                connection.usage.begin_transfer();
+                let body = rx.read(bytes as usize).await?.ok_or(CloseReason::Closed)?;
+                connection.usage.end_transfer();
+                body
+            }
         };
         connection.stats.frames_received.add(1);
         for item in head.items(body)? {
@@ -112,6 +157,9 @@ async fn read(
 }
 
 fn take(connection: &Rc<Connection>, handlers: &Handlers, item: Item) -> Result<(), FrameError> {
+    if matches!(item.kind, ItemKind::Message { channel: PROBE_CODE }) {
+        return Ok(());
+    }
     connection.stats.items_received.add(1);
     match item.kind {
         ItemKind::Message { channel } => match handlers.for_messages(channel) {

@@ -4,13 +4,15 @@
 //! on the same connection, without knowing the address of the other broker.
 //!
 //! `transport` is the stream of bytes, `handshake` opens it, and `driver` has its tasks. `outbox`
-//! holds what waits to be sent, and [`calls`] the requests without a response.
+//! holds what waits to be sent, and [`calls`] the requests without a response. `usage` shows
+//! whether the connection is idle.
 
 pub mod calls;
 pub(crate) mod driver;
 pub(crate) mod handshake;
 pub(crate) mod outbox;
 pub(crate) mod transport;
+pub(crate) mod usage;
 
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -24,6 +26,7 @@ use ailurus_rt as rt;
 use crate::channel::Channel;
 use crate::connection::calls::{CallOutcome, Calls, Served};
 use crate::connection::outbox::Outbox;
+use crate::connection::usage::ConnectionUsage;
 use crate::protocol::frame::{Content, FrameError, ItemKind, Received};
 use crate::protocol::hello::{PeerIdentity, PeerLimits};
 use crate::stats::RpcStats;
@@ -132,6 +135,7 @@ pub struct Connection {
     /// Notified when `ended` is set.
     has_ended: Notify,
     pub(crate) progress: Cell<ReceiveProgress>,
+    pub(crate) usage: ConnectionUsage,
     pub(crate) stats: Rc<RpcStats>,
 }
 
@@ -159,6 +163,7 @@ impl Connection {
             ended: RefCell::new(None),
             has_ended: Notify::new(),
             progress: Cell::default(),
+            usage: ConnectionUsage::default(),
             stats,
         })
     }
@@ -171,6 +176,11 @@ impl Connection {
     /// Returns the highest format level whose messages the other end reads.
     pub fn level_max(&self) -> FormatLevel {
         self.theirs.level_max
+    }
+
+    /// Returns whether both ends read the messages of `level`.
+    pub fn supports(&self, level: FormatLevel) -> bool {
+        self.own.level_max.min(self.theirs.level_max) >= level
     }
 
     /// Returns which end has opened the connection.
@@ -258,6 +268,14 @@ impl Connection {
                 let end = self.end_reason().expect("only the end of the connection drops a request without a response");
                 Err(CallError::Unanswered(end.to_string()))
             }
+        }
+    }
+
+    /// Asks the other end for a confirmation, without which the connection ends.
+    pub(crate) fn probe(&self) {
+        if self.supports(FormatLevel::THIRD) {
+            self.usage.need_confirmation();
+            self.outbox.request_probe();
         }
     }
 

@@ -14,6 +14,7 @@ use std::rc::Rc;
 use ailurus_base::sync::{Notify, Semaphore, Units};
 use ailurus_rt as rt;
 
+use crate::channel::PROBE_CODE;
 use crate::protocol::frame::{Content, FrameWriter, ITEM_BYTES, ItemKind};
 
 /// Usual maximum length of a frame without its head. A single larger item has a frame of its own.
@@ -44,6 +45,8 @@ struct Queues {
     call_first: bool,
     /// A frame is sent even if nothing waits.
     frame_due: bool,
+    /// That frame has a probe, unless it has other items.
+    probe_due: bool,
     closed: bool,
 }
 
@@ -64,6 +67,7 @@ impl QueuedItem {
 #[derive(Default)]
 pub(crate) struct NextFrame {
     pub(crate) writer: FrameWriter,
+    /// Number of items, without a probe.
     pub(crate) items: u64,
     /// The space of the messages in this frame, to be released once they are written.
     pub(crate) space: Vec<Units>,
@@ -114,6 +118,12 @@ impl Outbox {
         self.changed.notify_all();
     }
 
+    /// Like [`Outbox::request_frame`], for a frame that the other end must confirm.
+    pub(crate) fn request_probe(&self) {
+        self.queues.borrow_mut().probe_due = true;
+        self.request_frame();
+    }
+
     /// Drops everything that waits. Later items are dropped at once.
     pub(crate) fn close(&self) {
         let dropped = {
@@ -139,7 +149,7 @@ impl Outbox {
     /// Takes the items of the next frame out of the queues.
     pub(crate) fn next_frame(&self) -> NextFrame {
         let mut queues = self.queues.borrow_mut();
-        let Queues { messages, calls, call_first, frame_due, .. } = &mut *queues;
+        let Queues { messages, calls, call_first, frame_due, probe_due, .. } = &mut *queues;
         let mut frame = NextFrame::default();
         *frame_due = false;
         // The units of calls are released here. The other end may send its next request as soon as
@@ -152,6 +162,9 @@ impl Outbox {
         let has_call = *call_first || !frame.fill(calls, 1).is_empty();
         frame.fill(calls, usize::MAX);
         *call_first = !has_call && !calls.is_empty();
+        if std::mem::take(probe_due) && frame.items == 0 {
+            frame.writer.push(ItemKind::Message { channel: PROBE_CODE }, Content::default());
+        }
         frame.space = space.into_iter().flatten().collect();
         frame
     }

@@ -5,6 +5,7 @@ mod calls;
 mod formats;
 mod handshakes;
 mod hostile;
+mod idle;
 mod order;
 mod real;
 mod tls;

@@ -12,6 +12,9 @@ use std::time::Duration;
 
 use ailurus_rt as rt;
 
+/// Number of rounds after a delay within which the rounds of all shards begin together again.
+const ALIGNING_ROUNDS: u64 = 32;
+
 /// The time of the consensus cores of one shard, in milliseconds.
 pub(crate) struct ShardClock {
     /// The time for which this clock has stood still before the current round.
@@ -34,6 +37,9 @@ impl ShardClock {
     /// interval before the clock stops.
     pub(crate) fn begin_round(&self, interval: u64) -> u64 {
         self.lag.update(|lag| lag.max(monotonic_ms().saturating_sub(self.stops_at.get())));
+        // Rounds return to the multiples of the interval in small steps. The rounds of all shards
+        // then begin together, so that their pulses can share a message.
+        self.lag.update(|lag| lag - (lag % interval).min(interval.div_ceil(ALIGNING_ROUNDS)));
         let next_round = (self.now() / interval + 1) * interval;
         self.stops_at.set(next_round + interval / 2);
         next_round

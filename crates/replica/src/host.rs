@@ -26,7 +26,7 @@ use crate::copy::catch_up::catch_up;
 use crate::copy::copier::{CopyError, CopyThrottle};
 use crate::copy::repair::repair;
 use crate::copy::source;
-use crate::format::fields::FieldReader;
+use crate::format::fields::{FieldReader, Malformed};
 use crate::format::memos::{Memo, MemoBody};
 use crate::format::pieces::{PieceRequest, PieceResponse};
 use crate::membership::ReplicaSet;
@@ -215,9 +215,7 @@ impl ReplicaHost {
             match Memo::read(&mut reader) {
                 Ok(memo) => is_delivered &= self.deliver(now, from, memo),
                 Err(error) => {
-                    if self.copies.warnings.admits("messages") {
-                        tracing::warn!(broker = %from.node, %error, "a message of another broker is not valid");
-                    }
+                    self.note_malformed(from.node, error);
                     break;
                 }
             }
@@ -225,12 +223,22 @@ impl ReplicaHost {
         is_delivered
     }
 
+    pub(crate) fn note_malformed(&self, broker: NodeId, error: Malformed) {
+        if self.copies.warnings.admits("messages") {
+            tracing::warn!(%broker, %error, "a message of another broker is not valid");
+        }
+    }
+
+    pub(crate) fn links(&self) -> &Rc<ShardLinks> {
+        &self.links
+    }
+
     fn deliver(&self, now: u64, from: ShardAddress, memo: Memo) -> bool {
         rt::unit_of_work();
         if let MemoBody::Pulse(pulse) = memo.body {
             let is_here = pulse.shard == rt::this_shard();
             if is_here {
-                self.links.link(from).pulses.borrow_mut().on_pulse(pulse, now);
+                self.links.link(from).pulses.borrow_mut().on_pulse(pulse, now, 0);
             }
             return is_here;
         }

@@ -7,7 +7,7 @@ use ailurus_storage::segment::{self, SegmentFrame};
 
 use super::control::ControlEntry;
 use super::fields::{FieldReader, FieldWriter, Malformed, entry_before, require};
-use crate::transport::pulses::Pulse;
+use crate::transport::pulses::{BundledPulse, Pulse};
 
 const HEARTBEAT: u8 = 1;
 const ALIVE: u8 = 2;
@@ -74,9 +74,7 @@ impl Memo {
             MemoBody::Resume => out.u8(RESUME),
             MemoBody::Deleted(start) => out.u8(DELETED).i64(start.0),
             MemoBody::Urgent(index) => out.u8(URGENT).i64(index.0),
-            MemoBody::Pulse(Pulse { shard, checksum, sent_at, confirmed }) => {
-                out.u8(PULSE).u32(shard.0.into()).u64(*checksum).u64(*sent_at).u64(*confirmed)
-            }
+            MemoBody::Pulse(pulse) => write_pulse(out.u8(PULSE), *pulse),
         };
     }
 
@@ -95,6 +93,20 @@ impl Memo {
         };
         Ok(Memo { to, from, term, body })
     }
+}
+
+impl BundledPulse {
+    pub(crate) fn write(self, out: &mut FieldWriter) {
+        write_pulse(out.u32(self.from.0.into()), self.pulse);
+    }
+
+    pub(crate) fn read(reader: &mut FieldReader<'_>) -> Result<BundledPulse, Malformed> {
+        Ok(BundledPulse { from: read_shard(reader)?, pulse: read_pulse(reader)? })
+    }
+}
+
+fn write_pulse(out: &mut FieldWriter, pulse: Pulse) -> &mut FieldWriter {
+    out.u32(pulse.shard.0.into()).u64(pulse.checksum).u64(pulse.sent_at).u64(pulse.confirmed)
 }
 
 fn write_core<'a>(out: &'a mut FieldWriter, body: &MessageBody, frames: &[SegmentFrame]) -> &'a mut FieldWriter {
@@ -139,8 +151,12 @@ fn read_core(reader: &mut FieldReader<'_>, kind: u8) -> Result<MessageBody, Malf
     })
 }
 
+fn read_shard(reader: &mut FieldReader<'_>) -> Result<ShardId, Malformed> {
+    Ok(ShardId(reader.u32()?.try_into().map_err(|_| Malformed("a shard is out of range"))?))
+}
+
 fn read_pulse(reader: &mut FieldReader<'_>) -> Result<Pulse, Malformed> {
-    let shard = ShardId(reader.u32()?.try_into().map_err(|_| Malformed("a shard is out of range"))?);
+    let shard = read_shard(reader)?;
     Ok(Pulse { shard, checksum: reader.u64()?, sent_at: reader.u64()?, confirmed: reader.u64()? })
 }
 

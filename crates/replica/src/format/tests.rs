@@ -12,7 +12,7 @@ use super::fields::{FieldReader, FieldWriter};
 use super::memos::{Memo, MemoBody, describe};
 use super::pieces::{PieceRequest, PieceResponse};
 use crate::membership::ReplicaSet;
-use crate::transport::pulses::Pulse;
+use crate::transport::pulses::{BundledPulse, Pulse};
 
 const LAST: EntryId = EntryId { term: Term(2), index: Index(4) };
 
@@ -175,4 +175,18 @@ fn progress_entries_have_the_documented_bytes() {
         assert!(ControlEntry::decode(&bytes[..bytes.len() - 1]).is_err());
     }
     assert!(ControlEntry::decode(&[open, &[5], &rest[1..]].concat()).is_err(), "the tag is unknown");
+}
+
+#[test]
+fn a_bundled_pulse_has_its_documented_bytes() {
+    let pulse = Pulse { shard: ShardId(2), checksum: 3, sent_at: 4, confirmed: 5 };
+    let (bundled, mut out) = (BundledPulse { from: ShardId(1), pulse }, FieldWriter::default());
+    bundled.write(&mut out);
+    let bytes = out.finish().head;
+    assert_eq!(
+        bytes[..],
+        [[1, 0, 0, 0, 2, 0, 0, 0], 3u64.to_le_bytes(), 4u64.to_le_bytes(), 5u64.to_le_bytes()].concat()[..]
+    );
+    assert_eq!(BundledPulse::read(&mut FieldReader::of_head(&bytes)), Ok(bundled));
+    assert!(BundledPulse::read(&mut FieldReader::of_head(&bytes[..31])).is_err());
 }

@@ -4,19 +4,20 @@
 //! Invariant: the memory of a link is limited. A leader adds entries only while the link has space.
 //! Otherwise the entries stay in its log, and the leaders that wait get their turns in order.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Notify, Watch};
-use ailurus_model::{NodeId, ReplicaId};
+use ailurus_model::{NodeId, ReplicaId, ShardId};
 use ailurus_raft::MessageBody;
 use ailurus_rt as rt;
 
 use super::absent::AbsentMembers;
+use super::bundles::{BundleNetwork, PulseBundles};
 use super::network::{ReplicaNetwork, ShardAddress};
-use super::pulses::Pulses;
+use super::pulses::{BundledPulse, Pulses};
 use crate::activity::Activity;
 use crate::clock::ShardClock;
 use crate::config::ReplicationConfig;
@@ -52,6 +53,8 @@ pub(crate) struct ShardLinks {
     /// When pulses were last sent.
     pulsed_at: Cell<rt::Instant>,
     links: RefCell<HashMap<ShardAddress, Rc<ShardLink>>>,
+    /// Not set if the network has no bundles.
+    bundles: OnceCell<PulseBundles>,
     senders: RefCell<Vec<rt::Task<()>>>,
     on_space: OnSpace,
 }
@@ -94,9 +97,44 @@ impl ShardLinks {
             pace,
             pulsed_at,
             links,
+            bundles: OnceCell::new(),
             senders,
             on_space,
         })
+    }
+
+    /// Lets steady pulses travel in bundles from now on.
+    pub(crate) fn use_bundles(self: &Rc<Self>, network: Rc<dyn BundleNetwork>) {
+        let is_first = self.bundles.set(PulseBundles::new(network, self.config.round_interval)).is_ok();
+        assert!(is_first, "a shard has one network");
+        if rt::this_shard() == ShardId(0) && rt::shard_count() > 1 {
+            let this = self.clone();
+            let send = async move {
+                this.is_used.until(|is_used| is_used).await;
+                this.bundles.get().expect("it was set above").send_all().await;
+            };
+            self.senders.borrow_mut().push(rt::spawn(rt::TaskClass::Raft, send));
+        }
+    }
+
+    /// Adds the pulses of a shard to the bundles of this round. Called on shard 0.
+    pub(crate) fn gather(&self, pulses: Vec<(NodeId, BundledPulse)>) {
+        if let Some(bundles) = self.bundles.get() {
+            self.is_used.set(true);
+            bundles.add(pulses);
+        }
+    }
+
+    /// Takes the pulses for this shard from a bundle of `broker`. They count from the earliest time
+    /// at which they can have been gathered, so that their wait delays no failover.
+    pub(crate) fn on_bundle(&self, broker: NodeId, pulses: Vec<BundledPulse>, arrived_at: rt::Instant) {
+        let Some(bundles) = self.bundles.get() else { return };
+        let (now, waited) = (self.clock.now(), arrived_at.elapsed() + bundles.gathering_time());
+        for BundledPulse { from, pulse } in pulses {
+            if let Some(link) = self.links.borrow().get(&ShardAddress { node: broker, shard: from }) {
+                link.pulses.borrow_mut().on_pulse(pulse, now, waited.as_millis() as u64);
+            }
+        }
     }
 
     /// Returns the link to an endpoint.
@@ -177,10 +215,24 @@ impl ShardLinks {
         }
     }
 
-    /// Sends a pulse on each link that has quiescent pairs.
+    /// Sends a pulse for each link that has quiescent pairs, if possible in a bundle.
     pub(crate) fn send_pulses(&self) {
         self.pulsed_at.set(rt::now());
-        self.links.borrow().values().for_each(|link| link.push_pulse());
+        let (now, interval, from) = (self.clock.now(), self.config.options().round_interval, rt::this_shard());
+        let (bundles, mut bundled) = (self.bundles.get().filter(|bundles| bundles.is_gathering()), Vec::new());
+        for link in self.links.borrow().values() {
+            let is_steady = link.pulses.borrow_mut().check_steady(now, interval);
+            if is_steady && bundles.is_some_and(|bundles| bundles.network.accepts(link.to)) {
+                let pulse = link.pulses.borrow().next(link.to.shard, now);
+                bundled.extend(pulse.map(|pulse| (link.to.node, BundledPulse { from, pulse })));
+                link.memos.set(0);
+            } else {
+                link.push_pulse();
+            }
+        }
+        if let Some(bundles) = bundles.filter(|_| !bundled.is_empty()) {
+            bundles.network.gather(bundled);
+        }
     }
 
     /// Stops sending.

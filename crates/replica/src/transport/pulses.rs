@@ -6,10 +6,16 @@
 //! it. A set that is not confirmed for a while expires: its replicas resume and exchange their own
 //! heartbeats again, except for leaders that have a majority in other sets. So lost memos and
 //! restarts need no further handling.
+//!
+//! The pulses of two shards are *steady* after they have matched and arrived in time for a while.
+//! Only steady pulses travel in [bundles](super::bundles).
 
 use std::collections::BTreeSet;
 
 use ailurus_model::{ReplicaId, ShardId, Term};
+
+/// Number of rounds without a missing pulse after which pulses are steady.
+const STEADY_ROUNDS: u64 = 16;
 
 /// The memo that a shard sends to another one in each round while they share quiescent logs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,6 +28,14 @@ pub(crate) struct Pulse {
     pub(crate) sent_at: u64,
     /// `sent_at` of the receiver's last pulse that had the right checksum, or 0.
     pub(crate) confirmed: u64,
+}
+
+/// A pulse in a bundle.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct BundledPulse {
+    /// The sending shard.
+    pub(crate) from: ShardId,
+    pub(crate) pulse: Pulse,
 }
 
 /// A quiescent replica of this shard, with its leader or one of its followers.
@@ -43,6 +57,8 @@ pub(crate) struct Pulses {
     answered: u64,
     /// See [`Pulses::take_delay`].
     delay: u64,
+    /// The time of the last round in which a pulse or a confirmation was missing.
+    missed_at: u64,
 }
 
 /// A set of pairs whose leaders are all on the same shard.
@@ -68,17 +84,27 @@ impl Pulses {
         has_pairs.then_some(Pulse { shard, checksum: self.leading.checksum, sent_at: now, confirmed: self.confirmed })
     }
 
-    /// Takes a pulse of the other shard.
-    pub(crate) fn on_pulse(&mut self, pulse: Pulse, now: u64) {
+    /// Returns whether the pulses are steady. Must be called in each round.
+    pub(crate) fn check_steady(&mut self, now: u64, interval: u64) -> bool {
+        // A confirmation is one round older if the pulses of the two shards have crossed.
+        if now > self.following.confirmed_at + interval * 3 / 2 || now > self.leading.confirmed_at + interval * 5 / 2 {
+            self.missed_at = now;
+        }
+        now >= self.missed_at + STEADY_ROUNDS * interval
+    }
+
+    /// Takes a pulse of the other shard. It counts as if it had arrived `waited` milliseconds ago.
+    pub(crate) fn on_pulse(&mut self, pulse: Pulse, now: u64, waited: u64) {
+        let at = now.saturating_sub(waited);
         if pulse.checksum == self.following.checksum {
-            (self.following.confirmed_at, self.confirmed) = (now, pulse.sent_at);
+            (self.following.confirmed_at, self.confirmed) = (self.following.confirmed_at.max(at), pulse.sent_at);
         }
         // A time after `now` is from before a reboot of this machine. Like the answer to a
         // heartbeat, a confirmation counts from its arrival, so that a delay alone resumes no
         // replica.
         if (self.answered + 1..=now).contains(&pulse.confirmed) {
-            (self.leading.confirmed_at, self.answered) = (now, pulse.confirmed);
-            self.delay = self.delay.max(now - pulse.confirmed);
+            (self.leading.confirmed_at, self.answered) = (self.leading.confirmed_at.max(at), pulse.confirmed);
+            self.delay = self.delay.max(at.saturating_sub(pulse.confirmed));
         }
     }
 
@@ -133,5 +159,29 @@ impl Pair {
             let product = u128::from(hash ^ part) * 0x9e37_79b9_7f4a_7c15;
             (product >> 64) as u64 ^ product as u64
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pulses_are_steady_only_long_after_one_was_missing() {
+        let (mut own, mut other) = (Pulses::default(), Pulses::default());
+        let pair = Pair { own: ReplicaId(1), other: ReplicaId(2), term: Term(1) };
+        own.pairs(true).add(pair, 0);
+        other.pairs(false).add(pair, 0);
+        let is_steady = |round: &u64| {
+            let now = round * 150;
+            let is_steady = own.check_steady(now, 150);
+            other.on_pulse(own.next(ShardId(0), now).unwrap(), now, 0);
+            if *round != 130 {
+                own.on_pulse(other.next(ShardId(0), now).unwrap(), now + 30, 30);
+            }
+            is_steady
+        };
+        let steady: Vec<u64> = (100..150).filter(is_steady).collect();
+        assert_eq!(steady, (116..=130).chain(147..150).collect::<Vec<u64>>());
     }
 }

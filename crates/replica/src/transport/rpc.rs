@@ -8,11 +8,14 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_base::HashMap;
-use ailurus_model::ShardId;
+use ailurus_model::{FormatLevel, NodeId, ShardId};
 use ailurus_rpc::{CallError, Channel, Connection, Content, Peer, Received, Rpc};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
 
+use super::bundles::BundleNetwork;
 use super::network::{ReplicaNetwork, ShardAddress};
+use super::pulses::BundledPulse;
+use crate::format::fields::{FieldReader, Malformed};
 use crate::format::pieces::PieceResponse;
 use crate::host::ReplicaHost;
 
@@ -52,6 +55,14 @@ impl RpcNetwork {
     pub fn deliver_to(self: &Rc<Self>, hosts: Sharded<ReplicaHost>) {
         let (this, host) = (self.clone(), hosts.local());
         self.host.replace(Rc::downgrade(&host));
+        host.links().use_bundles(Rc::new(RpcBundles { network: self.clone(), hosts }));
+        self.rpc.on_messages(Channel::Pulses, move |connection, bundle| {
+            if let Some(broker) = connection.remote().broker.node
+                && let Err(error) = split_bundle(hosts, broker, &bundle)
+            {
+                hosts.local().note_malformed(broker, error);
+            }
+        });
         self.rpc.on_messages(Channel::Raft, move |connection, message| {
             let Some(node) = connection.remote().broker.node else { return };
             let from = ShardAddress { node, shard: connection.remote().shard };
@@ -137,6 +148,49 @@ impl ReplicaNetwork for RpcNetwork {
             response.await.unwrap_or_else(|_| Err(CallError::Unanswered("the time limit has passed".to_owned())))
         })
     }
+}
+
+/// The [`BundleNetwork`] of one shard of a broker.
+struct RpcBundles {
+    network: Rc<RpcNetwork>,
+    hosts: Sharded<ReplicaHost>,
+}
+
+impl BundleNetwork for RpcBundles {
+    /// Requires an open connection to `to`, because its end shows the end of the other process.
+    fn accepts(&self, to: ShardAddress) -> bool {
+        let is_usable = |it: &Rc<Connection>| !it.is_ended() && it.supports(FormatLevel::THIRD);
+        rt::shard_count() > 1 && self.network.connections.borrow().get(&to).is_some_and(is_usable)
+    }
+
+    fn gather(&self, pulses: Vec<(NodeId, BundledPulse)>) {
+        self.hosts.post(ShardId(0), Lane::Raft, move |host| host.links().gather(pulses));
+    }
+
+    fn send(&self, to: NodeId, bundle: Content) {
+        let connection = self.network.connection(ShardAddress { node: to, shard: ShardId(0) });
+        if let Some(connection) = connection.filter(|it| it.supports(FormatLevel::THIRD)) {
+            // Pulses that are missed return to their links.
+            let _ = connection.send(Channel::Pulses, bundle);
+        }
+    }
+}
+
+/// Gives each shard its pulses of a bundle. A shard that is overloaded loses them.
+fn split_bundle(hosts: Sharded<ReplicaHost>, broker: NodeId, bundle: &Received) -> Result<(), Malformed> {
+    let (mut reader, arrived_at) = (FieldReader::new(bundle), rt::now());
+    let mut by_shard = vec![Vec::new(); rt::shard_count().into()];
+    while !reader.is_empty() {
+        let bundled = BundledPulse::read(&mut reader)?;
+        // This broker may have started again with fewer shards.
+        if let Some(pulses) = by_shard.get_mut(usize::from(bundled.pulse.shard.0)) {
+            pulses.push(bundled);
+        }
+    }
+    for (shard, pulses) in (0..).map(ShardId).zip(by_shard).filter(|(_, pulses)| !pulses.is_empty()) {
+        hosts.post(shard, Lane::Raft, move |host| host.links().on_bundle(broker, pulses, arrived_at));
+    }
+    Ok(())
 }
 
 fn other_shards() -> impl Iterator<Item = ShardId> {

@@ -174,3 +174,62 @@ fn fewer_elections_begin_while_answers_are_late() {
     cluster.wire.borrow_mut().latency = MS;
     cluster.until(|cluster| allowed(cluster) == usual);
 }
+
+/// Returns brokers with two shards each, whose pulses all travel in bundles.
+fn bundled() -> Cluster {
+    let mut cluster = Cluster::new(1, Setup { logs: LOGS, ..Setup::new(Net::Rpc) });
+    cluster.until(sends_no_memos);
+    assert!(cluster.has_reached("pulses travel in a bundle"));
+    cluster
+}
+
+fn sends_no_memos(cluster: &mut Cluster) -> bool {
+    let memos = |cluster: &Cluster| (0..3).map(|node| cluster.world.work_done(cluster.machine(node))).sum::<u64>();
+    let before = memos(cluster);
+    cluster.run_for(3 * SECOND);
+    memos(cluster) == before
+}
+
+#[test]
+fn bundles_keep_logs_in_sync_and_continue_after_a_write() {
+    let mut cluster = bundled();
+    let term = cluster.replica(0, 0).term();
+    cluster.run_for(40 * SECOND);
+    assert_eq!(in_sync(&mut cluster), [3; LOGS]);
+    cluster.produce(0, [Batch::plain(0)]);
+    cluster.until(sends_no_memos);
+    assert_eq!((cluster.agreed(0).end, cluster.replica(0, 0).term()), (1, term));
+}
+
+#[test]
+fn bundles_continue_after_a_pause_has_shifted_the_rounds_of_a_broker() {
+    let mut cluster = bundled();
+    cluster.world.pause(cluster.machine(1), 400 * MS);
+    cluster.run_for(SECOND);
+    cluster.until(sends_no_memos);
+    assert_eq!(in_sync(&mut cluster), [3; LOGS]);
+}
+
+#[test]
+fn a_leader_whose_bundles_are_cut_off_in_either_direction_is_replaced() {
+    for cuts in [[(0, 1), (0, 2)], [(1, 0), (2, 0)]] {
+        let mut cluster = bundled();
+        cuts.into_iter().for_each(|(from, to)| cluster.cut(from, to));
+        cluster.run_for(1600 * MS);
+        assert!((0..LOGS).all(|log| cluster.replica(0, log).role() == ReplicaRole::Follower));
+        cluster.until(|cluster| (0..LOGS).all(|log| cluster.leader(log).is_some()));
+    }
+}
+
+#[test]
+fn a_shard_that_stops_is_missed_alone_even_if_it_sends_the_bundles() {
+    // The odd logs of broker 1 are on its shard 0.
+    for (log, copies) in [(0, [2, 3, 2, 3, 2, 3]), (1, [3, 2, 3, 2, 3, 2])] {
+        let mut cluster = bundled();
+        let (host, term) = (cluster.shard(1, log).host.clone(), cluster.replica(0, 0).term());
+        cluster.on(1, log, move |_| host.close());
+        cluster.run_for(2 * SECOND);
+        assert_eq!(in_sync(&mut cluster), copies);
+        assert!((0..LOGS).all(|log| cluster.replica(0, log).term() == term));
+    }
+}

@@ -140,7 +140,7 @@ impl Drop for SharePartitions {
 
 async fn sweep(groups: Rc<ByGroup>) {
     loop {
-        rt::sleep_coarse(SWEEP_INTERVAL).await;
+        rt::sleep_lazily(SWEEP_INTERVAL).await;
         groups.borrow_mut().retain(|_, entries| {
             entries.retain(|_, entry| !entry.share.is_outdated() && !entry.share.is_idle());
             !entries.is_empty()

@@ -14,7 +14,7 @@ const SWEEP: Duration = Duration::from_millis(500);
 /// as one task per shard.
 pub(crate) async fn sweep(shard: Rc<KafkaShard>) {
     loop {
-        rt::sleep_coarse(SWEEP).await;
+        rt::sleep_lazily(SWEEP).await;
         let (now, idle_max) = (rt::now(), idle_max(&shard));
         let mut not_reading = Vec::new();
         for liveness in shard.connections().open() {

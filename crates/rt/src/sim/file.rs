@@ -60,6 +60,11 @@ impl SimFile {
         self.machine.file_op(DiskOp::Write, |disk| disk.allocate(self.id, offset, len)).await
     }
 
+    pub(crate) async fn punch_hole(&self, offset: u64, len: u64) -> io::Result<()> {
+        self.check_writable()?;
+        self.machine.file_op(DiskOp::Write, |disk| disk.punch_hole(self.id, offset, len)).await
+    }
+
     pub(crate) async fn set_len(&self, len: u64) -> io::Result<()> {
         self.check_writable()?;
         self.machine.file_op(DiskOp::Write, |disk| disk.set_len(self.id, len)).await

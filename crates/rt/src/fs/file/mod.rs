@@ -23,6 +23,7 @@ use rustix::fs::{AtFlags, FallocateFlags, Mode, OFlags, StatxFlags};
 use std::cell::Cell;
 use std::io;
 use std::mem::MaybeUninit;
+use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -178,10 +179,25 @@ impl File {
     /// # Errors
     /// See [`File::write_at`]. After an error, the buffer is empty.
     pub async fn read_at(&self, class: IoClass, offset: u64, buf: DmaBuf) -> (io::Result<usize>, DmaBuf) {
-        if let Err(error) = self.check_aligned(offset, buf.capacity()) {
+        self.read_into(class, offset, buf.capacity(), buf).await
+    }
+
+    /// Reads the bytes of `range` into a new buffer, or fewer if the file ends before.
+    ///
+    /// # Errors
+    /// See [`File::write_at`].
+    pub async fn read_range(&self, class: IoClass, range: Range<u64>) -> io::Result<DmaBuf> {
+        let len = (range.end - range.start) as usize;
+        let (result, buf) = self.read_into(class, range.start, len, DmaBuf::new(len)).await;
+        result.map(|_| buf)
+    }
+
+    async fn read_into(&self, class: IoClass, offset: u64, len: usize, buf: DmaBuf) -> (io::Result<usize>, DmaBuf) {
+        if let Err(error) = self.check_aligned(offset, len) {
             return (Err(error), buf);
         }
-        let (result, mut buf) = self.timed(class, FileOperation::Read, move |file| file.read(class, offset, buf)).await;
+        let (result, mut buf) =
+            self.timed(class, FileOperation::Read, move |file| file.read(class, offset, len, buf)).await;
         buf.set_filled(*result.as_ref().unwrap_or(&0));
         count(class, FileOperation::Read, buf.len());
         (result, buf)
@@ -217,6 +233,42 @@ impl File {
             #[cfg(feature = "sim")]
             FileBackend::Sim(file) => file.allocate(offset, len).await,
         }
+    }
+
+    /// Makes the pages of `range` read as zeros, and frees their disk space. The range must lie
+    /// within the file, whose size stays the same, also for the space limit. On a file system
+    /// without holes, the pages are overwritten and keep their space.
+    ///
+    /// # Errors
+    /// Returns the error of the operating system.
+    ///
+    /// # Panics
+    /// Panics if the range does not begin and end at a page boundary.
+    pub async fn punch_hole(&self, range: Range<u64>) -> io::Result<()> {
+        assert!([range.start, range.end].iter().all(|at| at.is_multiple_of(PAGE as u64)), "a hole has whole pages");
+        let (offset, len) = (range.start, range.end - range.start);
+        let punched = match &*self.0 {
+            FileBackend::Real(file) => {
+                let (fd, flags) = (file.fd.clone(), FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE);
+                run_blocking(move || rustix::fs::fallocate(&*fd, flags, offset, len)).await
+            }
+            #[cfg(feature = "sim")]
+            FileBackend::Sim(file) => return file.punch_hole(offset, len).await,
+        };
+        match punched {
+            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => self.write_zeros(range).await,
+            other => Ok(other?),
+        }
+    }
+
+    async fn write_zeros(&self, range: Range<u64>) -> io::Result<()> {
+        let piece_bytes = IoClass::Background.piece_bytes();
+        for at in range.clone().step_by(piece_bytes) {
+            let mut zeros = DmaBuf::new(piece_bytes);
+            zeros.set_len(piece_bytes.min((range.end - at) as usize));
+            self.write_at(IoClass::Background, at, zeros).await.0?;
+        }
+        Ok(())
     }
 
     /// Truncates or grows the file to `len`. New bytes read as zeros.
@@ -421,8 +473,8 @@ impl FileBackend {
         (Ok(()), buf)
     }
 
-    async fn read(&self, class: IoClass, offset: u64, mut buf: DmaBuf) -> (io::Result<usize>, DmaBuf) {
-        let (mut done, end) = (0, buf.capacity());
+    async fn read(&self, class: IoClass, offset: u64, end: usize, mut buf: DmaBuf) -> (io::Result<usize>, DmaBuf) {
+        let mut done = 0;
         while done < end {
             let (piece_bytes, _ration, _turn) = match class == IoClass::Fetch && has_rationed_reads() {
                 true => (RATIONED_PIECE_BYTES, Some(RationedRead::begin().await), None),

@@ -174,7 +174,13 @@ impl FileState {
         if within > 0 && self.pages.get(&edge).is_some_and(|page| page.history.live().is_some()) {
             self.write_page(edge, within, &[0; PAGE_BYTES][within..], seq);
         }
-        for (_, page) in self.pages.range_mut(size.div_ceil(PAGE_BYTES as u64)..) {
+        self.free_pages(size.div_ceil(PAGE_BYTES as u64)..u64::MAX, seq);
+    }
+
+    /// Frees the space of `pages`, which then read as zeros. A crash may restore each of them.
+    pub(super) fn free_pages(&mut self, pages: std::ops::Range<u64>, seq: u64) {
+        let bounded = self.flushing == 0;
+        for (_, page) in self.pages.range_mut(pages) {
             if std::mem::take(&mut page.allocated) {
                 self.allocated -= 1;
             }

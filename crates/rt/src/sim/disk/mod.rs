@@ -509,6 +509,19 @@ impl SimDisk {
         Ok(())
     }
 
+    /// Frees the pages of `offset..offset + len`, which then read as zeros.
+    pub(crate) fn punch_hole(&mut self, id: FileId, offset: u64, len: u64) -> io::Result<()> {
+        let ino = self.handle(id)?;
+        if self.strike(DiskOp::Write) {
+            return Err(EIO.into());
+        }
+        let (seq, state) = (self.next_seq(), self.file_mut(ino)?);
+        let before = state.pages_allocated();
+        state.free_pages(offset / PAGE_BYTES as u64..(offset + len) / PAGE_BYTES as u64, seq);
+        self.used_pages -= before - state.pages_allocated();
+        Ok(())
+    }
+
     fn resize(&mut self, ino: Ino, len: u64) {
         let seq = self.next_seq();
         if let Some(Inode::File { state, .. }) = self.nodes.get_mut(&ino) {

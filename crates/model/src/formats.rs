@@ -63,7 +63,7 @@ pub enum Format {
     Identity,
     /// The files of a journal.
     Journal,
-    /// The checkpoint of a log, in a journal or in a file, and the spill files that it lists.
+    /// The checkpoint of a log, in a journal or in a file, and the spill files that it names.
     CheckpointFile,
     /// The segments of a log.
     Segment,
@@ -102,7 +102,7 @@ impl Format {
             Format::DataDirectory => &[(FIRST, 5), (SECOND, 6), (THIRD, 7)],
             Format::Identity => &[(FIRST, 2)],
             Format::Journal => &[(FIRST, 3), (SECOND, 4)],
-            Format::CheckpointFile => &[(FIRST, 3), (SECOND, 4)],
+            Format::CheckpointFile => &[(FIRST, 3), (SECOND, 4), (THIRD, 5)],
             Format::Segment => &[(FIRST, 1)],
             Format::SegmentCheckpoint => &[(FIRST, 1)],
             Format::IndexFile => &[(FIRST, 1)],

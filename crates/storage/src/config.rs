@@ -50,21 +50,28 @@ pub struct StorageConfig {
     /// Undrained bytes of all logs of the shard above which [`crate::Storage::until_space`] makes
     /// producers wait.
     pub tail_bytes_max: u64,
-    /// Maximum bytes by which that limit is raised while many small tails grow quickly. The journal
-    /// may then be larger by three times as much.
-    pub tail_extra_bytes_max: u64,
     /// Time without appends after which a log is drained, together with the other idle logs.
     pub drain_idle: Duration,
     /// When a journal file is recycled, tails up to this size in bytes are written again at the
     /// journal's head. Larger tails are drained.
     pub carry_bytes_max: u64,
-    /// Tails below this size in bytes may be spilled. Larger ones are worth a write of their own.
+    /// Bytes of tails that are worth a spill file which refers to their batches in the journal.
+    pub kept_round_bytes: u64,
+    /// Batches stay in the journal only if those of a log lie together in runs of this many bytes
+    /// on average. Each run costs a consumer that is behind one read.
+    pub kept_run_bytes_min: u64,
+    /// A log whose batches have this many bytes on average writes them early instead.
+    pub kept_batch_bytes_max: u64,
+    /// An extent ends when it has this many bytes of entries. It is read as a whole.
+    pub extent_bytes: u64,
+    /// Tails below this size in bytes may be copied to a spill file. Larger ones are worth a write
+    /// of their own.
     pub spill_tail_bytes_max: u64,
     /// Fewer tails than this are drained instead of spilled.
     pub spill_logs_min: usize,
     /// Maximum size of all spill files of this shard in bytes; 0 turns spilling off.
     pub spill_bytes_max: u64,
-    /// Maximum number of spill files of this shard. A log has at most one extent in each.
+    /// Maximum number of spill files of this shard.
     pub spill_files_max: u64,
     /// Maximum bytes of records that stay in the journal files of this shard; 0 turns this off.
     pub kept_bytes_max: u64,
@@ -115,13 +122,16 @@ impl StorageConfig {
             reserved_bytes_max: 127 << 20,
             drain_bytes: 4 << 20,
             tail_bytes_max: 96 << 20,
-            tail_extra_bytes_max: 512 << 20,
             drain_idle: Duration::from_secs(5),
             carry_bytes_max: 16 << 10,
+            kept_round_bytes: 16 << 20,
+            kept_run_bytes_min: 2 << 10,
+            kept_batch_bytes_max: 64 << 10,
+            extent_bytes: 1 << 20,
             spill_tail_bytes_max: 64 << 10,
             spill_logs_min: 128,
             spill_bytes_max: 2 << 30,
-            spill_files_max: 64,
+            spill_files_max: 4096,
             kept_bytes_max: 16 << 30,
             cache_bytes: 32 << 20,
             handles_max: 1024,
@@ -135,6 +145,12 @@ impl StorageConfig {
             scrub_bytes_per_second: 8 << 20,
             direct_io: true,
         }
+    }
+
+    /// Returns the bytes of extents from which a slow log is drained instead of spilled again. A
+    /// drain has all of them in memory.
+    pub(crate) fn slow_log_bytes_max(&self) -> u64 {
+        (self.tail_bytes_max / 8).min(1 << 20)
     }
 
     /// Returns a configuration for tests. Its limits are so small that files are rolled, tails are
@@ -153,13 +169,16 @@ impl StorageConfig {
             reserved_bytes_max: 96 << 10,
             drain_bytes: 4 << 10,
             tail_bytes_max: 48 << 10,
-            tail_extra_bytes_max: 0,
             drain_idle: Duration::from_millis(50),
             carry_bytes_max: 512,
+            kept_round_bytes: 4 << 10,
+            kept_run_bytes_min: 128,
+            kept_batch_bytes_max: 512,
+            extent_bytes: 2 << 10,
             spill_tail_bytes_max: 4 << 10,
             spill_logs_min: 2,
             spill_bytes_max: 128 << 10,
-            spill_files_max: 8,
+            spill_files_max: 16,
             kept_bytes_max: 256 << 10,
             cache_bytes: 64 << 10,
             handles_max: 4,

@@ -27,6 +27,10 @@ impl ByteCursor<'_> {
         self.take().map(i32::from_le_bytes)
     }
 
+    pub(crate) fn unsigned(&mut self) -> Option<u32> {
+        self.take().map(u32::from_le_bytes)
+    }
+
     pub(crate) fn term(&mut self) -> Option<Term> {
         self.number().map(Term)
     }

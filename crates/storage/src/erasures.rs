@@ -14,6 +14,9 @@ const DEADLINES_MAX: usize = 64;
 /// A request shares a deadline that is earlier by at most its wait divided by this number. So
 /// frequent deletions need only a few deadlines.
 const EARLY_SHARE: u32 = 8;
+/// An erasure gives way to producers for its wait divided by this number. That is half of the time
+/// between its deadline and the bound for users.
+const SLACK_SHARE: u32 = 4;
 
 /// The deadlines of one log for the records before its log start.
 #[derive(Clone, Copy, Default, Debug)]
@@ -38,6 +41,10 @@ pub(crate) struct Erasures {
     journal: RefCell<Vec<(u64, Instant)>>,
     /// The earliest [`LogErasure::due`] of all logs, or an earlier time.
     logs: Cell<Option<Instant>>,
+    /// The time for which the erasure of the due commits may give way to producers.
+    slack: Cell<Option<Duration>>,
+    /// See [`Erasures::of_shared_files`].
+    shared_files: Cell<Option<(u64, Instant)>>,
     changed: Notify,
 }
 
@@ -45,6 +52,7 @@ impl Erasures {
     /// Requests that the commits before `commit` are erased after `wait` at the latest.
     pub(crate) fn of_journal(&self, commit: u64, wait: Duration) {
         let (mut deadlines, due) = (self.journal.borrow_mut(), rt::now() + wait);
+        self.slack.update(|slack| Some(slack.unwrap_or(Duration::MAX).min(wait / SLACK_SHARE)));
         let near = deadlines.iter().rfind(|(_, other)| *other <= due && due - *other <= wait / EARLY_SHARE);
         let due = near.map_or(due, |(_, other)| *other);
         let first = deadlines.first().map(|(_, due)| *due);
@@ -68,6 +76,23 @@ impl Erasures {
         let mut deadlines = self.journal.borrow_mut();
         let count = deadlines.partition_point(|(_, due)| *due <= rt::now());
         deadlines.drain(..count).next_back().expect("the first deadline has passed").0
+    }
+
+    /// Returns the time until which the erasure that has just become due gives way to producers.
+    pub(crate) fn take_hurry_at(&self) -> Instant {
+        let slack = if self.journal.borrow().is_empty() { self.slack.take() } else { self.slack.get() };
+        rt::now() + slack.unwrap_or_default()
+    }
+
+    /// Requests that the garbage in shared files is erased that is as old as `commit` or older.
+    pub(crate) fn erase_in_shared_files(&self, commit: u64, hurry_at: Instant) {
+        self.shared_files.set(Some((self.of_shared_files().0.max(commit + 1), hurry_at)));
+    }
+
+    /// Returns the commit before which the garbage in shared files is due, and the time until which
+    /// its erasure gives way to producers.
+    pub(crate) fn of_shared_files(&self) -> (u64, Instant) {
+        self.shared_files.get().unwrap_or((0, Instant::ZERO))
     }
 
     /// Records that the commits before `commit` are erased.

@@ -11,7 +11,7 @@
 //!   Only durable entries are committed. In logs with `write.caching`, consumers may read entries
 //!   earlier, but the number of unflushed bytes per shard that can be read is limited.
 //! - A commit needs one journal flush, whatever the number of partitions in it. Only a log with
-//!   many bytes in the commit adds a flush of its own, and in return writes these bytes only once.
+//!   large batches adds a flush of its own. A busy log writes its batches only once.
 //! - After a crash, every log contains all entries that were durable, in order and without gaps. It
 //!   may also contain some of the entries that were appended after them.
 //! - Damaged records are reported and never served. They are removed only on an operator's request.
@@ -24,7 +24,7 @@
 //!   the memory for reading stored records in the background.
 //! - [`journal`]: the journal, which has each new entry or a reference to it.
 //! - [`segment`]: the segment files, where entries are stored permanently.
-//! - `spill`: files that many slow logs share, until their entries are worth a write to a segment.
+//! - `spill`: entries of many logs in shared files, until they are deleted or moved to segments.
 //! - [`shared`], `offline`, `erasures`: the state that all logs of a shard share.
 //! - [`mod@log`]: one log, with its tail in memory, and the operations on it.
 //! - [`recovery`]: how the logs are rebuilt from the journal after a restart.

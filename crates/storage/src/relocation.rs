@@ -15,7 +15,7 @@
 use std::rc::Rc;
 
 use ailurus_base::sync::Units;
-use ailurus_model::Index;
+use ailurus_model::{Index, Offset};
 
 use crate::config::LogConfig;
 use crate::entry::LogId;
@@ -23,6 +23,7 @@ use crate::logs::ShardLogs;
 use crate::position::LogPosition;
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::{SegmentCheckpoint, SegmentSet};
+use crate::spill::FoundExtents;
 use crate::tasks::round;
 use crate::{Log, Storage, StorageError, datadir};
 
@@ -67,6 +68,7 @@ impl Departure {
     pub fn begin(storage: &Storage, log: Rc<Log>) -> ailurus_rt::BorrowingFuture<'_, Result<Departure, StorageError>> {
         Box::pin(async move {
             let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
+            log.drainer().drain_backlog(Offset(i64::MAX)).await?;
             log.segments().files().end_compaction().await;
             round::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
             log.maintenance().set_frozen(true);
@@ -78,7 +80,7 @@ impl Departure {
             }
             let checkpoint = log.drainer().flush_segments().await?;
             log.checkpointer().finish_drain(checkpoint.clone());
-            // Spill files stay with their shard, and the drain has found no space to empty them.
+            // Extents stay with their shard, and the drain has found no space or time to move them.
             if log.segments_end() != log.drained() {
                 return Err(StorageError::Full);
             }
@@ -156,7 +158,8 @@ impl Arrival {
     pub fn complete(self, storage: &Storage, transit: LogInTransit) -> Rc<Log> {
         let (segments, checkpoint) = self.0;
         segments.set_config(transit.config.clone());
-        let log = storage.assemble(transit.found, transit.config, (segments, checkpoint.clone()));
+        let log =
+            storage.assemble(transit.found, transit.config, (segments, checkpoint.clone()), FoundExtents::default());
         log.committed(transit.committed);
         log.handover().enter_journal(checkpoint);
         log

@@ -5,15 +5,15 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::HashMap;
 use ailurus_base::sync::Notify;
-use ailurus_model::{FormatLevel, OwnerEpoch, ReplicaId, ShardId, TopicIdPartition};
+use ailurus_model::{FormatLevel, Offset, OwnerEpoch, ReplicaId, ShardId, TopicIdPartition};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
 use crate::config::{LogConfig, StorageConfig};
 use crate::datadir::{self, OpenedSegments};
 use crate::entry::LogId;
-use crate::journal::files::first_file;
 use crate::journal::format::EntryKind;
 use crate::journal::{Journal, JournalStats};
 use crate::log::epochs::EpochTable;
@@ -24,16 +24,13 @@ use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, Rec
 use crate::recovery::scan::scan;
 use crate::segment::{CacheStats, DamagedRange, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, SharedStorage};
-use crate::spill::SpillFiles;
+use crate::spill::{FoundExtents, SpillFiles};
 use crate::tasks::scrubber::{ScrubCounts, Scrubber};
-use crate::tasks::{drain, eraser, housekeeping, round};
+use crate::tasks::{drain, eraser, gather, housekeeping, round, sweeper};
 use crate::{Log, LogStart, StorageError};
 
-/// Maximum time that a shutdown waits for the last flush while the drain task still runs. It waits
-/// as long for extra memory to be freed.
+/// Maximum time that a shutdown waits for the last flush while the drain task still runs.
 const LAST_FLUSH_MAX: Duration = Duration::from_secs(5);
-/// Interval at which a shutdown checks whether extra memory is freed.
-const EXTRA_MEMORY_POLL: Duration = Duration::from_millis(10);
 
 /// The storage of one shard.
 pub struct Storage {
@@ -48,6 +45,7 @@ pub struct Storage {
 pub struct ScannedJournal {
     storage: Rc<Storage>,
     logs: RecoveredLogs,
+    extents: HashMap<ReplicaId, FoundExtents>,
     /// The records in the journal; `None` if the journal is new.
     journaled: Option<Vec<Journaled>>,
 }
@@ -68,7 +66,7 @@ impl ScannedJournal {
         outdated: &[(ReplicaId, OwnerEpoch)],
     ) -> rt::BorrowingFuture<'_, Result<Rc<Storage>, StorageError>> {
         Box::pin(async move {
-            self.storage.open_logs(self.logs, outdated).await?;
+            self.storage.open_logs(self.logs, self.extents, outdated).await?;
             self.storage.start(self.journaled);
             if !outdated.is_empty() {
                 self.storage.flush_all().await;
@@ -97,6 +95,10 @@ pub struct StorageStats {
     pub tail_bytes: u64,
     /// Size of all spill files in bytes.
     pub spill_file_bytes: u64,
+    /// Bytes of the records that logs have in files of the journal, and nowhere else.
+    pub kept_bytes: u64,
+    /// Size of the kept files that have left the journal, with their holes, in bytes.
+    pub kept_file_bytes: u64,
     /// Number of open segment files.
     pub segment_handles: u64,
     /// Number of batches that compaction copied unchanged, because decompressing them needs more
@@ -135,10 +137,9 @@ impl Storage {
             };
             let dir = datadir::journal_dir(&config.dir, shard.0);
             let mut collector = Collector::default();
-            let mut scanned = scan(&config, &dir, layout.salt, &mut collector).await?;
+            let scanned = scan(&config, &dir, layout.salt, &mut collector).await?;
             let journaled = (!scanned.files.remnants().is_empty()).then(|| collector.journaled());
             let logs = datadir::collected_logs(&config, &dir, collector).await?;
-            first_file(&config, &dir, &mut scanned.files).await?;
             tracing::debug!(
                 shard = shard.0,
                 commits = scanned.last,
@@ -146,9 +147,13 @@ impl Storage {
                 logs = logs.len(),
                 "journal read"
             );
-            let journal = Journal::new(config.clone(), dir.clone(), layout.salt, scanned.files, scanned.last);
+            let journal =
+                Journal::new(config.clone(), dir.clone(), layout.shards, layout.salt, scanned.files, scanned.last);
             let (segments, volume) = (SegmentShard::new(&config), datadir::open_volume(&config.dir).await?);
-            let spill = SpillFiles::open(config.clone(), shard.0, dir, segments.clone()).await?;
+            let spill = SpillFiles::new(config.clone(), shard.0, dir, segments.clone());
+            let extents = datadir::extents_of(&config, &spill, &logs).await?;
+            spill.attach(&journal);
+            journal.create_first_file().await?;
             let shared = SharedStorage::new(layout.shards, scanned.clean, config, journal, segments, spill, volume);
             let storage = Rc::new(Storage {
                 logs: ShardLogs::new(shared.clone()),
@@ -157,24 +162,30 @@ impl Storage {
                 writer: RefCell::new(None),
                 tasks: RefCell::default(),
             });
-            Ok(ScannedJournal { storage, logs, journaled })
+            Ok(ScannedJournal { storage, logs, extents, journaled })
         })
     }
 
-    async fn open_logs(&self, logs: RecoveredLogs, outdated: &[(ReplicaId, OwnerEpoch)]) -> Result<(), StorageError> {
+    async fn open_logs(
+        &self,
+        logs: RecoveredLogs,
+        mut extents: HashMap<ReplicaId, FoundExtents>,
+        outdated: &[(ReplicaId, OwnerEpoch)],
+    ) -> Result<(), StorageError> {
         for (replica, found) in logs {
+            let extents = extents.remove(&replica).unwrap_or_default();
             match found {
                 Ok(found) if outdated.contains(&(replica, found.last.0)) => {
                     rt::rare!("storage: two journals have the same log");
                     let segments = self.offline_segments(&found)?;
-                    self.logs.release(&self.assemble(found, LogConfig::keeping(), segments));
+                    self.logs.release(&self.assemble(found, LogConfig::keeping(), segments, extents));
                 }
                 Ok(found) => {
                     let segments = self.open_or_offline(&found).await?;
                     if segments.0.files().dir().has_other_files() {
                         datadir::remove_outdated_checkpoint_files(segments.0.dir()).await?;
                     }
-                    self.assemble(found, LogConfig::keeping(), segments);
+                    self.assemble(found, LogConfig::keeping(), segments, extents);
                 }
                 Err(EndedLog::Removed(topic)) => {
                     datadir::remove_dir(&datadir::log_dir(&self.shared.config.dir, topic, replica)).await?;
@@ -209,11 +220,17 @@ impl Storage {
     }
 
     /// Creates the log that `found` describes and adds it to the known logs.
-    pub(crate) fn assemble(&self, found: RecoveredLog, config: LogConfig, (segments, at): OpenedSegments) -> Rc<Log> {
+    pub(crate) fn assemble(
+        &self,
+        found: RecoveredLog,
+        config: LogConfig,
+        segments: OpenedSegments,
+        extents: FoundExtents,
+    ) -> Rc<Log> {
         let (replica, checkpoint) = (found.replica, &found.checkpoint);
         let config = LogConfig { internal: config.internal || checkpoint.internal, ..config };
         let id = LogId { replica, topic: checkpoint.topic, owner_epoch: found.last.0 };
-        let log = Log::assemble(&self.shared, id, config, found, segments, at);
+        let log = Log::assemble(&self.shared, id, config, found, segments, extents);
         self.logs.add(log.clone());
         log.eraser().on_opened();
         log
@@ -232,6 +249,8 @@ impl Storage {
         *self.tasks.borrow_mut() = vec![
             rt::spawn(rt::TaskClass::Recovery, journal.clone().prepare_spares()),
             rt::spawn(rt::TaskClass::Compaction, drain::run(self.logs.clone())),
+            rt::spawn(rt::TaskClass::Compaction, gather::run(self.logs.clone())),
+            rt::spawn(rt::TaskClass::Compaction, sweeper::run(self.shared.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::check_space(self.shared.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::clean(self.logs.clone())),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::follow_shared_starts(self.logs.clone())),
@@ -329,7 +348,7 @@ impl Storage {
         };
         // There is no pause between these two steps, so no background task sees the log before the
         // journal has it.
-        let log = self.assemble(found, config, (segments, at.clone()));
+        let log = self.assemble(found, config, (segments, at.clone()), FoundExtents::default());
         log.handover().enter_journal(at);
         Ok(log)
     }
@@ -364,6 +383,7 @@ impl Storage {
     pub async fn release_log(&self, replica: ReplicaId) -> Result<(), StorageError> {
         let Some(log) = self.log(replica) else { return Ok(()) };
         self.shared.journal.flush_all().await;
+        log.drainer().drain_backlog(Offset(i64::MAX)).await?;
         round::drain_together(&self.shared, std::slice::from_ref(&log)).await;
         let maintenance = log.maintenance().lock().await;
         if log.failed() {
@@ -438,7 +458,6 @@ impl Storage {
     /// from then on. Ends the process if the disk has no space for the last commit for several
     /// seconds.
     pub async fn shutdown(&self) {
-        let _ = rt::timeout(LAST_FLUSH_MAX, self.free_extra_memory()).await;
         // The background tasks still run during this wait, so retention or an administrator can
         // free disk space. Entries that were acknowledged from memory depend on this flush.
         let _ = rt::timeout(LAST_FLUSH_MAX, self.shared.journal.flush_all()).await;
@@ -465,22 +484,6 @@ impl Storage {
         }
         // Wakes the tasks that wait for entries that were refused, so that they get the error.
         self.logs().iter().for_each(|log| log.progress().notify_all());
-    }
-
-    /// Waits until the tails have their usual size, and the journal files that were written while
-    /// extra memory was in use are freed. Otherwise the next start would need that memory to read
-    /// these files.
-    async fn free_extra_memory(&self) {
-        let (shared, journal) = (&self.shared, &self.shared.journal);
-        let was_in_use = shared.extra_memory().is_in_use();
-        shared.end_extra_memory();
-        if !was_in_use {
-            return;
-        }
-        journal.want_old_files_freed();
-        while (shared.extra_memory().is_in_use() || journal.wants_space().is_some()) && !journal.out_of_space() {
-            rt::sleep(EXTRA_MEMORY_POLL).await;
-        }
     }
 
     /// Adds the referenced batches of `log` to the journal, so that the next start needs no segment
@@ -536,6 +539,8 @@ impl Storage {
             logs_offline: logs.iter().filter(|log| log.failed()).count() as u64,
             tail_bytes: self.shared.tail_bytes(),
             spill_file_bytes: self.shared.spill.bytes(),
+            kept_bytes: self.shared.spill.kept_bytes(),
+            kept_file_bytes: self.shared.spill.kept_file_bytes(),
             segment_handles: self.shared.segments.handles_count() as u64,
             unread_batches: self.shared.segments.unread_batches.get(),
             disk_full: u64::from(self.shared.is_full()),

@@ -7,6 +7,7 @@
 //! journal/layout                               number of shards, salt; written before the first journal file
 //! journal/<shard>/<number>.journal             see docs/formats/journal.md
 //! journal/<shard>/<number>.spill               see docs/formats/spill.md
+//! journal/<shard>/<number>.kept                a former journal file; see docs/formats/spill.md
 //! journal.retired/                             journals of another number of shards; no longer needed
 //! set-aside-<number>/                          earlier content of the directory; never read
 //! topics/<topic id>/<partition>-<replica id>/    segments of one log; see docs/formats/segment.md
@@ -25,6 +26,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use ailurus_base::HashMap;
 use ailurus_model::{Format, FormatLevel, ReplicaId, TopicIdPartition};
 use ailurus_rt as rt;
 
@@ -35,8 +37,8 @@ use crate::recovery::checkpoint::CheckpointFile;
 use crate::recovery::collect::{Collector, EndedLog, RecoveredLog, RecoveredLogs};
 use crate::recovery::references::read_referenced;
 use crate::recovery::scan::scan;
-use crate::segment::{OpenAt, SegmentCheckpoint, SegmentSet, SegmentShard};
-use crate::spill::{SpillFiles, read_frames};
+use crate::segment::{OpenAt, SegmentCheckpoint, SegmentError, SegmentSet, SegmentShard};
+use crate::spill::{ExtentList, FoundExtents, HeldExtent, NamedExtents, SpillFiles, find_extents, read_content};
 use set_aside::LOCK_FILE;
 
 /// The lock on the data directory. The first shard holds it as long as the process runs.
@@ -423,15 +425,16 @@ async fn scan_all(config: &StorageConfig, layout: JournalLayout) -> Result<Colle
 async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), StorageError> {
     tracing::info!(shards = layout.shards, "moving logs out of the journals of another number of shards");
     let collector = scan_all(config, layout).await?;
-    let (segments, mut spills) = (SegmentShard::new(config), Vec::new());
+    let logs = collected_logs(config, &config.dir.join("journal"), collector).await?;
+    let (segments, mut extents) = (SegmentShard::new(config), HashMap::default());
     for shard in 0..layout.shards {
-        let dir = journal_dir(&config.dir, shard);
-        spills.push(SpillFiles::open(Rc::new(config.clone()), shard, dir, segments.clone()).await?);
+        let files = SpillFiles::new(Rc::new(config.clone()), shard, journal_dir(&config.dir, shard), segments.clone());
+        extents.extend(extents_of(config, &files, &logs).await?);
     }
-    for (replica, found) in collected_logs(config, &config.dir.join("journal"), collector).await? {
+    for (replica, found) in logs {
         match found {
             Ok(mut found) => {
-                drain_extents(config, &segments, &spills, &mut found).await?;
+                drain_extents(config, layout, &segments, extents.remove(&replica), &mut found).await?;
                 complete(config, found).await?;
             }
             Err(EndedLog::Removed(topic)) => remove_dir(&log_dir(&config.dir, topic, replica)).await?,
@@ -450,26 +453,63 @@ async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), Sto
     remove_dir(&retired).await
 }
 
-/// Moves the spilled entries of one log to its segments, because the spill files of all shards are
-/// deleted with the journals. For these journals, this is like a drain that a crash has
-/// interrupted.
+/// Finds the `files` of a shard, and returns the extents that the `logs` have in them.
+pub(crate) async fn extents_of(
+    config: &StorageConfig,
+    files: &SpillFiles,
+    logs: &RecoveredLogs,
+) -> Result<HashMap<ReplicaId, FoundExtents>, StorageError> {
+    let mut named = Vec::new();
+    for found in logs.iter().filter_map(|(_, found)| found.as_ref().ok()) {
+        let Some(spilled) = found.checkpoint.spilled.as_ref().filter(|at| at.shard == files.shard()) else { continue };
+        let from = segment_checkpoint(&log_dir(&config.dir, found.checkpoint.topic, found.replica), found)?.end.index;
+        named.push(NamedExtents {
+            replica: found.replica,
+            list: &spilled.extents,
+            from,
+            end: found.checkpoint.drained,
+        });
+    }
+    Ok(find_extents(files, &named).await?)
+}
+
+/// Moves the `extents` of one log to its segments, because the files of all shards are deleted with
+/// the journals. For these journals, this is like a drain that a crash has interrupted.
 async fn drain_extents(
     config: &StorageConfig,
+    layout: JournalLayout,
     shard: &Rc<SegmentShard>,
-    spills: &[SpillFiles],
+    extents: Option<FoundExtents>,
     found: &mut RecoveredLog,
 ) -> Result<(), StorageError> {
-    let Some(listed) = &found.checkpoint.spilled else { return Ok(()) };
+    if found.checkpoint.spilled.is_none() {
+        return Ok(());
+    }
     let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
-    let files = spills.get(usize::from(listed.shard));
-    let files = files.ok_or_else(|| StorageError::corrupt(&dir, "the checkpoint names spill files of no shard"))?;
-    let extents: Vec<_> = listed.extents.iter().map(|extent| files.hold(*extent)).collect();
-    let mut frames = read_frames(files, found.replica, &extents, rt::IoClass::Raft).await.map_err(|error| {
-        StorageError::UnreadableSpill { path: dir.clone(), found: spills.len() as u16, source: Box::new(error) }
-    })?;
-    let (segments, at) = open_segments(shard, &dir, found, LogConfig::keeping()).await?;
-    frames.retain(|frame| frame.index >= at.end.index);
-    segments.writer().append(&frames).await?;
+    let FoundExtents { list, error } =
+        extents.ok_or_else(|| StorageError::corrupt(&dir, "the checkpoint names spill files of no shard"))?;
+    let unreadable = |error: SegmentError| StorageError::UnreadableSpill {
+        path: dir.clone(),
+        found: layout.shards,
+        source: Box::new(error),
+    };
+    error.map_or(Ok(()), |error| Err(unreadable(error)))?;
+    let (segments, _) = open_segments(shard, &dir, found, LogConfig::keeping()).await?;
+    let mut rest = &list[..];
+    while !rest.is_empty() {
+        let mut bytes = 0;
+        let step = rest.iter().take_while(|owned| {
+            let has_space = bytes < config.drain_bytes;
+            bytes += u64::from(owned.bytes);
+            has_space
+        });
+        let step: Vec<_> = step.map(|owned| HeldExtent::clone(owned)).collect();
+        let content = read_content(found.replica, &step, rt::IoClass::Raft).await.map_err(unreadable)?;
+        let (frames, damages) = content.frames_from(segments.end()).map_err(unreadable)?;
+        damages.iter().for_each(|damage| tracing::warn!(%damage, "damaged records move to a segment"));
+        segments.writer().append(&frames).await?;
+        rest = &rest[step.len()..];
+    }
     found.checkpoint.segments = segments.flusher().flush().await?.encode().into();
     found.checkpoint.spilled = None;
     segments.files().close().await;
@@ -493,8 +533,9 @@ pub(crate) type OpenedSegments = (SegmentSet, SegmentCheckpoint);
 pub(crate) fn segment_checkpoint(dir: &Path, found: &RecoveredLog) -> Result<SegmentCheckpoint, StorageError> {
     let checkpoint = SegmentCheckpoint::decode(&found.checkpoint.segments, found.replica)
         .ok_or_else(|| StorageError::corrupt(dir, "the checkpoint's part about segments cannot be read"))?;
-    let is_continued = match &found.checkpoint.spilled {
-        Some(listed) => listed.extents.iter().all(|extent| extent.end_index > checkpoint.end.index),
+    let is_continued = match found.checkpoint.spilled.as_ref().map(|spilled| &spilled.extents) {
+        Some(ExtentList::Listed(listed)) => listed.iter().all(|extent| extent.end_index > checkpoint.end.index),
+        Some(ExtentList::EndsIn(_)) => found.checkpoint.drained.index > checkpoint.end.index,
         None => checkpoint.end == found.checkpoint.drained,
     };
     if !is_continued || found.cut.is_some() {

@@ -1,9 +1,9 @@
-//! The large batches of a commit. Their place is chosen when the commit is written, because only
-//! then is it known how many bytes each log has in it.
+//! The batches of a commit whose place is chosen when the commit is written, because only then is
+//! it known how many bytes each log has in it.
 //!
-//! A log with enough bytes writes them to its own segment, and the commit gets references. The
-//! commit gets the batches of all other logs. So a busy log writes each byte once, and a thousand
-//! slow logs still share one write and one flush.
+//! A log with enough large batches writes them to its own segment, and the commit gets references.
+//! The commit gets the batches of all other logs, ordered by log. So the batches of one log are
+//! neighbours, and can [stay there](crate::spill).
 //!
 //! Invariant: a commit with a reference is written only after the batch is flushed.
 
@@ -14,7 +14,7 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 
 use super::barrier::FlushBarrier;
-use super::format::{EntryHead, EntryKind};
+use super::format::{ENTRY_HEAD_LEN, EntryHead, EntryKind};
 use super::gather::{DeferredBatch, Gathering, Payload};
 use super::journaled_log::JournaledLog;
 use super::reference::BatchReference;
@@ -25,25 +25,26 @@ use crate::config::StorageConfig;
 pub(super) async fn settle(commit: &mut Gathering, config: &StorageConfig) -> u64 {
     let mut deferred = commit.take_deferred();
     // The sort is stable, so the batches of each log stay in order.
-    deferred.sort_by_key(|batch| batch.member);
+    deferred.sort_by_key(|batch| (batch.head.replica, batch.member));
     let of_logs = || deferred.chunk_by(|one, next| one.member == next.member);
     let barrier = Rc::default();
     let writes: Vec<_> =
         of_logs().map(|batches| begin_write(commit.member(batches[0].member), batches, &barrier, config)).collect();
-    let mut referenced_bytes = 0;
+    let is_large = |deferred: &DeferredBatch| deferred.batch.len() >= config.aligned_bytes_min;
+    let copied_len = |deferred| if is_large(deferred) { 0 } else { ENTRY_HEAD_LEN + deferred.batch.len() };
+    let (mut referenced_bytes, mut follows) = (0, deferred.iter().map(copied_len).sum::<usize>());
     for (batches, write) in of_logs().zip(writes) {
         let is_written = match write {
             Some(write) => write.await,
             None => false,
         };
-        for DeferredBatch { head, batch, .. } in batches {
-            if is_written {
-                push_reference(commit, head, batch);
-                referenced_bytes += batch.len() as u64;
-            } else if batch.len() >= config.aligned_bytes_min {
-                commit.push(head, Payload::Shared(batch));
+        for deferred in batches {
+            follows -= copied_len(deferred);
+            if is_written && may_be_referenced(deferred, config) {
+                push_reference(commit, &deferred.head, &deferred.batch);
+                referenced_bytes += deferred.batch.len() as u64;
             } else {
-                commit.push(head, Payload::Copied(&[batch]));
+                commit.place(deferred, is_large(deferred), follows);
             }
         }
         rt::yield_if_needed().await;
@@ -51,17 +52,22 @@ pub(super) async fn settle(commit: &mut Gathering, config: &StorageConfig) -> u6
     referenced_bytes
 }
 
+fn may_be_referenced(deferred: &DeferredBatch, config: &StorageConfig) -> bool {
+    deferred.batch.len() >= config.referenced_bytes_min
+}
+
 /// Lets `log` write its `batches` early, if they are worth a write and a flush of their own.
 fn begin_write(
-    log: Rc<dyn JournaledLog>,
+    log: &Rc<dyn JournaledLog>,
     batches: &[DeferredBatch],
     barrier: &Rc<FlushBarrier>,
     config: &StorageConfig,
 ) -> Option<rt::Task<bool>> {
-    let bytes: u64 = batches.iter().map(|deferred| deferred.batch.len() as u64).sum();
-    let sequences = || batches.iter().map(|deferred| deferred.head.sequence).collect();
-    (bytes >= config.early_write_bytes_min)
-        .then(|| rt::spawn(rt::TaskClass::Raft, log.write_early(sequences(), barrier.add_write())))
+    let large = || batches.iter().filter(|deferred| may_be_referenced(deferred, config));
+    let bytes: u64 = large().map(|deferred| deferred.batch.len() as u64).sum();
+    let sequences = || large().map(|deferred| deferred.head.sequence).collect();
+    (bytes >= config.early_write_bytes_min.max(1) && log.prefers_early_write(bytes / large().count() as u64))
+        .then(|| rt::spawn(rt::TaskClass::Raft, log.clone().write_early(sequences(), barrier.add_write())))
 }
 
 fn push_reference(commit: &mut Gathering, head: &EntryHead, batch: &Bytes) {

@@ -1,5 +1,6 @@
 //! The files of a journal: live files, which hold its commits, retired files, which will soon be
-//! free, and spare files.
+//! free, and spare files. A file with batches that stay in it is *kept*: once it is free, it leaves
+//! the journal instead of being reused.
 
 use std::collections::VecDeque;
 use std::io;
@@ -10,20 +11,22 @@ use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
 
 use super::format::{BLOCK, FileHead};
 use super::remnants::Remnants;
-use crate::StorageError;
-use crate::config::StorageConfig;
-use crate::disk_error::is_full;
 
 /// Bytes of zeros written at a time while a file is prepared.
-const PREPARE_BYTES: usize = 256 << 10;
+pub(super) const PREPARE_BYTES: usize = 128 << 10;
 const _: () = assert!(PREPARE_BYTES.is_multiple_of(BLOCK), "direct I/O writes whole blocks");
 
 /// A file is this many times as large as the full one before it, up to the configured size. It
 /// is filled with zeros in advance, so a larger factor would make a new broker write much more.
 pub(super) const GROWTH: u64 = 2;
 
+/// The filling of the next file ends when only the head's size divided by this number is free.
+const FILL_END_SHARE: u64 = 8;
+
 /// A journal file.
 pub(crate) struct JournalFile {
+    /// The number in the name of the file.
+    pub(crate) number: u64,
     pub(crate) path: PathBuf,
     pub(crate) file: File,
     /// Size of the file in bytes. All of it is allocated.
@@ -41,6 +44,16 @@ pub(crate) struct LiveFile {
     pub(crate) first_commit: u64,
     /// End of the last commit in the file. In the journal's head, the next commit is written here.
     pub(crate) end: u64,
+    /// Whether spill files refer to batches in the file.
+    pub(crate) is_kept: bool,
+}
+
+/// A kept file that recovery no longer reads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReleasedFile {
+    pub(crate) number: u64,
+    /// No commit ends after this position.
+    pub(crate) end: u64,
 }
 
 /// All files of a journal.
@@ -53,6 +66,7 @@ pub(crate) struct JournalFiles {
     spares: Vec<JournalFile>,
     /// Files that are no longer needed, each with the number of the commit that records this.
     retired: Vec<(LiveFile, u64)>,
+    released: Vec<ReleasedFile>,
     /// The number for the name of the next file.
     next_file: u64,
     /// The sequence number of the next head.
@@ -80,6 +94,7 @@ impl JournalFiles {
             live,
             spares,
             retired: Vec::new(),
+            released: Vec::new(),
             next_file,
             next_file_seq,
             next_bytes,
@@ -185,7 +200,7 @@ impl JournalFiles {
         let remnants = Rc::downgrade(&inner.remnants);
         self.remnants.retain(|known| known.strong_count() > 0 && !known.ptr_eq(&remnants));
         self.remnants.push(remnants);
-        self.live.push_back(LiveFile { inner, version, file_seq, first_commit, end });
+        self.live.push_back(LiveFile { inner, version, file_seq, first_commit, end, is_kept: false });
     }
 
     /// Retires the files before the sequence number `file_seq`, which are no longer needed. They
@@ -197,13 +212,59 @@ impl JournalFiles {
         self.retired.extend(self.live.drain(..count).map(|file| (file, number)));
     }
 
-    /// Removes and returns the retired files that are free once commit `flushed` is flushed.
+    /// Removes the retired files that are free once commit `flushed` is flushed. Returns those that
+    /// may be reused, and releases the kept ones.
     pub(crate) fn take_free(&mut self, flushed: u64) -> Vec<JournalFile> {
-        let (free, waiting) = std::mem::take(&mut self.retired).into_iter().partition(|(_, number)| *number <= flushed);
-        self.retired = waiting;
-        let free: Vec<(LiveFile, u64)> = free;
-        free.iter().for_each(|(file, _)| file.inner.remnants.on_freed(file.first_commit));
-        free.into_iter().map(|(file, _)| file.inner).collect()
+        let mut free = Vec::new();
+        for (file, _) in self.retired.extract_if(.., |(_, number)| *number <= flushed) {
+            if file.is_kept && !rt::planted!("reuse a journal file with kept batches") {
+                file.inner.remnants.forget();
+                self.released.push(ReleasedFile { number: file.inner.number, end: file.inner.remnants.allocated() });
+            } else {
+                file.inner.remnants.on_freed(file.first_commit);
+                free.push(file.inner);
+            }
+        }
+        free
+    }
+
+    /// Keeps the live file with the sequence number `file_seq`, and returns it.
+    pub(crate) fn keep(&mut self, file_seq: u64) -> Option<&LiveFile> {
+        let file = self.live.iter_mut().find(|file| file.file_seq == file_seq)?;
+        file.is_kept = true;
+        Some(file)
+    }
+
+    /// Keeps the files whose numbers are `wanted`, after a start. Returns their numbers and handles.
+    pub(crate) fn keep_found(&mut self, wanted: impl Fn(u64) -> bool) -> Vec<(u64, File)> {
+        let mut kept = Vec::new();
+        for file in self.live.iter_mut().filter(|file| wanted(file.inner.number)) {
+            file.is_kept = true;
+            kept.push((file.inner.number, file.inner.file.clone()));
+        }
+        for spare in self.spares.extract_if(.., |spare| wanted(spare.number)) {
+            rt::rare!("storage: a start finds a kept file among the spare ones");
+            self.released.push(ReleasedFile { number: spare.number, end: spare.bytes });
+            kept.push((spare.number, spare.file));
+        }
+        kept
+    }
+
+    /// Returns whether [`JournalFiles::take_released`] has something to return.
+    pub(crate) fn has_released(&self) -> bool {
+        !self.released.is_empty()
+    }
+
+    /// Returns the files that were released since the last call.
+    pub(crate) fn take_released(&mut self) -> Vec<ReleasedFile> {
+        std::mem::take(&mut self.released)
+    }
+
+    /// Returns whether the next file should be filled with zeros. That pays only if it will be
+    /// reused, and must end before it is needed.
+    pub(super) fn has_time_to_fill(&self) -> bool {
+        let is_keeping = self.live.iter().rev().take(2).any(|file| file.is_kept);
+        !is_keeping && self.head().is_none_or(|head| head.end < head.inner.bytes - head.inner.bytes / FILL_END_SHARE)
     }
 
     /// Returns the size of all files in bytes.
@@ -213,39 +274,22 @@ impl JournalFiles {
     }
 }
 
-/// Creates the first file of an empty journal. It is small, so that the start is fast.
-pub(crate) async fn first_file(
-    config: &StorageConfig,
-    dir: &Path,
-    files: &mut JournalFiles,
-) -> Result<(), StorageError> {
-    if files.head().is_some() || files.has_spare() {
-        return Ok(());
-    }
-    let made = create_file(dir, files.take_number(), config.journal_first_file_bytes, true, config.direct_io);
-    let file = made.await.map_err(|error| match is_full(&error) {
-        true => StorageError::Full,
-        false => StorageError::io("a creation", dir)(error),
-    })?;
-    files.add_spare(file);
-    Ok(())
-}
-
-/// Creates a journal file. With `written`, every block is filled with zeros. Overwriting such
-/// blocks later is several times faster, because it does not change metadata.
+/// Creates a journal file, and fills its blocks with zeros as long as `fills` returns true.
+/// Overwriting such blocks later is several times faster, because it does not change metadata.
+/// `fills` gets the time at which the previous piece was begun, if there was one.
 pub(crate) async fn create_file(
     dir: &Path,
     number: u64,
     bytes: u64,
-    written: bool,
     direct: bool,
+    fills: impl AsyncFn(Option<rt::Instant>) -> bool,
 ) -> io::Result<JournalFile> {
     let path = dir.join(file_name(number));
     let options = OpenOptions { direct, create: true, create_new: false, write: true, truncate: true };
     let file = File::open(&path, options).await?;
     let bytes = bytes.next_multiple_of(BLOCK as u64);
     let filled = match file.allocate(0, bytes).await {
-        Ok(()) if written => fill(&file, bytes).await,
+        Ok(()) => fill(&file, bytes, fills).await,
         other => other,
     };
     if let Err(error) = filled {
@@ -254,20 +298,21 @@ pub(crate) async fn create_file(
         return Err(error);
     }
     rt::fs::sync_dir(dir).await?;
-    Ok(JournalFile { path, remnants: Remnants::none(file.clone(), bytes), file, bytes })
+    Ok(JournalFile { number, path, remnants: Remnants::none(file.clone(), bytes), file, bytes })
 }
 
-async fn fill(file: &File, bytes: u64) -> io::Result<()> {
-    let mut at = 0;
+async fn fill(file: &File, bytes: u64, fills: impl AsyncFn(Option<rt::Instant>) -> bool) -> io::Result<()> {
+    let (mut at, mut begun) = (0, None);
     let mut zeros = DmaBuf::new(PREPARE_BYTES);
-    while at < bytes {
+    while at < bytes && fills(begun).await {
+        begun = Some(rt::now());
         zeros.set_len(PREPARE_BYTES.min((bytes - at) as usize));
         let (written, buffer) = file.write_at(IoClass::Background, at, zeros).await;
         written?;
         zeros = buffer;
         at += zeros.len() as u64;
     }
-    file.sync_data(IoClass::Background).await
+    if at > 0 { file.sync_data(IoClass::Background).await } else { Ok(()) }
 }
 
 /// Returns the name of a journal file.
@@ -278,4 +323,14 @@ pub(crate) fn file_name(number: u64) -> String {
 /// Returns the number in the name of a journal file.
 pub(crate) fn file_number(name: &str) -> Option<u64> {
     name.strip_suffix(".journal")?.parse().ok()
+}
+
+/// Returns the name that a kept file gets when it has left the journal.
+pub(crate) fn kept_name(number: u64) -> String {
+    format!("{number:010}.kept")
+}
+
+/// Returns the number in a name of [`kept_name`].
+pub(crate) fn kept_number(name: &str) -> Option<u64> {
+    name.strip_suffix(".kept")?.parse().ok()
 }

@@ -12,6 +12,8 @@
 //! and bytes that a client sent cannot be mistaken for a commit, because the client does not know
 //! the salt.
 
+use std::ops::Range;
+
 use ailurus_base::crc::{crc32c, crc32c_append};
 use ailurus_model::{Format, FormatLevel, Index, OwnerEpoch, ReplicaId, Term};
 use ailurus_record::crc_ok;
@@ -277,24 +279,29 @@ pub(crate) fn check<'a>(head: &CommitHead, bytes: &'a [u8], salt: u64) -> Option
 pub(crate) fn decode_entries(mut rest: &[u8], mut visit_head: impl FnMut(&[u8])) -> Option<Vec<(EntryHead, &[u8])>> {
     let mut entries = Vec::new();
     while !rest.is_empty() {
-        let raw = rest.get(..ENTRY_HEAD_LEN)?;
-        let entry = EntryHead::decode(raw)?;
-        let gap = usize::from(u16::from_le_bytes([raw[10], raw[11]]));
-        let (zeros, after) = rest[ENTRY_HEAD_LEN..].split_at_checked(gap)?;
-        let (payload, after) = after.split_at_checked(entry.len as usize)?;
-        let covered = match raw[9] {
-            0 => payload,
-            FLAG_ALIGNED if crc_ok(payload) => &payload[..CRC_START],
-            _ => return None,
-        };
-        if crc32c_append(head_crc(raw), covered) != u32_at(raw, 4) || zeros.iter().any(|byte| *byte != 0) {
-            return None;
-        }
-        visit_head(raw);
-        entries.push((entry, payload));
-        rest = after;
+        let (entry, payload) = decode_entry(rest)?;
+        visit_head(&rest[..ENTRY_HEAD_LEN]);
+        entries.push((entry, &rest[payload.clone()]));
+        rest = &rest[payload.end..];
     }
     Some(entries)
+}
+
+/// Decodes the entry at the start of `bytes` and verifies its checksums. Returns its head and the
+/// place of its payload, with which the entry ends.
+pub(crate) fn decode_entry(bytes: &[u8]) -> Option<(EntryHead, Range<usize>)> {
+    let raw = bytes.get(..ENTRY_HEAD_LEN)?;
+    let entry = EntryHead::decode(raw)?;
+    let start = ENTRY_HEAD_LEN + usize::from(u16::from_le_bytes([raw[10], raw[11]]));
+    let place = start..start + entry.len as usize;
+    let (zeros, payload) = (bytes.get(ENTRY_HEAD_LEN..start)?, bytes.get(place.clone())?);
+    let covered = match raw[9] {
+        0 => payload,
+        FLAG_ALIGNED if crc_ok(payload) => &payload[..CRC_START],
+        _ => return None,
+    };
+    let is_sound = crc32c_append(head_crc(raw), covered) == u32_at(raw, 4) && zeros.iter().all(|byte| *byte == 0);
+    is_sound.then_some((entry, place))
 }
 
 pub(crate) fn u32_at(bytes: &[u8], at: usize) -> u32 {

@@ -1,5 +1,6 @@
 //! A commit that collects entries, as the blocks that will be written.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_base::crc::crc32c_append;
@@ -33,6 +34,15 @@ pub(super) struct DeferredBatch {
     pub(super) batch: Bytes,
 }
 
+/// A deferred batch that is among the blocks of its commit.
+pub(super) struct PlacedBatch {
+    /// See [`DeferredBatch::member`].
+    pub(super) member: usize,
+    pub(super) sequence: u64,
+    /// The bytes of the entry, counted from the beginning of the commit.
+    pub(super) bytes: Range<u32>,
+}
+
 /// The latest time at which the write of an entry must begin.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Due {
@@ -53,6 +63,7 @@ pub(crate) struct Gathering {
     deferred: Vec<DeferredBatch>,
     /// The size of the deferred batches with their heads, in bytes.
     deferred_length: u64,
+    placed: Vec<PlacedBatch>,
     members: Vec<(Rc<dyn JournaledLog>, CommitMark)>,
 }
 
@@ -61,6 +72,7 @@ pub(crate) struct Sealed {
     pub(crate) number: u64,
     pub(crate) pages: Pages,
     pub(crate) members: Vec<(Rc<dyn JournaledLog>, CommitMark)>,
+    pub(super) placed: Vec<PlacedBatch>,
     /// Size of the commit in the file, in bytes.
     pub(crate) size: u64,
 }
@@ -68,8 +80,8 @@ pub(crate) struct Sealed {
 impl Gathering {
     /// Creates an empty commit.
     pub(crate) fn new(number: u64, salt: u64, due: Due) -> Self {
-        let (pages, deferred, members) = Default::default();
-        Gathering { number, due, pages, heads_crc: start_crc(salt), length: 0, deferred, deferred_length: 0, members }
+        let (pages, length, deferred, deferred_length, placed, members) = Default::default();
+        Gathering { number, due, pages, heads_crc: start_crc(salt), length, deferred, deferred_length, placed, members }
     }
 
     /// Returns the size of the entries so far, in bytes. Deferred batches count in full.
@@ -104,12 +116,29 @@ impl Gathering {
     /// Removes and returns the deferred batches. The caller adds an entry for each of them.
     pub(super) fn take_deferred(&mut self) -> Vec<DeferredBatch> {
         self.deferred_length = 0;
+        self.placed.reserve(self.deferred.len());
         std::mem::take(&mut self.deferred)
     }
 
     /// Returns the log of [`DeferredBatch::member`].
-    pub(super) fn member(&self, place: usize) -> Rc<dyn JournaledLog> {
-        self.members[place].0.clone()
+    pub(super) fn member(&self, place: usize) -> &Rc<dyn JournaledLog> {
+        &self.members[place].0
+    }
+
+    /// Adds a deferred batch to the blocks of the commit, and remembers its place. It is written
+    /// from the tail if it `is_large`. Otherwise `follows` more bytes are copied after it.
+    pub(super) fn place(&mut self, deferred: &DeferredBatch, is_large: bool, follows: usize) {
+        let DeferredBatch { member, head, batch } = deferred;
+        let start = COMMIT_HEAD_LEN as u64 + self.length;
+        if is_large {
+            self.push(head, Payload::Shared(batch));
+        } else {
+            self.put_head(&head.encode_aligned(0, batch), batch.len() + follows);
+            self.pages.copy(batch, follows);
+            self.length += (ENTRY_HEAD_LEN + batch.len()) as u64;
+        }
+        let bytes = start as u32..(COMMIT_HEAD_LEN as u64 + self.length) as u32;
+        self.placed.push(PlacedBatch { member: *member, sequence: head.sequence, bytes });
     }
 
     /// Adds an entry to the blocks of the commit.
@@ -170,7 +199,11 @@ impl Gathering {
         let length = u32::try_from(self.length).expect("a commit is far below 4 GiB");
         let head = CommitHead { file_seq, number: self.number, flushed, oldest, length, clean };
         head.encode(self.heads_crc, self.pages.front_mut());
-        Sealed { number: self.number, size: head.size(), pages: self.pages, members: self.members }
+        // With its padding, a commit of kept batches leaves nothing that could need erasure.
+        if let Some(last) = self.placed.last_mut().filter(|last| last.bytes.end == COMMIT_HEAD_LEN as u32 + length) {
+            last.bytes.end = head.size() as u32;
+        }
+        Sealed { number: self.number, size: head.size(), pages: self.pages, members: self.members, placed: self.placed }
     }
 }
 
@@ -196,6 +229,10 @@ mod tests {
 
         fn on_durable(&self, _: &CommitMark, _: u64) {}
 
+        fn on_placed(&self, _: &mut dyn Iterator<Item = (u64, crate::journal::journaled_log::JournalPlace)>) {}
+        fn prefers_early_write(&self, _: u64) -> bool {
+            true
+        }
         fn write_early(self: Rc<Self>, _: Vec<u64>, _: PendingWrite) -> ailurus_rt::LocalBoxFuture<bool> {
             Box::pin(async { false })
         }

@@ -20,10 +20,35 @@ pub(crate) trait JournaledLog {
     /// sequence number `file_seq`.
     fn on_durable(&self, mark: &CommitMark, file_seq: u64);
 
+    /// Records where a flushed commit has deferred batches of the log. Each comes with its sequence
+    /// number, and they are in order.
+    fn on_placed(&self, batches: &mut dyn Iterator<Item = (u64, JournalPlace)>);
+
+    /// Returns whether batches of `mean_bytes` on average are better written early than kept in
+    /// the journal.
+    fn prefers_early_write(&self, mean_bytes: u64) -> bool;
+
     /// Writes the batches with these sequence numbers to the log's segment, completes
     /// `pending`, and flushes them. Returns false if the journal must store them. Must not wait for
     /// the journal, or for another early write before `pending` is complete.
     fn write_early(self: Rc<Self>, sequences: Vec<u64>, pending: PendingWrite) -> LocalBoxFuture<bool>;
+}
+
+/// The place of consecutive entries in a journal file. It includes their heads, and the padding
+/// after the last entry of a commit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct JournalPlace {
+    /// The sequence number of the file.
+    pub(crate) file_seq: u64,
+    pub(crate) position: u32,
+    pub(crate) len: u32,
+}
+
+impl JournalPlace {
+    /// Returns whether `next` begins where this place ends.
+    pub(crate) fn is_followed_by(self, next: JournalPlace) -> bool {
+        self.file_seq == next.file_seq && self.position + self.len == next.position
+    }
 }
 
 /// The journal's note about a log: the last commit that has a [`CommitMark`] of the log, and the

@@ -13,13 +13,14 @@
 //! - A write or flush that fails ends the process. The content of the disk is unknown then, and a
 //!   repeated flush could report success although data is lost. Only a write for which the disk has
 //!   no space is repeated, because a copy-on-write file system needs space for every write.
-//! - A file is reused only after a flushed commit has recorded that it is no longer needed.
+//! - A file is reused only after a flushed commit has recorded that it is no longer needed. A kept
+//!   file is never reused.
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
-//! log; [`gather`] is a commit that collects entries; `deferred` replaces the batches of busy logs
-//! by a [`mod@reference`], and [`barrier`] orders their flushes; [`files`] has the files, and
-//! [`remnants`] their old content; `delay` slows producers. After a restart, [`crate::recovery`]
-//! reads the journal.
+//! log; [`gather`] is a commit that collects entries; `deferred` orders its batches or replaces
+//! them by a [`mod@reference`], and [`barrier`] orders their flushes; [`files`] has the files, and
+//! [`remnants`] their old content; `delay` slows producers, and [`pace`] background work. After a
+//! restart, [`crate::recovery`] reads the journal.
 
 pub(crate) mod barrier;
 mod deferred;
@@ -28,12 +29,14 @@ pub(crate) mod files;
 pub(crate) mod format;
 pub(crate) mod gather;
 pub(crate) mod journaled_log;
+pub(crate) mod pace;
 pub(crate) mod reference;
 pub(crate) mod remnants;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
@@ -44,12 +47,14 @@ use ailurus_rt::{self as rt, File, IoClass};
 
 use crate::config::StorageConfig;
 use crate::disk_error::{disk_failed, is_full, is_out_of_handles};
+use crate::error::StorageError;
 use crate::pages::Pages;
 use delay::CommitDelay;
-use files::{GROWTH, JournalFile, JournalFiles, create_file};
+use files::{GROWTH, JournalFile, JournalFiles, PREPARE_BYTES, ReleasedFile, create_file};
 use format::{BLOCK, EntryHead, FileHead, REFERENCES_VERSION, WRITTEN_VERSION_MIN};
 use gather::{Due, Gathering, Payload, Sealed};
-use journaled_log::{CommitMark, JournaledLog};
+use journaled_log::{CommitMark, JournalPlace, JournaledLog};
+use pace::DiskPace;
 
 /// Time between two attempts to create a file when the disk is full.
 const SPACE_RETRY: Duration = Duration::from_millis(100);
@@ -68,10 +73,8 @@ const _: () = assert!(COMMITS_IN_MEMORY >= 2, "no entry could be added during a 
 /// its files are recycled. With a smaller factor it would spend most of its writes on copying live
 /// bytes.
 pub(crate) const BYTES_PER_LIVE: u64 = 4;
-/// The journal grows by this many times the extra memory of the tails. Tails that are drained in
-/// turns are half full on average, so the journal needs twice their size. It needs more while the
-/// drain is behind, and when all tails have begun at the same time.
-const BYTES_PER_EXTRA: u64 = 3;
+/// The mean size of commits covers about this many of the latest ones.
+const MEAN_COMMITS: u64 = 16;
 
 /// Statistics of one journal. Counters begin at the start of the process.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -111,10 +114,8 @@ pub(crate) struct Journal {
     unflushed_bytes: Cell<u64>,
     /// Live bytes: those that must be written again when all files are recycled once.
     live_bytes: Cell<u64>,
-    /// The [extra memory](crate::shared::extra_memory) of the tails in bytes.
-    extra_tail_bytes: Cell<u64>,
-    /// The files before this sequence number are to be freed, whatever the size of the journal.
-    free_before: Cell<u64>,
+    /// The mean size of the latest commits with deferred batches, in bytes.
+    commit_bytes_mean: Cell<u64>,
     /// Notified when a commit is due, or due earlier than before, and when the journal is closed.
     hastened: Notify,
     /// Notified when the journal or the tails have space again, so that waiting producers can
@@ -128,6 +129,7 @@ pub(crate) struct Journal {
     /// The time at which the commit that is being written has begun, or has last made progress.
     writing_since: Cell<Option<rt::Instant>>,
     pub(crate) delay: CommitDelay,
+    pub(crate) pace: DiskPace,
     opened: rt::Instant,
     closing: Cell<bool>,
     out_of_space: Cell<bool>,
@@ -141,8 +143,15 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Creates a journal that continues after commit `last` in `files`.
-    pub(crate) fn new(config: Rc<StorageConfig>, dir: PathBuf, salt: u64, files: JournalFiles, last: u64) -> Rc<Self> {
+    /// Creates a journal that continues after commit `last` in `files`, on one of `shards` shards.
+    pub(crate) fn new(
+        config: Rc<StorageConfig>,
+        dir: PathBuf,
+        shards: u16,
+        salt: u64,
+        files: JournalFiles,
+        last: u64,
+    ) -> Rc<Self> {
         Rc::new(Journal {
             config,
             dir,
@@ -154,14 +163,14 @@ impl Journal {
             files: RefCell::new(files),
             unflushed_bytes: Cell::new(0),
             live_bytes: Cell::new(0),
-            extra_tail_bytes: Cell::new(0),
-            free_before: Cell::new(0),
+            commit_bytes_mean: Cell::new(0),
             hastened: Notify::new(),
             space_freed: Notify::new(),
             turned: Notify::new(),
             in_one_commit: Cell::new(false),
             writing_since: Cell::new(None),
             delay: CommitDelay::new(),
+            pace: DiskPace::new(shards),
             opened: rt::now(),
             closing: Cell::new(false),
             out_of_space: Cell::new(false),
@@ -314,6 +323,55 @@ impl Journal {
         self.files.borrow().last_before(commit)
     }
 
+    /// Returns the sequence number of the oldest file that can still be kept.
+    pub(crate) fn oldest_file(&self) -> u64 {
+        self.files.borrow().oldest()
+    }
+
+    /// Returns the mean size of the latest commits with deferred batches, in bytes.
+    pub(crate) fn commit_bytes_mean(&self) -> u64 {
+        self.commit_bytes_mean.get()
+    }
+
+    /// Keeps the file `file_seq` from being reused. Returns the number in its name, its handle and
+    /// the number of its first commit.
+    ///
+    /// # Panics
+    /// If the file is before [`Journal::oldest_file`].
+    pub(crate) fn keep(&self, file_seq: u64) -> (u64, File, u64) {
+        let mut files = self.files.borrow_mut();
+        let kept = files.keep(file_seq).expect("only live files are kept");
+        (kept.inner.number, kept.inner.file.clone(), kept.first_commit)
+    }
+
+    /// Keeps the files that spill files of an earlier process refer to; see
+    /// [`JournalFiles::keep_found`].
+    pub(crate) fn keep_found(&self, wanted: impl Fn(u64) -> bool) -> Vec<(u64, File)> {
+        self.files.borrow_mut().keep_found(wanted)
+    }
+
+    /// Returns the kept files that have left the journal since the last call.
+    pub(crate) fn take_released(&self) -> Vec<ReleasedFile> {
+        self.files.borrow_mut().take_released()
+    }
+
+    /// Creates the first file of an empty journal. It is small, so that the start is fast.
+    ///
+    /// # Errors
+    /// [`StorageError::Full`], or an error of the disk.
+    pub(crate) async fn create_first_file(&self) -> Result<(), StorageError> {
+        if self.newest_file() > 0 || self.files.borrow().has_spare() {
+            return Ok(());
+        }
+        let made = self.create(self.config.journal_first_file_bytes, async |_| true).await;
+        let file = made.map_err(|error| match is_full(&error) {
+            true => StorageError::Full,
+            false => StorageError::io("a creation", &self.dir)(error),
+        })?;
+        self.files.borrow_mut().add_spare(file);
+        Ok(())
+    }
+
     /// Continues in another file, so that the head `file_seq` can be retired. No spare file is
     /// prepared until [`Journal::resume_spares`], because the old head can become one.
     ///
@@ -324,7 +382,7 @@ impl Journal {
             return Err(io::ErrorKind::StorageFull.into());
         }
         if !self.files.borrow().has_spare() {
-            let file = self.create(self.config.journal_first_file_bytes, true).await?;
+            let file = self.create(self.config.journal_first_file_bytes, async |_| true).await?;
             self.files.borrow_mut().add_spare(file);
         }
         if self.newest_file() == file_seq {
@@ -344,13 +402,14 @@ impl Journal {
     }
 
     /// Overwrites what files that are no longer live have left of the commits before `commit`.
+    /// Gives way to producers until `hurry_at`.
     ///
     /// # Errors
     /// An error of the disk. The call can be repeated.
-    pub(crate) async fn erase_remnants(&self, commit: u64) -> io::Result<()> {
+    pub(crate) async fn erase_remnants(&self, commit: u64, hurry_at: rt::Instant) -> io::Result<()> {
         let all = self.files.borrow().remnants();
         for remnants in all {
-            remnants.erase_before(commit).await?;
+            remnants.erase_before(commit, &self.pace, hurry_at).await?;
         }
         Ok(())
     }
@@ -362,7 +421,7 @@ impl Journal {
         self.live_bytes.set(bytes);
         if self.bytes_max() > before {
             // This is logged once, and not each time the sum has grown a little.
-            if before == self.bytes_for_tails() {
+            if before == self.config.journal_bytes_max {
                 tracing::warn!(
                     live_bytes = bytes,
                     limit = before,
@@ -376,39 +435,20 @@ impl Journal {
 
     /// Returns whether the live bytes decide the limit for the size of the journal.
     pub(crate) fn is_enlarged_by_live_bytes(&self) -> bool {
-        self.bytes_max() > self.bytes_for_tails()
-    }
-
-    /// Requests that all files before the present head are freed.
-    pub(crate) fn want_old_files_freed(&self) {
-        self.free_before.set(self.newest_file());
-    }
-
-    /// Sets the extra memory of the tails in bytes, for which the journal grows.
-    pub(crate) fn set_extra_tail_bytes(&self, bytes: u64) {
-        if self.extra_tail_bytes.replace(bytes) < bytes && self.may_prepare() {
-            self.turned.notify_all();
-        }
+        self.bytes_max() > self.config.journal_bytes_max
     }
 
     /// Returns the maximum size of all files in bytes.
     fn bytes_max(&self) -> u64 {
-        self.bytes_for_tails().max(BYTES_PER_LIVE * self.live_bytes.get())
-    }
-
-    /// Returns the maximum size of all files in bytes, if the live bytes are few.
-    fn bytes_for_tails(&self) -> u64 {
-        self.config.journal_bytes_max.saturating_add(BYTES_PER_EXTRA * self.extra_tail_bytes.get())
+        self.config.journal_bytes_max.max(BYTES_PER_LIVE * self.live_bytes.get())
     }
 
     /// Returns the sequence number of the oldest file if it must be freed: the files have reached
-    /// their maximum size and there is no spare file, that size has fallen below theirs, or
-    /// [`Journal::want_old_files_freed`] has requested it.
+    /// their maximum size and there is no spare file, or that size has fallen below theirs.
     pub(crate) fn wants_space(&self) -> Option<u64> {
         let files = self.files.borrow();
         let needed = files.bytes() + if files.has_spare() { 0 } else { self.next_file_bytes(&files) };
-        let is_wanted = needed > self.bytes_max() || files.oldest() < self.free_before.get();
-        (is_wanted && files.live_count() > 1).then(|| files.oldest())
+        (needed > self.bytes_max() && files.live_count() > 1).then(|| files.oldest())
     }
 
     /// Returns the sequence number of the newest file; 0 if there is none yet.
@@ -527,7 +567,7 @@ impl Journal {
             let turned = self.turned.notified();
             if self.may_prepare() {
                 let bytes = self.next_file_bytes(&self.files.borrow());
-                match self.create(bytes, true).await {
+                match self.create(bytes, async |begun| self.fills_more(begun).await).await {
                     Ok(file) => {
                         told = false;
                         self.out_of_space.set(false);
@@ -548,6 +588,14 @@ impl Journal {
             }
             turned.await;
         }
+    }
+
+    /// Rests after the piece of a spare file that was `begun`, and returns whether to fill another.
+    async fn fills_more(&self, begun: Option<rt::Instant>) -> bool {
+        if let Some(begun) = begun {
+            self.pace.rest(begun, PREPARE_BYTES as u64, None).await;
+        }
+        self.files.borrow().has_time_to_fill()
     }
 
     fn may_prepare(&self) -> bool {
@@ -592,7 +640,7 @@ impl Journal {
             return false;
         }
         let (sealed, file_seq) = self.seal(commit, clean);
-        let Sealed { number, mut pages, members, size } = sealed;
+        let Sealed { number, mut pages, members, placed, size } = sealed;
         let (file, at) = self.files.borrow_mut().allocate(size);
         if let Err(error) = pages.write(&file, IoClass::Produce, at).await
             && !Box::pin(self.write_again(error, &mut pages, &file, at)).await
@@ -615,6 +663,22 @@ impl Journal {
         self.unflushed_bytes.set(self.unflushed_bytes.get() - length);
         if !had_space && self.has_space() {
             self.space_freed.notify_all();
+        }
+        self.pace.on_commit();
+        if !placed.is_empty() {
+            self.commit_bytes_mean.update(|mean| mean - mean / MEAN_COMMITS + size / MEAN_COMMITS);
+        }
+        for batches in
+            placed.chunk_by(|one, next| one.member == next.member).filter(|_| u32::try_from(at + size).is_ok())
+        {
+            let place = |bytes: &Range<u32>| JournalPlace {
+                file_seq,
+                position: at as u32 + bytes.start,
+                len: bytes.len() as u32,
+            };
+            members[batches[0].member]
+                .0
+                .on_placed(&mut batches.iter().map(|batch| (batch.sequence, place(&batch.bytes))));
         }
         for (log, mark) in &members {
             log.on_durable(mark, file_seq);
@@ -722,7 +786,7 @@ impl Journal {
     async fn create_at_last(&self, needed: u64, usual: u64) -> Option<JournalFile> {
         let (mut bytes, mut last_retries) = (needed.max(usual), 0);
         loop {
-            match self.create(bytes, false).await {
+            match self.create(bytes, async |_| false).await {
                 Ok(file) => {
                     self.out_of_space.set(false);
                     return Some(file);
@@ -773,15 +837,18 @@ impl Journal {
         tracing::warn!("no disk space to record the clean stop: the next start recovers as after a crash");
     }
 
-    async fn create(&self, bytes: u64, written: bool) -> io::Result<JournalFile> {
+    async fn create(&self, bytes: u64, fills: impl AsyncFn(Option<rt::Instant>) -> bool) -> io::Result<JournalFile> {
         let number = self.files.borrow_mut().take_number();
-        create_file(&self.dir, number, bytes, written, self.config.direct_io).await
+        create_file(&self.dir, number, bytes, self.config.direct_io, fills).await
     }
 
     /// Reuses or deletes the retired files that are free after commit `flushed`. A file becomes a
     /// spare file only if one is needed and its size fits.
     async fn recycle(&self, flushed: u64) {
         let free = self.files.borrow_mut().take_free(flushed);
+        if self.files.borrow().has_released() {
+            self.turned.notify_all();
+        }
         for file in free {
             self.count(|stats| stats.recycled += 1);
             let keep = {

@@ -20,9 +20,10 @@ use std::rc::Rc;
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass};
 
 use super::format::BLOCK;
+use super::pace::DiskPace;
 
 /// Bytes that are read and overwritten at a time.
-const PIECE_BYTES: u64 = 256 << 10;
+const PIECE_BYTES: u64 = 128 << 10;
 const _: () = assert!(PIECE_BYTES.is_multiple_of(BLOCK as u64), "direct I/O writes whole blocks");
 
 /// The old content of one journal file.
@@ -69,6 +70,11 @@ impl Remnants {
         self.writable.get()
     }
 
+    /// Returns the end of the bytes that the journal needs.
+    pub(crate) fn allocated(&self) -> u64 {
+        self.allocated.get()
+    }
+
     /// Records that the journal needs the bytes before `end`.
     pub(crate) fn on_allocated(&self, end: u64) {
         assert!(end <= self.writable.get(), "a commit that ends at {end} would be overwritten with zeros");
@@ -82,19 +88,20 @@ impl Remnants {
         layers.insert(0, RemnantLayer { to, first_commit });
     }
 
-    /// Records that the file was deleted.
+    /// Records that the file was deleted, or has left the journal.
     pub(crate) fn forget(&self) {
         self.layers.take();
     }
 
     /// Overwrites the remnants of commits before `commit`, from the end of the file backwards. Only
     /// one task may call this. If it is cancelled, a part of the file stays closed to commits,
-    /// because its write may still take effect.
+    /// because its write may still take effect. The work keeps to `pace` until `hurry_at`.
     ///
     /// # Errors
     /// An error of the disk. The call can be repeated.
-    pub(crate) async fn erase_before(&self, commit: u64) -> io::Result<()> {
+    pub(crate) async fn erase_before(&self, commit: u64, pace: &DiskPace, hurry_at: rt::Instant) -> io::Result<()> {
         while let Some(read) = self.last_piece(commit) {
+            let (begun, mut written) = (rt::now(), 0);
             let buffer = DmaBuf::new((read.end - read.start) as usize);
             let (result, found) = self.file.read_at(IoClass::Background, read.start, buffer).await;
             result?;
@@ -106,11 +113,12 @@ impl Remnants {
             if let Some(first) = used.next() {
                 rt::rare!("storage: old content of a journal file is erased");
                 self.write_zeros(from, first..used.last().unwrap_or(first) + BLOCK as u64).await?;
+                written = read.end - first;
             }
             if let Some(layer) = self.layers.borrow_mut().last_mut().filter(|layer| layer.to == read.end) {
                 layer.to = from;
             }
-            rt::yield_if_needed().await;
+            pace.rest(begun, written, Some(hurry_at)).await;
         }
         Ok(())
     }

@@ -103,7 +103,8 @@ impl<'a> CopyReceiver<'a> {
             self.run_to_completion(async move |log| {
                 let offset = || at.max(log.segments().start_offset());
                 if offset() >= log.segments_end().offset {
-                    log.drainer().drain_committed().await?;
+                    log.drainer().drain_through(offset()).await?;
+                    log.check_open()?;
                 }
                 while offset() < log.segments_end().offset {
                     let wanted = offset();

@@ -4,7 +4,6 @@ use ailurus_model::{Index, Offset};
 use bytes::Bytes;
 
 use super::replica_log::Log;
-use super::spilled::first_with;
 use crate::error::LogReadError;
 use crate::position::LogPosition;
 use crate::segment::{PieceRange, SegmentPiece};
@@ -101,19 +100,28 @@ impl<'a> CopySource<'a> {
                 .try_piece(PieceRange { from, until, stored_from }, max_bytes)
                 .await?);
         }
-        let extents = {
-            let state = self.log.state();
-            let all = state.spilled.extents();
-            first_with(&all[all.partition_point(|held| held.extent.end_index <= from.index)..], max_bytes)
+        let span = {
+            let spilled = &self.log.state().spilled;
+            spilled.span(spilled.place_of_index(from.index), max_bytes as u64).ok_or(LogReadError::OutOfRange)?
         };
         let empty = self.log.segments().pieces().try_piece(PieceRange { from, until: from, stored_from }, 0).await?;
-        let mut frames = self.log.reader().spilled_frames(&extents, ailurus_rt::IoClass::Background).await?;
-        let mut left = max_bytes.max(1);
-        frames.retain(|frame| {
-            let is_wanted = left > 0 && (from.index..until.index).contains(&frame.index);
-            left = left.saturating_sub(if is_wanted { frame.payload_len() } else { 0 });
-            is_wanted
-        });
+        let Some(entries) = self.log.extent_reader().entries(&span, ailurus_rt::IoClass::Background).await? else {
+            return Box::pin(self.try_piece(from, until, max_bytes)).await;
+        };
+        let (mut frames, mut left) = (Vec::new(), max_bytes.max(1));
+        for entry in entries {
+            match entry {
+                Ok(frame) if left > 0 && (from.index..until.index).contains(&frame.index) => {
+                    left = left.saturating_sub(frame.payload_len());
+                    frames.push(frame);
+                }
+                Err(lost) if lost.to.index > from.index && frames.is_empty() => {
+                    return Err(self.log.extent_reader().error_of(&lost));
+                }
+                Err(lost) if lost.to.index > from.index => break,
+                _ => {}
+            }
+        }
         let begins_at_from = frames.first().is_some_and(|first| first.index == from.index);
         let end =
             frames.last().map(|last| last.header().end()).filter(|end| begins_at_from && end.index <= until.index);

@@ -38,7 +38,7 @@ impl<'a> DamageRepair<'a> {
     pub fn damage(self, at: Option<Offset>) -> rt::BorrowingFuture<'a, Result<Vec<DamagedRange>, SegmentError>> {
         Box::pin(async move {
             let mut found = Vec::<DamagedRange>::new();
-            for offset in self.damaged_offsets(at) {
+            for offset in self.damaged_offsets(at).await? {
                 if found.iter().all(|damage| damage.from > offset || damage.to <= offset) {
                     found.extend(self.log.segments().checker().damage_around(offset).await?);
                 }
@@ -57,7 +57,7 @@ impl<'a> DamageRepair<'a> {
     /// log may be offline.
     pub fn skip_damage(self, at: Option<Offset>) -> rt::BorrowingFuture<'a, Result<Vec<DamagedRange>, SegmentError>> {
         Box::pin(async move {
-            let offsets = self.damaged_offsets(at);
+            let offsets = self.damaged_offsets(at).await?;
             for offset in &offsets {
                 self.log.early_writer().close_segment(*offset).await?;
             }
@@ -80,17 +80,16 @@ impl<'a> DamageRepair<'a> {
         })
     }
 
-    fn damaged_offsets(self, at: Option<Offset>) -> BTreeSet<Offset> {
-        // Only segments have damaged ranges. A damaged spill file takes the log offline.
-        let at = at.filter(|at| *at < self.log.segments_end().offset);
-        self.log
-            .shared()
-            .segments
-            .damages
-            .of(self.log.id().replica)
-            .into_iter()
-            .map(|damage| damage.from)
-            .chain(at)
-            .collect()
+    /// Returns the offsets of the known damage, and `at`. Damage is examined and removed in
+    /// segments, so extents with these offsets are gathered first.
+    async fn damaged_offsets(self, at: Option<Offset>) -> Result<BTreeSet<Offset>, SegmentError> {
+        let known = self.log.shared().segments.damages.of(self.log.id().replica);
+        let at = at.filter(|at| *at < self.log.drained().offset);
+        let mut offsets: BTreeSet<Offset> = known.into_iter().map(|damage| damage.from).chain(at).collect();
+        if let Some(last) = offsets.last().filter(|last| **last >= self.log.segments_end().offset) {
+            self.log.drainer().drain_through(*last).await?;
+        }
+        offsets.split_off(&self.log.segments_end().offset);
+        Ok(offsets)
     }
 }

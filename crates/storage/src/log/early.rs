@@ -116,12 +116,16 @@ impl EarlyWriter<'_> {
     /// Lets no early write begin until a checkpoint without extents is durable. Returns false if
     /// the log has early frames, or is writing some.
     pub(super) fn try_block(self) -> bool {
-        let state = self.log.early_state();
-        let has_none = state.referenced_end.get().is_none() && self.log.segments().early_frames().is_idle();
+        let has_none = !self.has_frames();
         if has_none {
-            state.blocked_until.set(JournalTicket::NEVER);
+            self.log.early_state().blocked_until.set(JournalTicket::NEVER);
         }
         has_none
+    }
+
+    /// Returns whether the log has early frames, or is writing some.
+    pub(super) fn has_frames(self) -> bool {
+        self.log.early_state().referenced_end.get().is_some() || !self.log.segments().early_frames().is_idle()
     }
 
     /// Lets no early write begin until the result is dropped.
@@ -155,7 +159,7 @@ impl EarlyWriter<'_> {
     pub(crate) fn journal_referenced(self) {
         let Some(end) = self.log.early_state().referenced_end.get() else { return };
         let may_be_referenced =
-            |entry: &&TailEntry| entry.batch().is_some_and(|batch| self.log.journal().may_defer(batch));
+            |entry: &&TailEntry| entry.batch().is_some_and(|batch| self.log.journal().may_reference(batch));
         let entries: Vec<TailEntry> = {
             let state = self.log.state();
             state

@@ -14,6 +14,10 @@ use crate::journal::gather::{Due, Payload};
 use crate::journal::journaled_log::CommitMark;
 use crate::recovery::payload::with_payload;
 
+/// A batch can stay in the journal if this many of them make a run that is worth keeping. Smaller
+/// ones are copied to the commit at once, which costs less than keeping track of them.
+const RUN_BATCHES_MAX: u64 = 4;
+
 /// Gives the journal entries of one log their sequence numbers, and adds them to the shard's next
 /// commit.
 #[derive(Clone, Copy)]
@@ -57,7 +61,9 @@ impl JournalWriter<'_> {
     pub(super) fn add_batch(self, due: Due, term: Term, index: Index, batch: &Bytes) {
         let parts = [&batch[..]];
         let head = self.head(self.next_sequence(), EntryKind::Batch, term, index, &parts);
-        let payload = match self.may_defer(batch) && self.log.shared().journal.has_references() {
+        let shared = self.log.shared();
+        let may_stay = batch.len() as u64 >= shared.config.kept_run_bytes_min / RUN_BATCHES_MAX && self.log.may_keep();
+        let payload = match may_stay || (self.may_reference(batch) && shared.journal.has_references()) {
             true => Payload::Deferred(batch),
             false if self.is_large_batch(batch) => Payload::Shared(batch),
             false => Payload::Copied(&parts),
@@ -77,7 +83,7 @@ impl JournalWriter<'_> {
 
     /// Returns whether the journal may store a reference instead of `batch`. The broker's own logs
     /// are always in the journal, so that no damage of a segment can hide their latest entries.
-    pub(super) fn may_defer(self, batch: &[u8]) -> bool {
+    pub(super) fn may_reference(self, batch: &[u8]) -> bool {
         batch.len() >= self.log.shared().config.referenced_bytes_min && !self.log.borrow_config().internal
     }
 

@@ -21,7 +21,7 @@
 //! - `replica_log`: [`Log`], which owns this state. Each module below has a type that borrows a log
 //!   for one job.
 //! - `journal`, `write`: appends and truncations; `early`: writes that bypass the journal.
-//! - `read`, `outcomes`: reads, and the search for aborted transactions.
+//! - `read_extents`, `read`, `outcomes`: reads, and the search for aborted transactions.
 //! - [`maintenance`]: the jobs of the background tasks.
 //! - `copy_source`, `copy`: copies between replicas; `damage`: records that cannot be read.
 
@@ -42,6 +42,7 @@ mod journal_progress;
 pub(crate) mod maintenance;
 mod outcomes;
 mod read;
+mod read_extents;
 mod replica_log;
 mod spans;
 mod spilled;

@@ -1,17 +1,17 @@
-//! Reads a log: recent entries from its tail in memory, older ones from spill files and segments.
+//! Reads a log: recent entries from its tail in memory, older ones from extents and segments.
+
+use std::cmp::Reverse;
+use std::ops::Range;
 
 use ailurus_model::{Index, Offset, Term};
 use ailurus_record::{BatchHeader, Limits, RecordTime, record};
-use ailurus_rt::IoClass;
 use bytes::Bytes;
 
 use super::replica_log::Log;
-use super::spilled::{bytes_of, first_with};
 use super::state::LogState;
 use crate::Background;
 use crate::error::LogReadError;
-use crate::segment::{FrameBody, SegmentError, SegmentFrame, or_start};
-use crate::spill::{HeldExtent, read_frames};
+use crate::segment::{SegmentError, or_start};
 
 /// The result of a read: batches as they are stored.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -78,9 +78,18 @@ impl<'a> LogReader<'a> {
                 read.batches.extend(part.batches);
                 read.next = part.next;
             } else if read.next < self.log.drained().offset {
-                bytes += Box::pin(self.read_spilled(below, max_bytes - bytes, first, &mut read)).await?;
-                // The extents were read up to the limit, and are not cached for another attempt.
-                if read.next < self.log.drained().offset {
+                self.check_range(read.next)?;
+                let left = max_bytes.saturating_sub(bytes);
+                let found = match self.log.extent_reader().read(read.next, below, left).await {
+                    Err(LogReadError::Damaged(_)) if !read.batches.is_empty() => break,
+                    found => found?,
+                };
+                // The extents have moved to a segment, or were deleted.
+                let Some(found) = found else { continue };
+                bytes +=
+                    add_batches(found.iter().map(|batch| (&batch.bytes, batch.end)), below, left, first, &mut read);
+                // A further read from the disk would bring little that fits.
+                if read.next < self.log.drained().offset && 2 * bytes >= max_bytes {
                     break;
                 }
             } else {
@@ -95,38 +104,10 @@ impl<'a> LogReader<'a> {
         Ok(read)
     }
 
-    /// Reads spilled batches from `read.next` on, up to `max_bytes`. Returns their size in bytes.
-    async fn read_spilled(
-        self,
-        below: Offset,
-        max_bytes: usize,
-        at_least_one: bool,
-        read: &mut LogRead,
-    ) -> Result<usize, LogReadError> {
-        self.check_range(read.next)?;
-        let extents = first_with(self.log.state().spilled.extents_from(read.next), max_bytes);
-        let (frames, from) = (self.spilled_frames(&extents, IoClass::Fetch).await?, read.next);
-        let batches = frames.iter().filter_map(|frame| Some((batch_of(frame)?, frame.header().end().offset)));
-        Ok(add_batches(batches.filter(|(_, end)| *end > from), below, max_bytes, at_least_one, read))
-    }
-
-    /// Returns the entries of `extents`. If they are damaged, the log goes offline.
-    pub(super) async fn spilled_frames(
-        self,
-        extents: &[HeldExtent],
-        class: IoClass,
-    ) -> Result<Vec<SegmentFrame>, LogReadError> {
-        ailurus_rt::rare!("storage: a reader reads a spill file");
-        match read_frames(&self.log.shared().spill, self.log.id().replica, extents, class).await {
-            Err(error @ SegmentError::Corrupt { .. }) => Err(self.log.failed_if(error).into()),
-            frames => Ok(frames?),
-        }
-    }
-
     /// Records that a consumer has read the offsets `from..to`, or waits at `from` if they are
     /// equal. Drained batches stay in memory for the consumers that have not read them yet.
     pub fn note_consumer(self, from: Offset, to: Offset) {
-        self.log.segments().reader().note_consumer(from, to);
+        self.log.segments().reader().note_consumer(from, to, self.log.drained().offset);
     }
 
     /// Records that consumers may come for the batches before `end`, because this replica has
@@ -142,7 +123,11 @@ impl<'a> LogReader<'a> {
         let state = self.log.state();
         let drained =
             if from < state.segments_end().offset.min(below) { self.log.segments().bytes_from(from) } else { 0 };
-        let spilled = if from < below { bytes_of(state.spilled.extents_from(from)) } else { 0 };
+        let spilled = if from < below.min(state.drained().offset) {
+            state.spilled.bytes_from(state.spilled.place_of(from))
+        } else {
+            0
+        };
         drained + spilled + state.tail.payload_between(from, below)
     }
 
@@ -159,24 +144,31 @@ impl<'a> LogReader<'a> {
             self.log.check_open_for_read()?;
             let start = self.log.log_start().offset;
             let mut searched = start;
-            while let Some(drained) = self.drained_since(searched, below) {
-                if let Some(found) =
-                    self.log.segments().time_search().find_by_time(timestamp, searched, drained).await?
-                {
-                    return Ok(Some((found.offset, found.timestamp, found.term)));
+            loop {
+                while let Some(drained) = self.drained_since(searched, below) {
+                    let found = self.log.segments().time_search().find_by_time(timestamp, searched, drained).await?;
+                    if let Some(found) = found {
+                        return Ok(Some((found.offset, found.timestamp, found.term)));
+                    }
+                    searched = drained;
                 }
-                searched = drained;
-            }
-            self.log.check_open_for_read()?;
-            for (batch, _) in self.candidates(below, |max| max >= timestamp).await? {
-                let found = record::find_by_time(&batch, timestamp, start, &Limits::STORED, &Background).await;
-                if let Some(found) = or_start(&batch, start, found)?
-                    && found.offset < below
-                {
-                    return Ok(Some(with_term(&self.log.state(), found)));
+                self.log.check_open_for_read()?;
+                let (extents, wanted) = (self.log.extent_reader(), timestamp.max(0));
+                let span = extents.first_from(searched..below, wanted);
+                let batches = match &span {
+                    Some(span) => extents.batches(span).await?,
+                    None => Some(self.tail_batches(below, wanted)),
+                };
+                let Some(batches) = batches else { continue };
+                for (batch, _) in batches.iter().filter(|(_, max)| *max >= wanted) {
+                    let found = record::find_by_time(batch, timestamp, start, &Limits::STORED, &Background).await;
+                    if let Some(found) = or_start(batch, start, found)?.filter(|found| found.offset < below) {
+                        return Ok(Some(with_term(&self.log.state(), found)));
+                    }
                 }
+                let Some(span) = span else { return Ok(None) };
+                searched = span.end().offset;
             }
-            Ok(None)
         })
     }
 
@@ -192,57 +184,63 @@ impl<'a> LogReader<'a> {
             self.log.check_open_for_read()?;
             let start = self.log.log_start().offset;
             let (mut searched, mut best) = (start, None::<FoundByTime>);
-            while let Some(drained) = self.drained_since(searched, below) {
-                let found = self.log.segments().time_search().find_max_timestamp(searched, drained).await?;
-                let found = found.map(|found| (found.offset, found.timestamp, found.term));
-                best = found.filter(|found| best.is_none_or(|best| found.1 > best.1)).or(best);
-                searched = drained;
-            }
-            self.log.check_open_for_read()?;
-            let range = start..below;
-            let is_whole = |batch: &Bytes| {
-                BatchHeader::parse(batch)
-                    .is_ok_and(|header| range.contains(&Offset(header.base_offset)) && header.next_offset() <= below)
-            };
-            let most = best.map_or(-1, |(_, timestamp, _)| timestamp);
-            let candidates = self.candidates(below, |max| max > most).await?;
-            let largest = candidates.iter().filter(|(batch, _)| is_whole(batch)).map(|(_, max)| *max).max();
-            for (batch, max) in candidates {
-                // In a batch that begins before the log start, the records before the log start
-                // must not count.
-                let found = match is_whole(&batch) {
-                    true if Some(max) != largest || best.is_some_and(|best| best.1 >= max) => continue,
-                    true => record::find_max_timestamp(&batch, &Limits::STORED, &Background).await,
-                    false => {
-                        record::find_max_timestamp_within(&batch, range.clone(), &Limits::STORED, &Background).await
+            'search: loop {
+                while let Some(drained) = self.drained_since(searched, below) {
+                    let found = self.log.segments().time_search().find_max_timestamp(searched, drained).await?;
+                    best = later(best, found.map(|found| (found.offset, found.timestamp, found.term)));
+                    searched = drained;
+                }
+                self.log.check_open_for_read()?;
+                let extents = self.log.extent_reader();
+                let (spans, in_tail) = (extents.by_timestamp(searched..below), self.tail_batches(below, 0));
+                best = later(best, self.latest_of(in_tail, start..below).await?);
+                for span in spans {
+                    let most = (span.extents[0].max_timestamp, Reverse(span.base.offset));
+                    if best.is_some_and(|(offset, timestamp, _)| (timestamp, Reverse(offset)) >= most) {
+                        break;
                     }
-                };
-                let found =
-                    or_start(&batch, start, found)?.filter(|found| best.is_none_or(|best| found.timestamp > best.1));
-                best = found.map(|found| with_term(&self.log.state(), found)).or(best);
+                    let Some(batches) = extents.batches(&span).await? else { continue 'search };
+                    best = later(best, self.latest_of(batches, start..below).await?);
+                }
+                return Ok(best);
             }
-            Ok(best)
         })
     }
 
-    /// Returns the batches after the segments that begin before `below` and whose largest timestamp
-    /// is `wanted`, each with this timestamp. `wanted` holds for all timestamps from some one on.
-    async fn candidates(self, below: Offset, wanted: impl Fn(i64) -> bool) -> Result<Vec<(Bytes, i64)>, LogReadError> {
-        let is_wanted = |offset, max| offset < below && max >= 0 && wanted(max);
-        let (extents, in_tail): (_, Vec<_>) = {
-            let state = self.log.state();
-            let entries = state.tail.entries().iter().filter(|entry| is_wanted(entry.offset(), entry.max_timestamp));
-            (
-                state.spilled.max_timestamp().filter(|max| wanted(*max)).map(|_| state.spilled.extents().to_vec()),
-                entries.filter_map(|entry| Some((entry.batch()?.clone(), entry.max_timestamp))).collect(),
-            )
+    /// Returns the first record within `range` that has the largest timestamp of the `batches`.
+    /// Each batch comes with its largest timestamp.
+    async fn latest_of(
+        self,
+        batches: Vec<(Bytes, i64)>,
+        range: Range<Offset>,
+    ) -> Result<Option<FoundByTime>, LogReadError> {
+        let is_whole = |batch: &Bytes| {
+            BatchHeader::parse(batch)
+                .is_ok_and(|header| range.contains(&Offset(header.base_offset)) && header.next_offset() <= range.end)
         };
-        let Some(extents) = extents else { return Ok(in_tail) };
-        let candidate = |frame: &SegmentFrame| {
-            let header = Some(frame.header()).filter(|header| is_wanted(header.offset, header.max_timestamp()))?;
-            Some((batch_of(frame)?.clone(), header.max_timestamp()))
-        };
-        Ok(self.spilled_frames(&extents, IoClass::Fetch).await?.iter().filter_map(candidate).chain(in_tail).collect())
+        let largest = batches.iter().filter(|(batch, _)| is_whole(batch)).map(|(_, max)| *max).max();
+        let mut best = None::<FoundByTime>;
+        for (batch, max) in batches.into_iter().filter(|(_, max)| *max >= largest.unwrap_or(0).max(0)) {
+            // In a batch that begins before the log start, the records before the log start must
+            // not count.
+            let found = match is_whole(&batch) {
+                _ if best.is_some_and(|best| best.1 >= max) => continue,
+                true => record::find_max_timestamp(&batch, &Limits::STORED, &Background).await,
+                false => record::find_max_timestamp_within(&batch, range.clone(), &Limits::STORED, &Background).await,
+            };
+            let found = or_start(&batch, range.start, found)?.filter(|found| range.contains(&found.offset));
+            best = later(best, found.map(|found| with_term(&self.log.state(), found)));
+        }
+        Ok(best)
+    }
+
+    /// Returns the batches of the tail that begin before `below` and have a timestamp of at least
+    /// `timestamp`, each with its largest one.
+    fn tail_batches(self, below: Offset, timestamp: i64) -> Vec<(Bytes, i64)> {
+        let state = self.log.state();
+        let entries =
+            state.tail.entries().iter().filter(|entry| entry.offset() < below && entry.max_timestamp >= timestamp);
+        entries.filter_map(|entry| Some((entry.batch()?.clone(), entry.max_timestamp))).collect()
     }
 
     /// Calls `visit` with every batch and its header, in order, from the one that contains or
@@ -322,11 +320,9 @@ fn add_batches<'a>(
     bytes
 }
 
-fn batch_of(frame: &SegmentFrame) -> Option<&Bytes> {
-    match &frame.body {
-        FrameBody::Batch(batch) => Some(batch),
-        FrameBody::Control { .. } => None,
-    }
+/// Returns the record with the larger timestamp, or with the lower offset if both have the same.
+fn later(one: Option<FoundByTime>, other: Option<FoundByTime>) -> Option<FoundByTime> {
+    one.into_iter().chain(other).max_by_key(|(offset, timestamp, _)| (*timestamp, Reverse(*offset)))
 }
 
 /// Adds the term to a record that was found after the segments.

@@ -21,11 +21,12 @@ use crate::entry::{JournalTicket, LogId, StoredHardState};
 use crate::erasures::LogErasure;
 use crate::error::{LogReadError, StorageError};
 use crate::journal::barrier::PendingWrite;
-use crate::journal::journaled_log::{CommitMark, CommitSlot, JournaledLog};
+use crate::journal::journaled_log::{CommitMark, CommitSlot, JournalPlace, JournaledLog};
 use crate::position::{LogPosition, LogStart};
 use crate::recovery::collect::RecoveredLog;
-use crate::segment::{SegmentCheckpoint, SegmentError, SegmentFrame, SegmentSet};
+use crate::segment::{DamagedRange, SegmentCheckpoint, SegmentError, SegmentFrame, SegmentSet};
 use crate::shared::SharedStorage;
+use crate::spill::FoundExtents;
 
 /// The log of one partition replica. It is used only on the shard that owns it.
 ///
@@ -58,12 +59,12 @@ impl Log {
         id: LogId,
         config: LogConfig,
         found: RecoveredLog,
-        segments: SegmentSet,
-        segment_checkpoint: SegmentCheckpoint,
+        (segments, segment_checkpoint): (SegmentSet, SegmentCheckpoint),
+        extents: FoundExtents,
     ) -> Rc<Self> {
         let chunk_bytes = shared.config.tail_chunk_bytes;
         let early = EarlyState::recovered(found.early_end.map(|end| end.index), found.checkpoint.spilled.is_some());
-        let state = LogState::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint, &shared.spill);
+        let state = LogState::recovered(found, chunk_bytes, segments.failed(), segment_checkpoint, extents.list);
         assert_eq!(segments.end().index, state.segments_end().index, "the segments end where the checkpoint does");
         let log = Rc::new_cyclic(|this| Log {
             this: this.clone(),
@@ -81,6 +82,7 @@ impl Log {
             hooks: LogHooks::default(),
         });
         log.charge(&log.state.borrow());
+        extents.error.inspect(|error| log.fail(error));
         log
     }
 
@@ -103,6 +105,11 @@ impl Log {
         let before = limits();
         // Records that have expired under the old limits may be kept under the new ones.
         self.maintenance.set_expired(None);
+        // Only segments are compacted.
+        if let Some(last) = self.state().spilled.extents().next_back().filter(|_| config.compact && self.has_backlog())
+        {
+            self.shared.spill.request_gathering(last.file_number());
+        }
         *self.config.borrow_mut() = config;
         if before.is_some() && limits() != before {
             self.shared.journal.flush_now();
@@ -120,6 +127,27 @@ impl Log {
     /// See [`crate::LogConfig::is_loaded_whole`].
     pub(crate) fn is_loaded_whole(&self) -> bool {
         self.config.borrow().is_loaded_whole()
+    }
+
+    /// Returns whether the format level and the log's configuration let its batches stay in the
+    /// journal. Compaction would soon rewrite them.
+    pub(crate) fn may_keep(&self) -> bool {
+        let config = self.config.borrow();
+        self.shared.spill.is_keeping_allowed() && !config.internal && !config.compact
+    }
+
+    /// Returns whether the log has a *backlog*: more extents than one drain can move to segments.
+    /// Its tail can then only be spilled.
+    pub(crate) fn has_backlog(&self) -> bool {
+        let (spilled, config) = (&self.state.borrow().spilled, &self.shared.config);
+        !spilled.is_empty()
+            && spilled.bytes() > config.slow_log_bytes_max() + config.spill_tail_bytes_max
+            && !spilled.is_listed()
+    }
+
+    /// Records damage in an extent.
+    pub(super) fn note_damage(&self, damage: &DamagedRange) {
+        self.shared.segments.damages.note(self.id.replica, damage);
     }
 
     /// Returns the progress of the log on this disk.
@@ -268,8 +296,7 @@ impl Log {
         }
     }
 
-    /// Returns the position before which all entries have left the tail, for segments or for spill
-    /// files.
+    /// Returns the position before which all entries have left the tail, for segments or for extents.
     pub fn drained(&self) -> LogPosition {
         self.state.borrow().drained()
     }
@@ -353,7 +380,7 @@ impl Log {
         self.segments.revision() + u64::from(self.frontiers().truncations)
     }
 
-    /// Returns the size of the log in bytes: in segments, in spill files and in the tail.
+    /// Returns the size of the log in bytes: in segments, in extents and in the tail.
     pub fn size_bytes(&self) -> u64 {
         let state = self.state.borrow();
         self.segments.size_bytes() + state.spilled.bytes() + state.tail.cost()
@@ -582,6 +609,14 @@ impl JournaledLog for Log {
         }
         drop(state);
         self.progress.notify_all();
+    }
+
+    fn on_placed(&self, batches: &mut dyn Iterator<Item = (u64, JournalPlace)>) {
+        self.state.borrow_mut().tail.on_placed(batches);
+    }
+
+    fn prefers_early_write(&self, mean_bytes: u64) -> bool {
+        self.state().spilled.is_empty() && (mean_bytes >= self.shared.config.kept_batch_bytes_max || !self.may_keep())
     }
 
     fn write_early(self: Rc<Self>, sequences: Vec<u64>, pending: PendingWrite) -> ailurus_rt::LocalBoxFuture<bool> {

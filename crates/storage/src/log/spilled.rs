@@ -1,13 +1,15 @@
-//! The entries of a log that have left the tail for [spill files](crate::spill), and are not in
+//! The entries of a log that have left the tail for [extents](crate::spill), and are not in
 //! segments yet.
 //!
 //! Invariant: the extents have all entries from the end of the flushed segments to the beginning of
 //! the tail. The first extent may begin earlier, if a drain has stopped in its middle.
 
-use ailurus_model::Offset;
+use std::collections::VecDeque;
+
+use ailurus_model::{Index, Offset};
 
 use crate::position::LogPosition;
-use crate::spill::HeldExtent;
+use crate::spill::{ExtentList, HeldExtent, OwnedExtent};
 
 /// The spilled entries of one log.
 #[derive(Default)]
@@ -16,18 +18,36 @@ pub(super) struct Spilled(Option<Box<Extents>>);
 struct Extents {
     /// The end of the flushed segments.
     base: LogPosition,
-    list: Vec<HeldExtent>,
-    /// The size of `list` on the disk.
-    bytes: u64,
-    /// No record has a larger timestamp.
-    max_timestamp: i64,
+    /// The extents, each with the bytes up to its end. Only differences of these have a meaning.
+    list: VecDeque<(OwnedExtent, u64)>,
+}
+
+/// Consecutive extents of a log, for a read.
+pub(crate) struct ExtentSpan {
+    /// The position from which the extents have the log's entries.
+    pub(crate) base: LogPosition,
+    /// The extents. There is at least one.
+    pub(crate) extents: Vec<HeldExtent>,
+}
+
+impl ExtentSpan {
+    /// Returns the bytes of the entries.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.extents.iter().map(|held| u64::from(held.bytes)).sum()
+    }
+
+    /// Returns the position after the last extent.
+    pub(super) fn end(&self) -> LogPosition {
+        self.extents[self.extents.len() - 1].end
+    }
 }
 
 impl Spilled {
-    /// Returns the entries that a checkpoint lists after segments that end at `base`.
-    pub(super) fn recovered(base: LogPosition, list: Vec<HeldExtent>) -> Self {
-        let bytes = bytes_of(&list);
-        Spilled((!list.is_empty()).then(|| Box::new(Extents { base, list, bytes, max_timestamp: i64::MAX })))
+    /// Returns the entries that a start has found after segments that end at `base`.
+    pub(super) fn recovered(base: LogPosition, list: Vec<OwnedExtent>) -> Self {
+        let mut spilled = Spilled::default();
+        list.into_iter().for_each(|extent| spilled.push(base, extent));
+        spilled
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -40,64 +60,89 @@ impl Spilled {
     }
 
     /// Returns the extents in the order of the log.
-    pub(super) fn extents(&self) -> &[HeldExtent] {
-        self.0.as_ref().map_or(&[], |extents| &extents.list)
+    pub(super) fn extents(&self) -> impl DoubleEndedIterator<Item = &HeldExtent> {
+        self.0.iter().flat_map(|extents| &extents.list).map(|(owned, _)| &**owned)
     }
 
-    /// Returns the extents that end after `offset`.
-    pub(super) fn extents_from(&self, offset: Offset) -> &[HeldExtent] {
-        &self.extents()[self.extents().partition_point(|held| held.extent.end_offset <= offset)..]
+    /// Returns whether the extents are those of format level 2, to which none can be added.
+    pub(super) fn is_listed(&self) -> bool {
+        self.extents().next().is_some_and(|first| first.listed().is_some())
     }
 
-    /// Returns a timestamp that no spilled record exceeds, unless there are no spilled entries.
-    pub(super) fn max_timestamp(&self) -> Option<i64> {
-        self.0.as_ref().map(|extents| extents.max_timestamp)
+    /// Returns the extents that end after `index` as a checkpoint names them, if there are any.
+    pub(super) fn list_after(&self, index: Index) -> Option<ExtentList> {
+        let last = self.extents().next_back().filter(|last| last.end.index > index)?;
+        let listed = || self.extents().filter(|held| held.end.index > index).filter_map(HeldExtent::listed).collect();
+        Some(if self.is_listed() { ExtentList::Listed(listed()) } else { ExtentList::EndsIn(last.file_number()) })
     }
 
-    /// Returns the size of the extents on the disk, in bytes.
+    /// Returns the place of the first extent that ends after `offset`.
+    pub(super) fn place_of(&self, offset: Offset) -> usize {
+        self.place_where(|end| end.offset <= offset)
+    }
+
+    /// Returns the place of the first extent that ends after `index`.
+    pub(super) fn place_of_index(&self, index: Index) -> usize {
+        self.place_where(|end| end.index <= index)
+    }
+
+    fn place_where(&self, is_before: impl Fn(LogPosition) -> bool) -> usize {
+        self.0.as_ref().map_or(0, |extents| extents.list.partition_point(|(owned, _)| is_before(owned.end)))
+    }
+
+    /// Returns the extents from `place` on that have at most `bytes` together, or the first one if
+    /// it is larger. Returns `None` if there is no extent at `place`.
+    pub(super) fn span(&self, place: usize, bytes: u64) -> Option<ExtentSpan> {
+        let Extents { base, list } = &**self.0.as_ref()?;
+        let (first, until_end) = list.get(place)?;
+        let limit = (until_end - u64::from(first.bytes)).saturating_add(bytes).max(*until_end);
+        let extents = list.range(place..).take_while(|(_, until_end)| *until_end <= limit);
+        let base = place.checked_sub(1).map_or(*base, |before| list[before].0.end);
+        Some(ExtentSpan { base, extents: extents.map(|(owned, _)| HeldExtent::clone(owned)).collect() })
+    }
+
+    /// Returns the bytes of the entries in the extents from `place` on.
+    pub(super) fn bytes_from(&self, place: usize) -> u64 {
+        let ends = self.0.as_ref().and_then(|extents| extents.list.get(place).zip(extents.list.back()));
+        ends.map_or(0, |((first, from), (_, to))| to - from + u64::from(first.bytes))
+    }
+
+    /// Returns the bytes of the entries in all extents.
     pub(super) fn bytes(&self) -> u64 {
-        self.0.as_ref().map_or(0, |extents| extents.bytes)
+        self.bytes_from(0)
     }
 
-    /// Returns the memory of the list of extents in bytes.
+    /// Returns the memory of the list of extents in bytes, without its unused capacity.
     pub(super) fn memory(&self) -> u64 {
-        self.0.as_ref().map_or(0, |extents| size_of::<Extents>() + extents.list.capacity() * size_of::<HeldExtent>())
-            as u64
+        let of = |extents: &Extents| size_of::<Extents>() + extents.list.len() * size_of::<(OwnedExtent, u64)>();
+        self.0.as_deref().map_or(0, of) as u64
     }
 
-    /// Adds an extent that begins at `from`, and in which no record is later than `max_timestamp`.
-    pub(super) fn push(&mut self, from: LogPosition, extent: HeldExtent, max_timestamp: i64) {
-        let extents =
-            self.0.get_or_insert_with(|| Box::new(Extents { base: from, list: Vec::new(), bytes: 0, max_timestamp }));
-        extents.bytes += u64::from(extent.extent.len);
-        extents.list.reserve_exact(1);
-        extents.list.push(extent);
-        extents.max_timestamp = extents.max_timestamp.max(max_timestamp);
+    /// Adds an extent. If it is the first one, the segments end at `from`.
+    pub(super) fn push(&mut self, from: LogPosition, extent: OwnedExtent) {
+        let list = &mut self.0.get_or_insert_with(|| Box::new(Extents { base: from, list: VecDeque::new() })).list;
+        let until_end = list.back().map_or(0, |(_, bytes)| *bytes) + u64::from(extent.bytes);
+        if list.len() == list.capacity() {
+            list.reserve_exact(1 + list.len() / SPARE_SHARE);
+        }
+        list.push_back((extent, until_end));
     }
 
-    /// Drops the extents that the flushed segments cover, which end at `end`.
-    pub(super) fn on_drained(&mut self, end: LogPosition) {
-        let Some(extents) = &mut self.0 else { return };
-        assert!(end.index >= extents.base.index, "the segments end at {}, not before at {end}", extents.base);
-        extents.base = end;
-        extents.list.retain(|held| held.extent.end_index > end.index);
-        extents.bytes = bytes_of(&extents.list);
+    /// Drops the extents that the flushed segments cover, which end at `end`. Returns the time
+    /// before which the entries of the last dropped one were appended, in ms since 1970.
+    pub(super) fn on_drained(&mut self, end: LogPosition) -> Option<i64> {
+        let count = self.place_of_index(end.index);
+        let Extents { base, list } = &mut **self.0.as_mut()?;
+        assert!(end.index >= base.index, "the segments end at {base}, not before at {end}");
+        *base = end;
+        let dropped_ms = list.drain(..count).map(|(owned, _)| owned.spilled_ms()).max();
+        if list.capacity() - list.len() > 2 * (1 + list.len() / SPARE_SHARE) {
+            list.shrink_to_fit();
+        }
         self.0.take_if(|extents| extents.list.is_empty());
+        dropped_ms
     }
 }
 
-/// Returns the size of `extents` on the disk, in bytes.
-pub(super) fn bytes_of(extents: &[HeldExtent]) -> u64 {
-    extents.iter().map(|held| u64::from(held.extent.len)).sum()
-}
-
-/// Returns as many of the first `extents` as have `bytes` bytes, and at least one if there is any.
-pub(super) fn first_with(extents: &[HeldExtent], bytes: usize) -> Vec<HeldExtent> {
-    let mut taken = 0;
-    let is_needed = |held: &&HeldExtent| {
-        let before = taken;
-        taken += held.extent.len as usize;
-        before < bytes.max(1)
-    };
-    extents.iter().take_while(is_needed).cloned().collect()
-}
+/// A list of extents grows by its length divided by this number.
+const SPARE_SHARE: usize = 8;

@@ -19,7 +19,7 @@ use crate::recovery::checkpoint::Checkpoint;
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::format::frame::FrameHeader;
 use crate::segment::{FrameBody, SegmentCheckpoint};
-use crate::spill::{HeldExtent, SpillFiles};
+use crate::spill::OwnedExtent;
 
 /// Whether a log accepts and serves entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,7 +55,7 @@ pub(super) struct LogState {
     /// Approximate time at which the oldest entry after the segments was appended, in ms since
     /// 1970.
     pub(super) tail_since_ms: i64,
-    /// The time at which entries last left the tail, or at which the log was opened.
+    /// The time at which the tail was last empty or has lost entries.
     pub(super) growing_since: rt::Instant,
     /// The last index that was durable before the latest flush of the log. If it is not committed,
     /// the commits lag behind the disk, and the log is stalled.
@@ -65,7 +65,7 @@ pub(super) struct LogState {
     pub(super) controls: KeptControls,
     pub(super) hard_state: StoredHardState,
     pub(super) journal: JournalProgress,
-    /// Entries before this position are flushed in segments or spill files, and have left the tail.
+    /// Entries before this position are flushed in segments or extents, and have left the tail.
     drained: LogPosition,
     /// The producer state in the checkpoint that recovery found, and the last index that it
     /// includes.
@@ -83,16 +83,17 @@ impl LogState {
         chunk_bytes: (usize, usize),
         failed: bool,
         segment_checkpoint: SegmentCheckpoint,
-        spill: &SpillFiles,
+        extents: Vec<OwnedExtent>,
     ) -> Self {
         let checkpoint = found.checkpoint;
         let saved_state_end = checkpoint.state_end();
-        let extents = checkpoint.spilled.into_iter().flat_map(|listed| listed.extents);
-        let spilled = Spilled::recovered(segment_checkpoint.end, extents.map(|extent| spill.hold(extent)).collect());
+        let spilled_ms = extents.first().map_or(i64::MAX, |first| first.spilled_ms());
+        let spilled = Spilled::recovered(segment_checkpoint.end, extents);
         let mut epochs = checkpoint.epochs;
         let mut tail = Tail::new(chunk_bytes);
         let mut end = checkpoint.drained;
-        let tail_since_ms = appended_ms(found.frames.first().map(|(_, frame)| frame.header()), rt::unix_ms());
+        let tail_since_ms =
+            appended_ms(found.frames.first().map(|(_, frame)| frame.header()), rt::unix_ms()).min(spilled_ms);
         for (sequence, frame) in found.frames {
             let header = frame.header();
             epochs.on_appended(frame.index, header.offset, frame.term, header.batch.is_none());
@@ -194,19 +195,14 @@ impl LogState {
     /// changed.
     pub(super) fn on_drained(&mut self, end: LogPosition) -> bool {
         let had_extents = !self.spilled.is_empty();
-        self.spilled.on_drained(end);
+        self.tail_since_ms = self.spilled.on_drained(end).unwrap_or(self.tail_since_ms);
         self.spilled.is_empty() && (self.drop_from_tail(end) || had_extents)
     }
 
-    /// Records that the first entries of the tail are flushed in `extent`, and removes them.
-    /// Records without a timestamp count as those of `now_ms`.
-    pub(super) fn on_spilled(&mut self, extent: HeldExtent, now_ms: i64) {
-        let entries = self.tail.entries().iter().take_while(|entry| entry.last < extent.extent.end_index);
-        let batches = entries.clone().filter(|entry| entry.batch().is_some());
-        let max_timestamp =
-            batches.map(|entry| if entry.max_timestamp < 0 { now_ms } else { entry.max_timestamp }).max();
-        let end = entries.last().expect("the tail has the entries of the extent").end();
-        self.spilled.push(self.drained, extent, max_timestamp.unwrap_or(-1));
+    /// Records that the first entries of the tail are flushed in `extents`, and removes them.
+    pub(super) fn on_spilled(&mut self, extents: Vec<OwnedExtent>) {
+        let end = extents.last().map_or(self.drained, |last| last.end);
+        extents.into_iter().for_each(|extent| self.spilled.push(self.drained, extent));
         self.drop_from_tail(end);
     }
 

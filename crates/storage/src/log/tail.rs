@@ -19,6 +19,7 @@ use ailurus_record::{BatchHeader, HEADER_LEN};
 use ailurus_rt::Chunk;
 use bytes::Bytes;
 
+use crate::journal::journaled_log::JournalPlace;
 use crate::pages::gap_to_align;
 use crate::position::LogPosition;
 use crate::segment::format::frame::FRAME_HEADER_LEN;
@@ -54,6 +55,8 @@ pub(crate) struct TailEntry {
     /// The largest timestamp; -1 for control entries and batches without records.
     pub(crate) max_timestamp: i64,
     pub(crate) sequence: u64,
+    /// The place of a flushed batch in the journal, if it may stay there.
+    pub(crate) place: Option<JournalPlace>,
     /// Unused bytes of this entry's own memory, or of its chunk: before the entry if it is aligned,
     /// and after it if the next entry did not fit.
     unused: usize,
@@ -221,8 +224,16 @@ impl Tail {
             assert_eq!(before.end_offset, offset, "entries of a tail follow each other");
         }
         let before = self.entries.back().map_or(0, |entry| entry.cost_until_end);
-        let mut entry =
-            TailEntry { frame, last, end_offset, max_timestamp, sequence, unused: 0, cost_until_end: before };
+        let mut entry = TailEntry {
+            frame,
+            last,
+            end_offset,
+            max_timestamp,
+            sequence,
+            place: None,
+            unused: 0,
+            cost_until_end: before,
+        };
         entry.cost_until_end += entry.cost();
         self.cost += entry.cost();
         self.entries.push_back(entry);
@@ -248,6 +259,20 @@ impl Tail {
         let held = usize::try_from(self.cost).unwrap_or(most).next_power_of_two();
         let enough = (CHUNK_ENTRIES * len.next_power_of_two()).max(ORDINARY_CHUNK_BYTES);
         self.chunk = Some(Chunk::new(held.min(enough).clamp(least, most).max(len)));
+    }
+
+    /// Records the `places` of batches in the journal. Each comes with its sequence number, in
+    /// ascending order. Batches that were truncated meanwhile are skipped.
+    pub(crate) fn on_placed(&mut self, places: impl Iterator<Item = (u64, JournalPlace)>) {
+        let mut places = places.peekable();
+        let Some((first, _)) = places.peek().copied() else { return };
+        // The batches are among the last entries.
+        let later = self.entries.iter().rev().take_while(|entry| entry.sequence >= first).count();
+        for entry in self.entries.range_mut(self.entries.len() - later..) {
+            while let Some((sequence, place)) = places.next_if(|(sequence, _)| *sequence <= entry.sequence) {
+                entry.place = Some(place).filter(|_| sequence == entry.sequence);
+            }
+        }
     }
 
     /// Removes the entries from `to` on.

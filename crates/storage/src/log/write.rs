@@ -137,8 +137,7 @@ impl<'a> LogWriter<'a> {
                 assert_eq!(header.size_in_bytes(), bytes.len(), "a batch is as long as its header says");
                 state.epochs.on_appended(index, offset, term, false);
                 let position = self.log.journal().is_large_batch(&bytes).then(|| self.next_batch_position(state));
-                let is_small = before + (bytes.len() as u64) < shared.config.spill_tail_bytes_max;
-                if let Some(delay) = shared.delay_for(bytes.len(), is_small)
+                if let Some(delay) = shared.delay_for(bytes.len())
                     && !self.log.borrow_config().internal
                 {
                     shared.journal.delay.add(delay);
@@ -156,8 +155,11 @@ impl<'a> LogWriter<'a> {
             }
         };
         state.last_append = rt::now();
-        if before == 0 && state.spilled.is_empty() {
-            state.tail_since_ms = rt::unix_ms();
+        if before == 0 {
+            state.growing_since = state.last_append;
+            if state.spilled.is_empty() {
+                state.tail_since_ms = rt::unix_ms();
+            }
         }
         self.log.charge(state);
         if state.tail.cost() >= shared.config.drain_bytes && before < shared.config.drain_bytes {

@@ -10,6 +10,7 @@
 //!      | controls u32 | controls: index i64, len u32, payload
 //!      | in version 4: shard u16 | extents u32
 //!      | extents: file u64, position u32, len u32, end index i64, end offset i64
+//!      | in version 5: shard u16 | spill file with the last extent u64
 //! file | magic "AILURUSC" | crc32c u32 of all that follows | replica id u64 | owner epoch u32 | body
 //!      | tail: the entries after `drained`, each as in a journal
 //! ```
@@ -29,9 +30,10 @@ use crate::journal::format::{EntryHead, decode_entries};
 use crate::log::controls::KeptControls;
 use crate::log::epochs::{EpochRow, EpochTable};
 use crate::position::LogStart;
-use crate::spill::{Extent, ListedExtents};
+use crate::spill::{ExtentList, ListedExtent, SpilledAt};
 
 const VERSION: u8 = Format::CheckpointFile.newest() as u8;
+const VERSION_WITH_LIST: u8 = Format::CheckpointFile.version_at(FormatLevel::SECOND) as u8;
 const VERSION_WITHOUT_EXTENTS: u8 = Format::CheckpointFile.version_at(FormatLevel::FIRST) as u8;
 const FILE_MAGIC: [u8; 8] = *b"AILURUSC";
 
@@ -45,7 +47,7 @@ pub(crate) struct Checkpoint {
     /// Whether the log belongs to the broker itself. Such logs are recovered first and accept
     /// appends on a full disk.
     pub(crate) internal: bool,
-    /// The position up to which all entries are flushed in segments or in spill files.
+    /// The position up to which all entries are flushed in segments or in extents.
     pub(crate) drained: LogStart,
     /// Leader epochs of the entries before `drained`.
     pub(crate) epochs: EpochTable,
@@ -56,7 +58,7 @@ pub(crate) struct Checkpoint {
     /// The latest control entries before `drained`.
     pub(crate) controls: KeptControls,
     /// The entries between the end of the segments and `drained`.
-    pub(crate) spilled: Option<ListedExtents>,
+    pub(crate) spilled: Option<SpilledAt>,
 }
 
 impl Checkpoint {
@@ -83,7 +85,11 @@ impl Checkpoint {
 
     /// Encodes the checkpoint as in a journal entry.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = vec![if self.spilled.is_some() { VERSION } else { VERSION_WITHOUT_EXTENTS }];
+        let mut out = vec![match self.spilled.as_ref().map(|spilled| &spilled.extents) {
+            Some(ExtentList::EndsIn(_)) => VERSION,
+            Some(ExtentList::Listed(_)) => VERSION_WITH_LIST,
+            None => VERSION_WITHOUT_EXTENTS,
+        }];
         out.extend_from_slice(&self.topic.topic.to_bytes());
         out.extend_from_slice(&self.topic.partition.0.to_le_bytes());
         put_position(&mut out, &self.start);
@@ -147,7 +153,7 @@ impl Checkpoint {
         let segments = cursor.bytes()?;
         let controls = if version >= 3 { cursor.len()? } else { 0 };
         let controls = (0..controls).map(|_| Some((Index(cursor.word()?), cursor.bytes()?))).collect::<Option<_>>()?;
-        let spilled = if version > VERSION_WITHOUT_EXTENTS { Some(cursor.extents(drained)?) } else { None };
+        let spilled = if version > VERSION_WITHOUT_EXTENTS { Some(cursor.extents(version, drained)?) } else { None };
         Some(Checkpoint {
             topic,
             start,
@@ -239,10 +245,14 @@ fn put_position(out: &mut Vec<u8>, position: &LogStart) {
     out.extend_from_slice(&position.term.0.to_le_bytes());
 }
 
-fn put_extents(out: &mut Vec<u8>, listed: &ListedExtents) {
-    out.extend_from_slice(&listed.shard.to_le_bytes());
-    put_len(out, listed.extents.len());
-    for extent in &listed.extents {
+fn put_extents(out: &mut Vec<u8>, spilled: &SpilledAt) {
+    out.extend_from_slice(&spilled.shard.to_le_bytes());
+    let listed = match &spilled.extents {
+        ExtentList::EndsIn(file) => return out.extend_from_slice(&file.to_le_bytes()),
+        ExtentList::Listed(listed) => listed,
+    };
+    put_len(out, listed.len());
+    for extent in listed {
         out.extend_from_slice(&extent.file.to_le_bytes());
         out.extend_from_slice(&extent.position.to_le_bytes());
         out.extend_from_slice(&extent.len.to_le_bytes());
@@ -273,15 +283,18 @@ impl ByteCursor<'_> {
         Some(LogStart { index: Index(self.word()?), offset: Offset(self.word()?), term: self.term()? })
     }
 
-    /// Reads a list of extents, which must end at `end`.
-    fn extents(&mut self, end: LogStart) -> Option<ListedExtents> {
-        let (shard, count) = (self.take().map(u16::from_le_bytes)?, self.len()?);
-        let extents = (0..count).map(|_| self.extent()).collect::<Option<Vec<_>>>()?;
-        (extents.last()?.end_index == end.index).then_some(ListedExtents { shard, extents })
+    /// Reads where the extents are, which must end at `end`.
+    fn extents(&mut self, version: u8, end: LogStart) -> Option<SpilledAt> {
+        let shard = self.take().map(u16::from_le_bytes)?;
+        if version > VERSION_WITH_LIST {
+            return Some(SpilledAt { shard, extents: ExtentList::EndsIn(self.word()? as u64) });
+        }
+        let listed = (0..self.len()?).map(|_| self.extent()).collect::<Option<Vec<_>>>()?;
+        (listed.last()?.end_index == end.index).then_some(SpilledAt { shard, extents: ExtentList::Listed(listed) })
     }
 
-    fn extent(&mut self) -> Option<Extent> {
-        Some(Extent {
+    fn extent(&mut self) -> Option<ListedExtent> {
+        Some(ListedExtent {
             file: self.word()? as u64,
             position: self.number()? as u32,
             len: self.number()? as u32,
@@ -330,10 +343,14 @@ mod tests {
     fn a_checkpoint_is_read_back_or_refused() {
         let full = checkpoint();
         let topic = full.topic;
-        let extent = Extent { file: 5, position: 4096, len: 700, end_index: Index(12), end_offset: Offset(10) };
-        let spilled = Checkpoint { spilled: Some(ListedExtents { shard: 3, extents: vec![extent] }), ..full.clone() };
-        assert_eq!([&full, &spilled].map(|checkpoint| checkpoint.encode()[0]), [3, 4]);
-        for checkpoint in [full, spilled, Checkpoint::genesis(topic, false, Bytes::new())] {
+        let extent = ListedExtent { file: 5, position: 4096, len: 700, end_index: Index(12), end_offset: Offset(10) };
+        let spilled = Checkpoint {
+            spilled: Some(SpilledAt { shard: 3, extents: ExtentList::Listed(vec![extent]) }),
+            ..full.clone()
+        };
+        let kept = Checkpoint { spilled: Some(SpilledAt { shard: 3, extents: ExtentList::EndsIn(5) }), ..full.clone() };
+        assert_eq!([&full, &spilled, &kept].map(|checkpoint| checkpoint.encode()[0]), [3, 4, 5]);
+        for checkpoint in [full, spilled, kept, Checkpoint::genesis(topic, false, Bytes::new())] {
             let bytes = checkpoint.encode();
             assert_eq!(Checkpoint::decode(&bytes, REPLICA), Some(checkpoint));
             for cut in 0..bytes.len() {

@@ -15,7 +15,7 @@ use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
 use super::collect::Collector;
 use crate::StorageError;
 use crate::config::StorageConfig;
-use crate::journal::files::{JournalFile, JournalFiles, LiveFile, file_name, file_number};
+use crate::journal::files::{JournalFile, JournalFiles, LiveFile, file_name, file_number, kept_number};
 use crate::journal::format::{
     BLOCK, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, WRITTEN_VERSION_MIN, check,
 };
@@ -63,7 +63,7 @@ pub(crate) async fn scan(
         // level has.
         let end = if file.head.version >= WRITTEN_VERSION_MIN { end } else { file.inner.bytes };
         let FileHead { version, file_seq, first_commit, .. } = file.head;
-        kept.push_back(LiveFile { version, file_seq, first_commit, end, inner: file.inner });
+        kept.push_back(LiveFile { version, file_seq, first_commit, end, inner: file.inner, is_kept: false });
     }
     for file in &files.headless {
         chain.look_for_later(file, None, 0).await.map_err(StorageError::io("a read", &file.path))?;
@@ -112,15 +112,12 @@ struct FilesToScan {
 
 async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<FilesToScan, StorageError> {
     let mut files = FilesToScan { headed: Vec::new(), headless: Vec::new(), blank: Vec::new(), next_file: 1 };
-    let mut numbers: Vec<(u64, u64)> = rt::fs::read_dir(dir)
-        .await
-        .map_err(StorageError::io("a listing", dir))?
-        .iter()
-        .filter_map(|entry| Some((file_number(entry.name.to_str()?)?, entry.len)))
-        .collect();
+    let entries = rt::fs::read_dir(dir).await.map_err(StorageError::io("a listing", dir))?;
+    let names = || entries.iter().filter_map(|entry| Some((entry.name.to_str()?, entry.len)));
+    files.next_file += names().filter_map(|(name, _)| file_number(name).or(kept_number(name))).max().unwrap_or(0);
+    let mut numbers: Vec<(u64, u64)> = names().filter_map(|(name, len)| Some((file_number(name)?, len))).collect();
     numbers.sort_unstable();
     for (number, len) in numbers {
-        files.next_file = number + 1;
         let path = dir.join(file_name(number));
         let bytes = len - len % BLOCK as u64;
         if bytes <= BLOCK as u64 {
@@ -130,7 +127,7 @@ async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<Fil
         }
         let options = OpenOptions { direct: config.direct_io, write: true, ..OpenOptions::default() };
         let file = File::open(&path, options).await.map_err(StorageError::io("an opening", &path))?;
-        let inner = JournalFile { path, remnants: Remnants::unknown(file.clone(), bytes), file, bytes };
+        let inner = JournalFile { number, path, remnants: Remnants::unknown(file.clone(), bytes), file, bytes };
         let block = read(&inner.file, 0, BLOCK).await.map_err(StorageError::io("a read", &inner.path))?;
         match FileHead::decode(&block) {
             Ok(head) if head.salt == salt => files.headed.push(Headed { inner, head }),

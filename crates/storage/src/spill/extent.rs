@@ -1,72 +1,106 @@
-//! The format of a spill file, which consists of extents and nothing else.
-//!
-//! An extent has consecutive entries of one log, each as a frame like those in segments. The salt
-//! of the frames is the number of the file. Only the log's checkpoint says where the extent is.
+//! An extent in memory, as its log owns it and as a reader holds it.
 
-use std::path::Path;
+use std::ops::Deref;
+use std::path::PathBuf;
+use std::rc::Rc;
 
-use ailurus_model::{Index, Offset, ReplicaId};
-use bytes::Bytes;
+use super::file::{SpillFile, SpillKind};
+use super::format::{Extent, ListedExtent};
 
-use crate::segment::format::frame::{FRAME_HEADER_LEN, FrameHeader, Seal};
-use crate::segment::{SegmentError, SegmentFrame};
-
-/// The place of consecutive entries of one log in a spill file.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Extent {
-    /// The number of the file.
-    pub(crate) file: u64,
-    /// The position in the file, in bytes.
-    pub(crate) position: u32,
-    /// The length in bytes.
-    pub(crate) len: u32,
-    /// The index after the last entry.
-    pub(crate) end_index: Index,
-    /// The offset after the last entry.
-    pub(crate) end_offset: Offset,
+/// An extent that keeps its files from being removed. Its bytes may be erased once its log has
+/// dropped it, so a reader asks [`HeldExtent::is_owned`] after the read.
+#[derive(Clone)]
+pub(crate) struct HeldExtent {
+    extent: Extent,
+    pub(super) spill: Rc<SpillFile>,
+    /// The place in [`SpillFile::owned`].
+    row: u32,
 }
 
-/// The extents of a log, as its checkpoint lists them.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct ListedExtents {
-    /// The shard that has the files.
-    pub(crate) shard: u16,
-    /// The extents in the order of the log. There is at least one.
-    pub(crate) extents: Vec<Extent>,
+impl Deref for HeldExtent {
+    type Target = Extent;
+
+    fn deref(&self) -> &Extent {
+        &self.extent
+    }
 }
 
-/// Returns the seal of the frames of `replica` in the spill file with this number.
-pub(super) fn seal(replica: ReplicaId, file: u64) -> Seal {
-    Seal { replica, salt: file }
+impl HeldExtent {
+    /// Returns the number of the spill file.
+    pub(crate) fn file_number(&self) -> u64 {
+        self.spill.file.number
+    }
+
+    /// Returns the path of the spill file.
+    pub(crate) fn path(&self) -> PathBuf {
+        self.spill.file.path()
+    }
+
+    /// Returns a time after the append of all entries, in ms since 1970.
+    pub(crate) fn spilled_ms(&self) -> i64 {
+        self.spill.created_ms
+    }
+
+    /// Returns whether the log still has this extent.
+    pub(crate) fn is_owned(&self) -> bool {
+        self.spill.owned.borrow()[self.row as usize]
+    }
+
+    /// Returns the extent as a checkpoint lists it, if it is one of format level 2. The term of its
+    /// end is not known then.
+    pub(crate) fn listed(&self) -> Option<ListedExtent> {
+        let Extent { end, position, frames_len: len, .. } = self.extent;
+        let listed =
+            ListedExtent { file: self.file_number(), position, len, end_index: end.index, end_offset: end.offset };
+        (self.spill.kind == SpillKind::Listed).then_some(listed)
+    }
 }
 
-impl Extent {
-    /// Decodes and checks the `bytes` of this extent, which were read from the file at `path`.
-    ///
-    /// # Errors
-    /// [`SegmentError::Corrupt`].
-    pub(super) fn decode(
-        &self,
-        bytes: &Bytes,
-        replica: ReplicaId,
-        path: &Path,
-    ) -> Result<Vec<SegmentFrame>, SegmentError> {
-        let (mut frames, mut at, mut end) = (Vec::new(), 0, None);
-        let corrupt = |at: usize, what: &str| SegmentError::corrupt(path, u64::from(self.position) + at as u64, what);
-        while at < bytes.len() {
-            let header = FrameHeader::parse(&bytes[at..], seal(replica, self.file));
-            let header = header.map_err(|_| corrupt(at, "the header of a frame is damaged"))?;
-            let payload = at + FRAME_HEADER_LEN..at + header.frame_len() as usize;
-            if !bytes.get(payload.clone()).is_some_and(|payload| header.payload_ok(payload)) {
-                return Err(corrupt(at, "a batch does not match its crc"));
-            }
-            (at, end) = (payload.end, Some(header.end().index));
-            frames.push(SegmentFrame {
-                term: header.term,
-                index: header.index,
-                body: header.body(bytes.slice(payload)),
-            });
+/// An extent of a log. When it is dropped, its bytes become garbage. The log adds a checkpoint
+/// without it to the journal in the same step.
+pub(crate) struct OwnedExtent(HeldExtent);
+
+impl OwnedExtent {
+    /// Takes the extent in `row` of the file.
+    pub(super) fn new(spill: &Rc<SpillFile>, row: usize, extent: Extent) -> Self {
+        let (mut owned, usage) = (spill.owned.borrow_mut(), &spill.usage);
+        let rows = owned.len().max(row + 1);
+        owned.resize(rows, false);
+        assert!(!std::mem::replace(&mut owned[row], true), "an extent has one owner");
+        usage.extents.update(|count| count + 1);
+        usage.kept_bytes.update(|bytes| bytes + extent.kept_bytes());
+        usage.copied_bytes.update(|bytes| bytes + u64::from(extent.frames_len));
+        OwnedExtent(HeldExtent { extent, spill: spill.clone(), row: row as u32 })
+    }
+}
+
+impl Deref for OwnedExtent {
+    type Target = HeldExtent;
+
+    fn deref(&self) -> &HeldExtent {
+        &self.0
+    }
+}
+
+impl Drop for OwnedExtent {
+    fn drop(&mut self) {
+        let HeldExtent { extent, spill, row } = &self.0;
+        let usage = &spill.usage;
+        spill.owned.borrow_mut()[*row as usize] = false;
+        usage.extents.update(|count| count - 1);
+        usage.kept_bytes.update(|bytes| bytes - extent.kept_bytes());
+        usage.copied_bytes.update(|bytes| bytes - u64::from(extent.frames_len));
+        let Some(journal) = usage.journal.borrow().upgrade() else { return };
+        let commit = journal.next_commit_number();
+        if extent.frames_len > 0 && spill.kind == SpillKind::Indexed {
+            spill.file.on_garbage(commit);
         }
-        if end == Some(self.end_index) { Ok(frames) } else { Err(corrupt(at, "the extent ends before its last entry")) }
+        if extent.runs > 0 {
+            spill.kept.borrow().iter().for_each(|kept| kept.on_garbage(commit));
+        }
+        // Only the list of files refers to the file after this extent.
+        if Rc::strong_count(spill) == 2 {
+            journal.turned().notify_all();
+        }
     }
 }

@@ -1,100 +1,121 @@
-//! The spill files of a shard, and the rules for adding and emptying them.
+//! The spill files and kept files of a shard, and the rules for adding, emptying and removing them.
+//!
+//! The *fill* is the used part of the tightest limit. From half of it on, the oldest extents are
+//! gathered. At the limit, each spill waits until twice its bytes are gathered.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::io;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
-use std::time::Duration;
+use std::rc::{Rc, Weak};
 
 use ailurus_model::{Format, FormatLevel};
-use ailurus_rt::{self as rt, File};
+use ailurus_rt as rt;
 
-use super::emptying::{Emptying, FILL_MAX};
-use super::extent::Extent;
+use super::extent::OwnedExtent;
+use super::file::{SharedFile, SpillFile, SpillKind, SpillUsage};
+use super::format::TABLE_VERSION;
 use crate::config::StorageConfig;
+use crate::journal::Journal;
+use crate::journal::files::{ReleasedFile, file_name, file_number, kept_name, kept_number};
 use crate::segment::{SegmentError, SegmentShard};
 
 const EXTENSION: &str = "spill";
-/// The first version of checkpoints that can list extents.
-const CHECKPOINT_VERSION_MIN: u32 = 4;
-/// The oldest files are emptied once the number or the size of all files exceeds its limit divided
-/// by this number. The remainder is for the spills that follow meanwhile.
-const EMPTIED_SHARE: u64 = 4;
-/// A file is emptied after this many times [`StorageConfig::drain_idle`] at the latest.
-const AGE_FACTOR: u32 = 60;
+/// The fill in percent from which extents are gathered.
+const GATHERED_PERCENT: u64 = 50;
+/// The fill in percent from which gathering does not give way to producers.
+const HURRIED_PERCENT: u64 = 75;
+/// The lists of extents may take the memory of the tails divided by this number.
+const MEMORY_SHARE: u64 = 4;
+/// At the limit, this many times the bytes of a spill are gathered before the next one.
+const DEBT_FACTOR: u64 = 2;
+/// An extent is gathered after this many times [`StorageConfig::drain_idle`] at the latest.
+const AGE_FACTOR: u32 = 720;
+/// All extents are gathered if nothing was kept for this many times [`StorageConfig::drain_idle`],
+/// and they are as old.
+const QUIET_FACTOR: u32 = 60;
 
-/// A spill file. It stays on the disk as long as a [`HeldExtent`] or its writer refers to it.
-pub(crate) struct SpillFile {
-    pub(super) number: u64,
-    pub(super) path: PathBuf,
-    /// The id of its handle; see [`SegmentShard::new_id`].
-    handle: u64,
-    bytes: u64,
-    /// The number of the journal's next commit when the file was begun; 0 if a start has found it.
-    commit: u64,
-    begun: rt::Instant,
-}
-
-/// An extent that keeps its file from being removed.
-#[derive(Clone)]
-pub(crate) struct HeldExtent {
-    pub(crate) extent: Extent,
-    pub(super) file: Rc<SpillFile>,
-}
-
-/// The spill files of a shard. They are in the directory of its journal.
+/// The spill files and kept files of a shard. They are in the directory of its journal.
 pub(crate) struct SpillFiles {
-    config: Rc<StorageConfig>,
+    pub(super) config: Rc<StorageConfig>,
     shard: u16,
     dir: PathBuf,
     handles: Rc<SegmentShard>,
-    files: RefCell<BTreeMap<u64, Rc<SpillFile>>>,
+    pub(super) spills: RefCell<BTreeMap<u64, Rc<SpillFile>>>,
+    pub(super) kept: RefCell<BTreeMap<u64, Rc<SharedFile>>>,
+    /// The kept files that have left the journal, and still have its name.
+    released: RefCell<Vec<ReleasedFile>>,
+    unreadable: RefCell<Vec<Weak<SpillFile>>>,
+    usage: Rc<SpillUsage>,
+    /// The size of all spill files in bytes.
+    pub(super) bytes: Cell<u64>,
     next_number: Cell<u64>,
     /// Whether the format level allows new files.
     is_allowed: Cell<bool>,
     /// Whether the disk may soon lack the space to empty the files.
     is_space_short: Cell<bool>,
-    /// Files that were begun before this commit of the journal may have deleted records.
-    erase_before: Cell<u64>,
-    emptying: Cell<Option<Emptying>>,
-    /// The delay of commits for each byte that will be spilled, in seconds.
-    seconds_per_byte: Cell<f64>,
+    /// The files up to this number are to be emptied, whatever their age.
+    requested: Cell<u64>,
+    /// The bytes to gather before the next spill, while the files are at their limit.
+    debt: Cell<u64>,
+    last_kept: Cell<rt::Instant>,
+}
+
+/// The sizes of the files that a start finds in the directory of a journal, by number.
+#[derive(Default)]
+pub(super) struct DirectoryListing {
+    pub(super) spills: BTreeMap<u64, u64>,
+    pub(super) kept: BTreeMap<u64, u64>,
+    pub(super) journal: BTreeMap<u64, u64>,
 }
 
 impl SpillFiles {
-    /// Finds the files of `shard` in the directory `dir` of its journal.
-    ///
-    /// # Errors
-    /// An error of the disk.
-    pub(crate) async fn open(
-        config: Rc<StorageConfig>,
-        shard: u16,
-        dir: PathBuf,
-        handles: Rc<SegmentShard>,
-    ) -> Result<Self, SegmentError> {
-        let entries = rt::fs::read_dir(&dir).await.map_err(SegmentError::io("list", &dir))?;
-        let (files, is_allowed, is_space_short, erase_before, emptying, seconds_per_byte) = Default::default();
-        let next_number = Cell::new(1);
-        let found = SpillFiles {
+    /// Returns an empty set of the files of `shard`, whose journal is in `dir`. It is filled by
+    /// [`super::find_extents`].
+    pub(crate) fn new(config: Rc<StorageConfig>, shard: u16, dir: PathBuf, handles: Rc<SegmentShard>) -> Self {
+        let (spills, kept, released, unreadable, usage, is_allowed, is_space_short, requested, debt) =
+            Default::default();
+        let (next_number, last_kept) = (Cell::new(1), Cell::new(rt::now()));
+        SpillFiles {
             config,
             shard,
             dir,
             handles,
-            files,
+            spills,
+            kept,
+            released,
+            unreadable,
+            usage,
+            bytes: Cell::new(0),
             next_number,
             is_allowed,
             is_space_short,
-            erase_before,
-            emptying,
-            seconds_per_byte,
-        };
-        for entry in entries {
-            if let Some(number) = file_number(Path::new(&entry.name)) {
-                found.add(number, entry.len, 0);
-            }
+            requested,
+            debt,
+            last_kept,
         }
-        Ok(found)
+    }
+
+    /// Lists the directory.
+    pub(super) async fn list(&self) -> Result<DirectoryListing, SegmentError> {
+        let mut listing = DirectoryListing::default();
+        for entry in rt::fs::read_dir(&self.dir).await.map_err(SegmentError::io("list", &self.dir))? {
+            let Some(name) = entry.name.to_str() else { continue };
+            listing.spills.extend(spill_number(Path::new(name)).map(|number| (number, entry.len)));
+            listing.kept.extend(kept_number(name).map(|number| (number, entry.len)));
+            listing.journal.extend(file_number(name).map(|number| (number, entry.len)));
+        }
+        Ok(listing)
+    }
+
+    /// Connects the files with the shard's `journal`, and keeps those of its files that extents may
+    /// refer to.
+    pub(crate) fn attach(&self, journal: &Rc<Journal>) {
+        self.usage.journal.replace(Rc::downgrade(journal));
+        let is_unsure = self.has_unknown_extents();
+        for (number, file) in journal.keep_found(|number| is_unsure || self.kept.borrow().contains_key(&number)) {
+            let kept = self.kept_file(number, file_name(number), Some(0));
+            kept.in_journal.replace(Some(file));
+        }
     }
 
     /// Returns the shard that has these files.
@@ -104,11 +125,17 @@ impl SpillFiles {
 
     /// Allows the format of `level`.
     pub(crate) fn set_level(&self, level: FormatLevel) {
-        self.is_allowed.update(|was| was || Format::CheckpointFile.version_at(level) >= CHECKPOINT_VERSION_MIN);
+        let is_allowed = Format::CheckpointFile.version_at(level) >= TABLE_VERSION && self.config.spill_bytes_max > 0;
+        self.is_allowed.update(|was| was || is_allowed);
+    }
+
+    /// Returns whether the format level and the settings let batches stay in the journal.
+    pub(crate) fn is_keeping_allowed(&self) -> bool {
+        self.is_allowed.get() && self.config.kept_bytes_max > 0
     }
 
     /// Records whether the disk may soon lack the space to empty the files. They are emptied at
-    /// once then, and none is added.
+    /// once then, and get no further logs.
     pub(crate) fn set_space_short(&self, is_short: bool) {
         self.is_space_short.set(is_short);
     }
@@ -118,132 +145,136 @@ impl SpillFiles {
         self.is_space_short.get()
     }
 
-    /// Requests that the files are emptied that may have entries of the journal's commits before
-    /// `commit`.
-    pub(crate) fn erase_commits(&self, commit: u64) {
-        self.erase_before.update(|before| before.max(commit + 1));
-    }
-
-    /// Returns the size of all files in bytes.
+    /// Returns the size of all spill files in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        self.files.borrow().values().map(|file| file.bytes).sum()
+        self.bytes.get()
     }
 
-    /// Returns whether there is no file.
+    /// Returns the bytes of the entries that the logs have in kept files.
+    pub(crate) fn kept_bytes(&self) -> u64 {
+        self.usage.kept_bytes.get()
+    }
+
+    /// Returns the size of the kept files that have left the journal, with their holes.
+    pub(crate) fn kept_file_bytes(&self) -> u64 {
+        self.kept.borrow().values().filter(|kept| kept.in_journal.borrow().is_none()).map(|kept| kept.bytes.get()).sum()
+    }
+
+    /// Returns whether there is no file, except for those in the journal.
     pub(crate) fn is_empty(&self) -> bool {
-        self.files.borrow().is_empty()
+        let is_in_journal = |kept: &Rc<SharedFile>| kept.in_journal.borrow().is_some();
+        self.spills.borrow().is_empty()
+            && self.released.borrow().is_empty()
+            && self.kept.borrow().values().all(is_in_journal)
     }
 
-    /// Returns the size in bytes that a further file may have; 0 if there may be none.
+    /// Returns the bytes that may be spilled for logs that could be drained instead.
     pub(crate) fn space(&self) -> u64 {
-        let may_add = self.is_allowed.get()
-            && !self.is_space_short.get()
-            && (self.files.borrow().len() as u64) < self.config.spill_files_max;
-        // The position of an extent has 32 bits.
-        if may_add { self.config.spill_bytes_max.saturating_sub(self.bytes()).min(u32::MAX.into()) } else { 0 }
+        let has_file = (self.spills.borrow().len() as u64) < self.config.spill_files_max;
+        let may_add = self.is_allowed.get() && !self.is_space_short.get() && has_file;
+        if may_add { self.config.spill_bytes_max.saturating_sub(self.bytes()) } else { 0 }
     }
 
-    /// Returns the number up to which the files are to be emptied, if any. It stays the same until
-    /// [`SpillFiles::on_emptied`], so that logs that spill again do not go before the others.
-    pub(crate) fn emptying(&self) -> Option<u64> {
-        let begin = || self.newest_due().map(|file| Emptying::begin(file, self.fill(), rt::now()));
-        self.emptying.update(|emptying| emptying.or_else(begin));
-        self.emptying.get().map(|emptying| emptying.last_file)
+    /// Returns whether further logs may leave their batches in the journal.
+    pub(crate) fn may_keep(&self) -> bool {
+        self.is_keeping_allowed() && self.space() > 0 && self.fill_percent() < 100
     }
 
-    /// Returns whether logs are being drained to empty files.
-    pub(crate) fn is_emptying(&self) -> bool {
-        self.emptying.get().is_some()
-    }
-
-    /// Records how many logs must still be drained to empty these files, and how many logs have
-    /// extents in any file.
-    pub(crate) fn on_logs_left(&self, logs_left: usize, spilled_logs: usize) {
-        let mut emptying = self.emptying.get().expect("files are being emptied");
-        emptying.set_logs(logs_left, spilled_logs);
-        self.emptying.set(Some(emptying));
-        if self.space() == 0 || self.bytes() == 0 || rt::planted!("spill however far the drain is behind") {
-            // The drain may be stopped by a full disk, so this time says nothing about its speed.
-            self.emptying.set(Some(Emptying::begin(emptying.last_file, self.fill(), rt::now())));
-            return self.seconds_per_byte.set(0.0);
-        }
-        // Tails are spilled when they fill half of their memory, so the other half is space, too.
-        let tails = (self.config.tail_bytes_max / 2) as f64;
-        // The present files may be tiny. Under load, each takes a quarter of that memory or more.
-        let files_bytes = tails / 2.0 * self.config.spill_files_max as f64;
-        let bytes_max = (self.bytes() as f64 / self.fill()).max(files_bytes).min(self.config.spill_bytes_max as f64);
-        let space = (FILL_MAX - self.fill()).max(0.0) * bytes_max + tails;
-        if let Some(seconds) = emptying.seconds_per_byte(bytes_max, space, rt::now()) {
-            self.seconds_per_byte.set(seconds);
-        }
-    }
-
-    /// Records that the next round drains extents of `bytes` bytes to empty these files.
-    pub(crate) fn on_round(&self, bytes: u64) {
-        let mut emptying = self.emptying.get().expect("files are being emptied");
-        emptying.add_bytes(bytes);
-        self.emptying.set(Some(emptying));
-    }
-
-    /// Returns the delay of commits for `bytes` that will be spilled, so that the space lasts until
-    /// files are free. Returns `None` if no delay is needed.
-    pub(crate) fn delay_for(&self, bytes: usize) -> Option<Duration> {
-        let each = self.seconds_per_byte.get();
-        (each > 0.0).then(|| Duration::from_secs_f64(each * bytes as f64))
-    }
-
-    /// Returns whether the next spill must wait until more logs are drained.
+    /// Returns whether the next spill must wait until more extents are gathered.
     pub(crate) fn is_behind(&self) -> bool {
-        self.emptying.get().is_some_and(|emptying| self.space() > 0 && emptying.is_behind(self.fill()))
-            && !rt::planted!("spill however far the drain is behind")
+        self.debt.get() > 0 && self.fill_percent() >= 100 && !rt::planted!("spill however far the drain is behind")
     }
 
-    /// Records that no log can be drained to empty these files. Returns whether newer ones are due.
-    pub(crate) fn on_emptied(&self) -> bool {
-        let has_next = self.emptying.take().map(|emptying| emptying.last_file) < self.newest_due();
-        if !has_next {
-            self.seconds_per_byte.set(0.0);
-        }
-        has_next
+    /// Returns whether gathering must not give way to producers.
+    pub(crate) fn is_hurried(&self) -> bool {
+        self.fill_percent() >= HURRIED_PERCENT || self.is_space_short.get()
     }
 
-    /// Returns the used share of the limit on bytes or on files, whichever is larger.
-    fn fill(&self) -> f64 {
-        let of_bytes = self.bytes() as f64 / self.config.spill_bytes_max.max(1) as f64;
-        of_bytes.max(self.files.borrow().len() as f64 / self.config.spill_files_max as f64).min(1.0)
+    fn fill_percent(&self) -> u64 {
+        let (usage, config) = (&self.usage, &self.config);
+        let memory = usage.extents.get() * size_of::<(OwnedExtent, u64)>() as u64;
+        // Files of slow logs are half empty on average while they are emptied, and none is free
+        // before the last of its logs is gathered.
+        let limits = [
+            (usage.kept_bytes.get(), config.kept_bytes_max),
+            (usage.copied_bytes.get(), config.spill_bytes_max / 2),
+            (self.bytes(), config.spill_bytes_max / 8 * 5),
+            (memory, config.tail_bytes_max / MEMORY_SHARE),
+            (self.spills.borrow().len() as u64, config.spill_files_max),
+        ];
+        limits.into_iter().map(|(used, max)| 100 * used / max.max(1)).max().unwrap_or(0)
     }
 
-    /// Returns the number of the next file.
-    pub(crate) fn next_number(&self) -> u64 {
-        self.next_number.get()
+    /// Records that `bytes` were spilled.
+    pub(crate) fn on_spilled(&self, bytes: u64) {
+        self.debt.set(DEBT_FACTOR * bytes);
     }
 
-    fn newest_due(&self) -> Option<u64> {
-        let (config, mut count, mut bytes) = (&self.config, 0, 0);
-        let is_due = |file: &&Rc<SpillFile>| {
-            (count, bytes) = (count + 1, bytes + file.bytes);
-            count > config.spill_files_max / EMPTIED_SHARE
-                || bytes > config.spill_bytes_max / EMPTIED_SHARE
-                || file.commit < self.erase_before.get()
-                || file.begun.elapsed() >= AGE_FACTOR * config.drain_idle
-                || self.is_space_short.get()
+    /// Records that `bytes` were gathered.
+    pub(crate) fn on_gathered(&self, bytes: u64) {
+        self.debt.update(|debt| debt.saturating_sub(bytes));
+    }
+
+    /// Requests that the extents in the files up to `number` are gathered.
+    pub(crate) fn request_gathering(&self, number: u64) {
+        self.requested.update(|requested| requested.max(number));
+    }
+
+    /// Returns the number of the newest file whose extents are to be gathered, if there is one.
+    pub(crate) fn newest_due(&self) -> Option<u64> {
+        let (spills, idle) = (self.spills.borrow(), self.config.drain_idle);
+        let is_crowded = self.fill_percent() >= GATHERED_PERCENT || self.is_space_short.get();
+        let is_quiet = self.last_kept.get().elapsed() >= idle.saturating_mul(QUIET_FACTOR);
+        let age_max = idle.saturating_mul(if is_quiet { QUIET_FACTOR } else { AGE_FACTOR });
+        let is_due = |spill: &&Rc<SpillFile>| {
+            is_crowded || spill.file.number <= self.requested.get() || spill.begun.elapsed() >= age_max
         };
-        self.files.borrow().values().rev().find(is_due).map(|file| file.number)
+        spills.values().take_while(is_due).last().map(|spill| spill.file.number)
     }
 
-    /// Holds an extent that a recovered checkpoint lists. If its file is missing, reading it fails.
-    pub(crate) fn hold(&self, extent: Extent) -> HeldExtent {
-        let known = self.files.borrow().get(&extent.file).cloned();
-        HeldExtent { extent, file: known.unwrap_or_else(|| self.add(extent.file, 0, 0)) }
+    /// Adds a file for [`super::SpillWriter`].
+    pub(super) fn add_next(&self) -> Rc<SpillFile> {
+        self.add(self.file(self.next_number.get(), None), SpillKind::Indexed, rt::unix_ms())
     }
 
-    /// Creates a file for `bytes` bytes. `commit` is the number of the journal's next commit.
-    pub(super) async fn create(&self, bytes: u64, commit: u64) -> Result<(Rc<SpillFile>, File), SegmentError> {
-        let spill = self.add(self.next_number.get(), bytes, commit);
-        let file =
-            self.handles.create(spill.handle, &spill.path).await.map_err(SegmentError::io("create", &spill.path))?;
-        file.allocate(0, bytes).await.map_err(SegmentError::io("grow", &spill.path))?;
-        Ok((spill, file))
+    /// Returns the spill file `number`, which is not among the files yet.
+    pub(super) fn file(&self, number: u64, found_bytes: Option<u64>) -> SharedFile {
+        SharedFile::new(&self.handles, number, self.dir.join(format!("{number:010}.{EXTENSION}")), found_bytes)
+    }
+
+    /// Adds a spill file without extents.
+    pub(super) fn add(&self, file: SharedFile, kind: SpillKind, created_ms: i64) -> Rc<SpillFile> {
+        self.bytes.update(|bytes| bytes + file.bytes.get());
+        let spill = self.without_extents(file, kind, created_ms);
+        self.spills.borrow_mut().insert(spill.file.number, spill.clone());
+        spill
+    }
+
+    fn without_extents(&self, file: SharedFile, kind: SpillKind, created_ms: i64) -> Rc<SpillFile> {
+        self.next_number.update(|next| next.max(file.number + 1));
+        let ((kept, owned), usage) = (Default::default(), self.usage.clone());
+        Rc::new(SpillFile { file, kind, created_ms, begun: rt::now(), kept, owned, usage })
+    }
+
+    /// Keeps the file `file_seq` of the `journal`, which is live.
+    pub(super) fn keep(&self, journal: &Journal, file_seq: u64) -> Rc<SharedFile> {
+        let (number, file, first_commit) = journal.keep(file_seq);
+        let kept = self.kept_file(number, file_name(number), None);
+        kept.in_journal.replace(Some(file));
+        // The file also has entries that no extent refers to.
+        kept.on_garbage(first_commit);
+        self.last_kept.set(rt::now());
+        kept
+    }
+
+    /// Returns the kept file `number`, and adds it with this `name` if it is unknown.
+    pub(super) fn kept_file(&self, number: u64, name: String, found_bytes: Option<u64>) -> Rc<SharedFile> {
+        let add = || {
+            let kept = SharedFile::new(&self.handles, number, self.dir.join(name), found_bytes);
+            found_bytes.inspect(|_| kept.on_garbage(0));
+            Rc::new(kept)
+        };
+        self.kept.borrow_mut().entry(number).or_insert_with(add).clone()
     }
 
     /// Makes the names of the files durable.
@@ -251,43 +282,69 @@ impl SpillFiles {
         rt::fs::sync_dir(&self.dir).await.map_err(SegmentError::io("flush", &self.dir))
     }
 
-    /// Returns the handle of `file`, and opens it if necessary.
-    pub(super) async fn handle(&self, file: &SpillFile) -> Result<File, SegmentError> {
-        self.handles.file(file.handle, &file.path).await.map_err(SegmentError::io("open", &file.path))
+    /// Returns whether a log has extents that the start could not find. They may be in any file of
+    /// that time, so these files stay as they are.
+    pub(super) fn has_unknown_extents(&self) -> bool {
+        self.unreadable.borrow().iter().any(|spill| spill.strong_count() > 0)
     }
 
-    /// Returns the numbers of the files to which nothing refers.
-    pub(crate) fn unused(&self) -> Vec<u64> {
-        self.files.borrow().values().filter(|file| Rc::strong_count(file) == 1).map(|file| file.number).collect()
+    /// Returns a stand-in for the spill file `number`, for a log whose extents cannot be found.
+    pub(super) fn unreadable(&self, number: u64) -> Rc<SpillFile> {
+        let spill = self.without_extents(self.file(number, Some(0)), SpillKind::Unreadable, rt::unix_ms());
+        self.unreadable.borrow_mut().push(Rc::downgrade(&spill));
+        spill
     }
 
-    /// Removes a file that no checkpoint has listed, or that was [unused](SpillFiles::unused)
-    /// before the journal's last flush.
+    /// Takes over the kept files that have left the `journal`: cuts their unused end, and renames
+    /// them, so that no start reads them as a part of the journal.
     ///
     /// # Errors
     /// An error of the disk. The call can be repeated.
-    pub(crate) async fn remove(&self, number: u64) -> Result<(), SegmentError> {
-        let file = self.files.borrow()[&number].clone();
-        self.handles.forget(file.handle);
-        match rt::fs::remove_file(&file.path).await {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err(SegmentError::io("remove", &file.path)(error));
-            }
-            _ => self.files.borrow_mut().remove(&number),
-        };
-        Ok(())
+    pub(crate) async fn adopt_released(&self, journal: &Journal) -> Result<(), SegmentError> {
+        self.released.borrow_mut().append(&mut journal.take_released());
+        loop {
+            let Some(ReleasedFile { number, end }) = self.released.borrow().last().copied() else { return Ok(()) };
+            let kept = self.kept.borrow()[&number].clone();
+            let (from, to) = (kept.path(), self.dir.join(kept_name(number)));
+            kept.open().await?.set_len(end).await.map_err(SegmentError::io("cut", &from))?;
+            rt::fs::rename(&from, &to).await.map_err(SegmentError::io("rename", &from))?;
+            kept.path.replace(to);
+            kept.bytes.set(end);
+            kept.in_journal.take();
+            self.released.borrow_mut().pop();
+        }
     }
 
-    fn add(&self, number: u64, bytes: u64, commit: u64) -> Rc<SpillFile> {
-        let path = self.dir.join(format!("{number:010}.{EXTENSION}"));
-        let file = Rc::new(SpillFile { number, path, handle: self.handles.new_id(), bytes, commit, begun: rt::now() });
-        self.files.borrow_mut().insert(number, file.clone());
-        self.next_number.update(|next| next.max(number + 1));
-        file
+    /// Removes the files to which nothing refers. The checkpoints that have dropped their extents
+    /// may still wait for their commit, so this flushes the `journal` first.
+    ///
+    /// # Errors
+    /// An error of the disk. The call can be repeated.
+    pub(crate) async fn remove_unused(&self, journal: &Journal) -> Result<(), SegmentError> {
+        let is_unsure = self.has_unknown_extents();
+        let may_go = |file: &SharedFile| !(is_unsure && file.is_found) && file.in_journal.borrow().is_none();
+        let is_unused = |spill: &&Rc<SpillFile>| Rc::strong_count(spill) == 1 && may_go(&spill.file);
+        let spills: Vec<_> = self.spills.borrow().values().filter(is_unused).cloned().collect();
+        if !spills.is_empty() && !rt::planted!("remove a spill file before its checkpoints are durable") {
+            journal.flush_all().await;
+        }
+        for spill in spills {
+            spill.file.remove().await?;
+            self.bytes.update(|bytes| bytes - spill.file.bytes.get());
+            self.spills.borrow_mut().remove(&spill.file.number);
+        }
+        let is_unused = |kept: &&Rc<SharedFile>| Rc::strong_count(kept) == 1 && may_go(kept);
+        let unused: Vec<_> = self.kept.borrow().values().filter(is_unused).cloned().collect();
+        for kept in unused {
+            rt::rare!("storage: a kept file is removed");
+            kept.remove().await?;
+            self.kept.borrow_mut().remove(&kept.number);
+        }
+        Ok(())
     }
 }
 
-fn file_number(name: &Path) -> Option<u64> {
+fn spill_number(name: &Path) -> Option<u64> {
     name.extension().filter(|extension| *extension == EXTENSION)?;
     name.file_stem()?.to_str()?.parse().ok()
 }

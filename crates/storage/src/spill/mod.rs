@@ -1,27 +1,47 @@
-//! Spill files: the committed entries of many slow logs in one file.
+//! Spill files: the committed entries of many logs, after they have left the tails and before they
+//! are in segments.
 //!
-//! When thousands of small tails fill their memory, a drain would write a few KiB to each of
-//! thousands of segments. Instead, these tails are *spilled*: written one after the other to a new
-//! file, as one extent each. Later, the drain moves all extents of a log to its segment with one
-//! write. All files have the logs in the same order, so it reads them in large pieces, too.
+//! A spill file has *extents*, each with consecutive entries of one log. An extent refers to its
+//! batches where the journal has flushed them, so a busy log writes them only once. The journal
+//! then *keeps* these files instead of reusing them. Other entries are copied to the extent: those
+//! of thousands of slow logs, which would cost a read each in the journal, and control entries.
 //!
 //! ```text
-//! log | segments | extents in spill files | tail in memory
+//! log        | segments | extent | extent | extent | tail in memory
+//!                           |        |
+//! spill file | runs, frames | runs, frames | table
+//!               |   |
+//! kept file  | commit: batches by log | commit: batches by log | ...
 //! ```
-//! Invariants:
-//! - A spill file is flushed before a checkpoint lists one of its extents, and never changes.
-//! - A spill file is removed only after durable checkpoints have dropped all of its extents.
+//! Retention drops whole extents. The others are *gathered* when they are old or too many: moved to
+//! the segments of their log.
 //!
-//! Modules in reading order: `extent` is the format; `files` has the files of a shard, and decides
-//! when they are emptied; `emptying` limits producers meanwhile; `write` and `read` do the I/O.
+//! Invariants:
+//! - A spill file, and the batches to which it refers, are flushed before a checkpoint names it.
+//! - The bytes of an extent never change while its log owns it.
+//! - Bytes are erased, and files are removed, only after durable checkpoints have dropped all
+//!   extents with these bytes.
+//!
+//! Modules in reading order: `format`; `file` and `extent` are both in memory; `files` has the
+//! files of a shard and their limits, and `found` reads them at a start; `write`; `ranges`, `read`
+//! and `content` read extents; `holes` erases dropped ones.
 
-mod emptying;
+mod content;
 mod extent;
+mod file;
 mod files;
+mod format;
+mod found;
+mod holes;
+mod ranges;
 mod read;
 mod write;
 
-pub(crate) use extent::{Extent, ListedExtents};
-pub(crate) use files::{HeldExtent, SpillFiles};
-pub(crate) use read::{read_extents, read_frames};
-pub(crate) use write::SpillWriter;
+pub(crate) use content::{ExtentContent, LostEntries};
+pub(crate) use extent::{HeldExtent, OwnedExtent};
+pub(crate) use files::SpillFiles;
+pub(crate) use format::{ExtentList, ListedExtent, SpilledAt};
+pub(crate) use found::{FoundExtents, NamedExtents, find_extents};
+pub(crate) use holes::Garbage;
+pub(crate) use read::{read_content, read_contents};
+pub(crate) use write::{SpillEntry, SpillWriter};

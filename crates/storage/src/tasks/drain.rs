@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
-use super::round::{FULL_RETRY, drain_round, drain_together};
+use super::round::{FULL_RETRY, ROUND_FACTOR, drain_round, drain_together, take_round};
 use super::spill;
 use crate::Log;
 use crate::log::budget::Hold;
@@ -17,10 +17,6 @@ use crate::shared::SharedStorage;
 /// by this number beyond their excess. Each round sorts all logs, and with thousands of small
 /// tails it would otherwise drain only one or two of them.
 const HEADROOM_SHARE: u64 = 4;
-/// With extra memory, a round has between one and this many times
-/// [`crate::StorageConfig::drain_bytes`]. Its memory is free only at its end, and the delay of
-/// commits follows the free memory.
-const EXTRA_ROUND_FACTOR: u64 = 2;
 /// Interval at which the drain task checks tails that should be drained as soon as this is allowed.
 const SOON: Duration = Duration::from_millis(50);
 /// While more logs than this have entries to drain, small tails may be idle for longer. Thousands
@@ -47,14 +43,12 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
             shared.count(|counts| counts.scans += 1);
             let paused = if candidates.len() > CROWD { candidates.len() as u32 } else { 0 };
             scan_at = rt::now() + paused * SCAN_PAUSE_PER_LOG;
-            plan_extra_memory(&shared, &candidates);
             if shared.journal.is_enlarged_by_live_bytes() {
                 count_live_bytes(&logs);
             }
         }
         let mut worked = move_entries(&shared, &candidates).await;
         drop(candidates);
-        spill::remove_unused(&shared).await;
         worked |= make_space(&logs).await;
         if worked {
             rt::yield_if_needed().await;
@@ -62,7 +56,7 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
         }
         // Logs can become due without a notification: an idle tail after some time, and any tail
         // after its commit while the tails are too large.
-        if !is_scan || shared.tail_bytes() > 0 || !shared.spill.is_empty() {
+        if !is_scan || shared.tail_bytes() > 0 {
             let soon = !is_scan || shared.is_pressed() || shared.has_full_round();
             let _ = rt::timeout(if soon { SOON } else { shared.config.drain_idle / 2 }, turned).await;
         } else {
@@ -71,27 +65,32 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
     }
 }
 
-/// Adapts the extra memory to the tails of all `logs`.
-fn plan_extra_memory(shared: &SharedStorage, logs: &[Rc<Log>]) {
-    let now = rt::now();
-    shared.plan_extra_memory(logs.iter().filter(|log| !log.failed()).map(|log| log.drainer().tail_growth(now)));
-}
-
-/// Returns whether memory or spill files must be freed, and the large tails are not enough for it.
+/// Returns whether memory must be freed, and the large tails are not enough for it.
 fn needs_small_tails(shared: &SharedStorage) -> bool {
-    (shared.is_pressed() && !shared.has_full_round()) || shared.spill.is_emptying()
+    shared.is_pressed() && !shared.has_full_round()
 }
 
-/// Spills and drains those of `logs` that are due. Small tails wait while the emptying of spill
-/// files is behind. Returns false if nothing was moved.
+/// Spills and drains those of `logs` that are due. Small tails wait while the gathering of extents
+/// is behind. Returns false if nothing was moved.
 async fn move_entries(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
     let mut due = due(shared, logs);
+    let has_kept = spill::spill_busy(shared, logs, &mut due).await;
+    if has_kept {
+        due = self::due(shared, logs);
+        due.retain(|(log, _)| !log.may_keep() && !log.has_backlog());
+    }
     let is_behind = shared.spill.is_behind();
-    let has_spilled = !is_behind && spill::spill_if_it_pays(shared, logs, &due).await;
+    let has_spilled = !is_behind && spill::spill_slow(shared, logs, &due).await;
     if has_spilled || is_behind {
         due.retain(|(log, _)| log.drainer().tail_cost() >= shared.config.spill_tail_bytes_max);
     }
-    drain_round(shared, &spill::plan_round(shared, logs, due)).await || has_spilled
+    // Logs with extents come last, in the order of the files, and only as many as fill a round.
+    let (mut spilled, mut round): (Vec<_>, Vec<_>) =
+        due.into_iter().partition(|(log, _)| log.spiller().spilled_bytes() > 0);
+    take_round(&mut spilled, ROUND_FACTOR * shared.config.drain_bytes, 0);
+    spilled.sort_by_key(|(log, _)| log.id().replica);
+    round.append(&mut spilled);
+    drain_round(shared, &round, 0).await || has_spilled || has_kept
 }
 
 /// Returns the logs to drain: those whose tail is full or has been idle for long enough, the large
@@ -107,9 +106,6 @@ fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     let mut excess = shared.excess_bytes();
     if excess == 0 {
         logs.retain(|(cost, log)| due_drain(*cost, log).is_some());
-    } else if shared.extra_memory().is_in_use() {
-        rt::rare!("storage: tails are drained from extra memory");
-        excess = (excess + shared.config.drain_bytes).min(EXTRA_ROUND_FACTOR * shared.config.drain_bytes);
     } else {
         excess += shared.config.drain_bytes / HEADROOM_SHARE;
     }
@@ -164,13 +160,10 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     needing.extend(logs.removing());
     needing.extend(logs.departed());
     needing.retain(|log| log.recycler().needs(last));
+    let large: Vec<_> = needing.iter().filter(|log| !is_small(shared, log, last)).cloned().collect();
+    spill::spill_busy_now(shared, &logs.all(), &large).await;
     let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, last));
-    for round in large.chunks(round_logs_max(shared)) {
-        // Each round that meets a full disk pauses.
-        if !drain_together(shared, round).await && shared.is_full() {
-            break;
-        }
-    }
+    drain_together(shared, &large).await;
     shared.journal.flush_all().await;
     let mut copied_bytes = 0;
     for log in small.iter().chain(&large).filter(|log| log.recycler().needs(last)) {
@@ -191,14 +184,6 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     shared.journal.nudge();
     shared.journal.flush_all().await;
     true
-}
-
-/// Returns the number of logs that share a flush while journal files are freed.
-fn round_logs_max(shared: &SharedStorage) -> usize {
-    match shared.extra_memory().is_in_use() {
-        false => usize::MAX,
-        true => (EXTRA_ROUND_FACTOR * shared.config.drain_bytes).div_ceil(shared.config.spill_tail_bytes_max) as usize,
-    }
 }
 
 /// Writes the data again that `log` still needs from journal files up to `oldest`: its checkpoint,
@@ -224,13 +209,8 @@ async fn renew(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) -> u64 {
 }
 
 /// Returns whether the entries of `log` in the files up to `oldest` are written to the journal
-/// again, instead of drained. With extra memory, thousands of tails have a few entries in each
-/// file, so the size of the whole tail decides.
+/// again, instead of drained.
 fn is_small(shared: &SharedStorage, log: &Rc<Log>, oldest: u64) -> bool {
-    let cost = |reach| match shared.extra_memory().is_in_use() {
-        false => log.recycler().tail_cost_until(reach),
-        true => log.drainer().tail_cost(),
-    };
-    !log.drainer().is_tail_drainable()
-        || log.recycler().reach(oldest).is_none_or(|reach| cost(reach) <= shared.config.carry_bytes_max)
+    let is_few = |reach| log.recycler().tail_cost_until(reach) <= shared.config.carry_bytes_max;
+    !log.drainer().is_tail_drainable() || log.recycler().reach(oldest).is_none_or(is_few)
 }

@@ -1,14 +1,15 @@
 //! The background tasks that erase deleted records from files that are not deleted as a whole.
 //!
 //! Retention, compaction and the removal of a log delete whole files. Deleted records remain in
-//! the journal, in spill files, and in the segment or the tail in which the log start lies. Within
+//! the journal, in shared files, and in the segment or the tail in which the log start lies. Within
 //! [`crate::LogConfig::erase_within`], they are erased in two steps:
 //!
 //! 1. After a quarter of the time, the records before the log start leave the tail and the first
 //!    segment. Truncated or lost records are cut from the end of the growing segment.
 //! 2. After another half, the journal files that existed at the end of the first step are retired,
 //!    and what is left of them is overwritten. A journal that gets many bytes has done both by
-//!    itself until then. The spill files of that time are emptied and removed.
+//!    itself until then. The [sweeper](super::sweeper) erases the garbage of spill files and kept
+//!    files.
 //!
 //! Invariant: both tasks run only after a deletion or a start, and neither deletes a record itself.
 //! So an idle shard comes to rest. The deadlines are only in memory: a start finds what is left to
@@ -21,7 +22,7 @@ use std::time::Duration;
 use ailurus_rt as rt;
 
 use super::drain::retire_files;
-use super::round::drain_together;
+use super::round::drain_first_extents;
 use crate::Log;
 use crate::logs::ShardLogs;
 use crate::recovery::collect::Journaled;
@@ -52,7 +53,7 @@ pub(crate) async fn erase_in_logs(logs: Rc<ShardLogs>) {
             rt::yield_if_needed().await;
         }
         for part in undrained.chunks(DRAINED_MAX) {
-            drain_together(&shared, part).await;
+            drain_first_extents(&shared, part).await;
         }
         // One large segment per round, so that other logs wait for one copy at most.
         let mut may_copy_large = true;
@@ -78,7 +79,7 @@ pub(crate) async fn erase_in_journal(logs: Rc<ShardLogs>, journaled: Option<Vec<
     let mut is_reported = false;
     loop {
         let commit = shared.erasures.until_journal_is_due().await;
-        let erased = erase_commits(&logs, commit).await;
+        let erased = erase_commits(&logs, commit, shared.erasures.take_hurry_at()).await;
         shared.journal.resume_spares();
         match erased {
             Ok(true) => is_reported = false,
@@ -105,17 +106,17 @@ async fn has_deleted(logs: &ShardLogs, journaled: Vec<Journaled>) -> bool {
 }
 
 /// Erases the commits before `commit` from all journal files. Returns false if a log still needs
-/// some of them.
-async fn erase_commits(logs: &ShardLogs, mut commit: u64) -> io::Result<bool> {
+/// some of them. Gives way to producers until `hurry_at`.
+async fn erase_commits(logs: &ShardLogs, mut commit: u64, hurry_at: rt::Instant) -> io::Result<bool> {
     let (shared, journal) = (logs.shared(), &logs.shared().journal);
-    erase_spilled(shared, commit);
+    erase_spilled(shared, commit, hurry_at);
     journal.flush_all().await;
     if let Some(last) = journal.last_file_before(commit) {
         if last == journal.newest_file() {
             rt::rare!("storage: the journal leaves a file to erase it");
             // All commits so far leave with the head, so later deadlines are met, too.
             commit = journal.last_flushed() + 1;
-            erase_spilled(shared, commit);
+            erase_spilled(shared, commit, hurry_at);
             journal.leave_file(last).await?;
         }
         let turn = shared.retiring.acquire(1).await;
@@ -125,15 +126,14 @@ async fn erase_commits(logs: &ShardLogs, mut commit: u64) -> io::Result<bool> {
     }
     // A file that the drain task has just retired is free after the next flush.
     journal.flush_all().await;
-    journal.erase_remnants(commit).await?;
+    journal.erase_remnants(commit, hurry_at).await?;
     shared.erasures.on_journal_erased(commit);
     Ok(true)
 }
 
-/// Lets the drain task empty and remove the spill files with entries of the commits before
-/// `commit`.
-fn erase_spilled(shared: &SharedStorage, commit: u64) {
-    shared.spill.erase_commits(commit);
+/// Lets the sweeper erase the garbage that shared files had at the commit `commit`.
+fn erase_spilled(shared: &SharedStorage, commit: u64, hurry_at: rt::Instant) {
+    shared.erasures.erase_in_shared_files(commit, hurry_at);
     if !shared.spill.is_empty() {
         shared.wake_drain();
     }

@@ -47,7 +47,7 @@ pub(crate) async fn check_space(shared: Rc<SharedStorage>) {
         let short = match rt::fs::free_space(&shared.config.dir).await {
             Ok(free) => {
                 plan_spills(&shared, free);
-                shared.set_free_space(own_share(&shared, free).unwrap_or(0));
+                shared.segments.reservations.set_free_space(own_share(&shared, free).unwrap_or(0));
                 is_short(&shared, free)
             }
             Err(error) => {

@@ -3,14 +3,17 @@
 //!
 //! Modules in reading order:
 //! - [`drain`]: moves entries from tails to segments, and frees journal files. [`round`] writes and
-//!   flushes several logs, and `spill` is the part for many slow logs.
+//!   flushes several logs, and `spill` is the part that writes extents instead.
+//! - [`gather`]: moves old extents to segments. [`sweeper`] frees their files.
 //! - [`housekeeping`]: the check of free disk space, retention and compaction.
 //! - [`eraser`]: erases deleted records from the files that stay.
 //! - [`scrubber`]: reads all segments to find damage.
 
 pub(crate) mod drain;
 pub(crate) mod eraser;
+pub(crate) mod gather;
 pub(crate) mod housekeeping;
 pub(crate) mod round;
 pub(crate) mod scrubber;
 mod spill;
+pub(crate) mod sweeper;

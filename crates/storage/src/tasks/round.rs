@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use ailurus_rt as rt;
 
-use super::spill::ReadAhead;
 use crate::Log;
 use crate::disk_error::disk_failed;
 use crate::log::budget::Hold;
-use crate::log::maintenance::drain::Drained;
-use crate::segment::{DrainRound, PendingFlush, SegmentError, SegmentFrame};
+use crate::log::maintenance::drain::{Drained, DrainedExtents};
+use crate::segment::{DrainRound, PendingFlush, SegmentError};
 use crate::shared::SharedStorage;
+use crate::spill::{ExtentContent, read_contents};
 
 /// Maximum number of files that are flushed one by one. For more files, one flush of the file
 /// system is cheaper.
@@ -34,23 +34,61 @@ const WRITES_SHARE: u64 = 2;
 const BEHIND_FACTOR: u64 = 4;
 /// Time that the drain task waits for free disk space or for a file handle before it tries again.
 pub(super) const FULL_RETRY: Duration = Duration::from_millis(200);
+/// The extents that are read ahead take the memory of the tails divided by this number.
+const READ_AHEAD_SHARE: u64 = 16;
+/// A round drains extents of at most this many times [`crate::StorageConfig::drain_bytes`]. The
+/// next spill waits for it, and producers may wait for that spill.
+pub(super) const ROUND_FACTOR: u64 = 4;
+/// For the same reason, a round drains the extents of at most this many logs.
+const ROUND_LOGS_MAX: usize = 256;
 
 /// The result of writing one log, with its open files that are not flushed.
 type Written = Result<Option<(Drained, Vec<rt::File>)>, SegmentError>;
 
 /// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
-/// nothing could be drained.
+/// nothing could be drained. A log with a [backlog](Log::has_backlog) only closes a segment that is
+/// due.
 pub(crate) async fn drain_together(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
-    let logs: Vec<_> = logs.iter().map(|log| (log.clone(), Hold::Ignore)).collect();
-    drain_round(shared, &logs).await
+    drain_round(shared, &ignoring_holds(logs), 0).await
 }
 
-/// Like [`drain_together`], with a choice for the hold of each log.
-pub(super) async fn drain_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)]) -> bool {
+/// Like [`drain_together`], and a log with a backlog drains its first extent.
+pub(super) async fn drain_first_extents(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
+    drain_round(shared, &ignoring_holds(logs), 1).await
+}
+
+fn ignoring_holds(logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
+    logs.iter().map(|log| (log.clone(), Hold::Ignore)).collect()
+}
+
+/// Shortens `logs` to a round that drains extents of about `bytes`; see [`drain_round`].
+pub(super) fn take_round(logs: &mut Vec<(Rc<Log>, Hold)>, bytes: u64, step_bytes: u64) {
+    logs.truncate(count_with(logs, bytes, step_bytes).min(ROUND_LOGS_MAX));
+}
+
+/// Returns the length of the shortest prefix of `logs` that drains extents of at least `bytes`, or
+/// the number of all logs.
+fn count_with(logs: &[(Rc<Log>, Hold)], bytes: u64, step_bytes: u64) -> usize {
+    let mut sum = 0;
+    let last = logs.iter().position(|(log, _)| {
+        sum += log.spiller().bytes_to_drain(step_bytes);
+        sum >= bytes
+    });
+    last.map_or(logs.len(), |last| last + 1)
+}
+
+/// Like [`drain_together`], with a choice for the hold of each log. A log with a backlog drains
+/// extents of `step_bytes`.
+pub(super) async fn drain_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64) -> bool {
+    if logs.is_empty() {
+        return false;
+    }
     let _turn = shared.drains.acquire(1).await;
-    let (mut round, mut ahead) = (Round::new(shared), ReadAhead::new(shared));
+    let (mut round, mut ahead) =
+        (Round::new(shared), ReadAhead { shared, step_bytes, next: VecDeque::new(), charged: 0 });
     for (place, (log, hold)) in logs.iter().enumerate() {
-        let bytes = log.drainer().tail_cost() + log.spiller().spilled_bytes();
+        let in_tail = if log.has_backlog() { 0 } else { log.drainer().tail_cost() };
+        let bytes = in_tail + log.spiller().bytes_to_drain(step_bytes);
         while !round.has_space(bytes) {
             round.end_write().await;
         }
@@ -71,9 +109,54 @@ pub(super) async fn drain_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)]
     round.flush().await
 }
 
-async fn write(log: Rc<Log>, hold: Hold, spilled: Option<Vec<SegmentFrame>>, round: Rc<DrainRound>) -> Written {
+async fn write(log: Rc<Log>, hold: Hold, spilled: DrainedExtents, round: Rc<DrainRound>) -> Written {
     let drained = log.drainer().drain(hold, spilled, &round).await?;
     Ok(drained.map(|drained| (drained, log.segments().flusher().open_unflushed())))
+}
+
+/// Reads the extents of the logs of a round, several logs at a time. The memory counts as that of
+/// tails.
+struct ReadAhead<'a> {
+    shared: &'a SharedStorage,
+    step_bytes: u64,
+    /// The entries of the next logs; `None` if a log is to read them itself.
+    next: VecDeque<Option<ExtentContent>>,
+    charged: u64,
+}
+
+impl ReadAhead<'_> {
+    /// Returns the extents of the first of the remaining `logs`. Must be called once for each log
+    /// of the round, in order. After an error they are unread, so that only the log whose own read
+    /// fails goes offline.
+    async fn take(&mut self, logs: &[(Rc<Log>, Hold)]) -> DrainedExtents {
+        if self.next.is_empty() && logs[0].0.spiller().bytes_to_drain(self.step_bytes) > 0 {
+            let count = count_with(logs, self.shared.config.tail_bytes_max / READ_AHEAD_SHARE, self.step_bytes);
+            Box::pin(self.read(&logs[..count])).await;
+        }
+        self.next.pop_front().flatten().map_or(DrainedExtents::Unread(self.step_bytes), DrainedExtents::Read)
+    }
+
+    async fn read(&mut self, logs: &[(Rc<Log>, Hold)]) {
+        let spans: Vec<_> = logs.iter().map(|(log, _)| log.spiller().next_to_drain(self.step_bytes)).collect();
+        self.charge(spans.iter().flatten().map(|span| span.bytes()).sum());
+        let wanted = logs.iter().zip(&spans);
+        let wanted: Vec<_> =
+            wanted.filter_map(|((log, _), span)| Some((log.id().replica, &span.as_ref()?.extents[..]))).collect();
+        let mut found = read_contents(&wanted, rt::IoClass::Raft).await.unwrap_or_default().into_iter();
+        self.next.extend(spans.iter().map(|span| span.as_ref().and_then(|_| found.next())));
+    }
+
+    fn charge(&mut self, bytes: u64) {
+        self.shared.tail_changed(std::mem::replace(&mut self.charged, bytes), bytes);
+    }
+}
+
+impl Drop for ReadAhead<'_> {
+    fn drop(&mut self) {
+        if self.charged > 0 {
+            self.charge(0);
+        }
+    }
 }
 
 /// A round in progress.

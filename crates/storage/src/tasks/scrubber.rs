@@ -1,5 +1,5 @@
-//! The background task that reads all segments of a shard, to find damage before a reader needs
-//! the records.
+//! The background task that reads all segments and extents of a shard, to find damage before a
+//! reader needs the records.
 //!
 //! A pass checks the segments that exist when it begins. Its progress is not stored. Instead each
 //! pass begins at a random segment, so a broker that never runs long enough for a whole pass still
@@ -12,6 +12,7 @@ use std::time::Duration;
 use ailurus_model::ReplicaId;
 use ailurus_rt as rt;
 
+use crate::Log;
 use crate::logs::ShardLogs;
 use crate::segment::ListedSegment;
 
@@ -72,7 +73,29 @@ impl Scrubber {
                 self.counts.update(|counts| ScrubCounts { errors: counts.errors + 1, ..counts });
             }
         }
+        for log in logs.all() {
+            self.scrub_extents(&log, &mut throttle).await;
+        }
         self.counts.update(|counts| ScrubCounts { passes: counts.passes + 1, ..counts });
+    }
+
+    /// Checks the extents that `log` has when the call begins.
+    async fn scrub_extents(&self, log: &Log, throttle: &mut ScrubThrottle) {
+        let (mut at, end) = (log.segments_end().offset, log.drained().offset);
+        while at < end && !log.failed() {
+            match log.extent_reader().scrub_after(at).await {
+                Ok(Some((next, bytes))) => {
+                    self.counts.update(|counts| ScrubCounts { bytes: counts.bytes + bytes, ..counts });
+                    throttle.spend(OPEN_BYTES + bytes).await;
+                    at = next;
+                }
+                Ok(None) => return,
+                Err(error) => {
+                    log.warn("an extent failed the scrubber's check", &error);
+                    return self.counts.update(|counts| ScrubCounts { errors: counts.errors + 1, ..counts });
+                }
+            }
+        }
     }
 }
 

@@ -1,30 +1,129 @@
-//! The part of the drain task that concerns [spill files](crate::spill): it writes them, reads
-//! them for the drain, and removes them.
+//! The part of the drain task that writes [spill files](crate::spill).
+//!
+//! *Busy* logs wait until they have enough bytes together, and then leave their batches in the
+//! journal. *Slow* logs are copied, if there are so many that a drain would write only a few KiB to
+//! each segment.
 
-use std::collections::VecDeque;
 use std::rc::Rc;
 
-use ailurus_rt::{self as rt, IoClass};
+use ailurus_rt as rt;
 
 use crate::Log;
 use crate::log::budget::Hold;
 use crate::log::maintenance::spill::Spilling;
-use crate::segment::{SegmentError, SegmentFrame};
+use crate::segment::SegmentError;
 use crate::shared::SharedStorage;
-use crate::spill::{HeldExtent, SpillWriter, read_extents};
+use crate::spill::SpillWriter;
 
-/// The extents that are read ahead take the memory of the tails divided by this number.
-const READ_AHEAD_SHARE: u64 = 16;
-/// A round drains extents of this many times [`crate::StorageConfig::drain_bytes`]. The next spill
-/// waits for it, and producers may wait for that spill.
-const ROUND_FACTOR: u64 = 4;
-/// For the same reason, a round drains the extents of at most this many logs.
-const ROUND_LOGS_MAX: usize = 256;
+/// A spill of busy logs is due at the memory of the tails divided by this number at the latest, if
+/// there are few of them.
+const ROUND_SHARE: u64 = 4;
+/// A spill with less than a round divided by this number copies its batches, because it would keep
+/// a journal file for a few of them.
+const KEPT_SHARE: u64 = 4;
+/// A busy log waits for the others for this many times [`crate::StorageConfig::drain_idle`].
+const WAIT_FACTOR: u32 = 2;
+/// Gathering reads a few hundred logs at a time. With commits of this many bytes for each active
+/// log, they have several KiB in each commit, whatever the size of their runs.
+const COMMIT_BYTES_PER_LOG: u64 = 32;
+/// With smaller commits, runs must be this many times as large.
+const SPARSE_FACTOR: u64 = 4;
+
+/// The logs of a shard that leave their batches in the journal.
+struct BusyLogs<'a> {
+    shared: &'a SharedStorage,
+    /// The logs with a [backlog](Log::has_backlog), and those that are worth keeping. Each comes
+    /// with the answer to the latter.
+    logs: Vec<(&'a Rc<Log>, bool)>,
+}
+
+impl<'a> BusyLogs<'a> {
+    /// Finds the busy ones among `logs`, which are ordered by replica id. Returns `None` unless one
+    /// of them is `wanted`.
+    fn among<'b>(
+        shared: &'a SharedStorage,
+        logs: &'a [Rc<Log>],
+        mut wanted: impl Iterator<Item = &'b Rc<Log>>,
+    ) -> Option<Self> {
+        let active = || logs.iter().filter(|log| log.drainer().is_tail_drainable());
+        let is_dense = shared.journal.commit_bytes_mean() >= COMMIT_BYTES_PER_LOG * active().count() as u64;
+        let run_bytes_min = shared.config.kept_run_bytes_min * if is_dense { 1 } else { SPARSE_FACTOR };
+        let may_keep = shared.spill.may_keep();
+        let judge = |log: &Rc<Log>| {
+            let is_worth = (may_keep || log.has_backlog()) && log.spiller().is_worth_keeping(run_bytes_min);
+            (is_worth || log.has_backlog()).then_some(is_worth)
+        };
+        wanted.find_map(judge)?;
+        Some(BusyLogs { shared, logs: active().filter_map(|log| Some((log, judge(log)?))).collect() })
+    }
+
+    fn contains(&self, log: &Log) -> bool {
+        self.logs.binary_search_by_key(&log.id().replica, |(log, _)| log.id().replica).is_ok()
+    }
+
+    fn bytes(&self, hold: Hold) -> u64 {
+        self.logs.iter().map(|(log, _)| log.spiller().movable_bytes(hold)).sum()
+    }
+
+    fn round_bytes(&self) -> u64 {
+        self.shared.config.kept_round_bytes.min(self.shared.config.tail_bytes_max / ROUND_SHARE)
+    }
+
+    /// Returns whether the logs have enough bytes for a spill. Each log costs a row and a
+    /// checkpoint, so many logs need more.
+    fn is_full(&self) -> bool {
+        let of_logs = self.logs.len() as u64 * 2 * self.shared.config.spill_tail_bytes_max;
+        self.bytes(Hold::Respect) >= self.round_bytes().max(of_logs)
+    }
+
+    /// Spills the logs, or only those with extents if they have few bytes together. Returns
+    /// whether a file was written.
+    async fn spill(&self, hold: Hold) -> bool {
+        let keeps = self.bytes(hold) >= self.round_bytes() / KEPT_SHARE;
+        let chosen = self.logs.iter().filter(|(log, _)| keeps || log.spiller().spilled_bytes() > 0);
+        let chosen = chosen.map(|(log, is_worth)| (*log, hold, keeps && *is_worth, log.spiller().movable_bytes(hold)));
+        spill(self.shared, chosen, 1, u64::MAX).await
+    }
+}
+
+/// Spills the busy ones among `logs` if that is due, and removes those from the logs that are `due`
+/// for a drain which must not be drained. `logs` are ordered by replica id. Returns whether a spill
+/// file was written.
+pub(super) async fn spill_busy(shared: &SharedStorage, logs: &[Rc<Log>], due: &mut Vec<(Rc<Log>, Hold)>) -> bool {
+    if due.is_empty() {
+        return false;
+    }
+    let _turn = shared.drains.acquire(1).await;
+    let Some(busy) = BusyLogs::among(shared, logs, due.iter().map(|(log, _)| log)) else { return false };
+    let (is_pressed, idle) = (shared.excess_bytes() > 0, shared.config.drain_idle);
+    let may_wait = |log: &Rc<Log>| !is_pressed && log.drainer().tail_age() < idle.saturating_mul(WAIT_FACTOR);
+    let is_due = is_pressed || busy.is_full() || due.iter().any(|(log, _)| log.has_backlog() && !may_wait(log));
+    let hold = if is_pressed { hold_for_memory(|hold| busy.bytes(hold)) } else { Hold::Respect };
+    let has_spilled = is_due && !shared.spill.is_behind() && busy.spill(hold).await;
+    let is_waiting = |log: &Rc<Log>| busy.contains(log) && may_wait(log) && log.drainer().idle_time() < idle;
+    due.retain(|(log, _)| !log.has_backlog() && !is_waiting(log));
+    has_spilled
+}
+
+/// Spills the busy ones among `logs` if one of them is `needed`, because a journal file with its
+/// entries is to be freed. `logs` are ordered by replica id.
+pub(super) async fn spill_busy_now(shared: &SharedStorage, logs: &[Rc<Log>], needed: &[Rc<Log>]) {
+    let _turn = shared.drains.acquire(1).await;
+    if let Some(busy) = BusyLogs::among(shared, logs, needed.iter()) {
+        busy.spill(hold_for_memory(|hold| busy.bytes(hold))).await;
+    }
+}
+
+/// Returns whether the entries that leaders still have to send stay in the tails. They do unless
+/// they are the larger part of the `bytes`.
+fn hold_for_memory(bytes: impl Fn(Hold) -> u64) -> Hold {
+    if 2 * bytes(Hold::Respect) >= bytes(Hold::Ignore) { Hold::Respect } else { Hold::Ignore }
+}
 
 /// Spills small tails if enough of them are among the logs that are `due` for a drain. `logs` are
 /// the candidates, ordered by replica id. Returns whether a spill file was written.
-pub(super) async fn spill_if_it_pays(shared: &SharedStorage, logs: &[Rc<Log>], due: &[(Rc<Log>, Hold)]) -> bool {
-    if due.is_empty() || shared.spill.space() == 0 || shared.extra_memory().replaces_spills() {
+pub(super) async fn spill_slow(shared: &SharedStorage, logs: &[Rc<Log>], due: &[(Rc<Log>, Hold)]) -> bool {
+    if due.is_empty() || shared.spill.space() == 0 {
         return false;
     }
     let _turn = shared.drains.acquire(1).await;
@@ -32,44 +131,22 @@ pub(super) async fn spill_if_it_pays(shared: &SharedStorage, logs: &[Rc<Log>], d
     if chosen.len() < shared.config.spill_logs_min {
         return false;
     }
-    // Extra memory that is no longer planned is freed in several steps.
-    let most = if shared.extra_memory().is_in_use() { shared.config.tail_bytes_max / 2 } else { u64::MAX };
-    let (mut spills, mut bytes, space) = (Vec::new(), 0, shared.spill.space().min(most));
-    for (log, hold) in chosen {
-        let more = log.spiller().spillable_bytes(hold);
-        if more > 0
-            && bytes + more <= space
-            && let Some(spilling) = log.spiller().begin(hold)
-        {
-            bytes += more;
-            spills.push(spilling);
-        }
-        rt::yield_if_needed().await;
-    }
-    if spills.len() < shared.config.spill_logs_min {
-        return false;
-    }
-    let number = shared.spill.next_number();
-    let Err(error) = spill(shared, spills, bytes).await else { return true };
-    tracing::warn!(%error, "a spill file could not be written; its logs are drained");
-    // On a full disk, the next flush of the journal may need this space.
-    remove(shared, number).await;
-    false
+    let chosen = chosen.into_iter().map(|(log, hold)| (log, hold, false, log.spiller().copyable_bytes(hold)));
+    spill(shared, chosen, shared.config.spill_logs_min, shared.spill.space()).await
 }
 
-/// Returns all small tails, if the memory cannot be freed without draining a small one. Entries
-/// that leaders still have to send stay, unless they are the larger part.
+/// Returns all small tails, if the memory cannot be freed without draining a small one.
 fn for_memory<'a>(logs: &'a [Rc<Log>], due: &[(Rc<Log>, Hold)]) -> Vec<(&'a Rc<Log>, Hold)> {
-    if due.iter().all(|(log, hold)| log.spiller().spillable_bytes(*hold) == 0) {
+    if due.iter().all(|(log, hold)| log.spiller().copyable_bytes(*hold) == 0) {
         return Vec::new();
     }
     let sizes = |log: &'a Rc<Log>| {
-        let all = Some(log.spiller().spillable_bytes(Hold::Ignore)).filter(|all| *all > 0)?;
-        Some((log, all, log.spiller().spillable_bytes(Hold::Respect)))
+        let all = Some(log.spiller().copyable_bytes(Hold::Ignore)).filter(|all| *all > 0)?;
+        Some((log, all, log.spiller().copyable_bytes(Hold::Respect)))
     };
     let small: Vec<_> = logs.iter().filter_map(sizes).collect();
-    let (all, sent) = small.iter().fold((0, 0), |sum, (_, all, sent)| (sum.0 + all, sum.1 + sent));
-    let hold = if 2 * sent >= all { Hold::Respect } else { Hold::Ignore };
+    let hold =
+        hold_for_memory(|hold| small.iter().map(|(_, all, sent)| if hold == Hold::Ignore { all } else { sent }).sum());
     small.into_iter().filter(|(_, _, sent)| hold == Hold::Ignore || *sent > 0).map(|(log, ..)| (log, hold)).collect()
 }
 
@@ -77,26 +154,64 @@ fn for_memory<'a>(logs: &'a [Rc<Log>], due: &[(Rc<Log>, Hold)]) -> Vec<(&'a Rc<L
 /// pieces.
 fn for_idleness(due: &[(Rc<Log>, Hold)]) -> Vec<(&Rc<Log>, Hold)> {
     let mut logs: Vec<_> = due.iter().map(|(log, hold)| (log, *hold)).collect();
-    logs.retain(|(log, hold)| log.spiller().spilled_bytes() > 0 && log.spiller().spillable_bytes(*hold) > 0);
+    logs.retain(|(log, hold)| log.spiller().spilled_bytes() > 0 && log.spiller().copyable_bytes(*hold) > 0);
     logs.sort_unstable_by_key(|(log, _)| log.id().replica);
     logs
 }
 
-async fn spill(shared: &SharedStorage, spills: Vec<Spilling>, bytes: u64) -> Result<(), SegmentError> {
-    rt::rare!("storage: small tails are spilled");
-    let mut writer = SpillWriter::create(&shared.spill, bytes, shared.journal.next_commit_number()).await?;
-    let mut written = Vec::with_capacity(spills.len());
-    for spilling in spills {
-        let frames = spilling.frames();
-        if !frames.is_empty() {
-            written.push((writer.append(spilling.log().id().replica, &frames).await?, spilling));
+/// Spills the `chosen` logs up to `bytes_max`, if at least `logs_min` of them are ready. Each comes
+/// with its hold, whether it keeps its batches, and its bytes. Returns whether a file was written.
+async fn spill<'a>(
+    shared: &SharedStorage,
+    chosen: impl Iterator<Item = (&'a Rc<Log>, Hold, bool, u64)>,
+    logs_min: usize,
+    bytes_max: u64,
+) -> bool {
+    let (mut spills, mut bytes) = (Vec::new(), 0);
+    for (log, hold, keeps, more) in chosen {
+        if more > 0
+            && bytes + more <= bytes_max.min(SpillWriter::BYTES_MAX)
+            && let Some(spilling) = log.spiller().begin(hold, keeps)
+        {
+            bytes += more;
+            spills.push(spilling);
         }
         rt::yield_if_needed().await;
     }
+    if spills.len() < logs_min {
+        return false;
+    }
+    let written = write(shared, spills).await;
+    // This wakes the removal of a file that has failed, the gathering, and the free-space check.
+    shared.wake_drain();
+    if let Err(error) = &written {
+        tracing::warn!(%error, "a spill file could not be written");
+        rt::sleep(super::round::FULL_RETRY).await;
+    }
+    written.is_ok()
+}
+
+async fn write(shared: &SharedStorage, spills: Vec<Spilling>) -> Result<(), SegmentError> {
+    rt::rare!("storage: small tails are spilled");
+    let mut writer = SpillWriter::create(&shared.spill, &shared.journal).await?;
+    let mut written = Vec::with_capacity(spills.len());
+    for spilling in spills {
+        let (log, mut extents) = ((spilling.log().id().replica, spilling.previous_file()), Vec::new());
+        writer.append(log, &spilling.entries(), &mut extents).await?;
+        written.push((extents, spilling));
+        rt::yield_if_needed().await;
+    }
     writer.finish().await?;
-    shared.count(|counts| counts.spilled_bytes += bytes);
-    for (extent, spilling) in written {
-        spilling.finish(extent);
+    let extents = || written.iter().flat_map(|(extents, _)| extents);
+    let (bytes, kept_bytes) =
+        extents().fold((0, 0), |sum, held| (sum.0 + u64::from(held.bytes), sum.1 + held.kept_bytes()));
+    shared.spill.on_spilled(bytes);
+    shared.count(|counts| {
+        counts.spilled_bytes += bytes - kept_bytes;
+        counts.kept_bytes += kept_bytes;
+    });
+    for (extents, spilling) in written {
+        spilling.finish(extents);
         // Each log writes a checkpoint, and producers share the journal's memory.
         if !shared.journal.has_space() {
             shared.journal.flush_now();
@@ -106,130 +221,5 @@ async fn spill(shared: &SharedStorage, spills: Vec<Spilling>, bytes: u64) -> Res
         }
         rt::yield_if_needed().await;
     }
-    // This wakes the free-space check, because the new file has taken space.
-    shared.wake_drain();
     Ok(())
-}
-
-/// Returns the next round of the drain: the logs that are `due`, and those whose spill files are to
-/// be emptied. Logs with extents come last, in the order of the files, and only as many as fill a
-/// round.
-pub(super) fn plan_round(shared: &SharedStorage, logs: &[Rc<Log>], due: Vec<(Rc<Log>, Hold)>) -> Vec<(Rc<Log>, Hold)> {
-    let (mut spilled, mut round): (Vec<_>, Vec<_>) =
-        due.into_iter().partition(|(log, _)| log.spiller().spilled_bytes() > 0);
-    take_round(shared, &mut spilled);
-    spilled.append(&mut next_to_empty(shared, logs));
-    spilled.sort_by_key(|(log, _)| log.id().replica);
-    spilled.dedup_by_key(|(log, _)| log.id().replica);
-    round.append(&mut spilled);
-    round
-}
-
-/// Returns one round of the logs that have extents in the files that are being emptied.
-fn next_to_empty(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
-    while let Some(file) = shared.spill.emptying() {
-        let mut spilled: Vec<_> = logs.iter().filter_map(|log| Some((log.spiller().oldest_file()?, log))).collect();
-        let spilled_logs = spilled.len();
-        spilled.retain(|(oldest, log)| *oldest <= file && log.drainer().is_drainable());
-        shared.spill.on_logs_left(spilled.len(), spilled_logs);
-        // The oldest files become free first. The logs of one file stay in its order.
-        spilled.sort_by_key(|(oldest, _)| *oldest);
-        let mut round: Vec<_> =
-            spilled.iter().take(ROUND_LOGS_MAX).map(|(_, log)| (Rc::clone(log), Hold::Respect)).collect();
-        take_round(shared, &mut round);
-        shared.spill.on_round(round.iter().map(|(log, _)| log.spiller().spilled_bytes()).sum());
-        if !round.is_empty() || !shared.spill.on_emptied() {
-            return round;
-        }
-    }
-    Vec::new()
-}
-
-fn take_round(shared: &SharedStorage, logs: &mut Vec<(Rc<Log>, Hold)>) {
-    logs.truncate(count_with(logs, ROUND_FACTOR * shared.config.drain_bytes).min(ROUND_LOGS_MAX));
-}
-
-/// Returns the length of the shortest prefix of `logs` whose extents have at least `bytes` bytes,
-/// or the number of all logs.
-fn count_with(logs: &[(Rc<Log>, Hold)], bytes: u64) -> usize {
-    let mut sum = 0;
-    let last = logs.iter().position(|(log, _)| {
-        sum += log.spiller().spilled_bytes();
-        sum >= bytes
-    });
-    last.map_or(logs.len(), |last| last + 1)
-}
-
-/// Reads the extents of the logs of a round, several logs at a time. The memory counts as that of
-/// tails.
-pub(super) struct ReadAhead<'a> {
-    shared: &'a SharedStorage,
-    /// The entries of the next logs; `None` if a log is to read them itself.
-    next: VecDeque<Option<Vec<SegmentFrame>>>,
-    charged: u64,
-}
-
-impl<'a> ReadAhead<'a> {
-    pub(super) fn new(shared: &'a SharedStorage) -> Self {
-        ReadAhead { shared, next: VecDeque::new(), charged: 0 }
-    }
-
-    /// Returns the spilled entries of the first of the remaining `logs`. Must be called once for
-    /// each log of the round, in order. After an error it returns `None`, so that only the log
-    /// whose own read fails goes offline.
-    pub(super) async fn take(&mut self, logs: &[(Rc<Log>, Hold)]) -> Option<Vec<SegmentFrame>> {
-        if self.next.is_empty() && logs[0].0.spiller().spilled_bytes() > 0 {
-            let count = count_with(logs, self.shared.config.tail_bytes_max / READ_AHEAD_SHARE);
-            Box::pin(self.read(&logs[..count])).await;
-        }
-        self.next.pop_front().flatten()
-    }
-
-    async fn read(&mut self, logs: &[(Rc<Log>, Hold)]) {
-        let extents: Vec<Vec<HeldExtent>> = logs.iter().map(|(log, _)| log.spiller().extents()).collect();
-        self.charge(logs.iter().map(|(log, _)| log.spiller().spilled_bytes()).sum());
-        let Ok(found) = read_extents(&self.shared.spill, &extents.concat(), IoClass::Raft).await else {
-            return self.next.resize(logs.len(), None);
-        };
-        let mut found = found.into_iter();
-        for ((log, _), extents) in logs.iter().zip(extents) {
-            let own: Vec<_> = found.by_ref().take(extents.len()).collect();
-            let decoded = extents.iter().zip(&own).map(|(held, bytes)| held.decode(bytes, log.id().replica).ok());
-            self.next.push_back(decoded.collect::<Option<Vec<_>>>().map(|all| all.into_iter().flatten().collect()));
-            rt::yield_if_needed().await;
-        }
-    }
-
-    fn charge(&mut self, bytes: u64) {
-        self.shared.tail_changed(std::mem::replace(&mut self.charged, bytes), bytes);
-    }
-}
-
-impl Drop for ReadAhead<'_> {
-    fn drop(&mut self) {
-        if self.charged > 0 {
-            self.charge(0);
-        }
-    }
-}
-
-/// Removes the files to which no log refers.
-pub(super) async fn remove_unused(shared: &SharedStorage) {
-    let unused = shared.spill.unused();
-    if unused.is_empty() {
-        return;
-    }
-    // The checkpoints that have dropped the extents may still wait for their commit.
-    if !rt::planted!("remove a spill file before its checkpoints are durable") {
-        shared.journal.flush_all().await;
-    }
-    for number in unused {
-        remove(shared, number).await;
-    }
-}
-
-async fn remove(shared: &SharedStorage, number: u64) {
-    if let Err(error) = shared.spill.remove(number).await {
-        tracing::warn!(%error, "a spill file could not be removed; trying again");
-    }
 }

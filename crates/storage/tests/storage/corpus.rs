@@ -182,20 +182,23 @@ fn references_are_read() {
     sim().run(check).finished();
 }
 
-/// Writes four logs whose first two batches are in a spill file, and does not stop the storage.
-async fn write_spilled() {
-    let config = StorageConfig { level_initial: FormatLevel::SECOND, ..spilling() };
+/// Writes four logs whose first two batches are in a kept file, and does not stop the storage.
+async fn write_kept() {
+    let config = StorageConfig { level_initial: FormatLevel::THIRD, kept_batch_bytes_max: 8 << 10, ..spilling() };
     let _dir = DataDir::open(&config, 1).await.expect("it opens");
     let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
-    storage.set_format_level(FormatLevel::SECOND);
+    storage.set_format_level(FormatLevel::THIRD);
     for replica in 1..=4 {
         let log = storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created");
+        log.writer().append(Term(2), LogEntry::Control { payload: Bytes::from_static(b"start") }).expect("it is taken");
         (0..3).for_each(|_| append(&log, 2));
     }
     storage.flush_all().await;
-    storage.logs().iter().for_each(|log| log.committed(Index(3)));
-    while storage.logs().iter().any(|log| log.drained().offset < Offset(4)) {
-        rt::sleep(std::time::Duration::from_millis(1)).await;
+    storage.logs().iter().for_each(|log| log.committed(Index(4)));
+    // The journal's first files become kept ones when later commits push them out.
+    while storage.stats().kept_file_bytes == 0 {
+        storage.logs()[0].writer().save_hard_state(StoredHardState { term: Term(2), vote: None });
+        rt::sleep(std::time::Duration::from_millis(10)).await;
     }
     storage.flush_all().await;
 }
@@ -211,17 +214,28 @@ fn spilling() -> StorageConfig {
 
 #[test]
 fn spill_files_are_read() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/spilled");
+    check_extents(Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/spilled"));
+}
+
+#[test]
+fn kept_files_are_read() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/kept");
     if std::env::var_os("AILURUS_WRITE_CORPUS").is_some() {
-        write_corpus(root.clone(), write_spilled);
+        write_corpus(root.clone(), write_kept);
     }
+    assert!(files_below(&root).iter().any(|path| path.extension().is_some_and(|extension| extension == "kept")));
+    check_extents(root);
+}
+
+/// Checks a directory with four logs, whose first two of three batches are in extents.
+fn check_extents(root: PathBuf) {
     let check = move || async move {
         load(&root).await;
         let _dir = DataDir::open(&spilling(), 1).await.expect("it opens");
         let (_storage, logs) = Storage::open(spilling(), ShardId(0)).await.expect("it opens");
-        assert_eq!(logs.len(), 4);
+        let ends: Vec<_> = logs.iter().map(|log| (log.segments_end().offset, log.drained().offset)).collect();
+        assert_eq!(ends, [(Offset(0), Offset(4)); 4]);
         for log in &logs {
-            assert_eq!((log.segments_end().offset, log.drained().offset), (Offset(0), Offset(4)));
             let expected: Vec<String> = (0..6).map(|offset| format!("{} in term 2", offset / 2 * 2)).collect();
             assert_eq!(values(log, Offset(0)).await, expected);
         }

@@ -252,9 +252,33 @@ enum Liar {
     Failing,
 }
 
+/// The kind of the random operations.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Mix {
+    /// All kinds are frequent, and most batches are large.
+    Even,
+    /// Appends come in bursts, and their batches stay in the journal's files.
+    Busy,
+}
+
+impl Mix {
+    fn config(self) -> StorageConfig {
+        let even = StorageConfig { write_caching_bytes_max: WRITE_CACHING_BYTES_MAX, ..StorageConfig::tiny("/data") };
+        match self {
+            Mix::Even => even,
+            Mix::Busy => StorageConfig {
+                kept_batch_bytes_max: 8 << 10,
+                spill_tail_bytes_max: 1 << 10,
+                cache_bytes: 8 << 10,
+                ..even
+            },
+        }
+    }
+}
+
 /// Opens the storage. Returns `None` if the disk failed meanwhile.
-async fn open(liar: Liar, level: FormatLevel) -> Option<(DataDir, Rc<Storage>, Vec<Rc<Log>>)> {
-    let config = StorageConfig { write_caching_bytes_max: WRITE_CACHING_BYTES_MAX, ..StorageConfig::tiny("/data") };
+async fn open(liar: Liar, mix: Mix, level: FormatLevel) -> Option<(DataDir, Rc<Storage>, Vec<Rc<Log>>)> {
+    let config = mix.config();
     let opened = async {
         let dir = DataDir::open(&config, 1).await?;
         let (storage, logs) = Storage::open(config, ShardId(0)).await?;
@@ -465,6 +489,22 @@ async fn act(dice: &mut Dice, storage: &Rc<Storage>, world: &World, next_replica
     }
 }
 
+/// Appends several entries to random logs, and commits them.
+async fn burst(dice: &mut Dice, storage: &Storage, world: &World) {
+    let logs = storage.logs();
+    for _ in 0..dice.below(8).min(8 * logs.len() as u64) {
+        let log = &logs[dice.below(logs.len() as u64) as usize];
+        if !log.failed() {
+            change(world, log, |model| append(dice, log, model, log.last_term().max(log.hard_state().term)));
+        }
+    }
+    storage.flush_all().await;
+    for log in logs.iter().filter(|log| !log.failed()) {
+        change(world, log, Model::ack_all);
+        log.committed(log.frontiers().durable);
+    }
+}
+
 async fn create(dice: &mut Dice, storage: &Rc<Storage>, world: &World, replica: u64) {
     let topic = TopicIdPartition { topic: TopicId(u128::from(replica) + 1), partition: PartitionId(0) };
     let id = LogId { replica: ReplicaId(replica), topic, owner_epoch: OwnerEpoch(0) };
@@ -520,7 +560,7 @@ fn change<T>(world: &World, log: &Log, change: impl FnOnce(&mut Model) -> T) -> 
 }
 
 /// Runs one machine several times, with crashes in between. Panics if durable data is lost.
-fn live(seed: u64, liar: Liar) {
+fn live(seed: u64, liar: Liar, mix: Mix) {
     let disk = DiskFaults {
         honour_flush: liar != Liar::Disk,
         honour_flush_all: !seed.is_multiple_of(3),
@@ -547,14 +587,18 @@ fn live(seed: u64, liar: Liar) {
         let (world, seed) = (world.clone(), dice.below(u64::MAX));
         let outcome = sim.run(move || async move {
             let mut dice = Dice::new(seed);
-            let Some((_dir, storage, logs)) = open(liar, level).await else { return };
+            let Some((_dir, storage, logs)) = open(liar, mix, level).await else { return };
             for log in &logs {
                 log.set_config(Policy::config(log.id().replica.0, dice.below(2) == 0));
                 log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
             }
             check_recovered(&logs, &world).await;
             for step in 0..dice.below(400) {
-                act(&mut dice, &storage, &world, next_replica + step).await;
+                if mix == Mix::Busy && dice.below(2) == 0 {
+                    burst(&mut dice, &storage, &world).await;
+                } else {
+                    act(&mut dice, &storage, &world, next_replica + step).await;
+                }
             }
             storage.shutdown().await;
             world.borrow_mut().values_mut().for_each(Model::ack_all);
@@ -569,7 +613,8 @@ fn live(seed: u64, liar: Liar) {
     // The final check runs on a machine that does not crash.
     sim.disk().set_faults(DiskFaults { honour_flush: liar != Liar::Disk, ..DiskFaults::default() });
     sim.run(move || async move {
-        let (_dir, storage, logs) = open(liar, FormatLevel::NEWEST).await.expect("the disk does not fail any more");
+        let (_dir, storage, logs) =
+            open(liar, mix, FormatLevel::NEWEST).await.expect("the disk does not fail any more");
         check_recovered(&logs, &world).await;
         check_erased(&logs).await;
         storage.shutdown().await;
@@ -603,9 +648,9 @@ async fn check_erased(logs: &[Rc<Log>]) {
     }
 }
 
-fn live_all(seeds: std::ops::Range<u64>, liar: Liar) {
+fn live_all(seeds: std::ops::Range<u64>, liar: Liar, mix: Mix) {
     for seed in seeds {
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| live(seed, liar))) {
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| live(seed, liar, mix))) {
             eprintln!("seed {seed}");
             std::panic::resume_unwind(panic);
         }
@@ -614,35 +659,50 @@ fn live_all(seeds: std::ops::Range<u64>, liar: Liar) {
 
 #[test]
 fn durable_data_survives_every_crash() {
-    live_all(seeds(50), Liar::Nobody);
+    live_all(seeds(50), Liar::Nobody, Mix::Even);
+}
+
+#[test]
+fn kept_batches_survive_every_crash() {
+    live_all(seeds(20), Liar::Nobody, Mix::Busy);
+}
+
+#[test]
+fn kept_batches_survive_a_failing_disk() {
+    live_all(seeds(12), Liar::Failing, Mix::Busy);
 }
 
 /// A failed write to the journal ends the process, and a failed write to a segment takes its log
 /// offline. Neither loses durable data.
 #[test]
 fn durable_data_survives_a_failing_disk() {
-    live_all(seeds(30), Liar::Failing);
+    live_all(seeds(30), Liar::Failing, Mix::Even);
 }
 
 /// Shows that the crash test detects missing flushes: if flushes do nothing, durable data is lost.
 #[test]
 fn a_missing_flush_is_detected() {
     for liar in [Liar::Disk, Liar::Planted("omit every flush of the journal")] {
-        let noticed = (0..24).filter(|seed| catch_unwind(AssertUnwindSafe(|| live(*seed, liar))).is_err()).count();
+        let noticed =
+            (0..24).filter(|seed| catch_unwind(AssertUnwindSafe(|| live(*seed, liar, Mix::Even))).is_err()).count();
         assert!(noticed > 12, "{liar:?} lied, and only {noticed} of 24 seeds noticed");
     }
 }
 
-/// Shows that the crash test reaches early writes and spills, and each rule that protects them.
+/// Shows that the crash test reaches early writes, spills and kept files, and each rule that
+/// protects them.
 #[test]
 fn each_planted_bug_is_detected() {
-    for bug in [
-        "forget to flush an early write",
-        "discard early frames that the journal refers to",
-        "drain early frames that were truncated",
-        "forget to flush a spill file",
+    for (bug, mix) in [
+        ("forget to flush an early write", Mix::Even),
+        ("discard early frames that the journal refers to", Mix::Even),
+        ("drain early frames that were truncated", Mix::Even),
+        ("forget to flush a spill file", Mix::Even),
+        ("reuse a journal file with kept batches", Mix::Busy),
+        ("erase the bytes of an extent", Mix::Busy),
+        ("erase an extent before its checkpoint is durable", Mix::Busy),
     ] {
-        let is_noticed = |seed| catch_unwind(AssertUnwindSafe(|| live(seed, Liar::Planted(bug)))).is_err();
+        let is_noticed = |seed| catch_unwind(AssertUnwindSafe(|| live(seed, Liar::Planted(bug), mix))).is_err();
         assert!((0..400).any(is_noticed), "no seed has noticed: {bug}");
     }
 }

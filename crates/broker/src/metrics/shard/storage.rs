@@ -48,6 +48,24 @@ pub(crate) fn log_families(shards: &[ShardMetrics]) -> Vec<Family> {
             s.storage.drain.spilled_bytes
         }),
         gauges(shards, "ailurus_spill_file_bytes", "Size of all spill files.", |s| s.storage.spill_file_bytes as f64),
+        counters(
+            shards,
+            "ailurus_kept_bytes_total",
+            "Bytes that have stayed in the journal file in which they were flushed.",
+            |s| s.storage.drain.kept_bytes,
+        ),
+        gauges(
+            shards,
+            "ailurus_kept_bytes",
+            "Bytes of records that are only in files of the journal, and not in memory.",
+            |s| s.storage.kept_bytes as f64,
+        ),
+        gauges(
+            shards,
+            "ailurus_kept_file_bytes",
+            "Size of the kept files that have left the journal, with their holes.",
+            |s| s.storage.kept_file_bytes as f64,
+        ),
         counters(shards, "ailurus_segment_flushes_total", "Flushes of single segments.", |s| s.storage.drain.flushes),
         counters(shards, "ailurus_filesystem_flushes_total", "Flushes of the whole file system for many logs.", |s| {
             s.storage.drain.fs_flushes

@@ -16,7 +16,7 @@ use crate::log::epochs::EpochTable;
 use crate::log::replica_log::Log;
 use crate::recovery::checkpoint::Checkpoint;
 use crate::segment::{SegmentCheckpoint, SegmentError};
-use crate::spill::ListedExtents;
+use crate::spill::SpilledAt;
 
 /// How long a checkpoint waits to be written together with another commit. With a shorter time,
 /// each drain would cost a flush of its own.
@@ -142,8 +142,8 @@ impl<'a> Checkpointer<'a> {
         }
     }
 
-    /// Returns the ticket of the new checkpoint, and the extents that it lists.
-    fn add_to_journal(self, segments: SegmentCheckpoint) -> (JournalTicket, Option<ListedExtents>) {
+    /// Returns the ticket of the new checkpoint, and the extents that it names.
+    fn add_to_journal(self, segments: SegmentCheckpoint) -> (JournalTicket, Option<SpilledAt>) {
         let checkpoint = self.current(&segments);
         let (term, drained) = (checkpoint.drained.term, checkpoint.drained.index);
         let encoded = checkpoint.encode();
@@ -161,9 +161,8 @@ impl<'a> Checkpointer<'a> {
     pub(super) fn current(self, segments: &SegmentCheckpoint) -> Checkpoint {
         let known = self.log.hooks().state_at(|| self.log.committed_end());
         let state = self.log.state();
-        let extents = state.spilled.extents().iter().map(|held| held.extent);
-        let extents: Vec<_> = extents.filter(|extent| extent.end_index > segments.end.index).collect();
-        let drained = if extents.is_empty() { segments.end } else { state.drained() };
+        let extents = state.spilled.list_after(segments.end.index);
+        let drained = if extents.is_none() { segments.end } else { state.drained() };
         let rows = state.epochs.rows().iter().copied().filter(|row| row.index < drained.index).collect();
         Checkpoint {
             topic: self.log.id().topic,
@@ -175,7 +174,7 @@ impl<'a> Checkpointer<'a> {
             state: known.map(|bytes| (state.committed(), bytes)).or_else(|| state.recovered.clone()),
             segments: Bytes::from(segments.encode()),
             controls: state.controls_before(drained.index),
-            spilled: (!extents.is_empty()).then(|| ListedExtents { shard: self.log.shared().spill.shard(), extents }),
+            spilled: extents.map(|extents| SpilledAt { shard: self.log.shared().spill.shard(), extents }),
         }
     }
 }

@@ -4,15 +4,23 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::Units;
+use ailurus_model::Offset;
 use ailurus_rt as rt;
 
 use crate::error::StorageError;
 use crate::log::budget::Hold;
 use crate::log::replica_log::Log;
 use crate::log::state::LogStatus;
-use crate::segment::{DrainRound, SegmentCheckpoint, SegmentError, SegmentFrame, TailFacts};
-use crate::shared::extra_memory::TailGrowth;
-use crate::spill::read_frames;
+use crate::segment::{DrainRound, FrameOrigin, SegmentCheckpoint, SegmentError, SegmentFrame, TailFacts};
+use crate::spill::{ExtentContent, read_content};
+
+/// The extents that a drain moves to the segments.
+pub(crate) enum DrainedExtents {
+    /// The first extents of the log, which the caller has read. None was added since.
+    Read(ExtentContent),
+    /// Those that [`super::spill::Spiller::next_to_drain`] returns for this step.
+    Unread(u64),
+}
 
 /// A part of the tail that was written to segments but is not flushed there yet. Holds the lock
 /// that keeps drains and checkpoints of this log apart.
@@ -41,10 +49,14 @@ impl Drainer<'_> {
         self.log.state().tail.cost()
     }
 
-    /// Returns the cost of the tail, and for how long it has grown at the time `now`.
-    pub(crate) fn tail_growth(self, now: rt::Instant) -> TailGrowth {
-        let state = self.log.state();
-        TailGrowth { bytes: state.tail.cost(), age: now - state.growing_since }
+    /// Returns the time since the tail was empty or has lost entries.
+    pub(crate) fn tail_age(self) -> Duration {
+        self.log.state().growing_since.elapsed()
+    }
+
+    /// Returns the time since the last append.
+    pub(crate) fn idle_time(self) -> Duration {
+        self.log.state().last_append.elapsed()
     }
 
     /// Returns whether the log has entries that may be drained.
@@ -65,14 +77,15 @@ impl Drainer<'_> {
     /// Returns whether the log's configuration requires that the tail is drained or the growing
     /// segment is closed now, although nothing is appended.
     pub(crate) fn is_overdue(self, now_ms: i64) -> bool {
-        let bytes = if self.is_drainable() { self.log.state().spilled.bytes() + self.tail_cost() } else { 0 };
+        let is_whole = self.is_drainable() && !self.log.has_backlog();
+        let bytes = if is_whole { self.log.state().spilled.bytes() + self.tail_cost() } else { 0 };
         let (since_ms, is_spilled) = (self.log.state().tail_since_ms, !self.log.state().spilled.is_empty());
         !self.log.failed() && self.log.segments().writer().is_overdue(now_ms, TailFacts { bytes, since_ms, is_spilled })
     }
 
-    /// Writes the spilled entries and the committed entries of the tail to segments, and closes the
-    /// last segment if this is due. Does not flush. Returns `None` if there is nothing to flush.
-    /// `spilled` has the spilled entries if the caller has read them, and none was added since.
+    /// Writes `extents` to segments, and the committed entries of the tail if no extent is left
+    /// before them. Closes the last segment if this is due. Does not flush. Returns `None` if there
+    /// is nothing to flush.
     ///
     /// # Errors
     /// [`SegmentError`]. Any error other than a lack of disk space or file handles takes the log
@@ -80,7 +93,7 @@ impl Drainer<'_> {
     pub(crate) async fn drain(
         self,
         hold: Hold,
-        spilled: Option<Vec<SegmentFrame>>,
+        extents: DrainedExtents,
         round: &DrainRound,
     ) -> Result<Option<Drained>, SegmentError> {
         if self.log.maintenance().is_frozen() {
@@ -92,44 +105,62 @@ impl Drainer<'_> {
                 true => Some(Box::pin(self.log.early_writer().withdraw()).await),
                 false => None,
             };
-        let spilled = match spilled {
-            Some(frames) => frames,
-            None if self.log.failed() || self.log.state().spilled.is_empty() => Vec::new(),
-            None => Box::pin(self.read_spilled()).await.map_err(|error| self.log.failed_if(error))?,
-        };
-        let (frames, since_ms) = {
-            let state = self.log.state();
-            if state.status != LogStatus::Open {
-                return Ok(None);
+        let content = match extents {
+            DrainedExtents::Read(content) => Some(content),
+            DrainedExtents::Unread(_) if self.log.failed() || self.log.state().spilled.is_empty() => None,
+            DrainedExtents::Unread(step_bytes) => {
+                Box::pin(self.read_extents(step_bytes)).await.map_err(|error| self.log.failed_if(error))?
             }
-            let upto = self.log.budget().drain_limit(&state, hold);
-            // Some entries may already be in the segments, if an earlier round wrote them but could
-            // not flush them.
-            let written = self.log.segments().end().index;
-            let frames = spilled.into_iter().chain(state.tail.frames_until(upto));
-            (frames.filter(|frame| frame.index >= written).collect::<Vec<SegmentFrame>>(), state.tail_since_ms)
         };
+        if self.log.state().status != LogStatus::Open {
+            return Ok(None);
+        }
+        let (frames, origin) = self.frames(content, hold).map_err(|error| self.log.failed_if(error))?;
         let bytes = frames.iter().map(SegmentFrame::encoded_len).sum();
-        let written = self.write_segments(&frames, since_ms, round).await;
+        let written = self.write_segments(&frames, origin, round).await;
         let rolled = written.map_err(|error| self.log.failed_if(error))?;
         let is_new = !frames.is_empty() || rolled || self.log.segments().end().index > self.log.segments_end().index;
         Ok(is_new.then(|| Drained { log: self.log.clone(), bytes, _maintenance: maintenance }))
     }
 
-    async fn read_spilled(self) -> Result<Vec<SegmentFrame>, SegmentError> {
-        let extents = self.log.state().spilled.extents().to_vec();
-        read_frames(&self.log.shared().spill, self.log.id().replica, &extents, rt::IoClass::Raft).await
+    async fn read_extents(self, step_bytes: u64) -> Result<Option<ExtentContent>, SegmentError> {
+        let Some(span) = self.log.spiller().next_to_drain(step_bytes) else { return Ok(None) };
+        read_content(self.log.id().replica, &span.extents, rt::IoClass::Raft).await.map(Some)
+    }
+
+    /// Returns the frames that continue the segments: those of `content`, and those of the tail if
+    /// they follow.
+    fn frames(
+        self,
+        content: Option<ExtentContent>,
+        hold: Hold,
+    ) -> Result<(Vec<SegmentFrame>, FrameOrigin), SegmentError> {
+        // Some entries may already be in the segments, if an earlier round wrote them but could not
+        // flush them.
+        let (state, written) = (self.log.state(), self.log.segments().end());
+        let end = content.as_ref().map_or(written.index, |content| content.end().index.max(written.index));
+        let (mut frames, damages) =
+            content.map(|content| content.frames_from(written)).transpose()?.unwrap_or_default();
+        damages.iter().for_each(|damage| self.log.note_damage(damage));
+        let has_tail = end >= state.drained().index;
+        if has_tail {
+            let in_tail = state.tail.frames_until(self.log.budget().drain_limit(&state, hold));
+            frames.extend(in_tail.into_iter().filter(|frame| frame.index >= written.index));
+        }
+        // Old extents would otherwise find each of their segments too old for further entries.
+        let now_ms = if has_tail || frames.is_empty() { rt::unix_ms() } else { state.tail_since_ms };
+        Ok((frames, FrameOrigin { since_ms: state.tail_since_ms, now_ms, cached_from: state.drained().index }))
     }
 
     /// Appends `frames` to the segments. Returns whether the last segment was closed afterwards.
     async fn write_segments(
         self,
         frames: &[SegmentFrame],
-        since_ms: i64,
+        origin: FrameOrigin,
         round: &DrainRound,
     ) -> Result<bool, SegmentError> {
-        self.log.segments().writer().append_within(frames, since_ms, round).await?;
-        self.log.segments().writer().roll_if_due(rt::unix_ms()).await
+        self.log.segments().writer().append_within(frames, origin, round).await?;
+        self.log.segments().writer().roll_if_due(origin.now_ms).await
     }
 
     /// Flushes the log's segments.
@@ -140,12 +171,52 @@ impl Drainer<'_> {
         self.log.segments().flusher().flush().await.map_err(|error| self.log.failed_if(error))
     }
 
-    /// Drains and flushes all committed entries, whatever the hold.
+    /// Drains and flushes all committed entries, whatever the hold; see [`Drainer::drain_through`].
     pub(in crate::log) async fn drain_committed(self) -> Result<(), StorageError> {
-        if let Some(_drained) = self.drain(Hold::Ignore, None, &DrainRound::new(false)).await? {
+        self.drain_through(Offset(i64::MAX)).await?;
+        self.log.check_open()
+    }
+
+    /// Drains and flushes committed entries until the segments contain `offset`, or all of them.
+    /// Gives up on a backlog that producers fill nearly as fast as it is drained.
+    pub(in crate::log) async fn drain_through(self, offset: Offset) -> Result<(), SegmentError> {
+        self.drain_backlog(offset).await?;
+        if self.log.segments_end().offset <= offset {
+            self.drain_step(0).await?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Drainer::drain_through`], and ends as soon as the log has no backlog.
+    ///
+    /// # Errors
+    /// As [`Drainer::drain`].
+    pub(crate) async fn drain_backlog(self, offset: Offset) -> Result<(), SegmentError> {
+        let shared = self.log.shared();
+        let (mut pass_end, mut pass_bytes) = (self.log.drained().index, self.log.spiller().spilled_bytes());
+        while self.log.has_backlog() && self.log.segments_end().offset <= offset {
+            if self.log.segments_end().index >= pass_end {
+                if self.log.spiller().spilled_bytes() > pass_bytes / 2 {
+                    break;
+                }
+                (pass_end, pass_bytes) = (self.log.drained().index, self.log.spiller().spilled_bytes());
+            }
+            // Between two steps, a spill of the tail gets its turn.
+            let _turn = shared.drains.acquire(1).await;
+            if !self.drain_step(shared.config.drain_bytes).await? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Drains and flushes once. Returns false if there was nothing to flush.
+    async fn drain_step(self, step_bytes: u64) -> Result<bool, SegmentError> {
+        let drained = self.drain(Hold::Ignore, DrainedExtents::Unread(step_bytes), &DrainRound::new(false)).await?;
+        if drained.is_some() {
             self.log.checkpointer().finish_drain(self.flush_segments().await?);
         }
-        self.log.check_open()
+        Ok(drained.is_some())
     }
 
     /// Frees the disk space that the log has reserved for early writes, unless it was busy within

@@ -3,7 +3,7 @@
 //! Modules in reading order:
 //! - `state`: the maintenance lock, and the requests for the tasks.
 //! - `checkpoint`, `drain`: moving entries to segments, and recording this in the journal.
-//! - `spill`: moving them to a shared file first.
+//! - `spill`: moving them to extents first.
 //! - `recycle`: freeing old journal files.
 //! - `retention`, `compact`, `erase`: deleting records, and erasing their bytes.
 //! - `handover`: how a log enters and leaves a shard.

@@ -1,8 +1,7 @@
 //! Retention: deletes records by age and size, and everything before the log start.
 //!
-//! Segments are deleted as a whole, the tail batch by batch. So a log that is written slowly need
-//! not be drained for its retention. This costs entries in the shared journal, but no file and no
-//! flush of its own.
+//! Segments and extents are deleted as a whole, the tail batch by batch. So no log is drained for
+//! its retention. This costs entries in the shared journal, but no file and no flush of its own.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -11,11 +10,13 @@ use ailurus_model::{Index, Offset};
 
 use crate::config::LogConfig;
 use crate::log::replica_log::Log;
-use crate::log::spilled::bytes_of;
 use crate::log::state::LogState;
 use crate::log::tail::TailEntry;
 use crate::position::{LogPosition, LogStart};
 use crate::segment::SegmentError;
+use crate::segment::retention::plan::{RetentionFacts, RetentionLimits, RetentionPlan};
+use crate::segment::retention::truncate::UndrainedBytes;
+use crate::spill::HeldExtent;
 
 /// Applies retention to one log.
 #[derive(Clone, Copy)]
@@ -43,8 +44,8 @@ impl LogRetention<'_> {
             return Ok(false);
         }
         let high_watermark = self.log.offset_after(self.log.state().committed()).min(self.kept_from());
-        let in_segments =
-            self.log.segments().retention().new_start(now_ms, high_watermark, &|| self.undrained_bytes()).await;
+        let undrained = || UndrainedBytes { all: self.undrained_bytes(), are_growing: !self.log.has_backlog() };
+        let in_segments = self.log.segments().retention().new_start(now_ms, high_watermark, &undrained).await;
         let in_segments = in_segments.map_err(|error| self.log.failed_with_segments(error))?;
         let end = self.log.segments().end();
         // Records in the tail can only be deleted if all segments before it are deleted.
@@ -100,21 +101,30 @@ impl LogRetention<'_> {
         let written = self.log.segments().end().index;
         let state = self.log.state();
         let entries = state.tail.entries().iter().filter(|entry| entry.frame.index >= written);
-        let spilled = state.spilled.extents();
-        let spilled = bytes_of(&spilled[spilled.partition_point(|held| held.extent.end_index <= written)..]);
+        let spilled = state.spilled.bytes_from(state.spilled.place_of_index(written));
         spilled + entries.map(|entry| entry.frame.encoded_len()).sum::<u64>()
     }
 
-    /// Returns the position after the expired batches at the front of the tail. The extents before
-    /// it expire all together.
+    /// Returns the position after the expired extents, and after the expired batches at the front
+    /// of the tail if no extent is left.
     fn expired_in_tail(self, now_ms: i64) -> Option<LogStart> {
         let (config, state) = (self.log.borrow_config(), self.log.state());
         let trusted = |ms: i64| if ms > config.trusted_until(now_ms) { state.tail_since_ms } else { ms };
-        let spilled = state.spilled.max_timestamp().map(trusted);
-        if spilled.is_some_and(|youngest_ms| !is_expired(&config, youngest_ms, now_ms)) {
+        let (upto, kept_from) = (state.committed(), self.kept_from());
+        if !config.delete || state.spilled.is_listed() {
             return None;
         }
-        let (upto, kept_from) = (state.committed(), self.kept_from());
+        let limits = RetentionLimits { ms: config.retention_ms, bytes: config.retention_bytes };
+        let mut plan = RetentionPlan::new(limits, self.undrained_bytes(), now_ms, kept_from);
+        let goes = |held: &&HeldExtent| {
+            let is_known = (0..=config.trusted_until(now_ms)).contains(&held.max_timestamp);
+            let youngest_ms = if is_known { held.max_timestamp } else { held.spilled_ms() };
+            plan.next_goes(&RetentionFacts { end: held.end.offset, bytes: held.bytes.into(), youngest_ms })
+        };
+        let spilled = state.spilled.extents().take_while(goes).last().map(|held| held.end);
+        if !state.spilled.is_empty() && spilled != Some(state.drained()) {
+            return spilled;
+        }
         let committed =
             state.tail.entries().iter().take_while(|entry| entry.last <= upto && entry.end_offset <= kept_from);
         // Control entries hold no records. They are deleted together with the next batch.
@@ -124,7 +134,7 @@ impl LogRetention<'_> {
             if entry.max_timestamp >= 0 { trusted(entry.max_timestamp) } else { state.tail_since_ms }
         };
         let last = batches.take_while(|entry| is_expired(&config, youngest_ms(entry), now_ms)).last();
-        last.map(TailEntry::end).or(spilled.map(|_| state.drained()))
+        last.map(TailEntry::end).or(spilled)
     }
 
     /// Removes segments and tail entries that lie completely before the durable log start. Removed
@@ -170,9 +180,11 @@ fn is_expired(config: &LogConfig, youngest_ms: i64, now_ms: i64) -> bool {
 }
 
 /// Returns the position after the last tail entry that lies completely before the durable log
-/// start, or else that after the extents, if they all do.
+/// start, or else that after the last such extent.
 fn tail_end_before_start(state: &LogState) -> Option<LogPosition> {
     let start: Index = state.durable_start().index;
-    let after_extents = Some(state.drained()).filter(|end| end.index <= start && !state.spilled.is_empty());
+    let is_known = |end: &LogPosition| !state.spilled.is_listed() || *end == state.drained();
+    let after_extents =
+        state.spilled.extents().map(|held| held.end).take_while(|end| end.index <= start).last().filter(is_known);
     state.tail.entries().iter().take_while(|entry| entry.last < start).last().map(TailEntry::end).or(after_extents)
 }

@@ -99,10 +99,10 @@ impl SegmentReader {
     }
 
     /// Records that a consumer has read `from..to`, and releases the cached batches that it was the
-    /// last one to read.
-    pub(crate) fn note_consumer(&self, from: Offset, to: Offset) {
+    /// last one to read. The log's tail begins at `tail_start`.
+    pub(crate) fn note_consumer(&self, from: Offset, to: Offset, tail_start: Offset) {
         self.cache.on_read(from, to);
-        if from < to && from < self.source.end().offset {
+        if from < to && from < tail_start {
             self.cache.release(from, to);
         }
     }
@@ -110,6 +110,24 @@ impl SegmentReader {
     /// Records that consumers may come for the batches before `end`, although none is known.
     pub(crate) fn offer_until(&self, end: Offset) {
         self.cache.offer_until(end);
+    }
+
+    /// Returns the cached batches of extents; see [`super::cache::BatchCache::get`].
+    pub(crate) fn cached(&self, from: Offset, below: Offset, max_bytes: usize) -> Vec<CachedBatch> {
+        self.cache.get(from, below, max_bytes)
+    }
+
+    /// Offers the `frames` from `start` on to the cache, which leave the tail for extents.
+    pub(crate) fn cache_spilled(&self, start: Offset, frames: &[SegmentFrame]) {
+        self.cache.cache_drained(start, frames, &frames.iter().map(SegmentFrame::header).collect::<Vec<_>>());
+    }
+
+    /// Caches consecutive `batches` that were read from extents.
+    pub(crate) fn cache_read(&self, batches: Vec<CachedBatch>) {
+        let bytes = batches.iter().map(|batch| batch.bytes.len() as u64).sum();
+        if let Some(start) = batches.first().map(|first| first.base) {
+            self.cache.insert(start, batches, bytes);
+        }
     }
 
     fn answer(

@@ -5,4 +5,4 @@
 //! - `truncate`: collects the facts for the plan, and removes the files.
 
 pub mod plan;
-pub(super) mod truncate;
+pub(crate) mod truncate;

@@ -15,6 +15,15 @@ use crate::segment::list::{Growing, Segment};
 use crate::segment::read::log_cache::LogCache;
 use crate::segment::{LogPosition, SegmentError};
 
+/// The entries of a log that are not in segments yet.
+#[derive(Clone, Copy)]
+pub(crate) struct UndrainedBytes {
+    /// Their size in bytes.
+    pub(crate) all: u64,
+    /// Whether they count as a part of the growing segment.
+    pub(crate) are_growing: bool,
+}
+
 /// Finds and removes the segments that one log need not keep.
 pub(crate) struct SegmentRetention<'a> {
     files: &'a SegmentFiles,
@@ -75,8 +84,8 @@ impl<'a> SegmentRetention<'a> {
     /// Returns the new log start that retention by time and size requires; `None` if nothing is to
     /// be removed. The caller writes it to the journal and then passes it to
     /// [`SegmentRetention::truncate_prefix`]. `tail_bytes` returns the size of the entries that are
-    /// not in segments yet, which count as a part of the growing segment. It is called whenever the
-    /// sizes of the segments are read, because a drain moves bytes from one to the other.
+    /// not in segments yet. It is called whenever the sizes of the segments are read, because a
+    /// drain moves bytes from one to the other.
     ///
     /// # Errors
     /// As `SegmentReader::read`.
@@ -84,7 +93,7 @@ impl<'a> SegmentRetention<'a> {
         &self,
         now_ms: i64,
         high_watermark: Offset,
-        tail_bytes: &dyn Fn() -> u64,
+        tail_bytes: &dyn Fn() -> UndrainedBytes,
     ) -> Result<Option<LogPosition>, SegmentError> {
         self.files.retry_if_changed(async || self.try_retention(now_ms, high_watermark, tail_bytes).await).await
     }
@@ -93,10 +102,10 @@ impl<'a> SegmentRetention<'a> {
         &self,
         now_ms: i64,
         high_watermark: Offset,
-        tail_bytes: &dyn Fn() -> u64,
+        tail_bytes: &dyn Fn() -> UndrainedBytes,
     ) -> Result<Option<LogPosition>, SegmentError> {
         let (mut plan, closed, trusted_ms) = {
-            let tail_bytes = tail_bytes();
+            let tail_bytes = tail_bytes().all;
             let list = self.files.list();
             let config = list.config();
             if !config.delete {
@@ -137,7 +146,7 @@ impl<'a> SegmentRetention<'a> {
             ailurus_rt::yield_if_needed().await;
         }
         let growing = {
-            let tail_bytes = tail_bytes();
+            let tail_bytes = Some(tail_bytes()).filter(|tail| tail.are_growing).map_or(0, |tail| tail.all);
             let list = self.files.list();
             // If the segment was closed in the meantime, it is checked the next time.
             let growing = list.growing().filter(|growing| growing.has_records() && list.closed().len() == closed.len());

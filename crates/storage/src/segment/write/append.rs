@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::path::{Path, PathBuf};
 
 use ailurus_base::sync::Units;
-use ailurus_model::Offset;
+use ailurus_model::{Index, Offset};
 use ailurus_rt::{File, IoClass};
 
 use super::blocks::BlockWriter;
@@ -50,6 +50,19 @@ impl DrainRound {
     }
 }
 
+/// The times of the frames that a drain appends, and which of them come from memory.
+#[derive(Clone, Copy)]
+pub(crate) struct FrameOrigin {
+    /// The time at which the first frame was appended to the log, in ms since 1970. If a new
+    /// segment begins with this frame, its age counts from that time.
+    pub(crate) since_ms: i64,
+    /// The time at which the age of the growing segment is judged.
+    pub(crate) now_ms: i64,
+    /// The frames before this index come from extents. They do not enter the cache, because they
+    /// are old and may be damaged.
+    pub(crate) cached_from: Index,
+}
+
 /// Appends to the growing segment of one log, and closes it. It does not flush.
 pub struct SegmentWriter<'a> {
     files: &'a SegmentFiles,
@@ -74,19 +87,19 @@ impl<'a> SegmentWriter<'a> {
     /// If the frames do not follow the end of the segments and each other. The journal assigns
     /// their indexes.
     pub async fn append(&self, frames: &[SegmentFrame]) -> Result<(), SegmentError> {
-        self.append_within(frames, ailurus_rt::unix_ms(), &DrainRound::new(false)).await
+        let now_ms = ailurus_rt::unix_ms();
+        let origin = FrameOrigin { since_ms: now_ms, now_ms, cached_from: Index::ZERO };
+        self.append_within(frames, origin, &DrainRound::new(false)).await
     }
 
-    /// Like [`SegmentWriter::append`], for a drain of several logs. `since_ms` is the time at which
-    /// the first frame was appended to the log. If a new segment begins with this frame, its age
-    /// counts from that time.
+    /// Like [`SegmentWriter::append`], for a drain of several logs.
     ///
     /// # Errors
     /// As [`SegmentWriter::append`].
     pub(crate) async fn append_within(
         &self,
         frames: &[SegmentFrame],
-        since_ms: i64,
+        origin: FrameOrigin,
         round: &DrainRound,
     ) -> Result<(), SegmentError> {
         self.files.check_online()?;
@@ -99,7 +112,7 @@ impl<'a> SegmentWriter<'a> {
         let lock = self.files.lock().await?;
         done += self.add_early(&frames[done..], &headers[done..]);
         while done < frames.len() {
-            let appended = self.append_some(&lock, &frames[done..], &headers[done..], since_ms, round).await;
+            let appended = self.append_some(&lock, &frames[done..], &headers[done..], origin, round).await;
             done += self.files.fail_on_error(appended)?;
             ailurus_rt::yield_if_needed().await;
         }
@@ -143,10 +156,10 @@ impl<'a> SegmentWriter<'a> {
         lock: &Units,
         frames: &[SegmentFrame],
         headers: &[FrameHeader],
-        since_ms: i64,
+        origin: FrameOrigin,
         round: &DrainRound,
     ) -> Result<usize, SegmentError> {
-        let (now, first) = (ailurus_rt::unix_ms(), headers[0].frame_len());
+        let (now, first) = (origin.now_ms, headers[0].frame_len());
         let (roll, small) = {
             let list = self.files.list();
             (must_roll(&list, first, now, round.rolls_left.get() > 0), close_at(&list, true) < HURRIED_BYTES)
@@ -156,11 +169,11 @@ impl<'a> SegmentWriter<'a> {
             self.roll(lock).await?;
         }
         if self.files.list().growing().is_none() {
-            self.start_segment(&frames[0], since_ms).await?;
+            self.start_segment(&frames[0], origin.since_ms).await?;
         }
         let count = how_many_fit(&self.files.list(), headers, round.rolls_left.get() > 0);
         self.write(&frames[..count], round.is_behind, IoClass::Raft).await?;
-        self.note(&frames[..count], &headers[..count]);
+        self.note(&frames[..count], &headers[..count], origin.cached_from);
         Ok(count)
     }
 
@@ -417,14 +430,17 @@ impl<'a> SegmentWriter<'a> {
     }
 
     /// Adds the written frames to the list, the index and the cache.
-    fn note(&self, frames: &[SegmentFrame], headers: &[FrameHeader]) {
-        let start = self.files.end().offset;
+    fn note(&self, frames: &[SegmentFrame], headers: &[FrameHeader], cached_from: Index) {
+        let old = frames.partition_point(|frame| frame.index < cached_from);
+        let start = headers[..old].last().map_or(self.files.end().offset, |header| header.end().offset);
         let mut list = self.files.list_mut();
         for header in headers {
             list.push(header);
         }
         drop(list);
-        self.cache.cache_drained(start, frames, headers);
+        if old < frames.len() {
+            self.cache.cache_drained(start, &frames[old..], &headers[old..]);
+        }
     }
 
     fn growing<T>(&self, with: impl FnOnce(&mut Growing) -> T) -> T {

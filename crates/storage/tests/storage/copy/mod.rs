@@ -183,7 +183,9 @@ fn damaged_segments_are_replaced() {
         let mut sim = sim(seed);
         let prepare = move || async move {
             let ((_dir, storage), history) = (open(1).await, History::random(60));
-            history.commit(&storage, &log_of(&storage, 1, config(false)).await, 0..60).await;
+            let log = log_of(&storage, 1, config(false)).await;
+            history.commit(&storage, &log, 0..60).await;
+            drop(log.copy_receiver().begin_extension().await.expect("all entries move to segments"));
             rest().await;
             storage.shutdown().await;
             let (segments, first) = (files("log"), below(files("log").len()));

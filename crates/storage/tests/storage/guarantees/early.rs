@@ -94,8 +94,9 @@ fn journaled_share(level: FormatLevel, len: usize, count: usize) -> f64 {
 
 #[test]
 fn busy_logs_bypass_the_journal() {
-    for (len, count) in [(64 << 10, 1), (16 << 10, 4)] {
-        let share = journaled_share(FormatLevel::NEWEST, len, count);
+    // At the newest level, smaller batches stay in the journal instead.
+    for (level, len, count) in [(FormatLevel::NEWEST, 64 << 10, 1), (FormatLevel::SECOND, 16 << 10, 4)] {
+        let share = journaled_share(level, len, count);
         assert!(share < 0.02, "{count} batches of {len} bytes: {share}");
     }
 }

@@ -144,7 +144,7 @@ fn thousands_of_slow_logs_write_no_file_for_each_record() {
 #[test]
 fn the_drains_of_a_busy_log_do_not_check_all_idle_logs() {
     let test = || async {
-        let config = StorageConfig { drain_bytes: 16 << 10, ..StorageConfig::new("/data") };
+        let config = StorageConfig { drain_bytes: 16 << 10, kept_bytes_max: 0, ..StorageConfig::new("/data") };
         let (_dir, storage, _) = open_with(config).await.expect("it opens");
         for replica in 2..1100 {
             storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created");

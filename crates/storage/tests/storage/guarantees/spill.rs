@@ -13,7 +13,7 @@ const LEN: usize = 300;
 /// files stay.
 fn config() -> StorageConfig {
     let roomy = StorageConfig { journal_bytes_max: 4 << 20, spill_bytes_max: 4 << 20, spill_files_max: 64, ..tiny() };
-    StorageConfig { drain_idle: Duration::from_secs(3600), tail_bytes_max: 128 << 10, ..roomy }
+    StorageConfig { kept_bytes_max: 0, drain_idle: Duration::from_secs(3600), tail_bytes_max: 128 << 10, ..roomy }
 }
 
 pub(super) async fn create(storage: &Rc<Storage>, count: u64, config: &LogConfig) -> Vec<Rc<Log>> {
@@ -74,7 +74,7 @@ fn bytes_per_drain(level: FormatLevel) -> (u64, u64) {
         let config = StorageConfig {
             tail_bytes_max: 2 << 20,
             drain_bytes: 128 << 10,
-            tail_extra_bytes_max: 0,
+            kept_bytes_max: 0,
             spill_bytes_max: 32 << 20,
             ..StorageConfig::new("/data")
         };
@@ -110,7 +110,7 @@ fn producers_follow_the_emptying_of_spill_files() {
     let run = |is_planted| {
         let measure = || async {
             let (tail_bytes_max, drain_bytes, spill_bytes_max) = (1 << 20, 64 << 10, 16 << 20);
-            let usual = StorageConfig { tail_extra_bytes_max: 0, ..StorageConfig::new("/data") };
+            let usual = StorageConfig { kept_bytes_max: 0, ..StorageConfig::new("/data") };
             let config = StorageConfig { tail_bytes_max, drain_bytes, spill_bytes_max, ..usual };
             let _dir = DataDir::open(&config, 1).await.expect("it opens");
             let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
@@ -210,37 +210,19 @@ fn retention_deletes_spilled_records() {
 }
 
 #[test]
-fn deleted_records_leave_the_spill_files_in_time() {
-    const WITHIN: Duration = Duration::from_secs(2);
-    for removes_log in [false, true] {
-        let test = move || async move {
-            let (_dir, storage, logs) = with_extents(LogConfig { erase_within: WITHIN, ..LogConfig::keeping() }).await;
-            rt::sleep(2 * WITHIN).await;
-            assert!(!spill_files().await.is_empty(), "the files stay while nothing is deleted");
-            match removes_log {
-                true => storage.remove_log(ReplicaId(1)).await.expect("it is removed"),
-                false => logs[0].writer().set_log_start(logs[0].start_at(Offset(1))).await.expect("it is open"),
-            }
-            rt::sleep(WITHIN).await;
-            assert_eq!((spill_files().await, offsets(&logs[1]).await), (vec![], vec![0, 1, 2, 3, 4]));
-        };
-        sim(1, DiskFaults::default()).run(test).finished();
-    }
-}
-
-#[test]
-fn a_damaged_extent_takes_only_its_log_offline() {
+fn a_damaged_extent_loses_only_its_records() {
     let test = || async {
         let path = spill_files().await.remove(0);
         let mut bytes = rt::fs::read(&path).await.expect("it is there");
         bytes[200] ^= 1;
         rt::fs::write_durably(&path, &bytes).await.expect("it is written");
         let (_dir, storage, logs) = open_with(config()).await.expect("it opens");
-        until(|| logs[1..].iter().all(|log| log.segments_end() == log.drained())).await;
-        let offline = storage.take_offline();
-        assert!(logs[0].failed() && offline.len() == 1, "{offline:?}");
+        until(|| logs.iter().all(|log| log.segments_end() == log.drained())).await;
+        let damage = logs[0].repair().damage(None).await.expect("the segment is read");
+        assert_eq!(damage.iter().map(|damage| damage.from..damage.to).collect::<Vec<_>>(), [Offset(0)..Offset(1)]);
+        let rest = logs[0].reader().read(Offset(1), Offset(5), 1 << 20, true).await.expect("it reads");
+        assert_eq!((rest.next, storage.damages().len()), (Offset(5), 1));
         assert_eq!(offsets(&logs[1]).await, [0, 1, 2, 3, 4]);
-        assert!(spill_files().await.contains(&path), "the file stays for a repair");
     };
     crashed_with_extents().run(test).finished();
 }

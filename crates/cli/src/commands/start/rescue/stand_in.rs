@@ -3,7 +3,8 @@
 //! Opening a data directory changes it: recovery writes to the journals and trims segments, and an
 //! older format or another number of shards is converted. The plan needs only the journals and the
 //! controller's log. So the segments of all other logs become sparse files of the same length,
-//! except for the parts that the journals refer to.
+//! except for the parts that the journals refer to. So do the kept files, which have only records of
+//! these logs.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the copy outlives the reactor that reads it")]
 
 use std::fs::{self, DirBuilder, File};
@@ -98,6 +99,7 @@ fn copy_dir(from: &Path, to: &Path, root: &Path) -> io::Result<()> {
             // A missing index is rebuilt when it is needed.
             Some("index") if is_hollow => {}
             Some("log") if is_hollow => File::create(&to)?.set_len(metadata.len())?,
+            Some("kept") => File::create(&to)?.set_len(metadata.len())?,
             _ => _ = fs::copy(&from, &to)?,
         }
     }

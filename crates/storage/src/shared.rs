@@ -3,9 +3,7 @@
 //! the signals between the logs and the background tasks of the shard.
 //!
 //! Every log holds a reference to it. It does not know the logs: a log reports by how much its own
-//! numbers changed, and this module adds them up. [`extra_memory`] raises the tails' budget.
-
-pub(crate) mod extra_memory;
+//! numbers changed, and this module adds them up.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -22,7 +20,6 @@ use crate::journal::Journal;
 use crate::offline::OfflineReports;
 use crate::segment::SegmentShard;
 use crate::spill::SpillFiles;
-use extra_memory::{ExtraMemory, TailGrowth};
 
 /// Stalled logs together may fill one part in this many of the tails' memory. A log is stalled if
 /// its entries are flushed here and not committed, for example because too few replicas are
@@ -30,6 +27,9 @@ use extra_memory::{ExtraMemory, TailGrowth};
 /// logs.
 const STALLED_SHARE: u64 = 2;
 const _: () = assert!(STALLED_SHARE >= 2, "logs that make progress keep at least half of the memory");
+
+/// Commits are delayed so that the free memory of the tails would last for this time.
+const FREE_MEMORY_LASTS: Duration = Duration::from_millis(200);
 
 /// Time from a restart until the first round of retention and compaction. The logs have their
 /// settings and their leaders by then.
@@ -47,7 +47,6 @@ pub(crate) struct SharedStorage {
     pub(crate) spill: SpillFiles,
     /// Memory of all tails in bytes.
     tail_bytes: Cell<u64>,
-    extra: Cell<ExtraMemory>,
     /// Uncommitted bytes of all stalled logs.
     stalled_bytes: Cell<u64>,
     /// Bytes that can be drained from large tails; see [`SharedStorage::has_full_round`].
@@ -87,6 +86,8 @@ pub struct DrainCounts {
     pub bytes: u64,
     /// Bytes written to spill files.
     pub spilled_bytes: u64,
+    /// Bytes that have left the tails and stay in the journal's files.
+    pub kept_bytes: u64,
     /// Number of times all logs were checked for a drain.
     pub scans: u64,
     /// Number of flushes of a single segment file.
@@ -115,7 +116,6 @@ impl SharedStorage {
             found_clean,
             clean_interval: Cell::new(config.clean_interval),
             clean_interval_changed: Notify::new(),
-            extra: Cell::new(ExtraMemory::new(&config)),
             config,
             journal,
             segments,
@@ -175,7 +175,7 @@ impl SharedStorage {
         if (held == 0 && now > 0) || (!self.is_pressing(held) && self.is_pressing(now)) {
             self.wake_drain();
         }
-        if held >= self.tail_bytes_max() && now < self.tail_bytes_max() {
+        if held >= self.config.tail_bytes_max && now < self.config.tail_bytes_max {
             self.journal.space_freed().notify_all();
         }
     }
@@ -185,48 +185,13 @@ impl SharedStorage {
         self.tail_bytes.get()
     }
 
-    /// Returns the memory of all tails at which producers wait, in bytes.
-    fn tail_bytes_max(&self) -> u64 {
-        self.config.tail_bytes_max.saturating_add(self.extra.get().allowed_bytes())
-    }
-
-    /// Returns the state of the extra memory for tails.
-    pub(crate) fn extra_memory(&self) -> ExtraMemory {
-        self.extra.get()
-    }
-
-    /// Adapts the extra memory and the size of the journal to the `tails` of all logs.
-    pub(crate) fn plan_extra_memory(&self, tails: impl Iterator<Item = TailGrowth>) {
-        let had_space = self.has_space();
-        self.extra.update(|extra| extra.with_tails(&self.config, self.tail_bytes.get(), tails));
-        self.journal.set_extra_tail_bytes(self.extra.get().allowed_bytes());
-        if !had_space && self.has_space() {
-            self.journal.space_freed().notify_all();
-        }
-    }
-
-    /// Plans no more extra memory, so that the drain reduces the tails and the journal to their
-    /// usual sizes.
-    pub(crate) fn end_extra_memory(&self) {
-        self.extra.update(ExtraMemory::ending);
-        self.wake_drain();
-    }
-
-    /// Returns the delay of commits for an append of `bytes` bytes, so that producers are not
-    /// faster than the drain. `is_small` says whether the tail may be spilled. Returns `None` if no
-    /// delay is needed.
-    pub(crate) fn delay_for(&self, bytes: usize, is_small: bool) -> Option<Duration> {
-        let free = self.tail_bytes_max().saturating_sub(self.tail_bytes.get());
-        let for_memory = self.extra.get().delay_for(self.half_without_stalled(), free, bytes as u64);
-        self.spill.delay_for(bytes).filter(|_| is_small).max(for_memory)
-    }
-
-    /// Sets the shard's share of the free disk space, in bytes.
-    pub(crate) fn set_free_space(&self, bytes: u64) {
-        self.segments.reservations.set_free_space(bytes);
-        // The journal's growth for the extra memory must not end that memory.
-        let grown = self.journal.stats().file_bytes.saturating_sub(self.config.journal_bytes_max);
-        self.extra.update(|extra| extra.with_disk_space(bytes.saturating_add(grown)));
+    /// Returns the delay of commits for an append of `bytes` bytes, or `None` if none is needed.
+    /// While spills wait for the gathering of extents, the rate of producers settles at that of the
+    /// gathering. Without the delay, they would stop for a whole spill.
+    pub(crate) fn delay_for(&self, bytes: usize) -> Option<Duration> {
+        let free = self.config.tail_bytes_max.saturating_sub(self.tail_bytes.get());
+        (free < self.config.tail_bytes_max / 2 && self.spill.is_behind())
+            .then(|| FREE_MEMORY_LASTS.mul_f64(bytes as f64 / free.max(bytes as u64).max(1) as f64))
     }
 
     /// Updates the budget of stalled logs after the uncommitted bytes of one of them changed from
@@ -276,9 +241,8 @@ impl SharedStorage {
         self.is_pressing(self.tail_bytes.get())
     }
 
-    /// Returns by how many bytes the tails exceed half of their usual memory, and the planned extra
-    /// memory. Stalled logs cannot be drained, so neither their bytes nor the memory that they take
-    /// counts.
+    /// Returns by how many bytes the tails exceed half of their memory. Stalled logs cannot be
+    /// drained, so neither their bytes nor the memory that they take counts.
     pub(crate) fn excess_bytes(&self) -> u64 {
         let (drainable, aim) = self.drainable(self.tail_bytes.get());
         drainable.saturating_sub(aim)
@@ -292,13 +256,8 @@ impl SharedStorage {
     /// Returns the part of `tail_bytes` that is not of stalled logs, and the size to which the
     /// drain limits it.
     fn drainable(&self, tail_bytes: u64) -> (u64, u64) {
-        let aim = self.half_without_stalled() + self.extra.get().planned_bytes();
-        (tail_bytes.saturating_sub(self.stalled_bytes.get()), aim)
-    }
-
-    /// Returns half of the usual memory that stalled logs leave, in bytes.
-    fn half_without_stalled(&self) -> u64 {
-        self.config.tail_bytes_max.saturating_sub(self.stalled_bytes.get()) / 2
+        let stalled = self.stalled_bytes.get();
+        (tail_bytes.saturating_sub(stalled), self.config.tail_bytes_max.saturating_sub(stalled) / 2)
     }
 
     /// Returns whether appends of clients are refused because the disk is full.
@@ -329,12 +288,12 @@ impl SharedStorage {
 
     /// Returns whether there is memory for more appends, both in the tails and in the journal.
     pub(crate) fn has_space(&self) -> bool {
-        self.tail_bytes.get() < self.tail_bytes_max() && self.journal.has_space()
+        self.tail_bytes.get() < self.config.tail_bytes_max && self.journal.has_space()
     }
 
     /// Returns whether the tails are below their limit without the bytes of stalled logs.
     pub(crate) fn has_space_without_stalled(&self) -> bool {
-        self.tail_bytes.get().saturating_sub(self.stalled_bytes.get()) < self.tail_bytes_max()
+        self.tail_bytes.get().saturating_sub(self.stalled_bytes.get()) < self.config.tail_bytes_max
     }
 
     /// Waits until there is memory for more appends. Also returns when the disk is full: appends

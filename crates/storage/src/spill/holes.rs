@@ -1,0 +1,228 @@
+//! Erases the *garbage* of a shared file: all records that no extent has any more, or ever had.
+//!
+//! Whole blocks become a hole. In a block that also has other bytes, the garbage is overwritten
+//! with zeros. A crash during this write loses nothing, because the other bytes are the same in
+//! both versions. Nothing is flushed: after a start, all files count as having garbage.
+
+use std::ops::Range;
+use std::rc::Rc;
+
+use ailurus_rt::{self as rt, DmaBuf, File, IoClass};
+
+use super::file::{GarbageAge, SharedFile, SpillFile};
+use super::files::SpillFiles;
+use super::ranges::{plan, read_ranges};
+use super::read::read_table;
+use crate::journal::format::COMMIT_HEAD_LEN;
+use crate::journal::pace::DiskPace;
+use crate::segment::{BLOCK, SegmentError};
+
+/// Garbage that no deadline concerns is erased after this many times
+/// [`crate::StorageConfig::drain_idle`], to free its space. Most files are removed before that.
+const AGE_FACTOR: u32 = 12;
+/// A file remembers at most this many erased ranges. The edges of further ones are read again.
+const REMEMBERED_MAX: usize = 4096;
+
+/// The garbage of one file.
+pub(crate) struct Garbage {
+    file: GarbageFile,
+    age: GarbageAge,
+    /// The spill files whose extents may have bytes in the file, each with the rows that are owned.
+    users: Vec<(Rc<SpillFile>, Vec<bool>)>,
+}
+
+enum GarbageFile {
+    Spill(Rc<SpillFile>),
+    Kept(Rc<SharedFile>),
+}
+
+impl GarbageFile {
+    fn shared(&self) -> &SharedFile {
+        match self {
+            GarbageFile::Spill(spill) => &spill.file,
+            GarbageFile::Kept(kept) => kept,
+        }
+    }
+}
+
+impl Garbage {
+    /// Returns whether [`Garbage::take`] would return a file.
+    pub(crate) fn is_due(files: &SpillFiles, erase_before: u64) -> bool {
+        most_urgent(files, erase_before).is_some()
+    }
+
+    /// Returns the most urgent garbage that is due. That includes all from before the journal's
+    /// commit `erase_before`. No spill may be in progress, and the journal must be flushed before
+    /// [`Garbage::erase`].
+    pub(crate) fn take(files: &SpillFiles, erase_before: u64) -> Option<Garbage> {
+        let file = most_urgent(files, erase_before)?;
+        let uses = |spill: &&Rc<SpillFile>| match &file {
+            GarbageFile::Spill(own) => Rc::ptr_eq(own, spill),
+            GarbageFile::Kept(kept) => spill.kept.borrow().iter().any(|other| Rc::ptr_eq(kept, other)),
+        };
+        let spills = files.spills.borrow();
+        let users = spills.values().filter(uses).map(|spill| (spill.clone(), spill.owned.borrow().clone()));
+        let users = users.filter(|(_, owned)| owned.contains(&true)).collect();
+        Some(Garbage { age: file.shared().garbage.take()?, file, users })
+    }
+
+    /// Returns whether the garbage is from before the journal's commit `commit`.
+    pub(crate) fn is_before(&self, commit: u64) -> bool {
+        self.age.commit < commit
+    }
+
+    /// Erases the garbage, at the `pace` until `hurry_at`.
+    ///
+    /// # Errors
+    /// An error of the disk, or damage that hides which bytes are needed. The file then has its
+    /// garbage again, behind that of the other files.
+    pub(crate) async fn erase(self, pace: &DiskPace, hurry_at: Option<rt::Instant>) -> Result<(), SegmentError> {
+        let file = self.file.shared();
+        let erase = async {
+            let mut gaps = gaps_between(self.needed().await?, file.bytes.get());
+            let erased: Vec<_> = gaps.iter().take(REMEMBERED_MAX).map(|gap| gap.start as u32..gap.end as u32).collect();
+            let known = file.erased.take();
+            gaps.retain(|gap| {
+                let place = known.partition_point(|known| u64::from(known.end) < gap.end);
+                known.get(place).is_none_or(|known| u64::from(known.start) > gap.start)
+            });
+            erase_gaps(file, &gaps, pace, hurry_at).await?;
+            file.erased.replace(erased);
+            Ok(())
+        };
+        erase.await.inspect_err(|_| file.on_garbage(self.age.commit))
+    }
+
+    /// Returns the ranges of the file that are no garbage.
+    async fn needed(&self) -> Result<Vec<Range<u64>>, SegmentError> {
+        let mut needed = Vec::new();
+        for (spill, owned) in &self.users {
+            let table = read_table(&spill.file, IoClass::Background).await?;
+            let extents = table.rows.iter().zip(owned).filter(|(_, is_owned)| **is_owned).map(|(row, _)| row.extent);
+            let GarbageFile::Kept(kept) = &self.file else {
+                needed.extend(extents.map(|extent| extent.range()));
+                needed.push(table.rows.last().map_or(0, |last| last.extent.range().end)..spill.file.bytes.get());
+                continue;
+            };
+            let extents: Vec<_> = extents.collect();
+            let ranges: Vec<_> = extents.iter().map(|extent| (&spill.file, extent.runs_range())).collect();
+            for (extent, bytes) in extents.iter().zip(read_ranges(&ranges, IoClass::Background).await?) {
+                let damaged = || SegmentError::corrupt(&spill.file.path(), extent.range().start, "runs are damaged");
+                let runs = extent.decode_runs(&bytes).ok_or_else(damaged)?.into_iter();
+                let runs = runs.filter(|run| table.kept.get(run.slot as usize) == Some(&kept.number));
+                needed.extend(runs.map(|run| run.range()));
+                rt::yield_if_needed().await;
+            }
+        }
+        if matches!(self.file, GarbageFile::Kept(_)) {
+            // After a crash the file may have its old name, and a start then reads its head.
+            needed.push(0..BLOCK);
+            // The head of a commit has no records, and is not worth a write.
+            let is_first = |run: &&mut Range<u64>| run.start % BLOCK == COMMIT_HEAD_LEN as u64;
+            needed.sort_unstable_by_key(|run| run.start);
+            let mut end = 0;
+            for run in &mut needed {
+                if is_first(&run) && run.start == end + COMMIT_HEAD_LEN as u64 {
+                    run.start = end;
+                }
+                end = run.end;
+            }
+        }
+        if rt::planted!("erase the bytes of an extent") {
+            needed.pop();
+        }
+        Ok(needed)
+    }
+}
+
+fn most_urgent(files: &SpillFiles, erase_before: u64) -> Option<GarbageFile> {
+    let (is_unsure, age_max) = (files.has_unknown_extents(), files.config.drain_idle.saturating_mul(AGE_FACTOR));
+    let urgency = |file: &SharedFile| {
+        let age = file.garbage.get().filter(|_| !(is_unsure && file.is_found) && file.in_journal.borrow().is_none())?;
+        let is_due = age.commit < erase_before || files.is_space_short() || age.since.elapsed() >= age_max;
+        is_due.then_some((age.commit >= erase_before, age.since))
+    };
+    let (spills, kept) = (files.spills.borrow(), files.kept.borrow());
+    // Unused files are removed instead.
+    let spills = spills.values().filter(|spill| Rc::strong_count(spill) > 1);
+    let spills = spills.filter_map(|spill| Some((urgency(&spill.file)?, GarbageFile::Spill(spill.clone()))));
+    let kept = kept.values().filter(|kept| Rc::strong_count(kept) > 1);
+    let kept = kept.filter_map(|kept| Some((urgency(kept)?, GarbageFile::Kept(kept.clone()))));
+    spills.chain(kept).min_by_key(|(urgency, _)| *urgency).map(|(_, file)| file)
+}
+
+/// Returns the parts of a file of `size` bytes that none of the `needed` ranges covers, in order.
+fn gaps_between(mut needed: Vec<Range<u64>>, size: u64) -> Vec<Range<u64>> {
+    needed.sort_unstable_by_key(|range| range.start);
+    let (mut gaps, mut at) = (Vec::new(), 0);
+    for range in needed.into_iter().chain(std::iter::once(size..size)) {
+        gaps.extend(Some(at..range.start.min(size)).filter(|gap| !gap.is_empty()));
+        at = at.max(range.end);
+    }
+    gaps
+}
+
+/// Returns the whole blocks of `gap`, which may be none.
+fn blocks_of(gap: &Range<u64>) -> Range<u64> {
+    let start = gap.start.next_multiple_of(BLOCK).min(gap.end);
+    start..(gap.end / BLOCK * BLOCK).max(start)
+}
+
+async fn erase_gaps(
+    shared: &SharedFile,
+    gaps: &[Range<u64>],
+    pace: &DiskPace,
+    hurry_at: Option<rt::Instant>,
+) -> Result<(), SegmentError> {
+    let (file, path) = (shared.open().await?, shared.path());
+    let edges_of = |gap: &Range<u64>| [gap.start..blocks_of(gap).start, blocks_of(gap).end..gap.end];
+    let edges: Vec<_> = gaps.iter().flat_map(edges_of).map(|edge| (shared, edge)).collect();
+    for read in plan(&edges) {
+        let (begun, ranges) = (rt::now(), read.places.iter().map(|place| edges[*place].1.clone()));
+        let written = overwrite(&file, read.blocks, ranges).await.map_err(SegmentError::io("write", &path))?;
+        pace.rest(begun, written, hurry_at).await;
+    }
+    // The writes may have filled earlier holes, so the holes come last.
+    for blocks in gaps.iter().map(blocks_of).filter(|blocks| !blocks.is_empty()) {
+        rt::rare!("storage: a shared file gets a hole");
+        let begun = rt::now();
+        file.punch_hole(blocks).await.map_err(SegmentError::io("write", &path))?;
+        pace.rest(begun, 0, hurry_at).await;
+    }
+    Ok(())
+}
+
+/// Overwrites the `ranges` within `blocks` with zeros, unless they have no other bytes. Returns the
+/// number of bytes that were written.
+async fn overwrite(file: &File, blocks: Range<u64>, ranges: impl Iterator<Item = Range<u64>>) -> std::io::Result<u64> {
+    let mut bytes = file.read_range(IoClass::Background, blocks.clone()).await?;
+    let (mut changed, len) = (None::<Range<usize>>, bytes.len());
+    for range in ranges {
+        let Range { start, end } =
+            len.min((range.start - blocks.start) as usize)..len.min((range.end - blocks.start) as usize);
+        if bytes[start..end].iter().any(|byte| *byte != 0) {
+            bytes[start..end].fill(0);
+            changed = Some(changed.map_or(start, |before| before.start)..end);
+        }
+    }
+    let Some(Range { start, end }) = changed else { return Ok(0) };
+    let (start, end) = (start - start % BLOCK as usize, end.next_multiple_of(BLOCK as usize));
+    bytes.set_len(len.max(end));
+    file.write_at(IoClass::Background, blocks.start + start as u64, DmaBuf::from_slice(&bytes[start..end])).await.0?;
+    Ok((end - start) as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn gaps_are_the_bytes_that_are_not_needed() {
+        assert_eq!(gaps_between(vec![50..60, 10..20, 20..30, 55..58], 100), [0..10, 30..50, 60..100]);
+        assert_eq!(gaps_between(vec![0..10, 90..120, 130..140], 100), std::slice::from_ref(&(10..90)));
+        assert_eq!(
+            [10..90, 4000..4200, 4000..9000, 4096..8192].map(|gap| blocks_of(&gap)),
+            [90..90, 4096..4096, 4096..8192, 4096..8192]
+        );
+    }
+}

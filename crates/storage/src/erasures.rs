@@ -25,6 +25,9 @@ pub(crate) struct LogErasure {
     pub(crate) due: Option<Instant>,
     /// The base offset of a large first segment, and the time until which its copying is postponed.
     pub(crate) postponed: Option<(Offset, Instant)>,
+    /// The first offset of an extent that a shared log start divides, and the time until which
+    /// retention may drop it as a whole.
+    pub(crate) divided: Option<(Offset, Instant)>,
     /// Whether the records may have been deleted before the log was opened, so that their time may
     /// be over already.
     pub(crate) is_overdue: bool,
@@ -44,7 +47,7 @@ pub(crate) struct Erasures {
     /// The time for which the erasure of the due commits may give way to producers.
     slack: Cell<Option<Duration>>,
     /// See [`Erasures::of_shared_files`].
-    shared_files: Cell<Option<(u64, Instant)>>,
+    shared_files: Cell<(u64, Option<Instant>)>,
     changed: Notify,
 }
 
@@ -86,13 +89,19 @@ impl Erasures {
 
     /// Requests that the garbage in shared files is erased that is as old as `commit` or older.
     pub(crate) fn erase_in_shared_files(&self, commit: u64, hurry_at: Instant) {
-        self.shared_files.set(Some((self.of_shared_files().0.max(commit + 1), hurry_at)));
+        self.shared_files
+            .update(|(before, at)| (before.max(commit + 1), Some(at.map_or(hurry_at, |at| at.min(hurry_at)))));
     }
 
-    /// Returns the commit before which the garbage in shared files is due, and the time until which
-    /// its erasure gives way to producers.
-    pub(crate) fn of_shared_files(&self) -> (u64, Instant) {
-        self.shared_files.get().unwrap_or((0, Instant::ZERO))
+    /// Returns the commit before which the garbage in shared files is due. While some of it is left,
+    /// also returns the time until which its erasure gives way to producers.
+    pub(crate) fn of_shared_files(&self) -> (u64, Option<Instant>) {
+        self.shared_files.get()
+    }
+
+    /// Records that no garbage in shared files is due.
+    pub(crate) fn on_shared_files_erased(&self) {
+        self.shared_files.update(|(before, _)| (before, None));
     }
 
     /// Records that the commits before `commit` are erased.

@@ -15,7 +15,7 @@
 use std::rc::Rc;
 
 use ailurus_base::sync::Units;
-use ailurus_model::{Index, Offset};
+use ailurus_model::Index;
 
 use crate::config::LogConfig;
 use crate::entry::LogId;
@@ -61,6 +61,18 @@ pub struct Departed(Rc<ShardLogs>, Rc<Log>);
 pub struct Arrival(datadir::OpenedSegments);
 
 impl Departure {
+    /// Moves a few MiB of the [backlog](Log::has_backlog) of `log` to its segments, because extents
+    /// stay with their shard. [`Departure::begin`] moves the whole backlog, which may take minutes.
+    ///
+    /// # Errors
+    /// The log is offline, or the disk is full.
+    pub fn gather_step(log: &Rc<Log>) -> ailurus_rt::BorrowingFuture<'_, Result<(), StorageError>> {
+        Box::pin(async move {
+            log.drainer().drain_backlog(log.segments_end().offset).await?;
+            if log.failed() { Err(StorageError::Offline) } else { Ok(()) }
+        })
+    }
+
     /// Prepares `log` to leave `storage`. Appends and reads continue, but drains wait.
     ///
     /// # Errors
@@ -68,9 +80,8 @@ impl Departure {
     pub fn begin(storage: &Storage, log: Rc<Log>) -> ailurus_rt::BorrowingFuture<'_, Result<Departure, StorageError>> {
         Box::pin(async move {
             let (logs, frozen_log) = (storage.logs.clone(), FrozenLog(log.clone()));
-            log.drainer().drain_backlog(Offset(i64::MAX)).await?;
             log.segments().files().end_compaction().await;
-            round::drain_together(logs.shared(), std::slice::from_ref(&log)).await;
+            round::drain_whole(logs.shared(), &log).await?;
             log.maintenance().set_frozen(true);
             // The next owner may change the segments while this journal still counts.
             let _pause = log.early_writer().withdraw().await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::Notify;
-use ailurus_model::{FormatLevel, Offset, OwnerEpoch, ReplicaId, ShardId, TopicIdPartition};
+use ailurus_model::{FormatLevel, OwnerEpoch, ReplicaId, ShardId, TopicIdPartition};
 use ailurus_rt as rt;
 use bytes::Bytes;
 
@@ -383,8 +383,7 @@ impl Storage {
     pub async fn release_log(&self, replica: ReplicaId) -> Result<(), StorageError> {
         let Some(log) = self.log(replica) else { return Ok(()) };
         self.shared.journal.flush_all().await;
-        log.drainer().drain_backlog(Offset(i64::MAX)).await?;
-        round::drain_together(&self.shared, std::slice::from_ref(&log)).await;
+        round::drain_whole(&self.shared, &log).await?;
         let maintenance = log.maintenance().lock().await;
         if log.failed() {
             return Err(StorageError::Offline);

@@ -426,10 +426,18 @@ async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), Sto
     tracing::info!(shards = layout.shards, "moving logs out of the journals of another number of shards");
     let collector = scan_all(config, layout).await?;
     let logs = collected_logs(config, &config.dir.join("journal"), collector).await?;
-    let (segments, mut extents) = (SegmentShard::new(config), HashMap::default());
+    let (segments, mut extents) = (SegmentShard::new(config), HashMap::<_, FoundExtents>::default());
     for shard in 0..layout.shards {
         let files = SpillFiles::new(Rc::new(config.clone()), shard, journal_dir(&config.dir, shard), segments.clone());
         extents.extend(extents_of(config, &files, &logs).await?);
+    }
+    let bytes: u64 = extents.values().flat_map(|found| &found.list).map(|owned| u64::from(owned.bytes)).sum();
+    if bytes > 0 {
+        tracing::info!(bytes, "copying the records of kept files and spill files to segments");
+        // These files are deleted only when all logs are complete.
+        if rt::fs::free_space(&config.dir).await.is_ok_and(|free| free < bytes) {
+            return Err(StorageError::Full);
+        }
     }
     for (replica, found) in logs {
         match found {

@@ -279,6 +279,14 @@ impl Journal {
         self.flushed.until(|flushed| flushed >= last).await;
     }
 
+    /// Like [`Journal::flush_all`], but returns at once if the commits before `commit` are flushed.
+    /// Later ones may wait for the disk space that the caller is about to free.
+    pub(crate) async fn flush_before(&self, commit: u64) {
+        self.flush_now();
+        let last = commit.min(self.next_number.get()).saturating_sub(1);
+        self.flushed.until(|flushed| flushed >= last).await;
+    }
+
     /// Returns the counters and the state of the files.
     pub(crate) fn stats(&self) -> JournalStats {
         let files = self.files.borrow();

@@ -8,6 +8,10 @@ use crate::error::LogReadError;
 use crate::position::LogPosition;
 use crate::segment::{PieceRange, SegmentPiece};
 
+/// Extents are copied as segments of about this many bytes at most. An interrupted copy loses the
+/// segment that was in progress.
+const COPIED_SEGMENT_BYTES_MAX: u64 = 64 << 20;
+
 /// The state of a log that a receiver cannot derive from the entries that it copies.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct CopiedState {
@@ -125,6 +129,8 @@ impl<'a> CopySource<'a> {
         let begins_at_from = frames.first().is_some_and(|first| first.index == from.index);
         let end =
             frames.last().map(|last| last.header().end()).filter(|end| begins_at_from && end.index <= until.index);
-        Ok(SegmentPiece { end: end.ok_or(LogReadError::OutOfRange)?, frames, ..empty })
+        let segment_bytes = self.log.borrow_config().segment_bytes.clamp(1, COPIED_SEGMENT_BYTES_MAX);
+        let ends_segment = end == Some(span.end()) && span.reaches_multiple_of(segment_bytes);
+        Ok(SegmentPiece { end: end.ok_or(LogReadError::OutOfRange)?, frames, ends_segment, ..empty })
     }
 }

@@ -105,12 +105,8 @@ impl Log {
         let before = limits();
         // Records that have expired under the old limits may be kept under the new ones.
         self.maintenance.set_expired(None);
-        // Only segments are compacted.
-        if let Some(last) = self.state().spilled.extents().next_back().filter(|_| config.compact && self.has_backlog())
-        {
-            self.shared.spill.request_gathering(last.file_number());
-        }
         *self.config.borrow_mut() = config;
+        self.request_gathering_if_compacted();
         if before.is_some() && limits() != before {
             self.shared.journal.flush_now();
         }
@@ -138,11 +134,24 @@ impl Log {
 
     /// Returns whether the log has a *backlog*: more extents than one drain can move to segments.
     /// Its tail can then only be spilled.
-    pub(crate) fn has_backlog(&self) -> bool {
+    pub fn has_backlog(&self) -> bool {
         let (spilled, config) = (&self.state.borrow().spilled, &self.shared.config);
         !spilled.is_empty()
             && spilled.bytes() > config.slow_log_bytes_max() + config.spill_tail_bytes_max
             && !spilled.is_listed()
+    }
+
+    /// Returns whether compaction waits for a backlog, because it works only on segments.
+    pub(crate) fn has_backlog_to_compact(&self) -> bool {
+        self.config.borrow().compact && self.has_backlog()
+    }
+
+    /// Wakes the gathering if [`Log::has_backlog_to_compact`].
+    pub(super) fn request_gathering_if_compacted(&self) {
+        if self.has_backlog_to_compact() {
+            self.shared.spill.has_compacted_logs.set(true);
+            self.shared.wake_drain();
+        }
     }
 
     /// Records damage in an extent.

@@ -28,12 +28,19 @@ pub(crate) struct ExtentSpan {
     pub(crate) base: LogPosition,
     /// The extents. There is at least one.
     pub(crate) extents: Vec<HeldExtent>,
+    /// The bytes of the extents that the log has had before these.
+    bytes_before: u64,
 }
 
 impl ExtentSpan {
     /// Returns the bytes of the entries.
     pub(crate) fn bytes(&self) -> u64 {
         self.extents.iter().map(|held| u64::from(held.bytes)).sum()
+    }
+
+    /// Returns whether the extents contain a multiple of `bytes`, counted along the log.
+    pub(super) fn reaches_multiple_of(&self, bytes: u64) -> bool {
+        self.bytes_before / bytes != (self.bytes_before + self.bytes()) / bytes
     }
 
     /// Returns the position after the last extent.
@@ -76,6 +83,13 @@ impl Spilled {
         Some(if self.is_listed() { ExtentList::Listed(listed()) } else { ExtentList::EndsIn(last.file_number()) })
     }
 
+    /// Returns the extent within which `index` lies, if that is not where the segments end.
+    pub(super) fn divided_by(&self, index: Index) -> Option<&HeldExtent> {
+        let (Extents { base, list }, place) = (&**self.0.as_ref()?, self.place_of_index(index));
+        let begin = place.checked_sub(1).map_or(*base, |before| list[before].0.end);
+        list.get(place).filter(|_| begin.index < index).map(|(owned, _)| &**owned)
+    }
+
     /// Returns the place of the first extent that ends after `offset`.
     pub(super) fn place_of(&self, offset: Offset) -> usize {
         self.place_where(|end| end.offset <= offset)
@@ -95,10 +109,11 @@ impl Spilled {
     pub(super) fn span(&self, place: usize, bytes: u64) -> Option<ExtentSpan> {
         let Extents { base, list } = &**self.0.as_ref()?;
         let (first, until_end) = list.get(place)?;
-        let limit = (until_end - u64::from(first.bytes)).saturating_add(bytes).max(*until_end);
+        let bytes_before = until_end - u64::from(first.bytes);
+        let limit = bytes_before.saturating_add(bytes).max(*until_end);
         let extents = list.range(place..).take_while(|(_, until_end)| *until_end <= limit);
         let base = place.checked_sub(1).map_or(*base, |before| list[before].0.end);
-        Some(ExtentSpan { base, extents: extents.map(|(owned, _)| HeldExtent::clone(owned)).collect() })
+        Some(ExtentSpan { base, bytes_before, extents: extents.map(|(owned, _)| HeldExtent::clone(owned)).collect() })
     }
 
     /// Returns the bytes of the entries in the extents from `place` on.

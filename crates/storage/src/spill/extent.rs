@@ -98,8 +98,7 @@ impl Drop for OwnedExtent {
         if extent.runs > 0 {
             spill.kept.borrow().iter().for_each(|kept| kept.on_garbage(commit));
         }
-        // Only the list of files refers to the file after this extent.
-        if Rc::strong_count(spill) == 2 {
+        if !usage.has_dropped.replace(true) {
             journal.turned().notify_all();
         }
     }

@@ -122,6 +122,8 @@ pub(super) struct SpillUsage {
     pub(super) kept_bytes: Cell<u64>,
     /// Bytes of entries in spill files.
     pub(super) copied_bytes: Cell<u64>,
+    /// Whether an extent was dropped since the last [`super::SpillFiles::durable_at`].
+    pub(super) has_dropped: Cell<bool>,
     /// The shard's journal, unless the files are only read for another number of shards.
     pub(super) journal: RefCell<Weak<Journal>>,
 }

@@ -14,6 +14,7 @@ use ailurus_rt as rt;
 use super::extent::OwnedExtent;
 use super::file::{SharedFile, SpillFile, SpillKind, SpillUsage};
 use super::format::TABLE_VERSION;
+use super::read::read_table;
 use crate::config::StorageConfig;
 use crate::journal::Journal;
 use crate::journal::files::{ReleasedFile, file_name, file_number, kept_name, kept_number};
@@ -48,6 +49,12 @@ pub(crate) struct SpillFiles {
     usage: Rc<SpillUsage>,
     /// The size of all spill files in bytes.
     pub(super) bytes: Cell<u64>,
+    /// See [`SpillFiles::kept_file_bytes`].
+    kept_file_bytes: Cell<u64>,
+    /// Whether a log may have a backlog that compaction waits for.
+    pub(crate) has_compacted_logs: Cell<bool>,
+    /// See [`SpillFiles::durable_at`].
+    durable_at: Cell<u64>,
     next_number: Cell<u64>,
     /// Whether the format level allows new files.
     is_allowed: Cell<bool>,
@@ -86,6 +93,9 @@ impl SpillFiles {
             unreadable,
             usage,
             bytes: Cell::new(0),
+            kept_file_bytes: Cell::new(0),
+            has_compacted_logs: Cell::new(false),
+            durable_at: Cell::new(0),
             next_number,
             is_allowed,
             is_space_short,
@@ -115,6 +125,7 @@ impl SpillFiles {
         for (number, file) in journal.keep_found(|number| is_unsure || self.kept.borrow().contains_key(&number)) {
             let kept = self.kept_file(number, file_name(number), Some(0));
             kept.in_journal.replace(Some(file));
+            self.kept_file_bytes.update(|bytes| bytes - kept.bytes.take());
         }
     }
 
@@ -157,7 +168,7 @@ impl SpillFiles {
 
     /// Returns the size of the kept files that have left the journal, with their holes.
     pub(crate) fn kept_file_bytes(&self) -> u64 {
-        self.kept.borrow().values().filter(|kept| kept.in_journal.borrow().is_none()).map(|kept| kept.bytes.get()).sum()
+        self.kept_file_bytes.get()
     }
 
     /// Returns whether there is no file, except for those in the journal.
@@ -177,7 +188,7 @@ impl SpillFiles {
 
     /// Returns whether further logs may leave their batches in the journal.
     pub(crate) fn may_keep(&self) -> bool {
-        self.is_keeping_allowed() && self.space() > 0 && self.fill_percent() < 100
+        self.is_keeping_allowed() && self.space() > 0 && self.fill_percent() < 100 && !self.has_unknown_extents()
     }
 
     /// Returns whether the next spill must wait until more extents are gathered.
@@ -196,7 +207,7 @@ impl SpillFiles {
         // Files of slow logs are half empty on average while they are emptied, and none is free
         // before the last of its logs is gathered.
         let limits = [
-            (usage.kept_bytes.get(), config.kept_bytes_max),
+            (usage.kept_bytes.get().max(self.kept_file_bytes.get()), config.kept_bytes_max),
             (usage.copied_bytes.get(), config.spill_bytes_max / 2),
             (self.bytes(), config.spill_bytes_max / 8 * 5),
             (memory, config.tail_bytes_max / MEMORY_SHARE),
@@ -272,9 +283,18 @@ impl SpillFiles {
         let add = || {
             let kept = SharedFile::new(&self.handles, number, self.dir.join(name), found_bytes);
             found_bytes.inspect(|_| kept.on_garbage(0));
+            self.kept_file_bytes.update(|bytes| bytes + kept.bytes.get());
             Rc::new(kept)
         };
         self.kept.borrow_mut().entry(number).or_insert_with(add).clone()
+    }
+
+    /// Returns the commit before which the journal has the checkpoints of all dropped extents.
+    pub(super) fn durable_at(&self, journal: &Journal) -> u64 {
+        if self.usage.has_dropped.take() {
+            self.durable_at.set(journal.next_commit_number());
+        }
+        self.durable_at.get()
     }
 
     /// Makes the names of the files durable.
@@ -295,6 +315,24 @@ impl SpillFiles {
         spill
     }
 
+    /// Checks the tables of the files that have extents. The extents of a damaged one are gathered,
+    /// because the next start could not find them. Returns the errors.
+    pub(crate) async fn check_tables(&self, mut pace: impl AsyncFnMut()) -> Vec<SegmentError> {
+        let (numbers, mut errors): (Vec<u64>, _) = (self.spills.borrow().keys().copied().collect(), Vec::new());
+        for number in numbers {
+            let is_complete = |spill: &Rc<SpillFile>| spill.kind == SpillKind::Indexed && spill.file.bytes.get() > 0;
+            let Some(spill) = self.spills.borrow().get(&number).cloned().filter(is_complete) else { continue };
+            let read = read_table(&spill.file, rt::IoClass::Background).await;
+            if let Some(error) = read.err().filter(|_| spill.owned.borrow().contains(&true)) {
+                self.request_gathering(if error.is_passing() { 0 } else { number });
+                errors.push(error);
+            }
+            drop(spill);
+            pace().await;
+        }
+        errors
+    }
+
     /// Takes over the kept files that have left the `journal`: cuts their unused end, and renames
     /// them, so that no start reads them as a part of the journal.
     ///
@@ -309,7 +347,7 @@ impl SpillFiles {
             kept.open().await?.set_len(end).await.map_err(SegmentError::io("cut", &from))?;
             rt::fs::rename(&from, &to).await.map_err(SegmentError::io("rename", &from))?;
             kept.path.replace(to);
-            kept.bytes.set(end);
+            self.kept_file_bytes.update(|bytes| bytes + end - kept.bytes.replace(end));
             kept.in_journal.take();
             self.released.borrow_mut().pop();
         }
@@ -321,12 +359,12 @@ impl SpillFiles {
     /// # Errors
     /// An error of the disk. The call can be repeated.
     pub(crate) async fn remove_unused(&self, journal: &Journal) -> Result<(), SegmentError> {
-        let is_unsure = self.has_unknown_extents();
+        let (is_unsure, durable_at) = (self.has_unknown_extents(), self.durable_at(journal));
         let may_go = |file: &SharedFile| !(is_unsure && file.is_found) && file.in_journal.borrow().is_none();
         let is_unused = |spill: &&Rc<SpillFile>| Rc::strong_count(spill) == 1 && may_go(&spill.file);
         let spills: Vec<_> = self.spills.borrow().values().filter(is_unused).cloned().collect();
         if !spills.is_empty() && !rt::planted!("remove a spill file before its checkpoints are durable") {
-            journal.flush_all().await;
+            journal.flush_before(durable_at).await;
         }
         for spill in spills {
             spill.file.remove().await?;
@@ -338,6 +376,7 @@ impl SpillFiles {
         for kept in unused {
             rt::rare!("storage: a kept file is removed");
             kept.remove().await?;
+            self.kept_file_bytes.update(|bytes| bytes - kept.bytes.get());
             self.kept.borrow_mut().remove(&kept.number);
         }
         Ok(())

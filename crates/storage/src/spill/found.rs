@@ -147,6 +147,8 @@ impl<'a> ExtentFinder<'a> {
                 if row.base > chain.named.from {
                     self.wait_for(row.previous, chain);
                 } else {
+                    // The segments have a part of this extent, and would erase only their own copy.
+                    self.files.request_gathering(if row.base < chain.named.from { number } else { 0 });
                     chain.found.reverse();
                     self.found.insert(row.replica, FoundExtents { list: chain.found, error: None });
                 }

@@ -13,6 +13,7 @@ use super::file::{GarbageAge, SharedFile, SpillFile};
 use super::files::SpillFiles;
 use super::ranges::{plan, read_ranges};
 use super::read::read_table;
+use crate::journal::Journal;
 use crate::journal::format::COMMIT_HEAD_LEN;
 use crate::journal::pace::DiskPace;
 use crate::segment::{BLOCK, SegmentError};
@@ -27,6 +28,7 @@ const REMEMBERED_MAX: usize = 4096;
 pub(crate) struct Garbage {
     file: GarbageFile,
     age: GarbageAge,
+    durable_at: u64,
     /// The spill files whose extents may have bytes in the file, each with the rows that are owned.
     users: Vec<(Rc<SpillFile>, Vec<bool>)>,
 }
@@ -51,10 +53,14 @@ impl Garbage {
         most_urgent(files, erase_before).is_some()
     }
 
+    /// Returns whether a file has garbage that is due, or will be.
+    pub(crate) fn exists(files: &SpillFiles) -> bool {
+        Garbage::is_due(files, u64::MAX)
+    }
+
     /// Returns the most urgent garbage that is due. That includes all from before the journal's
-    /// commit `erase_before`. No spill may be in progress, and the journal must be flushed before
-    /// [`Garbage::erase`].
-    pub(crate) fn take(files: &SpillFiles, erase_before: u64) -> Option<Garbage> {
+    /// commit `erase_before`. No spill may be in progress.
+    pub(crate) fn take(files: &SpillFiles, journal: &Journal, erase_before: u64) -> Option<Garbage> {
         let file = most_urgent(files, erase_before)?;
         let uses = |spill: &&Rc<SpillFile>| match &file {
             GarbageFile::Spill(own) => Rc::ptr_eq(own, spill),
@@ -63,23 +69,35 @@ impl Garbage {
         let spills = files.spills.borrow();
         let users = spills.values().filter(uses).map(|spill| (spill.clone(), spill.owned.borrow().clone()));
         let users = users.filter(|(_, owned)| owned.contains(&true)).collect();
-        Some(Garbage { age: file.shared().garbage.take()?, file, users })
+        Some(Garbage { age: file.shared().garbage.take()?, durable_at: files.durable_at(journal), file, users })
     }
 
-    /// Returns whether the garbage is from before the journal's commit `commit`.
-    pub(crate) fn is_before(&self, commit: u64) -> bool {
-        self.age.commit < commit
+    /// Returns the commit before which the journal must be flushed for [`Garbage::erase`].
+    pub(crate) fn durable_at(&self) -> u64 {
+        self.durable_at
     }
 
-    /// Erases the garbage, at the `pace` until `hurry_at`.
+    /// Erases the garbage, at the `pace` until the time that `hurry_at` returns.
     ///
     /// # Errors
     /// An error of the disk, or damage that hides which bytes are needed. The file then has its
     /// garbage again, behind that of the other files.
-    pub(crate) async fn erase(self, pace: &DiskPace, hurry_at: Option<rt::Instant>) -> Result<(), SegmentError> {
+    pub(crate) async fn erase(
+        self,
+        files: &SpillFiles,
+        pace: &DiskPace,
+        hurry_at: &dyn Fn() -> Option<rt::Instant>,
+    ) -> Result<(), SegmentError> {
         let file = self.file.shared();
         let erase = async {
-            let mut gaps = gaps_between(self.needed().await?, file.bytes.get());
+            // Gathering needs no table, and moves damage to segments.
+            let last_user = self.users.last().map_or(0, |(spill, _)| spill.file.number);
+            let is_damage = |error: &SegmentError| matches!(error, SegmentError::Corrupt { .. });
+            let needed = self.needed().await;
+            if needed.as_ref().is_err_and(is_damage) {
+                files.request_gathering(last_user);
+            }
+            let mut gaps = gaps_between(needed?, file.bytes.get());
             let erased: Vec<_> = gaps.iter().take(REMEMBERED_MAX).map(|gap| gap.start as u32..gap.end as u32).collect();
             let known = file.erased.take();
             gaps.retain(|gap| {
@@ -172,22 +190,28 @@ async fn erase_gaps(
     shared: &SharedFile,
     gaps: &[Range<u64>],
     pace: &DiskPace,
-    hurry_at: Option<rt::Instant>,
+    hurry_at: &dyn Fn() -> Option<rt::Instant>,
 ) -> Result<(), SegmentError> {
     let (file, path) = (shared.open().await?, shared.path());
+    let holes: Vec<_> = gaps.iter().map(blocks_of).filter(|blocks| !blocks.is_empty()).collect();
     let edges_of = |gap: &Range<u64>| [gap.start..blocks_of(gap).start, blocks_of(gap).end..gap.end];
     let edges: Vec<_> = gaps.iter().flat_map(edges_of).map(|edge| (shared, edge)).collect();
-    for read in plan(&edges) {
-        let (begun, ranges) = (rt::now(), read.places.iter().map(|place| edges[*place].1.clone()));
-        let written = overwrite(&file, read.blocks, ranges).await.map_err(SegmentError::io("write", &path))?;
-        pace.rest(begun, written, hurry_at).await;
-    }
-    // The writes may have filled earlier holes, so the holes come last.
-    for blocks in gaps.iter().map(blocks_of).filter(|blocks| !blocks.is_empty()) {
+    // The holes come first, because a write may need disk space. No write then spans a hole.
+    for hole in holes {
         rt::rare!("storage: a shared file gets a hole");
         let begun = rt::now();
-        file.punch_hole(blocks).await.map_err(SegmentError::io("write", &path))?;
-        pace.rest(begun, 0, hurry_at).await;
+        file.punch_hole(hole).await.map_err(SegmentError::io("write", &path))?;
+        pace.rest(begun, 0, hurry_at()).await;
+    }
+    let is_hole_between = |before: &(_, Range<u64>), after: &(_, Range<u64>)| {
+        before.1.end < after.1.start && before.1.end.is_multiple_of(BLOCK) && after.1.start.is_multiple_of(BLOCK)
+    };
+    for edges in edges.chunk_by(|before, after| !is_hole_between(before, after)) {
+        for read in plan(edges) {
+            let (begun, ranges) = (rt::now(), read.places.iter().map(|place| edges[*place].1.clone()));
+            let written = overwrite(&file, read.blocks, ranges).await.map_err(SegmentError::io("write", &path))?;
+            pace.rest(begun, written, hurry_at()).await;
+        }
     }
     Ok(())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
-use super::round::{FULL_RETRY, ROUND_FACTOR, drain_round, drain_together, take_round};
+use super::round::{FULL_RETRY, ROUND_FACTOR, count_for_round, drain_round, drain_together};
 use super::spill;
 use crate::Log;
 use crate::log::budget::Hold;
@@ -75,10 +75,6 @@ fn needs_small_tails(shared: &SharedStorage) -> bool {
 async fn move_entries(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
     let mut due = due(shared, logs);
     let has_kept = spill::spill_busy(shared, logs, &mut due).await;
-    if has_kept {
-        due = self::due(shared, logs);
-        due.retain(|(log, _)| !log.may_keep() && !log.has_backlog());
-    }
     let is_behind = shared.spill.is_behind();
     let has_spilled = !is_behind && spill::spill_slow(shared, logs, &due).await;
     if has_spilled || is_behind {
@@ -87,7 +83,7 @@ async fn move_entries(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
     // Logs with extents come last, in the order of the files, and only as many as fill a round.
     let (mut spilled, mut round): (Vec<_>, Vec<_>) =
         due.into_iter().partition(|(log, _)| log.spiller().spilled_bytes() > 0);
-    take_round(&mut spilled, ROUND_FACTOR * shared.config.drain_bytes, 0);
+    spilled.truncate(count_for_round(&spilled, ROUND_FACTOR * shared.config.drain_bytes, 0));
     spilled.sort_by_key(|(log, _)| log.id().replica);
     round.append(&mut spilled);
     drain_round(shared, &round, 0).await || has_spilled || has_kept
@@ -109,7 +105,10 @@ fn due(shared: &SharedStorage, logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     } else {
         excess += shared.config.drain_bytes / HEADROOM_SHARE;
     }
-    logs.sort_by_key(|(cost, log)| (std::cmp::Reverse(*cost), log.id().replica));
+    // Logs with a backlog come last while they have too few bytes to keep them in the journal.
+    let of_backlogs: u64 = logs.iter().filter(|(_, log)| log.has_backlog()).map(|(cost, _)| cost).sum();
+    let are_few = of_backlogs < spill::kept_bytes_min(shared);
+    logs.sort_by_cached_key(|(cost, log)| (are_few && log.has_backlog(), std::cmp::Reverse(*cost), log.id().replica));
     let mut due = Vec::new();
     for (cost, log) in logs {
         let hold = if excess > 0 { Some(Hold::Ignore) } else { due_drain(cost, log) };

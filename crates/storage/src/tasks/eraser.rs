@@ -126,6 +126,8 @@ async fn erase_commits(logs: &ShardLogs, mut commit: u64, hurry_at: rt::Instant)
     }
     // A file that the drain task has just retired is free after the next flush.
     journal.flush_all().await;
+    // The kept files among them have left the journal only now.
+    erase_spilled(shared, commit, hurry_at);
     journal.erase_remnants(commit, hurry_at).await?;
     shared.erasures.on_journal_erased(commit);
     Ok(true)
@@ -134,7 +136,5 @@ async fn erase_commits(logs: &ShardLogs, mut commit: u64, hurry_at: rt::Instant)
 /// Lets the sweeper erase the garbage that shared files had at the commit `commit`.
 fn erase_spilled(shared: &SharedStorage, commit: u64, hurry_at: rt::Instant) {
     shared.erasures.erase_in_shared_files(commit, hurry_at);
-    if !shared.spill.is_empty() {
-        shared.wake_drain();
-    }
+    shared.wake_drain();
 }

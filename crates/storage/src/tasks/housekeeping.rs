@@ -70,7 +70,8 @@ fn is_short(shared: &SharedStorage, free: u64) -> bool {
 
 /// Ends spilling long before producers would be refused because of it.
 fn plan_spills(shared: &SharedStorage, free: u64) {
-    let wanted = SPILL_SPACE_FACTOR * (shared.spill.bytes() + shared.config.tail_bytes_max);
+    let wanted = SPILL_SPACE_FACTOR
+        * (shared.spill.bytes() + shared.config.tail_bytes_max.max(shared.config.journal_file_bytes));
     shared.spill.set_space_short(own_share(shared, free).is_none_or(|share| share < wanted));
 }
 

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_model::Offset;
 use ailurus_rt as rt;
 
 use crate::Log;
@@ -57,13 +58,25 @@ pub(super) async fn drain_first_extents(shared: &Rc<SharedStorage>, logs: &[Rc<L
     drain_round(shared, &ignoring_holds(logs), 1).await
 }
 
+/// Drains a log that is about to leave the shard. Its backlog is gathered first, and a spill in
+/// between adds less than the last round takes.
+///
+/// # Errors
+/// As [`crate::log::maintenance::drain::Drainer::drain`].
+pub(crate) async fn drain_whole(shared: &SharedStorage, log: &Rc<Log>) -> Result<(), SegmentError> {
+    log.drainer().drain_backlog(Offset(i64::MAX)).await?;
+    drain_round(shared, &[(log.clone(), Hold::Ignore)], 2 * shared.config.tail_bytes_max).await;
+    Ok(())
+}
+
 fn ignoring_holds(logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     logs.iter().map(|log| (log.clone(), Hold::Ignore)).collect()
 }
 
-/// Shortens `logs` to a round that drains extents of about `bytes`; see [`drain_round`].
-pub(super) fn take_round(logs: &mut Vec<(Rc<Log>, Hold)>, bytes: u64, step_bytes: u64) {
-    logs.truncate(count_with(logs, bytes, step_bytes).min(ROUND_LOGS_MAX));
+/// Returns the number of the first `logs` that make a round with extents of about `bytes`; see
+/// [`drain_round`].
+pub(super) fn count_for_round(logs: &[(Rc<Log>, Hold)], bytes: u64, step_bytes: u64) -> usize {
+    count_with(&logs[..logs.len().min(ROUND_LOGS_MAX)], bytes, step_bytes)
 }
 
 /// Returns the length of the shortest prefix of `logs` that drains extents of at least `bytes`, or

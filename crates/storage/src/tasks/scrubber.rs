@@ -73,6 +73,10 @@ impl Scrubber {
                 self.counts.update(|counts| ScrubCounts { errors: counts.errors + 1, ..counts });
             }
         }
+        for error in logs.shared().spill.check_tables(async || throttle.spend(OPEN_BYTES).await).await {
+            tracing::warn!(%error, "a spill file failed the scrubber's check; its records move to segments");
+            self.counts.update(|counts| ScrubCounts { errors: counts.errors + 1, ..counts });
+        }
         for log in logs.all() {
             self.scrub_extents(&log, &mut throttle).await;
         }

@@ -29,6 +29,15 @@ const COMMIT_BYTES_PER_LOG: u64 = 32;
 /// With smaller commits, runs must be this many times as large.
 const SPARSE_FACTOR: u64 = 4;
 
+fn round_bytes(shared: &SharedStorage) -> u64 {
+    shared.config.kept_round_bytes.min(shared.config.tail_bytes_max / ROUND_SHARE)
+}
+
+/// Returns the bytes from which a spill leaves its batches in the journal.
+pub(super) fn kept_bytes_min(shared: &SharedStorage) -> u64 {
+    round_bytes(shared) / KEPT_SHARE
+}
+
 /// The logs of a shard that leave their batches in the journal.
 struct BusyLogs<'a> {
     shared: &'a SharedStorage,
@@ -65,21 +74,17 @@ impl<'a> BusyLogs<'a> {
         self.logs.iter().map(|(log, _)| log.spiller().movable_bytes(hold)).sum()
     }
 
-    fn round_bytes(&self) -> u64 {
-        self.shared.config.kept_round_bytes.min(self.shared.config.tail_bytes_max / ROUND_SHARE)
-    }
-
     /// Returns whether the logs have enough bytes for a spill. Each log costs a row and a
     /// checkpoint, so many logs need more.
     fn is_full(&self) -> bool {
         let of_logs = self.logs.len() as u64 * 2 * self.shared.config.spill_tail_bytes_max;
-        self.bytes(Hold::Respect) >= self.round_bytes().max(of_logs)
+        self.bytes(Hold::Respect) >= round_bytes(self.shared).max(of_logs)
     }
 
     /// Spills the logs, or only those with extents if they have few bytes together. Returns
     /// whether a file was written.
     async fn spill(&self, hold: Hold) -> bool {
-        let keeps = self.bytes(hold) >= self.round_bytes() / KEPT_SHARE;
+        let keeps = self.bytes(hold) >= kept_bytes_min(self.shared);
         let chosen = self.logs.iter().filter(|(log, _)| keeps || log.spiller().spilled_bytes() > 0);
         let chosen = chosen.map(|(log, is_worth)| (*log, hold, keeps && *is_worth, log.spiller().movable_bytes(hold)));
         spill(self.shared, chosen, 1, u64::MAX).await
@@ -96,12 +101,15 @@ pub(super) async fn spill_busy(shared: &SharedStorage, logs: &[Rc<Log>], due: &m
     let _turn = shared.drains.acquire(1).await;
     let Some(busy) = BusyLogs::among(shared, logs, due.iter().map(|(log, _)| log)) else { return false };
     let (is_pressed, idle) = (shared.excess_bytes() > 0, shared.config.drain_idle);
-    let may_wait = |log: &Rc<Log>| !is_pressed && log.drainer().tail_age() < idle.saturating_mul(WAIT_FACTOR);
-    let is_due = is_pressed || busy.is_full() || due.iter().any(|(log, _)| log.has_backlog() && !may_wait(log));
+    let may_wait = |log: &Rc<Log>| log.drainer().tail_age() < idle.saturating_mul(WAIT_FACTOR);
+    // A few bytes are spilled for memory only if no other log can free it.
+    let is_needed = is_pressed
+        && (busy.bytes(Hold::Ignore) >= kept_bytes_min(shared) || due.iter().all(|(log, _)| busy.contains(log)));
+    let is_due = is_needed || busy.is_full() || due.iter().any(|(log, _)| log.has_backlog() && !may_wait(log));
     let hold = if is_pressed { hold_for_memory(|hold| busy.bytes(hold)) } else { Hold::Respect };
     let has_spilled = is_due && !shared.spill.is_behind() && busy.spill(hold).await;
-    let is_waiting = |log: &Rc<Log>| busy.contains(log) && may_wait(log) && log.drainer().idle_time() < idle;
-    due.retain(|(log, _)| !log.has_backlog() && !is_waiting(log));
+    let is_waiting = |log: &Rc<Log>| (has_spilled || !is_pressed) && may_wait(log) && log.drainer().idle_time() < idle;
+    due.retain(|(log, _)| !(log.has_backlog() || busy.contains(log) && is_waiting(log)));
     has_spilled
 }
 

@@ -9,6 +9,9 @@ use crate::segment::SegmentError;
 use crate::shared::SharedStorage;
 use crate::spill::Garbage;
 
+/// Without garbage, the task looks for work this many times less often.
+const QUIET_FACTOR: u32 = 30;
+
 /// Runs the task until it is dropped. There is one such task per shard.
 pub(crate) async fn run(shared: Rc<SharedStorage>) {
     let mut reported = None;
@@ -17,7 +20,10 @@ pub(crate) async fn run(shared: Rc<SharedStorage>) {
         match step(&shared).await {
             Ok(true) => rt::yield_if_needed().await,
             Ok(false) if shared.spill.is_empty() => turned.await,
-            Ok(false) => _ = rt::timeout(shared.config.erase_within_min, turned).await,
+            Ok(false) => {
+                let factor = if Garbage::exists(&shared.spill) { 1 } else { QUIET_FACTOR };
+                _ = rt::timeout(shared.config.erase_within_min.saturating_mul(factor), turned).await;
+            }
             Err(error) => {
                 let text = Some(error.to_string());
                 if reported != text {
@@ -36,17 +42,18 @@ async fn step(shared: &SharedStorage) -> Result<bool, SegmentError> {
     let (files, journal) = (&shared.spill, &shared.journal);
     let adopted = files.adopt_released(journal).await;
     let removed = files.remove_unused(journal).await;
-    let (erase_before, hurry_at) = shared.erasures.of_shared_files();
+    let (erase_before, _) = shared.erasures.of_shared_files();
     if !Garbage::is_due(files, erase_before) {
+        shared.erasures.on_shared_files_erased();
         return adopted.and(removed).map(|()| false);
     }
     // A spill in progress may refer to bytes that no extent has yet.
     let turn = shared.drains.acquire(1).await;
-    let Some(garbage) = Garbage::take(files, erase_before) else { return Ok(true) };
+    let Some(garbage) = Garbage::take(files, journal, erase_before) else { return Ok(true) };
     drop(turn);
     if !rt::planted!("erase an extent before its checkpoint is durable") {
-        journal.flush_all().await;
+        journal.flush_before(garbage.durable_at()).await;
     }
-    let hurry_at = files.is_space_short().then(rt::now).or(garbage.is_before(erase_before).then_some(hurry_at));
-    garbage.erase(&journal.pace, hurry_at).await.map(|()| true)
+    let hurry_at = || files.is_space_short().then(rt::now).or(shared.erasures.of_shared_files().1);
+    garbage.erase(files, &journal.pace, &hurry_at).await.map(|()| true)
 }

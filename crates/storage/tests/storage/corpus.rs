@@ -184,7 +184,12 @@ fn references_are_read() {
 
 /// Writes four logs whose first two batches are in a kept file, and does not stop the storage.
 async fn write_kept() {
-    let config = StorageConfig { level_initial: FormatLevel::THIRD, kept_batch_bytes_max: 8 << 10, ..spilling() };
+    let config = StorageConfig {
+        level_initial: FormatLevel::THIRD,
+        kept_batch_bytes_max: 8 << 10,
+        journal_bytes_max: 128 << 10,
+        ..spilling()
+    };
     let _dir = DataDir::open(&config, 1).await.expect("it opens");
     let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
     storage.set_format_level(FormatLevel::THIRD);

@@ -46,6 +46,10 @@ impl<'a> Checkpointer<'a> {
         self.log.account().wants_segment.set(false);
         {
             let mut state = self.log.state_mut();
+            // An erasure in the segments would miss the extent's copy of the same records.
+            if let Some(divided) = state.spilled.divided_by(checkpoint.end.index) {
+                self.log.shared().spill.request_gathering(divided.file_number());
+            }
             if state.on_drained(checkpoint.end) {
                 // The entries that are left were appended since the drain began, so this time is
                 // late by the length of the drain at most.

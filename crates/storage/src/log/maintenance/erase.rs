@@ -15,6 +15,9 @@ use crate::segment::SegmentError;
 /// An erasure that has to wait for a flush or a commit is repeated after the log's time for erasure
 /// divided by this number.
 const RETRY_SHARE: u32 = 8;
+/// A divided extent waits for the log's time for erasure divided by this number. The second step
+/// then begins after a quarter of that time instead of half.
+const DIVIDED_SHARE: u32 = 3;
 
 /// Erases the deleted records of one log.
 #[derive(Clone, Copy)]
@@ -67,7 +70,23 @@ impl LogEraser<'_> {
         if dropped.is_err() || start != self.log.log_start() {
             self.log.erasure().erase_at(rt::now() + self.log.erasure().erase_within() / RETRY_SHARE);
         }
-        self.log.segments_end().offset < start.offset
+        self.log.segments_end().offset < start.offset && !self.waits_for_retention()
+    }
+
+    /// Returns whether the extent that the log start divides may stay for now. A shared start moves
+    /// with each round of retention, and never lies between two extents of a follower.
+    fn waits_for_retention(self) -> bool {
+        let (schedule, base) = (self.log.erasure(), self.log.segments_end().offset);
+        if !self.log.has_backlog() || !self.log.borrow_config().shares_start || schedule.get().is_overdue {
+            return false;
+        }
+        let known = schedule.get().divided.filter(|(divided, _)| *divided == base).map(|(_, until)| until);
+        let until = known.unwrap_or(rt::now() + schedule.erase_within() / DIVIDED_SHARE);
+        schedule.update(|erasure| LogErasure { divided: Some((base, until)), ..erasure });
+        if until > rt::now() {
+            schedule.erase_at(until);
+        }
+        until > rt::now()
     }
 
     /// Completes the erasure: tells the journal of the records that have left the tail, and
@@ -78,9 +97,11 @@ impl LogEraser<'_> {
         let (erasure, within, in_tail) = (schedule.get(), schedule.erase_within(), self.has_deleted_in_tail());
         // Records that are still in the tail would be carried into the next journal file.
         if erasure.in_journal || (erasure.in_tail && !in_tail) {
-            schedule.erase_from_journal_after(if erasure.is_overdue { Duration::ZERO } else { within / 2 });
+            let wait = within / if erasure.divided.is_some() { 4 } else { 2 };
+            schedule.erase_from_journal_after(if erasure.is_overdue { Duration::ZERO } else { wait });
         }
-        schedule.update(|_| LogErasure { in_journal: false, in_tail, ..erasure });
+        let divided = erasure.divided.filter(|_| in_tail);
+        schedule.update(|_| LogErasure { in_journal: false, in_tail, divided, ..erasure });
         if in_tail {
             schedule.erase_at(
                 rt::now()

@@ -151,7 +151,12 @@ impl Spilling {
 
     /// Removes the entries from the tail, which are durable in `extents`, and writes a checkpoint.
     pub(crate) fn finish(self, extents: Vec<OwnedExtent>) {
-        let Some(end) = extents.last().map(|last| last.end).filter(|_| !self.log.failed()) else { return };
+        let Some(end) = extents.last().map(|last| last.end) else { return };
+        if self.log.failed() {
+            // These copies are younger than the deadline of a log that was removed meanwhile.
+            drop(extents);
+            return self.log.erasure().erase_from_journal_soon();
+        }
         let (start, frames) = (self.log.drained().offset, self.log.state().tail.frames_until(end.index.plus(-1)));
         self.log.segments().reader().cache_spilled(start, &frames);
         {
@@ -160,5 +165,6 @@ impl Spilling {
             self.log.charge(&state);
         }
         self.log.checkpointer().repeat_checkpoint();
+        self.log.request_gathering_if_compacted();
     }
 }

@@ -54,7 +54,12 @@ impl LogCache {
 
     /// Records that a consumer has read `from..to`.
     pub(super) fn on_read(&self, from: Offset, to: Offset) {
-        self.consumers.borrow_mut().on_read(from, to);
+        // In a large cache, a false position would keep all later batches for minutes. A second
+        // consumer at the same offset finds its batches there anyway.
+        match self.shard.cache.borrow().is_large() {
+            true => self.consumers.borrow_mut().on_repeatable_read(from, to),
+            false => self.consumers.borrow_mut().on_read(from, to),
+        }
     }
 
     /// Records that consumers may come for the batches before `end`.

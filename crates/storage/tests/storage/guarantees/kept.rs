@@ -358,12 +358,76 @@ fn producers_follow_the_gathering_at_the_limit() {
 }
 
 #[test]
-fn a_log_that_becomes_compacted_is_gathered() {
+fn a_log_that_becomes_compacted_is_gathered_alone() {
+    run(async || {
+        let (_dir, storage, logs) = with_backlogs(config()).await;
+        logs[0].set_config(LogConfig { compact: true, ..log_config() });
+        write(&storage, &logs, ROUNDS).await;
+        until(|| logs[0].segments_end().offset == Offset(2 * ROUNDS)).await;
+        assert_eq!(logs[1].segments_end().offset, Offset(0));
+    });
+}
+
+#[test]
+fn a_busy_log_keeps_its_batches_while_slow_logs_fill_the_memory() {
+    run(async || {
+        let config = StorageConfig { spill_logs_min: 16, spill_tail_bytes_max: 16 << 10, ..config() };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        let logs = create(&storage, 400, &log_config()).await;
+        write(&storage, &logs[..1], ROUNDS).await;
+        for slow in (0..20).flat_map(|_| logs[1..].chunks(40)) {
+            slow.iter().for_each(|log| _ = append(log, 200));
+            write(&storage, &logs[..1], 4).await;
+            slow.iter().for_each(|log| log.committed(log.frontiers().durable));
+        }
+        let (stats, busy_bytes) = (storage.stats().drain, 900 * LEN as u64);
+        assert!(stats.kept_bytes > busy_bytes * 3 / 4 && stats.spilled_bytes > 1 << 20, "{stats:?}");
+        assert_eq!(served(&logs[0]).await.len(), 900);
+    });
+}
+
+/// The log start of a follower lies at the end of one of the leader's extents, and inside its own.
+#[test]
+fn a_start_that_keeps_moving_drops_divided_extents_as_a_whole() {
+    run(async || {
+        let (_dir, storage, logs) = with_backlogs(config()).await;
+        logs[0].set_config(LogConfig { shares_start: true, ..log_config() });
+        for offset in [1, 11, 21, 31, 41] {
+            assert_eq!(storage.stats().drain.bytes, 0);
+            logs[0].writer().set_log_start(logs[0].start_at(Offset(offset))).await.expect("it is open");
+            rt::sleep(WITHIN / 4).await;
+        }
+        rt::sleep(WITHIN * 3 / 4).await;
+        assert_eq!((find(&name(1, 40)).await, find("<001 0003").await), (vec![], vec![]));
+    });
+}
+
+#[test]
+fn a_copy_of_extents_ends_its_segments() {
     run(async || {
         let (_dir, _storage, logs) = with_backlogs(config()).await;
-        let end = logs[0].drained();
-        logs[0].set_config(LogConfig { compact: true, ..log_config() });
-        until(|| logs[0].segments_end().index >= end.index).await;
+        logs[0].set_config(LogConfig { segment_bytes: 100_000, ..log_config() });
+        let (mut from, mut ends) = (logs[0].first_boundary(), 0);
+        while from != logs[0].drained() {
+            let piece = logs[0].copy_source().read_piece(from, None, 3 * LEN).await.expect("it reads");
+            (from, ends) = (piece.end, ends + u32::from(piece.ends_segment));
+        }
+        assert!((4..=6).contains(&ends), "{ends}");
+    });
+}
+
+#[test]
+fn a_full_disk_gets_the_space_of_a_deleted_log_back() {
+    run(async || {
+        let (_dir, storage, logs) = with_backlogs(config()).await;
+        let faults = |space| DiskFaults { space, copy_on_write: true, ..disk() };
+        storage.remove_log(ReplicaId(2)).await.expect("it is removed");
+        storage.remove_log(ReplicaId(3)).await.expect("it is removed");
+        rt::sleep(WITHIN / 4).await;
+        // The journal has space for its commits again only after the first holes.
+        rt::sim::with_disk(|disk| disk.set_faults(faults(Some(disk.used()))));
+        until(|| rt::sim::with_disk(|disk| disk.free()) > 200_000).await;
+        assert_whole(&logs[3..]).await;
     });
 }
 

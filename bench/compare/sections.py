@@ -44,10 +44,6 @@ def _for_cases(title: str, key: str, *cases: str) -> list[Column]:
     return [Column(title, key, case) for case in cases]
 
 
-_BUSY_PARTITIONS = [
-    *_for_cases("{case}: MB/s", "mb_per_s_in", "1,000 partitions", "10,000 partitions"),
-    *_for_cases("{case}: publish p99, ms", "publish_p99_ms", "1,000 partitions", "10,000 partitions"),
-]
 COLUMNS = {
     "cpu": [
         Column("CPU, s/GB", "cpu_s_per_gb", "1 KiB"),
@@ -141,8 +137,10 @@ COLUMNS = {
         Column("until on the disk, MB/s", "on_disk_mb_per_s"),
         Column("CPU, s/GB", "cpu_s_per_gb"),
     ],
-    "busy-partitions": _BUSY_PARTITIONS,
-    "ample-memory": _BUSY_PARTITIONS,
+    "busy-partitions": [
+        *_for_cases("{case}: MB/s", "mb_per_s_in", "1,000 partitions", "10,000 partitions"),
+        *_for_cases("{case}: publish p99, ms", "publish_p99_ms", "1,000 partitions", "10,000 partitions"),
+    ],
     "little-memory": [
         *_for_cases("{case}: MB/s", "mb_per_s_in", "224 MiB", "1,792 MiB"),
         *_for_cases("{case}: publish p50, ms", "publish_p50_ms", "224 MiB", "1,792 MiB"),

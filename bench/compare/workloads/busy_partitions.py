@@ -6,7 +6,7 @@ written or deleted. The partitions are in four topics, each with its own connect
 
 import floods
 from goals import Goal, latency, quotient, throughput
-from subjects import TWO_SHARED, D, R, Setup
+from subjects import TWO_SHARED, D, R
 
 from bench import COST_COLUMNS, MEMORY_COLUMNS, Bench, Row
 
@@ -23,30 +23,21 @@ CREATE_SECONDS_MAX = 300
 
 
 def measure(bench: Bench) -> None:
-    measure_as(bench, NAME, TWO_SHARED, CLASSES)
-
-
-def measure_as(bench: Bench, workload: str, setup: Setup, classes: dict[str, str]) -> None:
-    """Measures each broker of `classes` in its class, and keeps the rows under the name `workload`."""
-    for repeat, name in bench.turns(name for name, klass in classes.items() if bench.classes([klass])):
+    for repeat, name in bench.turns(name for name, klass in CLASSES.items() if bench.classes([klass])):
         for case in bench.cases((MANY, FEW) if repeat % 2 else (FEW, MANY)):
-            klass, flood = classes[name], CASES[case]
-            with bench.attempt(f"{workload} {name} {case}"), bench.broker(name, klass, setup, warm=False) as subject:
+            klass, flood = CLASSES[name], CASES[case]
+            with bench.attempt(f"{NAME} {name} {case}"), bench.broker(name, klass, TWO_SHARED, warm=False) as subject:
                 floods.warm_with_bytes(bench, subject, klass)
                 bench.create(subject, "wide", flood.partitions, klass, CREATE_SECONDS_MAX, TOPICS)
                 bench.settle()
                 found = floods.steady(bench, subject, "wide", flood, bench.pick(15, 2), bench.pick(20, 3))
-                bench.keep(workload, subject, klass, case, repeat, found)
+                bench.keep(NAME, subject, klass, case, repeat, found)
 
 
 def goals(rows: list[Row]) -> list[Goal]:
-    return goals_as(NAME, rows)
-
-
-def goals_as(workload: str, rows: list[Row]) -> list[Goal]:
     many, few = (throughput(rows, "mb_per_s_in", subject="ailurus", case=case) for case in (MANY, FEW))
     many_p99, few_p99 = (latency(rows, "publish_p99_ms", subject="ailurus", case=case) for case in (MANY, FEW))
     return [
-        quotient(f"{workload}: rate with {MANY} against that with 1,000", many, few, at_least=0.6),
-        quotient(f"{workload}: publish p99 with {MANY} against that with 1,000", many_p99, few_p99, at_most=2),
+        quotient(f"{NAME}: rate with {MANY} against that with 1,000", many, few, at_least=0.6),
+        quotient(f"{NAME}: publish p99 with {MANY} against that with 1,000", many_p99, few_p99, at_most=2),
     ]

@@ -12,13 +12,14 @@ pub type LevelGain = (FormatLevel, &'static str);
 /// The gains that belong to no service.
 const GAINS: &[LevelGain] = &[
     (FormatLevel::SECOND, "busy partitions write their records to the disk once instead of twice"),
-    (FormatLevel::SECOND, "thousands of slow partitions share files for their recent records"),
     (FormatLevel::SECOND, "`kafka-features` can change group.version, share.version and transaction.version"),
     (FormatLevel::SECOND, "a batch can decompress to more than 256 MiB"),
     (FormatLevel::SECOND, "max.decompressed.message.bytes can be set while brokers run"),
     (FormatLevel::SECOND, "log.message.timestamp.difference.max.ms can be set while brokers run"),
     (FormatLevel::SECOND, "max.name.bytes and max.listener.configs can exceed their defaults"),
     (FormatLevel::SECOND, "the patterns of groups and telemetry can be larger, and use all syntax of RE2/J"),
+    (FormatLevel::THIRD, "small batches of a busy shard stay in the journal file in which they were flushed"),
+    (FormatLevel::THIRD, "thousands of slow partitions share files for their recent records"),
 ];
 
 /// The state of an upgrade.

@@ -239,9 +239,9 @@ settings! {
     storage_tail_max_bytes: i64 = "storage.tail.max.bytes" { unit: Bytes, default: Some("100663296"), valid: AtLeast(1 << 20), example: "268435456" }
     "Memory that is added to `storage.tail.max.bytes`, per shard."
     storage_tail_extra_bytes: i64 = "storage.tail.extra.bytes" { unit: Bytes, default: Some("0"), valid: AtLeast(0), example: "1073741824" }
-    "Maximum size of the spill files, per shard. They hold recent records of many slow partitions, until these are worth a write to each partition's segment. They are emptied from a quarter of this size on. 0 turns them off."
+    "Maximum size of the spill files, per shard. They hold recent records of many slow partitions, until these are worth a write to each partition's segment, and the places of the records that stay in journal files. They are emptied from a quarter of this size on. They need format level 3. 0 turns them off, and then no records stay in journal files either."
     storage_spill_max_bytes: i64 = "storage.spill.max.bytes" { unit: Bytes, default: Some("2147483648"), valid: AtLeast(0), example: "8589934592" }
-    "Maximum size of the records that stay in journal files, per shard. Small batches of a busy shard stay in the journal file in which they were flushed, so they are written once. Beyond half of this size, the oldest ones are moved to segments. This needs format level 3. 0 turns it off."
+    "Maximum size of the records that stay in journal files, per shard. Small batches of a busy shard stay in the journal file in which they were flushed, so they are written once. They are moved to segments after an hour, after five minutes without such a load, and beyond half of this size. At this size, producers wait for that. This needs format level 3, and `storage.spill.max.bytes` above 0. 0 turns it off."
     storage_kept_max_bytes: i64 = "storage.kept.max.bytes" { unit: Bytes, default: Some("17179869184"), valid: AtLeast(0), example: "68719476736" }
     "Maximum size of unflushed appends, per shard, up to which appends to topics with `write.caching` are acknowledged from memory. Beyond it, they are acknowledged after their flush. So this value limits how much a crash can lose. When a quarter of it is reached, the appends are flushed without waiting for `flush.ms`. By default a part of `memory.bytes`, at most the value shown here."
     storage_write_caching_max_bytes: i64 = "storage.write.caching.max.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 16), example: "4194304" }
@@ -273,7 +273,7 @@ settings! {
     storage_scrub_bytes_per_second: i64 = "storage.scrub.bytes.per.second" { unit: Bytes, default: Some("8388608"), valid: AtLeast(1 << 16), example: "33554432" }
     "Size of a journal file. Journal files are reused in turn."
     journal_file_bytes: i64 = "journal.file.bytes" { unit: Bytes, default: Some("67108864"), valid: AtLeast(1 << 20), example: "134217728" }
-    "Size of a shard's journal from which on the entries in its oldest file are moved to segments. This limits the duration of recovery. The journal becomes larger if the checkpoints of all partitions take more than a quarter of it."
+    "Size of a shard's journal from which on its oldest file leaves it. The entries of that file are moved to segments, or stay in it and count towards `storage.kept.max.bytes`. This limits the duration of recovery. The journal becomes larger if the checkpoints of all partitions take more than a quarter of it."
     journal_max_bytes: i64 = "journal.max.bytes" { unit: Bytes, default: Some("268435456"), valid: AtLeast(1 << 22), example: "1073741824" }
     "Maximum interval at which logs are checked for records to delete and for segments to close by age. If compaction is enabled and `log.cleaner.backoff.ms` is shorter, that interval applies."
     log_retention_check_interval_ms: i64 = "log.retention.check.interval.ms" { unit: Milliseconds, default: Some("300000"), valid: AtLeast(1), example: "30000" }

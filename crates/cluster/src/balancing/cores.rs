@@ -9,7 +9,7 @@ use ailurus_rt::{self as rt, Lane};
 use ailurus_settings::BrokerSettings;
 
 use super::measuring::{self, INTERVAL};
-use super::relocation::relocate;
+use super::relocation::{Stayed, relocate};
 use crate::planner::load::LoadReport;
 use crate::planner::shards::{self, ReplicaFacts};
 use crate::shard::ClusterShard;
@@ -54,7 +54,7 @@ pub(crate) async fn run(cluster: Rc<ClusterShard>) {
     }
 }
 
-/// Plans relocations, and performs them for one interval. Returns whether any has succeeded.
+/// Plans relocations, and performs them for one interval. Returns whether any has made progress.
 /// `failed` has the time of the next attempt for each replica whose relocation has failed.
 async fn spread(cluster: &ClusterShard, failed: &mut HashMap<TopicIdPartition, rt::Instant>) -> bool {
     failed.retain(|_, retry_at| rt::now() < *retry_at);
@@ -64,7 +64,7 @@ async fn spread(cluster: &ClusterShard, failed: &mut HashMap<TopicIdPartition, r
     let facts = facts(cluster, &report);
     let plan = rt::run_blocking(move || shards::propose(&facts, active, is_off)).await;
     cluster.view().set_open_shards(plan.open);
-    let (mut has_relocated, begun) = (false, rt::now());
+    let (mut has_progress, begun) = (false, rt::now());
     for (replica, relocation) in report.replicas.iter().zip(plan.relocations) {
         let Some((to, cause)) = relocation.filter(|_| !failed.contains_key(&replica.partition)) else { continue };
         if begun.elapsed() > INTERVAL || cluster.view().own_presence() != Presence::Serving {
@@ -75,14 +75,14 @@ async fn spread(cluster: &ClusterShard, failed: &mut HashMap<TopicIdPartition, r
         let relocate =
             async move |owner: Rc<ClusterShard>| relocate(&owner, partition, ShardId(to as u16), cause).await;
         match cluster.sharded().on_async(replica.shard, Lane::Cluster, relocate).await {
-            Ok(()) => has_relocated = true,
+            Ok(()) | Err(Stayed::Gathering) => has_progress = true,
             Err(reason) => {
                 tracing::debug!(%partition, %reason, "a replica stays on its shard for now");
                 failed.insert(partition, rt::now() + (RETRY_FACTOR * tried_at.elapsed()).clamp(DELAY, RETRY_AFTER_MAX));
             }
         }
     }
-    has_relocated
+    has_progress
 }
 
 /// Returns whether the report has all replicas. A shard that was still opening some when it was

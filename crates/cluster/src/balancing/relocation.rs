@@ -3,6 +3,9 @@
 //! Requests for the partition wait on the shards of their connections, so they keep their order and
 //! none is refused. The pause lasts until the earlier appends are acknowledged, plus a few calls
 //! between shards.
+//!
+//! The backlog of a log is gathered first. That may take minutes, so it is spread over many
+//! attempts, and each of them belongs to a new plan.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -15,9 +18,12 @@ use ailurus_storage::{Arrival, Departed, Departure, StorageError};
 use crate::planner::load::Meter;
 use crate::planner::shards::RelocationCause;
 use crate::shard::ClusterShard;
+use crate::shard::status::Presence;
 
 /// A relocation is given up if the earlier appends are not acknowledged within this time.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// An attempt begins no further step of gathering after this time.
+const GATHERING_MAX: Duration = Duration::from_secs(5);
 
 /// The reason why a replica has stayed on its shard.
 #[derive(Debug, thiserror::Error)]
@@ -26,6 +32,8 @@ pub(super) enum Stayed {
     Closed,
     #[error("the replica waits for other replicas or for the disk")]
     Busy,
+    #[error("the backlog of the replica has shrunk, but some of it is left")]
+    Gathering,
     #[error(transparent)]
     Storage(#[from] StorageError),
 }
@@ -37,6 +45,7 @@ pub(super) async fn relocate(
     to: ShardId,
     cause: RelocationCause,
 ) -> Result<(), Stayed> {
+    gather_backlog(cluster, id).await?;
     let (partition, all) = (cluster.partition(id).ok_or(Stayed::Closed)?, cluster.sharded());
     let log = partition.replica().log().clone();
     let is_unready = move |next: &Rc<ClusterShard>| next.reconciler().is_occupied(id) || next.storage().is_full();
@@ -69,6 +78,35 @@ pub(super) async fn relocate(
     };
     all.on_async(to, Lane::Cluster, confirm).await;
     departed.release().await;
+    Ok(())
+}
+
+/// Moves the backlog of a replica to its segments, for at most [`GATHERING_MAX`] and one step.
+async fn gather_backlog(cluster: &ClusterShard, id: TopicIdPartition) -> Result<(), Stayed> {
+    let log = cluster.partition(id).ok_or(Stayed::Closed)?.replica().log().clone();
+    let records_left = || log.end_offset().0 - log.segments_end().offset.0;
+    let (begun, left_before) = (rt::now(), records_left());
+    while log.has_backlog() {
+        if cluster.partition(id).is_none() {
+            return Err(Stayed::Closed);
+        }
+        // A stop waits for the relocation in progress, and nothing else does.
+        let is_awaited = |first: &Rc<ClusterShard>| first.balancing().relocating.waiting() > 0;
+        if cluster.view().own_presence() != Presence::Serving
+            || cluster.sharded().on(ShardId(0), Lane::Cluster, is_awaited).await
+        {
+            return Err(Stayed::Busy);
+        }
+        if begun.elapsed() >= GATHERING_MAX {
+            // Producers may be faster than the gathering.
+            return Err(if records_left() < left_before { Stayed::Gathering } else { Stayed::Busy });
+        }
+        let end_before = log.segments_end();
+        Departure::gather_step(&log).await?;
+        if log.has_backlog() && log.segments_end() == end_before {
+            return Err(Stayed::Busy);
+        }
+    }
     Ok(())
 }
 

@@ -1,8 +1,9 @@
-//! A broker loses power at any moment of the relocation of a partition that takes records.
+//! A broker loses power at any moment of the relocation of a partition that takes records, or
+//! stops while it gathers a backlog for one.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,9 +31,8 @@ struct Known {
     service: Option<Sharded<ClusterShard>>,
 }
 
-/// Checks the partitions, changes the number of active shards, and appends for ever.
-async fn live(known: Rc<RefCell<Known>>) {
-    let storage = StorageConfig::tiny("/data");
+/// Starts a broker that leads the two partitions of the topic `t`.
+async fn start(storage: StorageConfig) -> Rc<ClusterShard> {
     let options = ClusterOptions {
         tiering: None,
         keeps_tiered_records: false,
@@ -49,14 +49,24 @@ async fn live(known: Rc<RefCell<Known>>) {
         .await
         .unwrap();
     assert!(local.until_led("t", Duration::from_secs(5)).await, "no partition is offline");
+    local
+}
+
+async fn set_active_shards(local: &Rc<ClusterShard>, count: &str) {
+    let how = HowToAlter::Replace(vec![("shards.active".into(), Some(count.into()))]);
+    local
+        .submit(Command::AlterConfigs(vec![ConfigChange { resource: ConfigResource::Broker(None), how }]))
+        .await
+        .unwrap();
+}
+
+/// Checks the partitions, changes the number of active shards, and appends for ever.
+async fn live(known: Rc<RefCell<Known>>) {
+    let local = start(StorageConfig::tiny("/data")).await;
     known.borrow_mut().service = Some(local.sharded());
     let _writers = [0, 1].map(|number| rt::spawn(rt::TaskClass::Kafka, write(local.clone(), number, known.clone())));
     for count in ["1", "2"].iter().cycle() {
-        let how = HowToAlter::Replace(vec![("shards.active".into(), Some((*count).into()))]);
-        local
-            .submit(Command::AlterConfigs(vec![ConfigChange { resource: ConfigResource::Broker(None), how }]))
-            .await
-            .unwrap();
+        set_active_shards(&local, count).await;
         rt::sleep(Duration::from_millis(400)).await;
     }
 }
@@ -126,4 +136,63 @@ fn no_acknowledged_record_is_lost() {
 fn a_release_before_the_flush_of_the_new_journal_is_noticed() {
     let bug = "release a relocated log before its new journal is flushed";
     assert!((0..40).any(|seed| std::panic::catch_unwind(|| run(seed, Some(bug))).is_err()));
+}
+
+/// Starts a broker, and gives the partition on shard 1 a backlog of about a megabyte.
+async fn start_with_backlog() -> Rc<ClusterShard> {
+    let tiny = StorageConfig::tiny("/data");
+    let storage = StorageConfig { kept_bytes_max: 64 << 20, spill_bytes_max: 64 << 20, spill_files_max: 4096, ..tiny };
+    let local = start(storage).await;
+    // The first plan spreads the partitions.
+    rt::sleep(Duration::from_secs(2)).await;
+    let ids = [0, 1].map(|number| local.state().topic("t").unwrap().partition(PartitionId(number)));
+    let id = ids.into_iter().find(|id| local.shard_of(*id) == Some(ShardId(1))).expect("each shard has a partition");
+    let fill = async move |owner: Rc<ClusterShard>| {
+        let partition = owner.partition(id).unwrap();
+        for _ in 0..3000 {
+            let mut batch = BatchBuilder::new();
+            batch.push(rt::unix_ms(), None, Some(&[7; 300]), &[]);
+            let batch = verify(batch.build(), &Limits::PRODUCE).unwrap();
+            let AppendOutcome::Appended(appended) = partition.append(&batch, AppendAuthor::Client, rt::unix_ms())
+            else {
+                panic!("refused")
+            };
+            assert_eq!(partition.until_acked(appended.receipt, Acks::All).await, AckOutcome::Acked);
+        }
+        assert!(partition.replica().log().has_backlog());
+    };
+    local.sharded().on_async(ShardId(1), Lane::Kafka, fill).await;
+    local
+}
+
+#[test]
+fn a_backlog_that_takes_long_to_gather_delays_a_relocation_but_no_stop() {
+    for stops in [true, false] {
+        let mut world = World::new(1, WorldConfig::default());
+        let machine = world.add_machine(MachineConfig { shards: 2, ..MachineConfig::default() });
+        let (is_filled, is_done) = (Rc::new(Cell::new(false)), Rc::new(Cell::new(false)));
+        let (filled, done) = (is_filled.clone(), is_done.clone());
+        world.start(machine, move || async move {
+            let local = start_with_backlog().await;
+            let relocations = local.relocations();
+            filled.set(true);
+            set_active_shards(&local, "1").await;
+            rt::sleep(Duration::from_secs(8)).await;
+            assert_eq!(local.relocations(), relocations, "the backlog needs more than one attempt");
+            if stops {
+                let service = local.sharded();
+                drop(local);
+                node::stop(service).await;
+            } else {
+                while local.relocations() == relocations {
+                    rt::sleep(Duration::from_secs(1)).await;
+                }
+            }
+            done.set(true);
+        });
+        let deadline = world.now() + Duration::from_secs(600);
+        assert!(world.run_until(deadline, || is_filled.get()));
+        world.disk(machine).set_faults(DiskFaults { latency: Duration::from_millis(100), ..DiskFaults::default() });
+        assert!(world.run_until(deadline, || is_done.get()), "stops: {stops}");
+    }
 }

@@ -83,7 +83,9 @@ impl From<StorageError> for StartError {
     fn from(error: StorageError) -> Self {
         match &error {
             StorageError::NoSpaceToMove { found, .. } => StartError::new(rt::Fatal::DiskFull, &error).hint(format!(
-                "free some disk space, or start with --shards {found} as before, which needs no space; no data was lost"
+                "free some disk space, or start with --shards {found} as before, which needs no space; no data was \
+                 lost. A start with --shards {found} and storage.kept.max.bytes=0 empties the kept journal files, \
+                 which otherwise need their size once more"
             )),
             StorageError::UnreadableSpill { found, .. } => StartError::new(rt::Fatal::DataDirCorrupt, &error)
                 .hint(format!("start with --shards {found} as before; only this partition is offline then")),

@@ -29,6 +29,9 @@ const SPARE_SHARD_BYTES: u64 = 256 << 20;
 /// By default, the journals share `storage.max.bytes` divided by this number. Each journal gets at
 /// least 4 MiB.
 const JOURNALS_PART: u64 = 8;
+/// By default, the kept journal files of all shards share `storage.max.bytes` divided by this
+/// number. They count with their whole length, holes included.
+const KEPT_FILES_PART: u64 = 4;
 /// By default, `telemetry.memory.bytes` is at most the limit divided by this number. It is at least
 /// 1 MiB.
 const TELEMETRY_PART: u64 = 64;
@@ -115,6 +118,8 @@ pub fn divide(
         let journal = (disk as u64 / JOURNALS_PART / shards).clamp(4 << 20, config.journal_max_bytes as u64);
         derive("journal.max.bytes", journal);
         derive("journal.file.bytes", (journal / 4).next_multiple_of(1 << 20).min(config.journal_file_bytes as u64));
+        let kept = (disk as u64 / KEPT_FILES_PART / shards).min(config.storage_kept_max_bytes as u64);
+        derive("storage.kept.max.bytes", kept);
     }
     Ok(plan)
 }
@@ -258,6 +263,21 @@ mod tests {
             let plan = divide(&mut settings, None, 2, 2).unwrap();
             let found = (settings.config().storage_tail_extra_bytes >> 20, plan.size(Part::ExtraTails) >> 20);
             assert_eq!(found, (mib, 2 * mib as u64), "{pairs}");
+        }
+    }
+
+    #[test]
+    fn kept_files_take_a_quarter_of_a_limited_disk() {
+        for (pairs, mib) in [
+            ("memory.bytes=2GiB", 16 << 10),
+            ("memory.bytes=2GiB storage.max.bytes=8GiB", 1 << 10),
+            ("memory.bytes=2GiB storage.max.bytes=1024GiB", 16 << 10),
+            ("memory.bytes=2GiB storage.max.bytes=8GiB storage.kept.max.bytes=3GiB", 3 << 10),
+        ] {
+            let mut settings = BrokerSettings::default();
+            pairs.split(' ').for_each(|pair| settings.set_pair(pair).unwrap());
+            divide(&mut settings, None, 2, 2).unwrap();
+            assert_eq!(settings.config().storage_kept_max_bytes >> 20, mib, "{pairs}");
         }
     }
 

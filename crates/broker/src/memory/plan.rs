@@ -27,6 +27,8 @@ const PROGRAM_SHARD_BYTES: u64 = 5 * MIB;
 /// The allocator's share is the limit divided by this number. It covers pages that the allocator
 /// keeps after a peak, and gaps between its blocks.
 const ALLOCATOR_PART: u64 = 12;
+/// From this cache per shard on, free buffers may be kept in the parts of the tails and the cache.
+const AMPLE_CACHE_BYTES: u64 = 64 << 20;
 /// The allocator's maximum share in bytes, however large the limit is.
 const ALLOCATOR_MAX: u64 = 1 << 30;
 
@@ -340,8 +342,12 @@ impl MemoryPlan {
 
     /// Returns the bytes of the storage's parts in which free buffers may be kept while they are
     /// not used. Half of the tails are left out, because small tails lie on the heap.
+    ///
+    /// In a small plan, small tails and their cached runs can fill both parts from the heap, and
+    /// there is no slack for free buffers beside them. Only the journal's part counts then.
     pub(crate) fn storage_buffers(&self) -> u64 {
-        self.tails() / 2 + self.size(Part::Journal) + self.size(Part::Cache)
+        let is_small = self.per_shard(Part::Cache) < AMPLE_CACHE_BYTES;
+        self.size(Part::Journal) + if is_small { 0 } else { self.tails() / 2 + self.size(Part::Cache) }
     }
 
     /// Returns whether the limit is so large that the allocator may keep the pages of all tails
@@ -437,6 +443,13 @@ mod tests {
 
     fn plan(limit: u64, shards: u64) -> MemoryPlan {
         MemoryPlan::new(limit, shards, &Chosen::default()).expect("enough memory")
+    }
+
+    #[test]
+    fn a_small_plan_keeps_no_free_buffers_in_the_parts_that_the_heap_may_fill() {
+        let (small, large) = (plan(256 << 20, 1), plan(32 << 30, 2));
+        assert_eq!(small.storage_buffers(), small.size(Part::Journal));
+        assert!(large.storage_buffers() > large.size(Part::Journal) + large.size(Part::Cache));
     }
 
     proptest! {

@@ -68,6 +68,7 @@ async fn write(connection: Rc<Connection>, mut tx: TransportWriter) {
             connection.end(error.into());
         }
         if has_items {
+            connection.items_end.set(connection.sent());
             connection.usage.end_transfer();
         }
         drop(frame.space);
@@ -109,7 +110,9 @@ async fn check_until_idle(connection: &Connection, silence_max: Duration) -> boo
         (progress, received) = (now, connection.received());
         let (needs_confirmation, owes_confirmation) = connection.usage.take();
         let is_used = needs_confirmation || !may_idle || !connection.calls.is_empty() || !connection.served.is_empty();
-        has_probed = is_used || (has_probed && !has_progress);
+        // A confirmation may be a late one, of earlier bytes.
+        let has_unconfirmed_items = now.confirmed < connection.items_end.get();
+        has_probed = is_used || has_unconfirmed_items || (has_probed && !has_progress);
         if !has_probed {
             if owes_confirmation {
                 connection.outbox.request_frame();

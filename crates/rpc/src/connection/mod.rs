@@ -135,6 +135,8 @@ pub struct Connection {
     /// Notified when `ended` is set.
     has_ended: Notify,
     pub(crate) progress: Cell<ReceiveProgress>,
+    /// Number of sent bytes up to the end of the last frame with items.
+    pub(crate) items_end: Cell<u64>,
     pub(crate) usage: ConnectionUsage,
     pub(crate) stats: Rc<RpcStats>,
 }
@@ -163,6 +165,7 @@ impl Connection {
             ended: RefCell::new(None),
             has_ended: Notify::new(),
             progress: Cell::default(),
+            items_end: Cell::new(0),
             usage: ConnectionUsage::default(),
             stats,
         })
@@ -311,6 +314,11 @@ impl Connection {
     /// Returns the number of bytes that have arrived.
     pub(crate) fn received(&self) -> u64 {
         self.closer.received()
+    }
+
+    /// Returns the number of bytes that were sent, as the other end counts them when they arrive.
+    pub(crate) fn sent(&self) -> u64 {
+        self.closer.sent()
     }
 }
 

@@ -93,3 +93,20 @@ fn a_cut_in_either_direction_is_noticed_after_a_message_or_a_probe_or_a_long_tim
         }
     }
 }
+
+#[test]
+fn a_late_confirmation_of_an_earlier_message_does_not_hide_a_lost_one() {
+    let mut pair = IdlePair::new(FormatLevel::THIRD);
+    let (first, second) = (pair.machines[0], pair.machines[1]);
+    // The first message arrives, and its confirmation is held back.
+    pair.world.network().cut_one_way(second, first);
+    pair.send();
+    pair.world.run_for(SECOND / 10);
+    pair.world.network().cut_one_way(first, second);
+    pair.send();
+    pair.world.run_for(SECOND);
+    pair.world.network().heal();
+    pair.world.network().cut_one_way(first, second);
+    pair.world.run_for(5 * SECOND);
+    assert!(pair.finish());
+}

@@ -104,6 +104,18 @@ impl Conn {
         self
     }
 
+    /// Returns the numbers of bytes that were received and sent.
+    pub(super) fn byte_counts(&self) -> (u64, u64) {
+        (self.wire.arrived(), self.wire.sent())
+    }
+
+    /// Continues the [counts](Conn::byte_counts) that the socket had on another shard, so that they
+    /// agree with those of the remote end.
+    pub(super) fn with_byte_counts(self, (received, sent): (u64, u64)) -> Conn {
+        self.wire.set_counts(received, sent);
+        self
+    }
+
     /// Returns the socket, its TLS session and its count, which another shard may then use.
     pub(super) fn into_socket(self) -> (Connected, Option<Box<RefCell<TlsSession>>>, CountedConnection) {
         let wire = Rc::into_inner(self.wire).expect("no operation uses the connection");

@@ -229,8 +229,9 @@ impl Conn {
         lane: Lane,
         serve: impl FnOnce(Conn) -> F + Send + 'static,
     ) {
+        let counts = self.byte_counts();
         let (socket, session, mut counted) = self.into_socket();
-        let serve = move |conn: Conn| serve(conn.with_session(session));
+        let serve = move |conn: Conn| serve(conn.with_session(session).with_byte_counts(counts));
         counted.move_to(to);
         // The call runs even though its future is dropped.
         drop(call_inline(to, lane, move |_| begin(lane, socket, counted, serve)));

@@ -208,6 +208,11 @@ impl Wire {
         self.sent.get()
     }
 
+    pub(super) fn set_counts(&self, received: u64, sent: u64) {
+        self.received.set(received);
+        self.sent.set(sent);
+    }
+
     /// Returns the number of bytes in the receive buffer of the operating system.
     pub(super) fn unread(&self) -> u64 {
         match &self.socket {

@@ -159,6 +159,7 @@ fn a_connection_moves_to_the_shard_that_its_first_byte_names() {
             Conn::join(rx, tx).move_to(ShardId(shard.into()), Lane::Raft, |conn| async {
                 let (mut rx, mut tx) = conn.split();
                 let rest = rx.read(3).await.expect("more bytes").expect("it is open");
+                assert_eq!(rx.closer().received(), 4, "the byte before the move counts");
                 tx.write(vec![Bytes::from(vec![rt::this_shard().0 as u8]), rest]).await.expect("it reads");
             });
         };

@@ -3,6 +3,12 @@
 //!
 //! Each step begins at the follower's committed position, so a catch-up can end at any time, and
 //! the next one continues with any leader.
+//!
+//! Pieces become a new segment, which must follow the other segments directly. A follower with a
+//! [backlog](ailurus_storage::Log::has_backlog) would have to gather all of it first, so it appends
+//! the pieces to its journal instead.
+
+use std::time::Duration;
 
 use ailurus_model::{Offset, ReplicaId, Term};
 use ailurus_raft::{AppendEntries, MessageBody};
@@ -17,12 +23,18 @@ use crate::format::memos::describe;
 use crate::format::pieces::PieceResponse;
 use crate::replica::Replica;
 
+/// The time between two looks of a piece that waits for memory in the tails.
+const MEMORY_CHECK_INTERVAL: Duration = Duration::from_millis(2);
+
 /// A follower that copies from the leader of one term.
 struct CatchUp<'a> {
     replica: &'a Replica,
     leader: ReplicaId,
     term: Term,
     copier: SegmentCopier<'a>,
+    /// The end of the piece that the last step has appended to the journal. The next piece is
+    /// requested during its flush, or a follower could be slower than its leader for ever.
+    appended_end: Option<LogPosition>,
 }
 
 /// Copies the segments of `leader` while it leads in `term`. The future must not be dropped while
@@ -33,10 +45,14 @@ pub(crate) async fn catch_up(
     term: Term,
     throttle: &CopyThrottle,
 ) -> Result<(), CopyError> {
-    let mut catch_up = CatchUp { replica, leader, term, copier: SegmentCopier::new(replica, leader, throttle) };
+    let copier = SegmentCopier::new(replica, leader, throttle);
+    let mut catch_up = CatchUp { replica, leader, term, copier, appended_end: None };
     let kept_turn = if throttle.keeps_turns { throttle.turn(replica.log()).await } else { None };
     loop {
-        let from = catch_up.committed_position().await?;
+        let from = match catch_up.appended_end.take() {
+            Some(end) => end,
+            None => catch_up.committed_position().await?,
+        };
         // A turn that is not kept ends after each segment, so that a long log does not delay the
         // short ones.
         let _turn = if kept_turn.is_none() { throttle.turn(replica.log()).await } else { None };
@@ -59,44 +75,66 @@ impl CatchUp<'_> {
         match self.copier.request(from, None).await? {
             PieceResponse::Unavailable(reason) => Err(CopyError::Unavailable(reason)),
             PieceResponse::Deleted { first, log_start, state } => {
+                self.until_durable().await?;
                 self.restart(first, log_start, state).await.map(|()| false)
             }
             PieceResponse::Piece { piece, is_last, .. } if self.has_entry_before(piece.end) => {
                 self.confirm(piece.end).map(|()| is_last)
             }
-            PieceResponse::Piece { piece, is_last: true, .. } if let Some(append) = self.as_message(from, &piece) => {
-                rt::rare!("replica: the last piece of a catch-up goes through the journal");
-                self.deliver(append, &piece.frames).map(|()| true)
+            PieceResponse::Piece { piece, is_last, .. }
+                if self.prefers_journal(is_last)
+                    && let Some(append) = as_message(from, &piece) =>
+            {
+                if is_last {
+                    rt::rare!("replica: the last piece of a catch-up goes through the journal");
+                }
+                self.append_to_journal(append, &piece).await.map(|()| is_last)
             }
             first_piece => self.extend(from, first_piece).await,
         }
     }
 
-    /// Returns the position after the committed entries, once they are durable here.
-    async fn committed_position(&self) -> Result<LogPosition, CopyError> {
+    /// Waits until the committed entries are durable here.
+    async fn until_durable(&self) -> Result<(), CopyError> {
         let (log, consensus) = (self.replica.log(), self.replica.consensus());
         log.flush_soon();
         let is_durable = || consensus.is_stopped() || log.last_committed() >= consensus.core().committed();
         self.replica.moved().until(|| is_durable().then_some(())).await;
-        self.check_leader()?;
-        let core = consensus.core();
+        self.check_leader()
+    }
+
+    /// Returns the position after the committed entries, once they are durable here.
+    async fn committed_position(&self) -> Result<LogPosition, CopyError> {
+        self.until_durable().await?;
+        let core = self.replica.consensus().core();
         let last = core.log().at(core.committed()).expect("the log has its last committed entry");
         Ok(LogPosition { index: last.index.next(), offset: self.replica.committed_end(), term: last.term })
     }
 
-    /// Returns a piece as a message of the leader, unless it was compacted. A follower that lacks
-    /// few entries then needs no file and no flush of its own.
-    fn as_message(&self, from: LogPosition, piece: &SegmentPiece) -> Option<AppendEntries> {
-        // Only the entries show whether compaction has changed them; `compacted_below` does not.
-        // `describe` refuses gaps before and between them.
-        let is_whole = piece.frames.last()?.header().end() == piece.end
-            && piece.frames.iter().filter_map(|frame| frame.header().batch).all(|batch| is_as_appended(&batch));
-        let append = describe(entry_before(from), &piece.frames, entry_before(piece.end).index).ok()?;
-        (is_whole && self.replica.log().has_space_for_replicated()).then_some(append)
+    /// Returns whether the journal is the cheaper way for a piece. Besides a follower with a
+    /// backlog, this holds for one that lacks few entries, which needs no file and flush then.
+    fn prefers_journal(&self, is_last: bool) -> bool {
+        let log = self.replica.log();
+        log.has_backlog() || (is_last && log.has_space_for_replicated())
+    }
+
+    /// Appends a piece like entries of the leader's tail, as soon as there is memory for it.
+    async fn append_to_journal(&mut self, append: AppendEntries, piece: &SegmentPiece) -> Result<(), CopyError> {
+        let log = self.replica.log();
+        while !log.has_space_for_replicated() {
+            self.check_leader()?;
+            log.check_space()?;
+            rt::sleep(MEMORY_CHECK_INTERVAL).await;
+        }
+        self.deliver(append, &piece.frames)?;
+        self.copier.note_added(piece);
+        self.appended_end = self.has_entry_before(piece.end).then_some(piece.end);
+        Ok(())
     }
 
     /// Copies the entries up to the end of the leader's segment. `response` has the first of them.
     async fn extend(&mut self, from: LogPosition, mut response: PieceResponse) -> Result<bool, CopyError> {
+        self.until_durable().await?;
         let log = self.replica.log();
         let mut copy = log.copy_receiver().begin_extension().await?;
         if copy.end().index != from.index {
@@ -179,6 +217,15 @@ impl CatchUp<'_> {
     fn check_leader(&self) -> Result<(), CopyError> {
         if self.replica.follows(self.leader, self.term) { Ok(()) } else { Err(CopyError::Outdated) }
     }
+}
+
+/// Returns a piece as a message of the leader, unless it was compacted.
+fn as_message(from: LogPosition, piece: &SegmentPiece) -> Option<AppendEntries> {
+    // Only the entries show whether compaction has changed them; `compacted_below` does not.
+    // `describe` refuses gaps before and between them.
+    let is_whole = piece.frames.last()?.header().end() == piece.end
+        && piece.frames.iter().filter_map(|frame| frame.header().batch).all(|batch| is_as_appended(&batch));
+    describe(entry_before(from), &piece.frames, entry_before(piece.end).index).ok().filter(|_| is_whole)
 }
 
 /// Returns whether compaction has neither removed records of a batch nor given it a delete horizon.

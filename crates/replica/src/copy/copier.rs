@@ -165,8 +165,13 @@ impl<'a> SegmentCopier<'a> {
         if log.copy_source().tombstones_removed_below() > from.offset.max(piece.compacted_below) {
             return Err(CopyError::Unavailable("it has values that this replica has deleted".to_owned()));
         }
-        self.compacted_below = self.compacted_below.min(piece.compacted_below);
+        self.note_added(piece);
         Ok(copy.append(piece).await?)
+    }
+
+    /// Records that this log gets the values of `piece`, which later tombstones may delete.
+    pub(super) fn note_added(&mut self, piece: &SegmentPiece) {
+        self.compacted_below = self.compacted_below.min(piece.compacted_below);
     }
 
     /// Replaces all segments that begin before `end` by the source's entries, oldest first.

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::{Rc, Weak};
 
 use ailurus_model::{
-    DirectoryId, NodeId, OwnerEpoch, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter,
+    DirectoryId, FormatLevel, NodeId, OwnerEpoch, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter,
 };
 use ailurus_partition::Partition;
 use ailurus_replica::{ReplicaHost, ReplicationConfig, RpcNetwork};
@@ -39,10 +39,14 @@ impl Shard {
     /// Opens the storage of the current shard. The shard lives until the process ends.
     pub(crate) async fn start(
         config: StorageConfig,
+        level: Option<FormatLevel>,
         host: Rc<ReplicaHost>,
         by_hand: ByHand,
     ) -> Result<Weak<Shard>, StorageError> {
         let (storage, _) = Storage::open(config, rt::this_shard()).await?;
+        if let Some(level) = level {
+            storage.set_format_level(level);
+        }
         let shard = Rc::new(Shard { storage, host, by_hand, partitions: RefCell::default() });
         let weak = Rc::downgrade(&shard);
         rt::spawn(rt::TaskClass::Recovery, async move { shard.host.repair_damage(&shard.storage).await }).detach();

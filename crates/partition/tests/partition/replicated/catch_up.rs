@@ -1,9 +1,10 @@
 //! A follower that was away receives what it has missed.
 
+use ailurus_model::FormatLevel;
 use ailurus_partition::AppendOutcome;
 use ailurus_rt as rt;
 use ailurus_rt::sim::seeds;
-use ailurus_storage::LogConfig;
+use ailurus_storage::{LogConfig, StorageConfig};
 
 use super::cluster::{Cluster, MS, Net, SECOND, Setup};
 use super::records::{Batch, Record, table};
@@ -196,4 +197,71 @@ fn a_follower_reaches_the_tail_while_producers_continue() {
     assert_eq!(copied_after(200), copied_after(100));
     let lag = cluster.replica(0, 0).next_offset().0 - cluster.replica(2, 0).next_offset().0;
     assert!(lag < 5, "{lag}");
+}
+
+/// Returns batches of producer 1 that are large enough to stay in the journal's files.
+fn kept(sequences: std::ops::Range<i32>) -> impl Iterator<Item = Batch> {
+    sequences.map(|sequence| Batch { value_bytes: 300, ..Batch::of(1, sequence) })
+}
+
+/// Returns a cluster in which each of the `founders` has a backlog, with most of 100 batches.
+fn with_backlogs(founders: usize) -> Cluster {
+    let mut setup = Setup { founders, level: Some(FormatLevel::NEWEST), ..Setup::new(Net::ByHand) };
+    setup.storage =
+        StorageConfig { kept_bytes_max: 16 << 20, spill_bytes_max: 16 << 20, spill_files_max: 4096, ..setup.storage };
+    // Extents are gathered at an age that is a multiple of this time.
+    setup.storage.drain_idle = 10 * SECOND;
+    let mut cluster = Cluster::new(1, setup);
+    cluster.produce(0, kept(0..100));
+    cluster.run_for(SECOND);
+    assert!(cluster.replicas(0).all(|(_, replica)| replica.log().has_backlog()));
+    cluster
+}
+
+#[test]
+fn a_follower_with_a_backlog_catches_up_without_gathering_it() {
+    let mut cluster = with_backlogs(3);
+    let segments_end = cluster.replica(2, 0).log().segments_end();
+    cluster.crash(2);
+    // The follower misses more than its tails can hold.
+    cluster.produce(0, kept(100..400));
+    cluster.run_for(SECOND);
+    cluster.start(2);
+    cluster.until(|cluster| cluster.replica(2, 0).next_offset().0 >= 200);
+    assert_eq!(cluster.replica(2, 0).log().segments_end(), segments_end);
+    // The storage may gather in the background, for reasons of its own.
+    assert_eq!(cluster.agreed(0).records.len(), 400);
+    assert!(cluster.shard(2, 0).host.copied_bytes() > 300 * 300);
+    assert!(cluster.replica(2, 0).log().has_backlog() && !cluster.has_reached("a follower installs a copied segment"));
+
+    cluster.restart(2);
+    cluster.transfer(0, 2);
+    let outcome = cluster.try_append(2, 0, &kept(399..400).next().unwrap());
+    assert!(matches!(outcome, AppendOutcome::Duplicate(found) if found.receipt.base.0 == 399), "{outcome:?}");
+}
+
+#[test]
+fn a_follower_with_a_backlog_follows_a_log_start_that_has_moved() {
+    for start in [50, 150] {
+        let mut cluster = with_backlogs(3);
+        cluster.crash(2);
+        cluster.produce(0, kept(100..200));
+        cluster.delete_records(0, start);
+        cluster.run_for(SECOND);
+        for _ in 0..2 {
+            cluster.restart(2);
+            assert!(cluster.agreed(0).records.into_keys().eq(start..200));
+        }
+    }
+}
+
+#[test]
+fn a_new_replica_copies_the_backlog_of_its_leader() {
+    let mut cluster = with_backlogs(1);
+    let segments_end = cluster.replica(0, 0).log().segments_end();
+    cluster.add_replica(1, 0);
+    cluster.until(|cluster| cluster.reconcile(0, &[0, 1]));
+    assert_eq!(cluster.agreed(0).records.len(), 100);
+    assert!(cluster.has_reached("a follower installs a copied segment"));
+    assert_eq!(cluster.replica(0, 0).log().segments_end(), segments_end);
 }

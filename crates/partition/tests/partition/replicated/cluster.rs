@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use ailurus_model::{Acks, NodeId, Offset, ReplicaId, ShardId, Term, Voter};
+use ailurus_model::{Acks, FormatLevel, NodeId, Offset, ReplicaId, ShardId, Term, Voter};
 use ailurus_partition::append::AppendAuthor;
 use ailurus_partition::{AppendOutcome, Partition};
 use ailurus_replica::{AckOutcome, Receipt, Replica, ReplicaHost, ReplicaRole, ReplicaSet, ReplicationConfig};
@@ -48,6 +48,8 @@ pub(crate) struct Setup {
     pub(crate) replica: ReplicationConfig,
     /// The time for which the storage of a starting broker runs before its replicas are opened.
     pub(crate) opening_delay: Option<Duration>,
+    /// The format level that the storage is told after each start.
+    pub(crate) level: Option<FormatLevel>,
 }
 
 impl Setup {
@@ -65,6 +67,7 @@ impl Setup {
             storage,
             replica: ReplicationConfig::tiny(),
             opening_delay: None,
+            level: None,
         }
     }
 
@@ -137,7 +140,7 @@ impl Cluster {
             let (setup, by_hand) = (self.setup.clone(), ByHand::new(node, self.wire.clone()));
             let started = self.run_on(node, ShardId(shard), async move {
                 let own = || Rc::new(ReplicaHost::new(NodeId(node as i32), setup.replica, Rc::new(by_hand.clone())));
-                Shard::start(setup.storage, hosts.map_or_else(own, |hosts| hosts.local()), by_hand).await
+                Shard::start(setup.storage, setup.level, hosts.map_or_else(own, |hosts| hosts.local()), by_hand).await
             })?;
             self.nodes[node].shards.push(started);
         }

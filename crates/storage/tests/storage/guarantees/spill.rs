@@ -252,6 +252,8 @@ fn a_spill_file_outlasts_the_checkpoints_that_list_it() {
         let empty = || async {
             // The files are too many. An erasure would flush the journal by itself.
             let config = StorageConfig { spill_files_max: 1, erase_within_min: Duration::from_secs(3600), ..config() };
+            // So would checkpoints that fill a commit.
+            let config = StorageConfig { write_caching_bytes_max: 1 << 20, commit_bytes_max: 1 << 20, ..config };
             let (_dir, storage, _) = open_with(config).await.expect("it opens");
             until(|| storage.stats().spill_file_bytes == 0).await;
         };

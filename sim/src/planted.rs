@@ -4,9 +4,11 @@
 use crate::mistakes::Mistake;
 
 /// The bugs of a single broker, each with the number of seeds within which it must be found.
-pub const BUGS: [(&str, u64); 7] = [
+pub const BUGS: [(&str, u64); 9] = [
     ("forget to flush an early write", 100),
     ("forget to flush a spill file", 100),
+    ("reuse a journal file with kept batches", 100),
+    ("erase the bytes of an extent", 100),
     ("forget to flush the journal", 40),
     ("acknowledge records before they are flushed", 40),
     ("forget some notifications", 10),

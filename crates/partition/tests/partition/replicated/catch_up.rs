@@ -211,6 +211,8 @@ fn with_backlogs(founders: usize) -> Cluster {
         StorageConfig { kept_bytes_max: 16 << 20, spill_bytes_max: 16 << 20, spill_files_max: 4096, ..setup.storage };
     // Extents are gathered at an age that is a multiple of this time.
     setup.storage.drain_idle = 10 * SECOND;
+    // They are also gathered when their lists fill an eighth of the tails' tiny memory.
+    setup.storage.extent_bytes = 16 << 10;
     let mut cluster = Cluster::new(1, setup);
     cluster.produce(0, kept(0..100));
     cluster.run_for(SECOND);
@@ -227,10 +229,8 @@ fn a_follower_with_a_backlog_catches_up_without_gathering_it() {
     cluster.produce(0, kept(100..400));
     cluster.run_for(SECOND);
     cluster.start(2);
-    cluster.until(|cluster| cluster.replica(2, 0).next_offset().0 >= 200);
-    assert_eq!(cluster.replica(2, 0).log().segments_end(), segments_end);
-    // The storage may gather in the background, for reasons of its own.
     assert_eq!(cluster.agreed(0).records.len(), 400);
+    assert_eq!(cluster.replica(2, 0).log().segments_end(), segments_end);
     assert!(cluster.shard(2, 0).host.copied_bytes() > 300 * 300);
     assert!(cluster.replica(2, 0).log().has_backlog() && !cluster.has_reached("a follower installs a copied segment"));
 

@@ -19,6 +19,12 @@ use crate::segment::format::frame::{FrameBody, SegmentFrame};
 use crate::segment::format::name::SegmentName;
 use crate::segment::write::append::{DrainRound, ROLLS_MAX};
 use crate::segment::{LogPosition, OpenAt, SegmentLimits, SegmentSet, SegmentShard};
+use crate::segment::FrameOrigin;
+use crate::segment::retention::truncate::UndrainedBytes;
+
+fn since_1970() -> FrameOrigin {
+    FrameOrigin { since_ms: 0, now_ms: ailurus_rt::unix_ms(), cached_from: ailurus_model::Index::ZERO }
+}
 
 /// Returns a batch of one record whose value is its offset. It has one of twenty keys.
 fn batch(at: LogPosition) -> SegmentFrame {
@@ -126,7 +132,7 @@ fn small_reads_are_copied_into_the_cache() {
             for bytes in frames.iter_mut().map(|frame| frame.body.bytes_mut()) {
                 *bytes = chunk.push(bytes.len(), |place| place.copy_from_slice(bytes));
             }
-            set.reader().note_consumer(from.offset, from.offset);
+            set.reader().note_consumer(from.offset, from.offset, set.end().offset);
             set.writer().append(&frames).await.expect("appends");
             let read = set.reader().read(from.offset, Offset(i64::MAX), 1 << 20, true).await.expect("readable");
             assert_eq!(shard.cache_stats().misses, before.misses);
@@ -182,7 +188,7 @@ fn retention_returns_the_log_start_for_its_limits() {
         let end = set.end().offset;
         let ask = async |config: LogConfig, now| {
             set.set_config(LogConfig { segment_bytes: 8 << 10, ..config });
-            set.retention().new_start(now, end, &|| 0).await.expect("readable").map(|start| start.offset.0)
+            set.retention().new_start(now, end, &|| UndrainedBytes { all: 0, are_growing: true }).await.expect("readable").map(|start| start.offset.0)
         };
         let unlimited = LogConfig { retention_ms: None, ..tiny() };
         assert_eq!(ask(unlimited.clone(), i64::MAX).await, None);
@@ -217,7 +223,7 @@ fn a_drain_that_is_behind_writes_large_batches_in_fewer_pieces() {
                 SegmentFrame { term: Term(1), index: ailurus_model::Index(n), body: FrameBody::Batch(builder.build()) }
             };
             let frames: Vec<SegmentFrame> = (0..40).map(frame).collect();
-            set.writer().append_within(&frames, 0, &DrainRound::new(is_behind)).await.expect("appends");
+            set.writer().append_within(&frames, since_1970(), &DrainRound::new(is_behind)).await.expect("appends");
             set.files().close().await;
             ailurus_rt::stats().disk(ailurus_rt::IoClass::Raft).writes
         };
@@ -249,7 +255,7 @@ fn a_tiny_segment_size_closes_few_segments_per_append() {
         let none_left = DrainRound::new(false);
         none_left.rolls_left.set(0);
         let before = set.segments_count();
-        set.writer().append_within(&batches(set.end(), 15_000), 0, &none_left).await.expect("appends");
+        set.writer().append_within(&batches(set.end(), 15_000), since_1970(), &none_left).await.expect("appends");
         let largest = set.files().list().closed().iter().map(|segment| segment.bytes).max().expect("some are closed");
         assert!((1 << 19..=1 << 20).contains(&largest), "{largest} bytes");
         assert!((2..=4).contains(&(set.segments_count() - before)), "{} segments", set.segments_count() - before);

@@ -15,14 +15,14 @@ use bytes::Bytes;
 
 use super::barrier::FlushBarrier;
 use super::format::{ENTRY_HEAD_LEN, EntryHead, EntryKind};
-use super::gather::{DeferredBatch, Gathering, Payload};
 use super::journaled_log::JournaledLog;
+use super::open_commit::{DeferredBatch, OpenCommit, Payload};
 use super::reference::BatchReference;
 use crate::config::StorageConfig;
 
 /// Adds the deferred batches to `commit`, as references or in full. Returns the bytes of the
 /// referenced ones.
-pub(super) async fn settle(commit: &mut Gathering, config: &StorageConfig) -> u64 {
+pub(super) async fn settle(commit: &mut OpenCommit, config: &StorageConfig) -> u64 {
     let mut deferred = commit.take_deferred();
     // The sort is stable, so the batches of each log stay in order.
     deferred.sort_by_key(|batch| (batch.head.replica, batch.member));
@@ -70,7 +70,7 @@ fn begin_write(
         .then(|| rt::spawn(rt::TaskClass::Raft, log.clone().write_early(sequences(), barrier.add_write())))
 }
 
-fn push_reference(commit: &mut Gathering, head: &EntryHead, batch: &Bytes) {
+fn push_reference(commit: &mut OpenCommit, head: &EntryHead, batch: &Bytes) {
     let header = BatchHeader::parse(batch).expect("a log appends only valid batches");
     let payload = BatchReference::to(head.index, &header).encode();
     let head = EntryHead { kind: EntryKind::BatchReference, len: payload.len() as u32, ..*head };

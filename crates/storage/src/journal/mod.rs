@@ -17,7 +17,7 @@
 //!   file is never reused.
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
-//! log; [`gather`] is a commit that collects entries; `deferred` orders its batches or replaces
+//! log; [`open_commit`] is a commit that collects entries; `deferred` orders its batches or replaces
 //! them by a [`mod@reference`], and [`barrier`] orders their flushes; [`files`] has the files, and
 //! [`remnants`] their old content; `delay` slows producers, and [`pace`] background work. After a
 //! restart, [`crate::recovery`] reads the journal.
@@ -27,8 +27,8 @@ mod deferred;
 mod delay;
 pub(crate) mod files;
 pub(crate) mod format;
-pub(crate) mod gather;
 pub(crate) mod journaled_log;
+pub(crate) mod open_commit;
 pub(crate) mod pace;
 pub(crate) mod reference;
 pub(crate) mod remnants;
@@ -52,8 +52,8 @@ use crate::pages::Pages;
 use delay::CommitDelay;
 use files::{GROWTH, JournalFile, JournalFiles, PREPARE_BYTES, ReleasedFile, create_file};
 use format::{BLOCK, EntryHead, FileHead, REFERENCES_VERSION, WRITTEN_VERSION_MIN};
-use gather::{Due, Gathering, Payload, Sealed};
 use journaled_log::{CommitMark, JournalPlace, JournaledLog};
+use open_commit::{Due, OpenCommit, Payload, Sealed};
 use pace::DiskPace;
 
 /// Time between two attempts to create a file when the disk is full.
@@ -106,7 +106,7 @@ pub(crate) struct Journal {
     salt: u64,
     /// The version of the format that new files get.
     version: Cell<u32>,
-    gathering: RefCell<VecDeque<Gathering>>,
+    open: RefCell<VecDeque<OpenCommit>>,
     next_number: Cell<u64>,
     flushed: Watch<u64>,
     files: RefCell<JournalFiles>,
@@ -157,7 +157,7 @@ impl Journal {
             dir,
             salt,
             version: Cell::new(WRITTEN_VERSION_MIN),
-            gathering: RefCell::default(),
+            open: RefCell::default(),
             next_number: Cell::new(last + 1),
             flushed: Watch::new(last),
             files: RefCell::new(files),
@@ -207,7 +207,7 @@ impl Journal {
         if self.closing.get() {
             return;
         }
-        let mut queue = self.gathering.borrow_mut();
+        let mut queue = self.open.borrow_mut();
         let full = queue.back().is_none_or(|commit| {
             let too_long = commit.length() + u64::from(head.len) > self.config.commit_bytes_max;
             commit.length() > 0 && too_long && !self.in_one_commit.get()
@@ -241,7 +241,7 @@ impl Journal {
     /// Makes all appended entries due now, so that they are written and flushed as soon as
     /// possible.
     pub(crate) fn flush_now(&self) {
-        if let Some(commit) = self.gathering.borrow_mut().back_mut() {
+        if let Some(commit) = self.open.borrow_mut().back_mut() {
             commit.due = Due::Now;
         }
         self.hastened.notify_all();
@@ -469,7 +469,7 @@ impl Journal {
     pub(crate) fn retire_before(&self, file_seq: u64) {
         // Commits that still collect entries are sealed later. So the first of them, or the next
         // commit, records the retirement.
-        let carrier = self.gathering.borrow().front().map_or(self.next_number.get(), |commit| commit.number);
+        let carrier = self.open.borrow().front().map_or(self.next_number.get(), |commit| commit.number);
         self.files.borrow_mut().retire_before(file_seq, carrier);
     }
 
@@ -481,7 +481,7 @@ impl Journal {
     /// Writes an empty commit if no other commit is pending. This makes the result of
     /// `retire_before` durable.
     pub(crate) fn nudge(&self) {
-        let mut queue = self.gathering.borrow_mut();
+        let mut queue = self.open.borrow_mut();
         if queue.is_empty() && !self.closing.get() {
             queue.push_back(self.next_commit(Due::Now));
             drop(queue);
@@ -545,7 +545,7 @@ impl Journal {
 
     /// Returns the time at which the next commit is due, or `None` if there is no commit.
     fn due(&self) -> Option<Due> {
-        let queue = self.gathering.borrow();
+        let queue = self.open.borrow();
         match queue.front() {
             _ if self.closing.get() => Some(Due::Now),
             Some(first) if queue.len() > 1 || self.is_large(first.length()) => Some(Due::Now),
@@ -561,10 +561,10 @@ impl Journal {
         length >= (most / 4).min(self.config.commit_bytes_max)
     }
 
-    fn next_commit(&self, due: Due) -> Gathering {
+    fn next_commit(&self, due: Due) -> OpenCommit {
         let number = self.next_number.get();
         self.next_number.set(number + 1);
-        Gathering::new(number, self.salt, due)
+        OpenCommit::new(number, self.salt, due)
     }
 
     /// Keeps a spare file ready as long as the size limit allows one. There is one such task per
@@ -619,16 +619,16 @@ impl Journal {
         wanted.min(self.config.journal_file_bytes)
     }
 
-    fn take_due(&self) -> Option<Gathering> {
+    fn take_due(&self) -> Option<OpenCommit> {
         let is_due = match self.due()? {
             Due::Now => true,
             Due::By(at) => at <= rt::now(),
         };
-        is_due.then(|| self.gathering.borrow_mut().pop_front()).flatten()
+        is_due.then(|| self.open.borrow_mut().pop_front()).flatten()
     }
 
     /// Chooses the place of each deferred batch of `commit`.
-    async fn settle(&self, commit: &mut Gathering) {
+    async fn settle(&self, commit: &mut OpenCommit) {
         let referenced_bytes = deferred::settle(commit, &self.config).await;
         self.count(|stats| stats.referenced_bytes += referenced_bytes);
         let mut files = self.files.borrow_mut();
@@ -639,7 +639,7 @@ impl Journal {
 
     /// Writes and flushes a commit. Returns false if the journal is closed and the disk has no
     /// space for it. No commit may follow then, because its number would leave a gap.
-    async fn commit(&self, mut commit: Gathering, clean: bool) -> bool {
+    async fn commit(&self, mut commit: OpenCommit, clean: bool) -> bool {
         let length = commit.length();
         if commit.has_deferred() {
             Box::pin(self.settle(&mut commit)).await;
@@ -697,7 +697,7 @@ impl Journal {
         true
     }
 
-    fn seal(&self, commit: Gathering, clean: bool) -> (Sealed, u64) {
+    fn seal(&self, commit: OpenCommit, clean: bool) -> (Sealed, u64) {
         let files = self.files.borrow();
         let file_seq = files.head().expect("there is space, so there is a head").file_seq;
         (commit.seal(file_seq, self.flushed.get(), files.oldest(), clean), file_seq)

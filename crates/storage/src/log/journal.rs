@@ -10,8 +10,8 @@ use super::replica_log::Log;
 use super::tail::TailEntry;
 use crate::entry::JournalTicket;
 use crate::journal::format::{EntryHead, EntryKind};
-use crate::journal::gather::{Due, Payload};
 use crate::journal::journaled_log::CommitMark;
+use crate::journal::open_commit::{Due, Payload};
 use crate::recovery::payload::with_payload;
 
 /// A batch can stay in the journal if this many of them make a run that is worth keeping. Smaller

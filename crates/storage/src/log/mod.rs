@@ -21,15 +21,14 @@
 //! - `replica_log`: [`Log`], which owns this state. Each module below has a type that borrows a log
 //!   for one job.
 //! - `journal`, `write`: appends and truncations; `early`: writes that bypass the journal.
-//! - `read_extents`, `read`, `outcomes`: reads, and the search for aborted transactions.
+//! - `read`: reads, and the search for aborted transactions.
 //! - [`maintenance`]: the jobs of the background tasks.
-//! - `copy_source`, `copy`: copies between replicas; `damage`: records that cannot be read.
+//! - `copy`: copies between replicas; `damage`: records that cannot be read.
 
 pub(crate) mod aborts;
 pub(crate) mod budget;
 pub(crate) mod controls;
 mod copy;
-mod copy_source;
 mod damage;
 mod early;
 mod early_state;
@@ -40,9 +39,7 @@ mod hooks;
 mod journal;
 mod journal_progress;
 pub(crate) mod maintenance;
-mod outcomes;
 mod read;
-mod read_extents;
 mod replica_log;
 mod spans;
 mod spilled;
@@ -50,13 +47,13 @@ mod state;
 pub(crate) mod tail;
 mod write;
 
-pub use copy::{CopyReceiver, SegmentCopy};
-pub use copy_source::{CopiedState, CopySource};
+pub use copy::receiver::{CopyReceiver, SegmentCopy};
+pub use copy::source::{CopiedState, CopySource};
 pub use damage::DamageRepair;
 pub use hooks::{LogHooks, ProducerSource, StateSink, StateSource, TransactionSource};
 pub use maintenance::checkpoint::Checkpointer;
 pub use maintenance::retention::LogRetention;
-pub use outcomes::{AbortedRuns, Lookahead};
-pub use read::{FoundByTime, LogRead, LogReader};
+pub use read::batches::{FoundByTime, LogRead, LogReader};
+pub use read::outcomes::{AbortedRuns, Lookahead};
 pub use replica_log::Log;
 pub use write::LogWriter;

@@ -14,7 +14,7 @@ use crate::config::WriteCaching;
 use crate::entry::{JournalTicket, LogEntry, StoredHardState, encode_vote};
 use crate::error::StorageError;
 use crate::journal::format::{BLOCK, ENTRY_HEAD_LEN, EntryKind};
-use crate::journal::gather::Due;
+use crate::journal::open_commit::Due;
 use crate::position::LogStart;
 use crate::segment::format::frame::{CONTROL_BYTES_MAX, FRAME_HEADER_LEN, PAYLOAD_BYTES_MAX};
 use crate::segment::{FrameBody, SegmentFrame};

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::entry::JournalTicket;
 use crate::error::StorageError;
 use crate::journal::format::EntryKind;
-use crate::journal::gather::Due;
+use crate::journal::open_commit::Due;
 use crate::log::epochs::EpochTable;
 use crate::log::replica_log::Log;
 use crate::recovery::checkpoint::Checkpoint;

@@ -6,7 +6,7 @@ use ailurus_base::HashMap;
 use ailurus_model::Offset;
 
 use crate::log::aborts::Decided;
-use crate::log::outcomes::LogOutcomes;
+use crate::log::read::outcomes::LogOutcomes;
 use crate::log::replica_log::Log;
 use crate::segment::SegmentError;
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use ailurus_model::{Index, Offset, OwnerEpoch};
 
 use crate::journal::format::EntryKind;
-use crate::journal::gather::{Due, Payload};
+use crate::journal::open_commit::{Due, Payload};
 use crate::log::replica_log::Log;
 use crate::log::spilled::Spilled;
 use crate::log::state::LogStatus;

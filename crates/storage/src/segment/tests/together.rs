@@ -15,12 +15,12 @@ use bytes::Bytes;
 use super::model::{Model, NONE_ABORTED, REPLICA, dir, shard, tiny};
 use super::random::open;
 use crate::config::LogConfig;
+use crate::segment::FrameOrigin;
 use crate::segment::format::frame::{FrameBody, SegmentFrame};
 use crate::segment::format::name::SegmentName;
+use crate::segment::retention::truncate::UndrainedBytes;
 use crate::segment::write::append::{DrainRound, ROLLS_MAX};
 use crate::segment::{LogPosition, OpenAt, SegmentLimits, SegmentSet, SegmentShard};
-use crate::segment::FrameOrigin;
-use crate::segment::retention::truncate::UndrainedBytes;
 
 fn since_1970() -> FrameOrigin {
     FrameOrigin { since_ms: 0, now_ms: ailurus_rt::unix_ms(), cached_from: ailurus_model::Index::ZERO }
@@ -188,7 +188,11 @@ fn retention_returns_the_log_start_for_its_limits() {
         let end = set.end().offset;
         let ask = async |config: LogConfig, now| {
             set.set_config(LogConfig { segment_bytes: 8 << 10, ..config });
-            set.retention().new_start(now, end, &|| UndrainedBytes { all: 0, are_growing: true }).await.expect("readable").map(|start| start.offset.0)
+            set.retention()
+                .new_start(now, end, &|| UndrainedBytes { all: 0, are_growing: true })
+                .await
+                .expect("readable")
+                .map(|start| start.offset.0)
         };
         let unlimited = LogConfig { retention_ms: None, ..tiny() };
         assert_eq!(ask(unlimited.clone(), i64::MAX).await, None);

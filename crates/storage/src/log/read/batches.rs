@@ -7,10 +7,10 @@ use ailurus_model::{Index, Offset, Term};
 use ailurus_record::{BatchHeader, Limits, RecordTime, record};
 use bytes::Bytes;
 
-use super::replica_log::Log;
-use super::state::LogState;
 use crate::Background;
 use crate::error::LogReadError;
+use crate::log::replica_log::Log;
+use crate::log::state::LogState;
 use crate::segment::{SegmentError, or_start};
 
 /// The result of a read: batches as they are stored.

@@ -13,13 +13,13 @@ use std::rc::Rc;
 use ailurus_model::Offset;
 use ailurus_rt as rt;
 
-use super::copy_source::CopiedState;
-use super::epochs::EpochTable;
-use super::replica_log::Log;
-use super::state::LogStatus;
+use super::source::CopiedState;
 use crate::entry::JournalTicket;
 use crate::error::StorageError;
 use crate::journal::format::EntryKind;
+use crate::log::epochs::EpochTable;
+use crate::log::replica_log::Log;
+use crate::log::state::LogStatus;
 use crate::position::{LogPosition, LogStart};
 use crate::recovery::checkpoint::Checkpoint;
 use crate::segment::{CopyFile, Replaced, SegmentCheckpoint, SegmentError, SegmentPiece};

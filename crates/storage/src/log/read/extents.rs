@@ -10,9 +10,9 @@ use ailurus_model::Offset;
 use ailurus_rt::IoClass;
 use bytes::Bytes;
 
-use super::replica_log::Log;
-use super::spilled::ExtentSpan;
 use crate::error::LogReadError;
+use crate::log::replica_log::Log;
+use crate::log::spilled::ExtentSpan;
 use crate::segment::{CachedBatch, FrameBody, SegmentError, SegmentFrame};
 use crate::spill::{LostEntries, read_content};
 
@@ -39,7 +39,7 @@ impl ExtentReader<'_> {
     ///
     /// # Errors
     /// [`LogReadError::Damaged`] if the first batch is damaged, or an error of the disk.
-    pub(super) async fn read(
+    pub(in crate::log) async fn read(
         self,
         from: Offset,
         below: Offset,
@@ -77,7 +77,7 @@ impl ExtentReader<'_> {
     ///
     /// # Errors
     /// [`LogReadError::Offline`], or an error of the disk.
-    pub(super) async fn entries(
+    pub(in crate::log) async fn entries(
         self,
         span: &ExtentSpan,
         class: IoClass,
@@ -90,7 +90,7 @@ impl ExtentReader<'_> {
 
     /// Records the loss, and returns the error for a reader. If more than records is lost, the log
     /// goes offline.
-    pub(super) fn error_of(self, lost: &LostEntries) -> LogReadError {
+    pub(in crate::log) fn error_of(self, lost: &LostEntries) -> LogReadError {
         match lost.damage() {
             Ok(damage) => {
                 self.log.note_damage(&damage);
@@ -101,7 +101,7 @@ impl ExtentReader<'_> {
     }
 
     /// Like [`ExtentReader::entries`], for the sound batches. Each comes with its largest timestamp.
-    pub(super) async fn batches(self, span: &ExtentSpan) -> Result<Option<Vec<(Bytes, i64)>>, LogReadError> {
+    pub(in crate::log) async fn batches(self, span: &ExtentSpan) -> Result<Option<Vec<(Bytes, i64)>>, LogReadError> {
         let of = |frame: SegmentFrame| match (frame.header().max_timestamp(), frame.body) {
             (max, FrameBody::Batch(batch)) => Some((batch, max)),
             (_, FrameBody::Control { .. }) => None,
@@ -111,7 +111,7 @@ impl ExtentReader<'_> {
 
     /// Returns the first extent with records in `range` that may have a timestamp of at least
     /// `timestamp`.
-    pub(super) fn first_from(self, range: Range<Offset>, timestamp: i64) -> Option<ExtentSpan> {
+    pub(in crate::log) fn first_from(self, range: Range<Offset>, timestamp: i64) -> Option<ExtentSpan> {
         let spilled = &self.log.state().spilled;
         let from = spilled.place_of(range.start);
         let place = from + spilled.extents().skip(from).position(|held| held.max_timestamp >= timestamp)?;
@@ -119,7 +119,7 @@ impl ExtentReader<'_> {
     }
 
     /// Returns the extents with records in `range`, those with the largest timestamps first.
-    pub(super) fn by_timestamp(self, range: Range<Offset>) -> Vec<ExtentSpan> {
+    pub(in crate::log) fn by_timestamp(self, range: Range<Offset>) -> Vec<ExtentSpan> {
         let spilled = &self.log.state().spilled;
         let spans = (spilled.place_of(range.start)..).map_while(|place| spilled.span(place, 0));
         let mut spans: Vec<_> = spans.take_while(|span| span.base.offset < range.end).collect();

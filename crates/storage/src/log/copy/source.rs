@@ -3,8 +3,8 @@
 use ailurus_model::{Index, Offset};
 use bytes::Bytes;
 
-use super::replica_log::Log;
 use crate::error::LogReadError;
+use crate::log::replica_log::Log;
 use crate::position::LogPosition;
 use crate::segment::{PieceRange, SegmentPiece};
 

@@ -53,7 +53,7 @@ pub(crate) enum Due {
 }
 
 /// A commit that is not being written yet.
-pub(crate) struct Gathering {
+pub(crate) struct OpenCommit {
     pub(crate) number: u64,
     /// The earliest time at which one of the entries is due.
     pub(crate) due: Due,
@@ -77,11 +77,21 @@ pub(crate) struct Sealed {
     pub(crate) size: u64,
 }
 
-impl Gathering {
+impl OpenCommit {
     /// Creates an empty commit.
     pub(crate) fn new(number: u64, salt: u64, due: Due) -> Self {
         let (pages, length, deferred, deferred_length, placed, members) = Default::default();
-        Gathering { number, due, pages, heads_crc: start_crc(salt), length, deferred, deferred_length, placed, members }
+        OpenCommit {
+            number,
+            due,
+            pages,
+            heads_crc: start_crc(salt),
+            length,
+            deferred,
+            deferred_length,
+            placed,
+            members,
+        }
     }
 
     /// Returns the size of the entries so far, in bytes. Deferred batches count in full.
@@ -238,7 +248,7 @@ mod tests {
         }
     }
 
-    fn marks(commit: &Gathering) -> Vec<CommitMark> {
+    fn marks(commit: &OpenCommit) -> Vec<CommitMark> {
         commit.members.iter().map(|(_, mark)| *mark).collect()
     }
 
@@ -249,13 +259,13 @@ mod tests {
             CommitMark { truncations: 0, upto, sequence, drained: None, carried: None, ended: false }
         };
         let (one, other) = (Rc::new(Follower::default()), Rc::new(Follower::default()));
-        let mut commit = Gathering::new(7, 0, Due::Now);
+        let mut commit = OpenCommit::new(7, 0, Due::Now);
         commit.mark(&one, mark(1));
         commit.mark(&other, mark(1));
         commit.mark(&one, CommitMark { drained: Some(Index(4)), ..mark(2) });
         commit.mark(&one, mark(3));
         assert_eq!(marks(&commit), [CommitMark { drained: Some(Index(4)), ..mark(3) }, mark(1)]);
-        let mut next = Gathering::new(8, 0, Due::Now);
+        let mut next = OpenCommit::new(8, 0, Due::Now);
         next.mark(&one, mark(4));
         assert_eq!(marks(&next), [mark(4)]);
     }

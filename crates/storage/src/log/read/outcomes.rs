@@ -13,9 +13,9 @@ use ailurus_model::Offset;
 use ailurus_record::{BatchHeader, TransactionOutcome};
 use bytes::Bytes;
 
-use super::aborts::{AbortIndex, AbortedRange};
-use super::replica_log::Log;
 use crate::error::LogReadError;
+use crate::log::aborts::{AbortIndex, AbortedRange};
+use crate::log::replica_log::Log;
 use crate::segment::SegmentError;
 use crate::segment::compaction::TransactionOutcomes;
 
@@ -45,7 +45,7 @@ pub struct Lookahead {
 }
 
 /// The outcomes for one pass of compaction.
-pub(super) struct LogOutcomes {
+pub(in crate::log) struct LogOutcomes {
     log: Rc<Log>,
     index: AbortIndex,
     lookahead: Cell<Lookahead>,
@@ -58,7 +58,7 @@ impl TransactionOutcomes for LogOutcomes {
 }
 
 impl LogOutcomes {
-    pub(super) fn new(log: &Rc<Log>, index: AbortIndex) -> Self {
+    pub(in crate::log) fn new(log: &Rc<Log>, index: AbortIndex) -> Self {
         LogOutcomes { log: log.clone(), index, lookahead: Cell::default() }
     }
 

@@ -93,8 +93,8 @@ impl Erasures {
             .update(|(before, at)| (before.max(commit + 1), Some(at.map_or(hurry_at, |at| at.min(hurry_at)))));
     }
 
-    /// Returns the commit before which the garbage in shared files is due. While some of it is left,
-    /// also returns the time until which its erasure gives way to producers.
+    /// Returns the commit before which the garbage in shared files is due. While some of it is
+    /// left, also returns the time until which its erasure gives way to producers.
     pub(crate) fn of_shared_files(&self) -> (u64, Option<Instant>) {
         self.shared_files.get()
     }

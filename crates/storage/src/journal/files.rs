@@ -235,7 +235,7 @@ impl JournalFiles {
         Some(file)
     }
 
-    /// Keeps the files whose numbers are `wanted`, after a start. Returns their numbers and handles.
+    /// Keeps the files with `wanted` numbers, after a start. Returns their numbers and handles.
     pub(crate) fn keep_found(&mut self, wanted: impl Fn(u64) -> bool) -> Vec<(u64, File)> {
         let mut kept = Vec::new();
         for file in self.live.iter_mut().filter(|file| wanted(file.inner.number)) {

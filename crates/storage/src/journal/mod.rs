@@ -17,10 +17,10 @@
 //!   file is never reused.
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
-//! log; [`open_commit`] is a commit that collects entries; `deferred` orders its batches or replaces
-//! them by a [`mod@reference`], and [`barrier`] orders their flushes; [`files`] has the files, and
-//! [`remnants`] their old content; `delay` slows producers, and [`pace`] background work. After a
-//! restart, [`crate::recovery`] reads the journal.
+//! log; [`open_commit`] is a commit that collects entries; `deferred` orders its batches or
+//! replaces them by a [`mod@reference`], and [`barrier`] orders their flushes; [`files`] has the
+//! files, and [`remnants`] their old content; `delay` slows producers, and [`pace`] background
+//! work. After a restart, [`crate::recovery`] reads the journal.
 
 pub(crate) mod barrier;
 mod deferred;

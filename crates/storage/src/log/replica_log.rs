@@ -305,7 +305,7 @@ impl Log {
         }
     }
 
-    /// Returns the position before which all entries have left the tail, for segments or for extents.
+    /// Returns the position before which all entries have left the tail for segments or extents.
     pub fn drained(&self) -> LogPosition {
         self.state.borrow().drained()
     }

@@ -100,7 +100,7 @@ impl ExtentReader<'_> {
         }
     }
 
-    /// Like [`ExtentReader::entries`], for the sound batches. Each comes with its largest timestamp.
+    /// Like [`ExtentReader::entries`], for the sound batches, each with its largest timestamp.
     pub(in crate::log) async fn batches(self, span: &ExtentSpan) -> Result<Option<Vec<(Bytes, i64)>>, LogReadError> {
         let of = |frame: SegmentFrame| match (frame.header().max_timestamp(), frame.body) {
             (max, FrameBody::Batch(batch)) => Some((batch, max)),

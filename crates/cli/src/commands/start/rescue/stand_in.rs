@@ -3,8 +3,8 @@
 //! Opening a data directory changes it: recovery writes to the journals and trims segments, and an
 //! older format or another number of shards is converted. The plan needs only the journals and the
 //! controller's log. So the segments of all other logs become sparse files of the same length,
-//! except for the parts that the journals refer to. So do the kept files, which have only records of
-//! these logs.
+//! except for the parts that the journals refer to. So do the kept files, which have only records
+//! of these logs.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "the copy outlives the reactor that reads it")]
 
 use std::fs::{self, DirBuilder, File};

@@ -171,6 +171,9 @@ struct Model {
     cached: usize,
     durable: bool,
     removing: bool,
+    /// Whether the log went offline before it was compared with the model. The operations are then
+    /// those of an earlier run, and no flush of this run makes them durable.
+    is_unchecked: bool,
 }
 
 impl Model {
@@ -186,7 +189,9 @@ impl Model {
     }
 
     fn ack_all(&mut self) {
-        (self.acked, self.durable) = (self.ops.len(), true);
+        if !self.is_unchecked {
+            (self.acked, self.durable) = (self.ops.len(), true);
+        }
     }
 
     /// Updates the model with the progress that the log reports.
@@ -333,6 +338,7 @@ async fn check_recovered(logs: &[Rc<Log>], world: &World) {
         let found = contents(log).await;
         if log.failed() {
             // The log's segments failed while it was read. The next run checks it again.
+            change(world, log, |model| model.is_unchecked = true);
             continue;
         }
         let last = log.frontiers().appended;

@@ -29,7 +29,7 @@ class Line:
     #: For a goal against Apache Kafka: the value, and the line of Kafka whose value is the limit.
     value: float = 0
     limit: str = ""
-    #: Whether docs/benchmarks.md shows the line. It does not if another benchmark measures the same.
+    #: Whether docs/benchmarks-details.md shows the line. It does not if another benchmark measures the same.
     is_published: bool = True
 
 

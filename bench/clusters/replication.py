@@ -116,7 +116,7 @@ def cost(cluster: Cluster, _: argparse.Namespace) -> typing.Iterator[Line]:
         flood(cluster, name, 1500)  # warms up
         before = cpu_seconds(cluster)
         speed = flood(cluster, name, 1000)
-        # The workload `three` of the comparison measures this for the page.
+        # The figure `three` of `headline` measures this for the page.
         yield Line(f"CPU per GB on all brokers, {name}", f"{cpu_seconds(cluster) - before:.1f} s at {speed:.0f} MB/s", is_published=False)
         os.sync()
         with Writer(cluster, name, 5000, is_default=True) as writer:

@@ -10,7 +10,6 @@ import contextlib
 import dataclasses
 import itertools
 import json
-import re
 import time
 import traceback
 import typing
@@ -27,15 +26,9 @@ MB = 1_000_000
 WARM_PARTITIONS = 12
 #: Prefix of numbers that are printed during the run and not stored.
 SAID = "said_"
-#: The values of each second of a window, which are not stored unless a workload asks for them.
-SERIES = "said_series"
 #: Seconds between the last acknowledgement and the end of the measurement, because work that a
 #: broker does later belongs to its cost.
 TAIL_SECONDS = 2
-#: The load that warms a subject up for small requests: 5,000 records/s, nearly each in its own request.
-WARM_REQUESTS = clients.Shape(WARM_PARTITIONS, producers=16, consumers=2, rate=5000, warmup=0, keyed=True)
-#: Seconds of this load. Kafka needs the longer time to compile its code.
-WARM_SECONDS, WARM_SECONDS_KAFKA = 2, 30
 #: Number of warm-ups for Kafka, whose cost per GB still fell after the first.
 WARM_REPEATS_KAFKA = 4
 #: Kafka's settings for deleted topics. By default, it would remove their files a minute later, during
@@ -93,10 +86,6 @@ class Bench:
     def classes(self, wanted: typing.Iterable[str] = (D, R)) -> list[str]:
         return [klass for klass in wanted if not self.options.classes or klass in self.options.classes]
 
-    def cases(self, names: typing.Iterable[str]) -> list[str]:
-        """Returns the cases that `--cases` selects."""
-        return [name for name in names if re.search(self.options.cases or "", name)]
-
     def turns(self, names: typing.Iterable[str]) -> typing.Iterator[tuple[int, str]]:
         """Yields pairs of repeat and subject. Each repeat has every subject once, and begins with
         another one.
@@ -122,25 +111,9 @@ class Bench:
             subjects.flush_disk()
             yield subject
 
-    def rounds(self, workload: str, names: typing.Iterable[str], setup: subjects.Setup, once: "Once", classes: typing.Iterable[str] = (D, R), warm: bool = True) -> None:
-        """Calls `once` for each repeat, subject and class. A fresh broker is started for each
-        subject and serves both classes, so that it is warmed up only once.
-
-        The null broker gets its class at the start, so it is started for each class.
-        """
-        wanted = self.classes(classes)
-        if not wanted:
-            return
-        for repeat, name in self.turns(names):
-            for together in [[klass] for klass in wanted] if name == "null" else [wanted]:
-                with self.attempt(f"{workload} {name}"), self.broker(name, together[0], setup, warm) as subject:
-                    for klass in together:
-                        with self.attempt(f"{workload} {name} {klass}"):
-                            once(subject, klass, repeat)
-
     def side_by_side(self, workload: str, entrants: Entrants, setup: subjects.Setup, warm: "Warm", once: "Once") -> None:
         """Starts and warms up each subject once, and then calls `once` for each repeat, subject and
-        class in turn. Unlike `rounds`, this does not wait for a new JVM in each repeat.
+        class in turn.
 
         The other subjects are idle meanwhile. `once` must delete its topics, so that they stay idle.
         """
@@ -217,12 +190,6 @@ class Bench:
         for _ in range((WARM_REPEATS_KAFKA if subject.name == "kafka" else 1) if records else 0):
             with self.topic(subject, klass, WARM_PARTITIONS) as topic, self.attempt(f"warm-up of {subject.name}"):
                 self.clients.pass_through(subject.address, topic, WARM_PARTITIONS, records)
-
-    def warm_with_requests(self, subject: subjects.Subject, klass: str) -> None:
-        """Produces and consumes in small requests."""
-        seconds = self.pick(WARM_SECONDS_KAFKA if subject.name == "kafka" else WARM_SECONDS, 0.5)
-        with self.topic(subject, klass, WARM_PARTITIONS) as topic:
-            self.clients.run(subject.address, topic, dataclasses.replace(WARM_REQUESTS, duration=seconds))
 
     def keep(self, workload: str, subject: subjects.Subject, klass: str, case: str, repeat: int, numbers: Row) -> None:
         """Prints a row and stores it at once, so that later failures do not lose it."""
@@ -307,53 +274,12 @@ COUNTERS = {
 }
 
 
-def measured(bench: Bench, subject: subjects.Subject, topic: str, klass: str, shape: clients.Shape) -> Row:
-    """Runs ailurus-load on a new topic and returns latency, CPU time and all other values of the
-    window.
-    """
-    bench.create(subject, topic, shape.partitions, klass)
-    return loaded(bench, subject, topic, shape)
-
-
-def measured_alone(bench: Bench, subject: subjects.Subject, klass: str, shape: clients.Shape) -> Row:
-    """Like `measured`, on a quiet machine and with a topic that is deleted afterwards."""
-    with bench.topic(subject, klass, shape.partitions) as topic:
-        return loaded(bench, subject, topic, shape)
-
-
-def loaded(bench: Bench, subject: subjects.Subject, topic: str, shape: clients.Shape, at_end: typing.Callable[[], None] = lambda: None) -> Row:
-    """Like `measured`, for an existing topic. `at_end` is called at the end of the window."""
+def loaded(bench: Bench, subject: subjects.Subject, topic: str, shape: clients.Shape) -> Row:
+    """Runs ailurus-load on a topic, and returns the values of its window."""
     window = Window(subject)
-
-    def end() -> None:
-        window.end()
-        at_end()
-
-    report = bench.clients.run(subject.address, topic, shape, window.begin, end)
+    report = bench.clients.run(subject.address, topic, shape, window.begin, window.end)
     found = window.close()
     return {**found, **flat(report), **costs(found, report["bytes_per_second_in"] * report["seconds"])}
-
-
-def flooded(bench: Bench, subject: subjects.Subject, load: typing.Callable[[], dict[str, float]]) -> Row:
-    """Measures the cost of `load`, which runs rdkafka_performance and returns its counts."""
-    window = Window(subject)
-    stored = [probe.stored_bytes(pid) for pid in subject.pids]
-    window.begin()
-    counts = load()
-    # The load's CPU counts as busy only while records are sent, because it is idle afterwards.
-    sending = probe.difference(window.first, probe.look(*subject.pids), set(subject.setup.load_cpus))
-    window.end_after_tail()
-    found = window.close()
-    stored = [(probe.stored_bytes(pid) - before) / counts["bytes"] for pid, before in zip(subject.pids, stored)]
-    return {
-        **found,
-        **costs(found, counts["bytes"]),
-        "load_busy": sending["load_busy"],
-        "mb_per_s_in": round(counts["bytes"] / counts["seconds"] / MB, 2),
-        "switches_per_gb": round((found["switches_voluntary"] + found["switches_involuntary"]) / (counts["bytes"] / 1e9)),
-        # Of the broker that has stored the least.
-        "stored_per_byte": round(min(stored), 2),
-    }
 
 
 #: The three CPU times of a window.
@@ -376,9 +302,7 @@ def cpu_per(found: Row, divisor: float, names: typing.Iterable[str]) -> Row:
 
 
 def flat(report: Row) -> Row:
-    """Returns the values in a report of ailurus-load that rows contain. `SERIES`, the values of
-    each second, is used only by plots.
-    """
+    """Returns the values in a report of ailurus-load that rows contain."""
     numbers = {key: report[key] for key in ("produced", "acknowledged", "consumed", "errors", "lost", "rejected_responses")}
     numbers["window_unix_ms"] = report["window_unix_ms"]
     numbers["mb_per_s_in"] = round(report["bytes_per_second_in"] / MB, 3)
@@ -389,7 +313,6 @@ def flat(report: Row) -> Row:
                 numbers[f"{kind}_{quantile}_ms"] = round(report[key][quantile] / 1000, 3)
     if report.get("error_kinds"):
         numbers["error_kinds"] = report["error_kinds"]
-    numbers[SERIES] = report.get("series_end_to_end") or report.get("series", [])
     return numbers
 
 
@@ -399,7 +322,6 @@ def spoken(numbers: Row) -> str:
         "mb_per_s_in": "{:.1f} MB/s in",
         "mb_per_s_out": "{:.1f} MB/s out",
         "on_disk_mb_per_s": "{:.1f} MB/s on disk",
-        "share_of_cap": "{:.2f} of the cap",
         "disk_bytes_per_byte": "{:.2f} bytes written per byte",
         "disk_writes_per_s": "{} writes/s",
         "publish_p99_ms": "publish p99 {:.2f} ms",
@@ -414,7 +336,7 @@ def spoken(numbers: Row) -> str:
     }
     hidden = {key for key in ("lost", "errors", "rejected_responses", "mb_per_s_out", "load_busy") if not numbers.get(key)}
     shown = [text.format(numbers[key]) for key, text in wanted.items() if key in numbers and key not in hidden]
-    rest = {key: value for key, value in numbers.items() if key.startswith(SAID) and key != SERIES}
+    rest = {key: value for key, value in numbers.items() if key.startswith(SAID)}
     return ", ".join([*shown, *(f"{key.removeprefix(SAID).replace('_', ' ')} {value}" for key, value in rest.items())])
 
 

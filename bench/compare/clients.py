@@ -1,7 +1,6 @@
-"""The load generators: librdkafka's rdkafka_performance, Kafka's Java performance tools, and
-ailurus-load.
+"""The load generators: librdkafka's rdkafka_performance, and ailurus-load.
 
-The first two measure throughput and CPU time. ailurus-load measures latency, because it sends each
+The first one measures throughput and CPU time. ailurus-load measures latency, because it sends each
 record when it is due, not when the previous one was acknowledged. All clients have the same
 settings for all brokers: acks=all, no compression, linger 1 ms.
 """
@@ -25,8 +24,6 @@ LINGER_MS = 1
 RECORD_BYTES = 1024
 FOLDER = tools.CACHE / "rdkafka-performance"
 LOAD_MANIFEST = tools.ROOT / "bench" / "load" / "Cargo.toml"
-#: Maximum time that a performance tool of Kafka may take to load its classes and to join its group.
-JAVA_START_SECONDS = 60
 #: Maximum time for a few GB at full speed. The slowest subject needs a tenth of it.
 FLOOD_SECONDS_MAX = 300
 #: Maximum time for reading what is left when the producer has ended.
@@ -108,14 +105,6 @@ class Background:
         except (tools.Failed, OSError, ValueError) as failure:
             self.failure = failure if isinstance(failure, tools.Failed) else tools.Failed(str(failure))
 
-    def wait_for(self, text: str, seconds: float) -> None:
-        """Waits until a line of the output contains `text`."""
-        deadline = time.monotonic() + seconds
-        while not any(text in line for line in list(self.child.lines)):
-            if self.done() or time.monotonic() > deadline:
-                raise tools.Failed(f"{self.child.name} did not say {text!r}: {' / '.join(self.child.lines[-3:])}")
-            time.sleep(0.02)
-
     def done(self) -> bool:
         return not self.thread.is_alive()
 
@@ -161,15 +150,6 @@ def build_crate(log: typing.TextIO, manifest: pathlib.Path, program: str) -> pat
     return tools.TARGET / profile / program
 
 
-def java_tools(log: typing.TextIO) -> pathlib.Path:
-    """Returns the folder with the jars of Kafka's tools, which the suite of the Java client uses
-    too.
-    """
-    jars = tools.CACHE / "java"
-    tools.maven(log, tools.COMPAT / "java", jars)
-    return jars
-
-
 # Running the clients ------------------------------------------------------------------------------
 
 
@@ -179,7 +159,6 @@ class Clients:
 
     load: pathlib.Path
     performance: pathlib.Path
-    jars: pathlib.Path
     scratch: pathlib.Path
     log: typing.TextIO
     #: Words before each command; see `Setup.load_prefix`.
@@ -228,43 +207,24 @@ class Clients:
         rejected = sum("Protocol parse failure" in line for line in child.lines)
         return {**json.loads(report.read_text()), "rejected_responses": rejected}
 
-    def load_on(self, address: str, topic: str, shape: "Shape") -> Child:
-        """Starts ailurus-load without reading its report. It ends with the `with` block."""
-        words = ["run", "--brokers", address, "--topic", topic, *shape.words(), "--out", os.devnull]
-        return self.child(self.load, *words)
-
-    def members(self, address: str, topic: str, partitions: int, members: int, every: float, duration: float, protocol: str) -> dict[str, typing.Any]:
-        """Runs `ailurus-load members`: a group whose members leave and join."""
-        report = self.scratch / "members.json"
-        report.unlink(missing_ok=True)
-        words = ["--members", members, "--every", every, "--duration", duration, "--protocol", protocol, "--out", report]
-        with self.child(self.load, "members", "--brokers", address, "--topic", topic, "--partitions", partitions, *words) as child:
-            child.finish(duration + 120)
-        return json.loads(report.read_text())
-
-    def produce(self, address: str, topic: str, records: int, size: int = RECORD_BYTES, linger_ms: int = LINGER_MS, statistics: pathlib.Path | None = None, rate: int = 0) -> Child:
+    def produce(self, address: str, topic: str, records: int, size: int = RECORD_BYTES, linger_ms: int = LINGER_MS) -> Child:
         """Starts rdkafka_performance as a producer that writes to random partitions, as fast as
-        possible or at a fixed rate.
+        possible.
         """
-        options = [*(["-r", rate] if rate else []), "-X", "acks=all", "-X", f"linger.ms={linger_ms}", "-z", "none", *_statistics(statistics)]
+        options = ["-X", "acks=all", "-X", f"linger.ms={linger_ms}", "-z", "none"]
         words = ["-P", "-t", topic, "-b", address, "-s", size, "-c", records, "-i", 1000, "-q"]
         return self.child(self.performance, *words, *options)
 
-    def consume(self, address: str, topic: str, partitions: int, records: int, start: str = "beginning", statistics: pathlib.Path | None = None) -> Child:
+    def consume(self, address: str, topic: str, partitions: int, records: int, start: str = "beginning") -> Child:
         """Starts rdkafka_performance as a consumer of all partitions, without a group."""
         chosen = [word for partition in range(partitions) for word in ("-p", str(partition))]
         words = ["-C", "-t", topic, "-b", address, "-c", records, "-o", start, "-i", 1000, "-q", *chosen]
-        return self.child(self.performance, *words, *_statistics(statistics))
+        return self.child(self.performance, *words)
 
     def fill(self, address: str, topic: str, records: int) -> dict[str, float]:
         """Produces records as fast as possible, and returns the producer's counts."""
         with self.produce(address, topic, records) as producer:
             return performance_counts(producer.finish(FLOOD_SECONDS_MAX))
-
-    def read_all(self, address: str, topic: str, partitions: int, records: int) -> dict[str, float]:
-        """Consumes existing records as fast as possible, and returns the consumer's counts."""
-        with self.consume(address, topic, partitions, records) as consumer:
-            return performance_counts(consumer.finish(READ_SECONDS_MAX))
 
     def pass_through(self, address: str, topic: str, partitions: int, records: int) -> dict[str, float]:
         """Like `fill`, while a second instance consumes. Raises `Failed` if it misses records."""
@@ -276,13 +236,6 @@ class Clients:
         if consumed["bytes"] < 0.999 * produced["bytes"]:
             raise tools.Failed(f"{consumed['bytes']:,} bytes were consumed of {produced['bytes']:,}")
         return produced
-
-    def java(self, name: str, *words: object) -> Child:
-        """Starts a tool from org.apache.kafka.tools, with the heap size of Kafka's scripts and with
-        its clock in UTC.
-        """
-        options = ["-Xmx512M", "-Duser.timezone=UTC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", f"{self.jars}/*"]
-        return self.child("java", *options, f"org.apache.kafka.tools.{name}", *words)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -346,7 +299,3 @@ def consumed_to_end(consumer: Child, background: Background, seconds: float) -> 
     while not background.done() and time.monotonic() < deadline:
         time.sleep(0.02)
     consumer.signal(signal.SIGINT)
-
-
-def _statistics(file: pathlib.Path | None) -> list[str]:
-    return ["-T", "200", "-Y", f"cat >{file}"] if file else []

@@ -19,8 +19,6 @@ from bench import (
     MB,
     WARM_PARTITIONS,
     WARM_REPEATS_KAFKA,
-    WARM_SECONDS,
-    WARM_SECONDS_KAFKA,
     Bench,
     Row,
     Window,
@@ -72,14 +70,6 @@ def warm_with_bytes(bench: Bench, subject: Subject, klass: str) -> None:
                 send(bench, subject, topic, Flood(WARM_PARTITIONS, batch_kib=4), "--megabytes", min(megabytes, JOURNAL_MB * subject.setup.shards))
 
 
-def warm_with_requests(bench: Bench, subject: Subject, klass: str) -> None:
-    """Like `warm_with_bytes`, followed by small requests."""
-    warm_with_bytes(bench, subject, klass)
-    seconds = bench.pick(WARM_SECONDS_KAFKA if subject.name == "kafka" else WARM_SECONDS, 0.5)
-    with bench.topic(subject, klass, WARM_PARTITIONS) as topic:
-        send(bench, subject, topic, Flood(WARM_PARTITIONS, batch_kib=1), "--duration", seconds)
-
-
 def send(bench: Bench, subject: Subject, topic: str, flood: Flood, *end: object, marks: dict[str, Callable[[], None]] | None = None) -> Row:
     """Runs a flood until `end`, and returns its report. Calls the `marks` by their lines."""
     report = _run(bench, subject, topic, ["flood", *flood.words(), *end], marks or {})
@@ -98,26 +88,6 @@ def whole(bench: Bench, subject: Subject, topic: str, flood: Flood, megabytes: i
     seconds = report["seconds"] + time.monotonic() - acknowledged
     window.end_after_tail()
     return {**_numbers(window, report), "on_disk_mb_per_s": round(report["bytes"] / seconds / MB, 2)}
-
-
-def steady(bench: Bench, subject: Subject, topic: str, flood: Flood, warmup: float, duration: float) -> Row:
-    """Measures a window within a flood. The broker's buffers fill during the `warmup` seconds."""
-    window = DiskWindow(bench, subject)
-    marks = {"window begins": window.begin, "window ends": window.end}
-    return _numbers(window, send(bench, subject, topic, flood, "--warmup", warmup, "--duration", duration, marks=marks))
-
-
-def scanned(bench: Bench, subject: Subject, topic: str, partitions: int, expected_bytes: int) -> Row:
-    """Measures a read of the whole topic. Raises `Failed` unless it has `expected_bytes`."""
-    window = Window(subject)
-    window.begin()
-    report = _run(bench, subject, topic, ["scan", "--partitions", partitions], {})
-    window.end()
-    if report["bytes"] != expected_bytes:
-        raise tools.Failed(f"{report['bytes']:,} bytes were read of {expected_bytes:,}")
-    found = window.close()
-    rate = round(report["bytes"] / report["seconds"] / MB, 2)
-    return {**found, **costs(found, report["bytes"]), "mb_per_s_out": rate, "load_busy": round(report["cores"], 3)}
 
 
 def fio(bench: Bench, prefix: Sequence[str], block_kib: int, megabytes: int) -> Row:

@@ -16,7 +16,7 @@ class Benchmark:
     #: The approximate duration on two cores, without builds.
     minutes: int
     about: str
-    #: Whether docs/benchmarks.md has a generated part with this name.
+    #: Whether docs/benchmarks-details.md has a generated part with this name.
     has_table: bool = True
 
 

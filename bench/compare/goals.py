@@ -28,8 +28,6 @@ CLIENT_BOUND_WORD = "client-bound"
 TOO_FEW_WORD = "too few repeats"
 #: The key under which `report` notes in a row how many rows its subject, class and case must have.
 STATED = "stated_rows"
-#: The CPU time per GB of the brokers' processes, and of the machine without the load generators.
-CPU_PER_GB = ("cpu_s_per_gb", "without_load_s_per_gb")
 
 
 @dataclasses.dataclass
@@ -66,14 +64,6 @@ class Found:
 
     def __str__(self) -> str:
         return number(self.value) + (f" {CLIENT_BOUND_WORD}" if self.client_bound else "")
-
-    def plus(self, other: "Found") -> "Found":
-        return Found(self.value + other.value, self.low + other.low, self.high + other.high, self.client_bound or other.client_bound, too_few=self.too_few or other.too_few)
-
-    def beyond(self, other: "Found") -> "Found":
-        """Returns the difference to `other`, or 0 if `other` is larger."""
-        ends = (self.value - other.value, self.low - other.high, self.high - other.low)
-        return Found(*(max(0.0, end) for end in ends), self.client_bound or other.client_bound, too_few=self.too_few or other.too_few)
 
 
 def client_bound(rows: list[Row]) -> bool:
@@ -182,25 +172,6 @@ def quotient(
     return dataclasses.replace(goal, ratio=number(above.value / below.value))
 
 
-def ratio(
-    rows: list[Row],
-    what: str,
-    key: str,
-    klass: str,
-    against: str,
-    at_most: float | None = None,
-    at_least: float | None = None,
-    kind: typing.Callable[..., Found | None] = cost,
-    **wanted: typing.Any,
-) -> Goal:
-    """Compares Ailurus with another subject in the same class, by the medians of all repeats.
-    `kind` is `latency` or `throughput` for such values.
-    """
-    ours = kind(rows, key, subject="ailurus", **{"class": klass}, **wanted)
-    theirs = kind(rows, key, subject=against, **{"class": klass}, **wanted)
-    return quotient(what, ours, theirs, at_most, at_least)
-
-
 def best(found: list[Found | None]) -> Found | None:
     """Returns the lowest of some costs or latencies. It is unknown if one of them was not measured."""
     if not found or None in found:
@@ -212,22 +183,6 @@ def best(found: list[Found | None]) -> Found | None:
 def of_best(rows: list[Row], key: str, names: typing.Iterable[str], klass: str, kind: typing.Callable[..., Found | None] = cost) -> Found | None:
     """Returns the lowest median of these subjects in one class."""
     return best([kind(rows, key, subject=name, **{"class": klass}) for name in names])
-
-
-def cpu_ratios(rows: list[Row], what: str, klass: str, against: typing.Iterable[str], at_most: float, keys: tuple[str, str] = CPU_PER_GB) -> list[Goal]:
-    """Compares the CPU time of Ailurus with the lowest one of other subjects in the same class. The
-    goal is judged twice: by the brokers' processes, and by the machine without the load generators.
-    """
-    return [
-        quotient(f"{what}: {whose}", of_best(rows, key, ["ailurus"], klass), of_best(rows, key, against, klass), at_most)
-        for whose, key in zip(("process", "machine without load"), keys)
-    ]
-
-
-def stated(what: str, above: Found | None, below: Found | None) -> Goal:
-    """Returns a ratio that has no bound."""
-    goal = quotient(what, above, below, at_most=1)
-    return Goal(what, "stated", goal.measured, None, TOO_FEW_WORD if goal.why == TOO_FEW_WORD else "")
 
 
 def bounded(what: str, found: Found | None, at_most: float, unit: str = "") -> Goal:

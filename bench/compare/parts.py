@@ -1,7 +1,7 @@
-"""The generated parts of docs/benchmarks.md, and the origin of a measurement.
+"""The generated parts of the documents, and the origin of a measurement.
 
 A part stands between the lines `<!-- NAME: generated -->` and `<!-- NAME: end -->`. All other text
-of the page is written by hand, and repeats no figure of a part.
+of a page is written by hand, and repeats no figure of a part.
 """
 
 import argparse
@@ -14,6 +14,9 @@ from collections.abc import Iterable, Sequence
 from driver import tools
 
 PAGE = tools.ROOT / "docs" / "benchmarks.md"
+DETAILS = tools.ROOT / "docs" / "benchmarks-details.md"
+#: The documents with parts. The name of a part is unique among them.
+PAGES = [PAGE, DETAILS, tools.ROOT / "README.md"]
 #: The folder with the page's plots and raw data.
 RESULTS = tools.ROOT / "docs" / "benchmarks"
 #: The words for a result. A figure without a goal has none.
@@ -22,21 +25,22 @@ VERDICTS = {True: "reached", False: "**missed**", None: ""}
 
 def read(name: str) -> str:
     """Returns the text of a part."""
-    return _split(name)[1]
+    return _split(name)[2]
 
 
 def replace(name: str, text: str) -> None:
     """Replaces the text of a part."""
-    before, _, after = _split(name)
-    PAGE.write_text(before + text + after)
+    page, before, _, after = _split(name)
+    page.write_text(before + text + after)
 
 
-def _split(name: str) -> tuple[str, str, str]:
-    before, begin, rest = PAGE.read_text().partition(f"<!-- {name}: generated -->\n")
-    text, end, after = rest.partition(f"<!-- {name}: end -->\n")
-    if not begin or not end:
-        raise tools.Failed(f"{PAGE} lacks the lines `<!-- {name}: generated -->` and `<!-- {name}: end -->`")
-    return before + begin, text, end + after
+def _split(name: str) -> tuple[pathlib.Path, str, str, str]:
+    for page in PAGES:
+        before, begin, rest = page.read_text().partition(f"<!-- {name}: generated -->\n")
+        text, end, after = rest.partition(f"<!-- {name}: end -->\n")
+        if begin and end:
+            return page, before + begin, text, end + after
+    raise tools.Failed(f"no page has the lines `<!-- {name}: generated -->` and `<!-- {name}: end -->`")
 
 
 def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

@@ -4,10 +4,21 @@ their data differs.
 
 import pathlib
 import statistics
+import sys
 import typing
 
-COLOURS = {"ailurus": "#c8553d", "ailurus-direct": "#e29578", "kafka": "#33658a", "krabka": "#55a630", "null": "#8d99ae"}
-NAMES = {"ailurus": "Ailurus", "kafka": "Kafka", "krabka": "Krabka", "null": "null broker"}
+from driver import tools
+
+MATPLOTLIB = "matplotlib==3.10.7"
+COLOURS = {"ailurus": "#c8553d", "kafka": "#33658a", "krabka": "#55a630", "null": "#8d99ae"}
+NAMES = {"ailurus": "Ailurus", "kafka": "Kafka", "krabka": "Krabka", "null": "null broker", "fio": "fio"}
+
+
+def install(log: typing.TextIO) -> None:
+    """Adds matplotlib to the search path of this interpreter, from a separate environment."""
+    venv = tools.CACHE / "matplotlib"
+    tools.once(log, venv, MATPLOTLIB + sys.version, lambda: tools.make_light_venv(log, venv, [MATPLOTLIB]))
+    sys.path[:0] = [str(path) for path in venv.glob("lib/python*/site-packages")]
 
 
 def _pyplot() -> typing.Any:
@@ -36,24 +47,6 @@ def bars(file: pathlib.Path, title: str, unit: str, groups: list[str], series: d
             label = NAMES[name] if group == next(i for i, v in enumerate(found) if v) else None
             axes.bar(place, middle, width * 0.9, color=COLOURS.get(name), label=label, yerr=[[middle - low], [high - middle]], capsize=2)
     axes.set_xticks(range(len(groups)), groups)
-    _finish(figure, axes, file, title, unit)
-
-
-def lines(file: pathlib.Path, title: str, unit: str, across: str, series: dict[str, list[tuple[float, float]]], ticks: list[str] | None = None) -> None:
-    """Draws lines over seconds or over named steps. The scale is logarithmic, because times differ
-    by several powers of ten.
-    """
-    figure, axes = _pyplot().subplots(figsize=(7.6, 3.2), layout="constrained")
-    for name, points in series.items():
-        subject, _, klass = name.partition(" ")
-        style = "--" if klass == "cached" else "-"
-        label = ", ".join(filter(None, (NAMES[subject], klass)))
-        axes.plot(*zip(*points), style, color=COLOURS.get(subject), label=label, marker="o" if ticks else None, markersize=3, linewidth=1.3)
-    axes.set_yscale("log")
-    axes.yaxis.set_major_formatter("{x:,g}")
-    axes.set_xlabel(across)
-    if ticks:
-        axes.set_xticks(range(len(ticks)), ticks)
     _finish(figure, axes, file, title, unit)
 
 

@@ -92,11 +92,6 @@ def read_bytes(pid: int) -> int:
     return _io(pid, "rchar")
 
 
-def stored_bytes(pid: int) -> int:
-    """Returns the bytes that the process has written so far to disks or to their page cache."""
-    return _io(pid, "write_bytes")
-
-
 def _io(pid: int, field: str) -> int:
     with contextlib.suppress(FileNotFoundError, ProcessLookupError):
         for line in pathlib.Path(f"/proc/{pid}/io").read_text().splitlines():

@@ -1,7 +1,7 @@
-"""Writes the raw data of each workload, and the tables and plots that are generated from all raw data.
+"""Writes the raw data of each workload, and the tables that are generated from all raw data.
 
 The tables are generated from `raw/` each time. A workload that was not run keeps its rows, with
-their own commit and date. The results in docs/benchmarks also fill their parts of docs/benchmarks.md.
+their own commit and date. The results in docs/benchmarks also fill their parts of the pages.
 """
 
 import json
@@ -17,7 +17,7 @@ import sections
 from subjects import CLASS_ALIASES, ONE_AND_ONE
 from bench import Row
 
-ORDER = {"ailurus": 0, "ailurus-direct": 1, "ailurus-one": 2, "kafka": 3, "krabka": 4, "null": 5, "fio": 6}
+ORDER = {"ailurus": 0, "kafka": 1, "krabka": 2, "null": 3, "fio": 4}
 
 HEAD = """# Comparison with Apache Kafka, Krabka and the null broker
 
@@ -94,7 +94,7 @@ def tables_of(folder: pathlib.Path) -> pathlib.Path:
 
 
 def publish(workloads: list[typing.Any]) -> None:
-    """Writes the parts of docs/benchmarks.md from the checked-in raw data."""
+    """Writes the parts of the pages from the checked-in raw data."""
     for workload in workloads:
         if _raw_files(parts.RESULTS, workload):
             data = with_stated_rows(workload, _saved(parts.RESULTS, workload))
@@ -104,7 +104,7 @@ def publish(workloads: list[typing.Any]) -> None:
 
 
 def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]:
-    """Writes the tables and the plots from all raw data in `folder`. Returns the goals."""
+    """Writes the tables from all raw data in `folder`. Returns the goals."""
     known = {workload.NAME: workload for workload in workloads}
     saved = {name: with_stated_rows(workload, _saved(folder, workload)) for name, workload in known.items() if _raw_files(folder, workload)}
     text = [HEAD]
@@ -112,9 +112,7 @@ def write(folder: pathlib.Path, workloads: list[typing.Any]) -> list[goals.Goal]
         text.append("Nothing has been measured yet.\n")
     if any(data["quick"] for data in saved.values()):
         text.append("**Quick run: it only shows that the benchmark works.**\n")
-    # The goals of cost are listed even if their workload has never run.
-    judged = [workload for name, workload in known.items() if name in saved or getattr(workload, "IS_COST", False)]
-    all_goals = [goal for workload in judged for goal in workload.goals(saved.get(workload.NAME, {}).get("rows", []))]
+    all_goals = [goal for name, data in saved.items() for goal in known[name].goals(data["rows"])]
     if all_goals:
         text += ["## Goals\n", _goal_table(all_goals)]
     for name, data in saved.items():
@@ -149,8 +147,6 @@ def _section(workload: typing.Any, data: dict[str, typing.Any], folder: pathlib.
         f"[Raw data]({link(_raw_files(folder, workload)[0])}). {data['machine']}. Commit {data['commit']}, {data['date']}, {repeats}, {versions}.\n",
         _table(workload, data["rows"]),
     ]
-    for file, title in getattr(workload, "plot", lambda *_: [])(data["rows"], folder):
-        text.append(f"![{title}]({link(folder / file)})\n")
     return "\n".join(text)
 
 

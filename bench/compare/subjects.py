@@ -63,7 +63,6 @@ class Setup:
 ONE_AND_ONE = Setup("1+1", 1, frozenset({0}), frozenset({1}))
 TWO_SHARED = Setup("2 shared", 2, frozenset(), frozenset())
 THREE_BROKERS = Setup("3 brokers", 1, frozenset(), frozenset(), brokers=3)
-CAPPED_BROKERS = dataclasses.replace(THREE_BROKERS, name="3 capped brokers", has_throttles=True)
 
 
 def _taskset(cpus: frozenset[int]) -> list[str]:
@@ -206,7 +205,7 @@ def make(name: str, klass: str, setup: Setup, programs: Programs, settings: dict
     """Returns the brokers of a subject, not started yet. `settings` are settings of Kafka's or
     Ailurus's brokers.
     """
-    wish = Wish(f"bench-{name}", {**settings, "shard.direct": "true"} if name == "ailurus-direct" else settings)
+    wish = Wish(f"bench-{name}", settings)
     if name == "null":
         return [Null(programs.null, klass, setup.shards)]
     if name == "krabka":
@@ -214,12 +213,9 @@ def make(name: str, klass: str, setup: Setup, programs: Programs, settings: dict
         hosts = {id: f"{network}.{id}" for id in range(1, setup.brokers + 1)}
         return [Krabka(programs.krabka, id, hosts, out) for id in hosts]
     if setup.brokers == 1:
-        return [Kafka(wish, out) if name == "kafka" else Ailurus(programs.ailurus, wish, 1 if name == "ailurus-one" else setup.shards, out)]
+        return [Kafka(wish, out) if name == "kafka" else Ailurus(programs.ailurus, wish, setup.shards, out)]
     if name == "kafka":
         return list(clusters.of_kafka(wish, setup.brokers, out, Kafka).members.values())
-    if setup.has_throttles:
-        # A flood does not follow a leader that moves. Under a cap, the load is uneven enough for that.
-        wish = Wish(wish.name, {**wish.settings, "balance.enable": "false"})
     return list(clusters.of_ailurus(programs.ailurus, wish, ["127.0.0.1"] * setup.brokers, setup.shards, out, Ailurus).members.values())
 
 

@@ -1,4 +1,4 @@
-"""The tables of the benchmarks in `BENCHMARKS` in docs/benchmarks.md.
+"""The tables of the benchmarks in `BENCHMARKS` in docs/benchmarks-details.md.
 
 These benchmarks summarize their samples themselves. Their raw data has one entry for each figure
 that the command line can name: its rows as text, and their origin. A run replaces the entries of its

@@ -1,4 +1,4 @@
-"""Tests the goals of the workloads with prebuilt batches, and the counters and caps of disks."""
+"""Tests the goals of the workload with prebuilt batches, and the counters and caps of disks."""
 
 import pathlib
 import sys
@@ -11,15 +11,7 @@ sys.path[:0] = [str(HERE), str(HERE.parent.parent / "compat")]
 
 import goals
 from driver import cgroup, disks
-from workloads import (
-    busy_partitions,
-    capped_disk,
-    disk_bytes,
-    disk_speed,
-    little_memory,
-    small_backlog,
-    small_requests,
-)
+from workloads import disk_speed
 
 
 def row(subject: str, case: str = "", klass: str = "flushed", **numbers: float) -> goals.Row:
@@ -34,16 +26,6 @@ class Goals(unittest.TestCase):
                 goal = next(goal for goal in workload.goals([*others, ours | value]) if words in goal.what)
                 self.assertIs(goal.reached, expected)
 
-    def test_bytes_written_are_judged_for_each_case(self) -> None:
-        for case in disk_bytes.CASES:
-            others = [row("kafka", case, disk_bytes_per_byte=1), row("ailurus", case, "cached", disk_bytes_per_byte=1)]
-            self.check(disk_bytes, case, others, row("ailurus", case), "disk_bytes_per_byte", 1.15, 1.16)
-
-    def test_shares_of_the_cap(self) -> None:
-        for case, klass, reaches in (("256 KiB", "flushed", 106.3), ("16 KiB", "flushed", 61.3), ("16 KiB", "cached", 93.8)):
-            others = [row("fio", case, klass, mb_per_s_in=125)]
-            self.check(capped_disk, f"of {case}, {klass}", others, row("ailurus", case, klass), "mb_per_s_in", reaches, reaches - 0.1)
-
     def test_the_slower_of_fio_and_the_null_broker_counts(self) -> None:
         for fio, null in ((1000, 2000), (2000, 1000)):
             others = [row("fio", mb_per_s_in=fio), row("null", mb_per_s_in=null)]
@@ -52,21 +34,6 @@ class Goals(unittest.TestCase):
     def test_the_rate_of_krabka_counts_until_its_data_is_on_the_disk(self) -> None:
         others = [row("krabka", klass="cached", mb_per_s_in=2000, on_disk_mb_per_s=900)]
         self.check(disk_speed, "Krabka", others, row("ailurus"), "on_disk_mb_per_s", 900, 899)
-
-    def test_many_partitions_against_few(self) -> None:
-        few, many = [row("ailurus", busy_partitions.FEW, mb_per_s_in=500, publish_p99_ms=10)], row("ailurus", busy_partitions.MANY)
-        self.check(busy_partitions, "rate", few, many, "mb_per_s_in", 300, 299)
-        self.check(busy_partitions, "p99", few, many, "publish_p99_ms", 20, 21)
-        ample = [row("ailurus", little_memory.AMPLE, mb_per_s_in=100)]
-        self.check(little_memory, "rate", ample, row("ailurus", little_memory.LITTLE), "mb_per_s_in", 50, 49)
-
-    def test_a_request_may_cost_the_higher_of_two_limits(self) -> None:
-        for case, null, limit in ((small_requests.FEW, 8, 50), (small_requests.MANY, 8, 33), (small_requests.MANY, 40, 50)):
-            others = [row("kafka", case, "cached", cpu_us=100), row("null", case, cpu_us=null)]
-            self.check(small_requests, f"request, {case}", others, row("ailurus", case), "cpu_us", limit, limit + 1)
-
-    def test_a_backlog_may_cost_as_much_as_with_kafka(self) -> None:
-        self.check(small_backlog, "process", [row("kafka", "", "cached", cpu_s_per_gb=2)], row("ailurus", "", "cached"), "cpu_s_per_gb", 2, 2.1)
 
 
 class Disks(unittest.TestCase):
@@ -81,6 +48,9 @@ class Disks(unittest.TestCase):
 
     def test_the_counters_are_those_of_writes(self) -> None:
         self.assertEqual(self.device.written(), disks.Writes(size_bytes=7 * 512, operations=5))
+
+    def test_reads_have_their_own_counter(self) -> None:
+        self.assertEqual(self.device.read_bytes(), 3 * 512)
 
     def test_a_cap_names_the_whole_disk_and_is_lifted(self) -> None:
         cases = [

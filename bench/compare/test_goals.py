@@ -3,7 +3,6 @@
 """
 
 import importlib
-import math
 import pathlib
 import sys
 import tempfile
@@ -23,7 +22,7 @@ import sections  # noqa: E402
 import summaries  # noqa: E402
 from driver import tools  # noqa: E402
 from goals import Found  # noqa: E402
-from workloads import calls, memory, shared, single_client, small, three_brokers, w0_start, w1_peers, w8_cost, w9_latency  # noqa: E402
+from workloads import memory, start  # noqa: E402
 
 BUSY = {"load_busy": 0.9}
 IDLE = {"load_busy": 0.3}
@@ -33,8 +32,8 @@ def row(subject: str, load: goals.Row, **numbers: float) -> goals.Row:
     return {"subject": subject, "class": "flushed", "repeat": 0, **load, **numbers}
 
 
-def ratio(rows: list[goals.Row], key: str, **bound: object) -> goals.Goal:
-    return goals.ratio(rows, "what", key, "flushed", "kafka", **bound)
+def ratio(rows: list[goals.Row], key: str, kind=goals.cost, **bound: float) -> goals.Goal:
+    return goals.quotient("what", kind(rows, key, subject="ailurus"), kind(rows, key, subject="kafka"), **bound)
 
 
 class Verdicts(unittest.TestCase):
@@ -81,13 +80,6 @@ class Verdicts(unittest.TestCase):
         for goal in (ratio(rows, "cost", at_most=1), ratio([], "cost", at_most=1), goals.bounded("what", None, 1)):
             self.assertEqual((goal.measured, goal.reached), ("not measured", None))
 
-    def test_a_sum_and_a_difference_keep_their_ends(self):
-        found, less = Found(5, 0, 5, True), Found(3, 3, 3)
-        self.assertEqual(found.plus(less), Found(8, 3, 8, True))
-        self.assertEqual(found.beyond(less), Found(2, 0, 2, True))
-        self.assertEqual(less.beyond(found), Found(0, 0, 3, True))
-        self.assertEqual(Found(5, 5, math.inf, True).beyond(less).high, math.inf)
-
     def test_three_digits_are_said(self):
         said = {0: "0", 0.01234: "0.0123", 5: "5", 99.96: "100", 100.4: "100", 12345: "12,345"}
         self.assertEqual({value: goals.number(value) for value in said}, said)
@@ -99,89 +91,33 @@ def measured(subject: str, klass: str, case: str = "", **numbers: float) -> goal
     return {**row(subject, IDLE, **numbers), "class": klass, "case": case}
 
 
-def cpu(subject: str, klass: str, process: float, machine: float | None = None, case: str = "") -> goals.Row:
-    """Returns a row with a CPU time under each of the names that workloads use."""
-    machine = machine or process
-    return measured(subject, klass, case, cpu_s_per_gb=process, cpu_percent=process, without_load_s_per_gb=machine, without_load_percent=machine)
+def peak(subject: str, mib: float) -> goals.Row:
+    return measured(subject, "cached", memory.LOADED, peak_resident_mib=mib)
 
 
 def results(workload: types.ModuleType, rows: list[goals.Row], *words: str) -> list[bool | None]:
-    """Returns the results of the goals that have a bound, and all of `words` in their description."""
-    return [goal.reached for goal in workload.goals(rows) if goal.bound != "stated" and all(word in goal.what for word in words)]
+    """Returns the results of the goals that have all of `words` in their description."""
+    return [goal.reached for goal in workload.goals(rows) if all(word in goal.what for word in words)]
 
 
-class GoalsOfCost(unittest.TestCase):
-    def test_each_cpu_goal_is_reached_at_its_bound_and_missed_above(self):
-        both, produced = w8_cost.BOTH, w8_cost.PRODUCED
-        cases = [
-            (w8_cost, "GB, cached, against Krabka", "cached", both, ["krabka"], 1),
-            (w8_cost, "cached, against Kafka", "cached", both, ["kafka"], 1 / 4),
-            (w8_cost, "produced only", "cached", produced, ["krabka"], 1),
-            (w8_cost, "flushed, against Kafka", "flushed", both, ["kafka"], 1 / 5),
-            (w8_cost, "flushed, against the null", "flushed", both, ["null"], 1.25),
-            (w8_cost, "cached, against the null", "cached", both, ["null"], 1.25),
-            (shared, "against Kafka", "cached", "", ["kafka"], 1 / 2),
-            (small, "CPU", "cached", small.ONE, ["kafka", "krabka"], 1 / 2),
-            (three_brokers, "flushed", "flushed", "", ["kafka"], 1 / 2),
-            (three_brokers, "cached", "cached", "", ["kafka", "krabka"], 1 / 2),
-        ]
-        for workload, words, klass, case, peers, bound in cases:
-            with self.subTest(workload.NAME, words=words):
-                theirs = [cpu(peer, klass, 20, case=case) for peer in peers]
-                for factor, reached in ((1, True), (1.01, False)):
-                    ours = cpu("ailurus", klass, 20 * bound * factor, case=case)
-                    self.assertEqual(results(workload, [ours, *theirs], words), [reached, reached])
-
-    def test_the_process_and_the_machine_are_judged_separately(self):
-        rows = [cpu("ailurus", "cached", 1.0, 1.1, w8_cost.PRODUCED), cpu("krabka", "cached", 0.9, 1.3, w8_cost.PRODUCED)]
-        self.assertEqual(results(w8_cost, rows, "produced only", "process"), [False])
-        self.assertEqual(results(w8_cost, rows, "produced only", "machine"), [True])
-
+class GoalsOfMemory(unittest.TestCase):
     def test_the_best_peer_may_be_either(self):
         for kafka, krabka in ((10, 3), (3, 10)):
-            rows = [cpu("ailurus", "cached", 2), cpu("kafka", "cached", kafka), cpu("krabka", "cached", krabka)]
-            self.assertEqual(results(three_brokers, rows, "cached"), [False, False])
+            rows = [peak("ailurus", 4), peak("kafka", kafka), peak("krabka", krabka)]
+            self.assertEqual(results(memory, rows, "cached, against"), [False])
 
     def test_without_krabka_no_goal_against_the_best_peer_is_reached(self):
-        keys = ["cpu_percent", "without_load_percent", *goals.CPU_PER_GB, "e2e_p99_ms", "e2e_p999_ms", "publish_p999_ms", "peak_resident_mib"]
-        cases = (memory.LOADED, small.ONE, w1_peers.ALONE, w1_peers.CONSUMED)
-        values = {"ailurus": 1, "kafka": 100, "null": 1}
-        rows = [measured(name, klass, case, **dict.fromkeys(keys, value)) for name, value in values.items() for klass in ("flushed", "cached") for case in cases]
-        with_krabka = [*rows, *(measured("krabka", "cached", case, **dict.fromkeys(keys, 100)) for case in cases)]
-        for workload in (small, three_brokers, memory, w1_peers):
-            with self.subTest(workload.NAME):
-                self.assertEqual(set(results(workload, rows, "best", "peer", "cached")), {None})
-                self.assertEqual(set(results(workload, with_krabka, "best", "peer", "cached")), {True})
+        rows = [peak("ailurus", 1), peak("kafka", 100)]
+        self.assertEqual(results(memory, rows, "cached, against"), [None])
+        self.assertEqual(results(memory, [*rows, peak("krabka", 100)], "cached, against"), [True])
 
     def test_a_peer_with_a_busy_client_may_be_the_best(self):
         self.assertEqual(goals.best([Found(5, 5, 5), Found(9, 0, 9, True)]), Found(5, 0, 5))
-
-    def test_flushed_latency_may_exceed_the_best_peer_by_one_flush(self):
-        others = [("kafka", "cached", 30), ("krabka", "cached", 8), ("null", "flushed", 11), ("null", "cached", 7)]
-        for ours, reached in ((12, True), (12.1, False)):
-            rows = [
-                measured(name, klass, case, publish_p999_ms=value, e2e_p999_ms=value)
-                for name, klass, value in [*others, ("ailurus", "flushed", ours)]
-                for case in (w1_peers.ALONE, w1_peers.CONSUMED)
-            ]
-            self.assertEqual(results(w1_peers, rows), [reached, reached])
-
-    def test_latency_with_many_partitions(self):
-        for many, reached in ((6, True), (6.1, False)):
-            rows = [measured("ailurus", "flushed", "10 partitions", publish_p99_ms=4), measured("ailurus", "flushed", "10,000 partitions", publish_p99_ms=many)]
-            self.assertEqual(results(w9_latency, rows), [reached])
 
     def test_memory_returns_to_the_idle_figure(self):
         for rested, reached in ((25, True), (26, False)):
             rows = [measured("ailurus", "cached", memory.RESTED, idle_resident_mib=20, rested_resident_mib=rested)]
             self.assertEqual(results(memory, rows, "idle"), [reached])
-
-    def test_a_page_without_data_lists_the_goals_as_not_measured(self):
-        workloads = [w8_cost, small, three_brokers, memory, shared, w1_peers, w9_latency, single_client]
-        with tempfile.TemporaryDirectory() as folder:
-            found = report.write(pathlib.Path(folder), workloads)
-        self.assertGreater(len(found), len(workloads))
-        self.assertEqual({(goal.measured, goal.reached) for goal in found}, {("not measured", None)})
 
 
 class Counting(unittest.TestCase):
@@ -197,11 +133,10 @@ class Counting(unittest.TestCase):
 class Repeats(unittest.TestCase):
     def judged(self, workload: types.ModuleType, rows: list[goals.Row], *words: str) -> list[str]:
         """Saves rows and writes their page. Returns the verdicts of the goals with all of `words`."""
-        plain = types.SimpleNamespace(**{name: value for name, value in vars(workload).items() if name != "plot"})
         facts = {"quick": False, "machine": "", "commit": "", "date": "", "versions": {}}
         with tempfile.TemporaryDirectory() as folder:
-            report.save(pathlib.Path(folder), plain, [{**row, "setup": ""} for row in rows], facts)
-            found = report.write(pathlib.Path(folder), [plain])
+            report.save(pathlib.Path(folder), workload, [{**row, "setup": ""} for row in rows], facts)
+            found = report.write(pathlib.Path(folder), [workload])
             self.page = (pathlib.Path(folder) / "README.md").read_text()
         return [goal.verdict() for goal in found if all(word in goal.what for word in words)]
 
@@ -210,30 +145,27 @@ class Repeats(unittest.TestCase):
 
     def test_a_goal_needs_all_stated_repeats_on_both_sides(self) -> None:
         few = goals.TOO_FEW_WORD
-        for ours, theirs, cost, verdict in ((5, 5, 1, "reached"), (5, 5, 9, "not reached"), (4, 5, 1, few), (5, 1, 1, few), (5, 1, 9, few)):
-            rows = self.repeated(ours, cpu("ailurus", "flushed", cost, case=w8_cost.BOTH)) + self.repeated(theirs, cpu("kafka", "flushed", 10, case=w8_cost.BOTH))
-            self.assertEqual(self.judged(w8_cost, rows, "flushed, against Kafka"), [verdict] * 2)
+        for ours, theirs, cost, verdict in ((5, 5, 1, "reached"), (5, 5, 11, "not reached"), (4, 5, 1, few), (5, 1, 1, few), (5, 1, 11, few)):
+            rows = self.repeated(ours, peak("ailurus", cost)) + self.repeated(theirs, peak("kafka", 10)) + self.repeated(5, peak("krabka", 20))
+            self.assertEqual(self.judged(memory, rows, "cached, against"), [verdict])
             self.assertIn("5 repeats", self.page)
             self.assertEqual(f"(only {min(ours, theirs)} of 5)" in self.page, verdict == few)
 
     def test_a_repeat_without_the_value_does_not_count(self) -> None:
-        rows = self.repeated(3, cpu("ailurus", "flushed", 1, case=w8_cost.BOTH)) + self.repeated(3, cpu("kafka", "flushed", 10, case=w8_cost.BOTH))
-        del rows[0]["cpu_s_per_gb"]
-        self.assertEqual(self.judged(w8_cost, rows, "flushed, against Kafka"), [goals.TOO_FEW_WORD, "reached"])
+        rows = self.repeated(3, peak("ailurus", 1)) + self.repeated(3, peak("kafka", 10)) + self.repeated(3, peak("krabka", 20))
+        self.assertEqual(self.judged(memory, rows, "cached, against"), ["reached"])
+        del rows[0]["peak_resident_mib"]
+        self.assertEqual(self.judged(memory, rows, "cached, against"), [goals.TOO_FEW_WORD])
 
     def test_the_best_peer_needs_the_repeats_of_all_peers(self) -> None:
-        rows = [each for name, times, cost in (("ailurus", 3, 1), ("kafka", 3, 4), ("krabka", 2, 9)) for each in self.repeated(times, cpu(name, "cached", cost))]
-        self.assertEqual(self.judged(three_brokers, rows, "cached, against"), [goals.TOO_FEW_WORD] * 2)
+        rows = [each for name, times, cost in (("ailurus", 3, 1), ("kafka", 3, 4), ("krabka", 2, 9)) for each in self.repeated(times, peak(name, cost))]
+        self.assertEqual(self.judged(memory, rows, "cached, against"), [goals.TOO_FEW_WORD])
 
     def test_a_workload_may_state_other_numbers(self) -> None:
-        starts = self.repeated(5, measured("ailurus", "flushed", "first ack", first_ack_ms=1)) * w0_start.STARTS
-        idle = self.repeated(w0_start.IDLE_REPEATS, measured("ailurus", "flushed", "idle", idle_resident_mib=1))
-        self.assertEqual(self.judged(w0_start, starts + idle)[:2], ["reached"] * 2)
-        self.assertEqual(self.judged(w0_start, starts[1:] + idle[1:])[:2], [goals.TOO_FEW_WORD] * 2)
-
-    def test_an_empty_trace_is_no_proof_that_shards_make_no_futex_call(self) -> None:
-        with self.assertRaises(tools.Failed):
-            calls._numbers({}, {7: "shard-0"}, records=10, requests=1, seconds=1)
+        starts = self.repeated(5, measured("ailurus", "flushed", "first ack", first_ack_ms=1)) * start.STARTS
+        idle = self.repeated(start.IDLE_REPEATS, measured("ailurus", "flushed", "idle", idle_resident_mib=1))
+        self.assertEqual(self.judged(start, starts + idle)[:2], ["reached"] * 2)
+        self.assertEqual(self.judged(start, starts[1:] + idle[1:])[:2], [goals.TOO_FEW_WORD] * 2)
 
 
 class Keeping(unittest.TestCase):
@@ -274,23 +206,23 @@ class Page(unittest.TestCase):
     def test_the_raw_data_reproduces_the_page(self) -> None:
         workloads = [importlib.import_module(f"workloads.{file.stem}") for file in (HERE / "workloads").glob("[a-z]*.py")]
         self.assertEqual({workload.NAME for workload in workloads}, set(sections.COLUMNS))
-        checked_in = parts.PAGE.read_text()
-        with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.object(parts, "PAGE", pathlib.Path(folder) / "page.md"):
-            parts.PAGE.write_text(checked_in)
+        checked_in = parts.DETAILS.read_text()
+        with tempfile.TemporaryDirectory() as folder, unittest.mock.patch.object(parts, "PAGES", [pathlib.Path(folder) / "page.md"]):
+            parts.PAGES[0].write_text(checked_in)
             for name in [*sections.COLUMNS, *summaries.BENCHMARKS]:
                 parts.replace(name, "")
             report.publish(workloads)
             summaries.publish()
-            self.assertEqual(parts.PAGE.read_text().splitlines(), checked_in.splitlines(), "run `cargo xtask bench --report`")
+            self.assertEqual(parts.PAGES[0].read_text().splitlines(), checked_in.splitlines(), "run `cargo xtask bench --report`")
 
     def test_raw_data_may_use_the_aliases_of_workloads_and_classes(self) -> None:
-        rows = [{**cpu(name, "D", cost), "setup": ""} for name, cost in (("ailurus", 1), ("kafka", 4))]
+        rows = [{**peak(name, cost), "class": "R", "setup": ""} for name, cost in (("ailurus", 1), ("kafka", 4), ("krabka", 4))]
         facts = {"quick": False, "machine": "", "commit": "", "date": "", "versions": {}}
-        workload = types.SimpleNamespace(**vars(three_brokers), ALIAS="W")
+        workload = types.SimpleNamespace(**vars(memory), ALIAS="W")
         with tempfile.TemporaryDirectory() as folder:
             report.save(pathlib.Path(folder), types.SimpleNamespace(NAME="W", ABOUT=""), rows, facts)
             self.assertTrue(report.write(pathlib.Path(folder), [workload])[0].reached)
-            self.assertIn("kafka flushed: 0 of 1", report.loss(pathlib.Path(folder), workload, [], False))
+            self.assertIn("kafka cached: 0 of 1", report.loss(pathlib.Path(folder), workload, [], False))
 
 
 if __name__ == "__main__":

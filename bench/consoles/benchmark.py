@@ -1,4 +1,4 @@
-"""Measures the console, and writes the table in docs/benchmarks.md.
+"""Measures the console, and writes the table in docs/benchmarks-details.md.
 
     cargo xtask bench console --baseline PATH     all figures, in about four minutes
     cargo xtask bench console pages search        some figures

@@ -1,4 +1,4 @@
-"""Measures mirrors beside MirrorMaker 2, and writes the table in docs/benchmarks.md.
+"""Measures mirrors beside MirrorMaker 2, and writes the table in docs/benchmarks-details.md.
 
     cargo xtask bench mirror                 all figures, in about four minutes
     cargo xtask bench mirror lag promotion   some figures

@@ -1,4 +1,4 @@
-"""Measures the HTTP proxy, and writes the table in docs/benchmarks.md.
+"""Measures the HTTP proxy, and writes the table in docs/benchmarks-details.md.
 
     cargo xtask bench proxy            the figure, in about a minute
     cargo xtask bench proxy --quick    tiny sizes: shows that the benchmark works

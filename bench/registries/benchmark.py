@@ -1,4 +1,4 @@
-"""Measures the schema registry, and writes the table in docs/benchmarks.md.
+"""Measures the schema registry, and writes the table in docs/benchmarks-details.md.
 
     cargo xtask bench registry              all figures, in less than three minutes
     cargo xtask bench registry validation   some figures

@@ -1,4 +1,4 @@
-"""Measures tiered storage, and writes the table in docs/benchmarks.md.
+"""Measures tiered storage, and writes the table in docs/benchmarks-details.md.
 
     cargo xtask bench tiered                   all figures but `join` and `objects`, in about three minutes
     cargo xtask bench tiered producers cold    some figures

@@ -1,4 +1,4 @@
-"""The block device below a folder: how much was written to it, and a cap on the writes of a
+"""The block device below a folder: how much was written and read, and a cap on the writes of a
 control group.
 """
 
@@ -44,6 +44,10 @@ class Device:
         """Returns the completed writes of all processes and of the file system itself."""
         fields = (self.path / "stat").read_text().split()
         return Writes(int(fields[6]) * SECTOR_BYTES, int(fields[4]))
+
+    def read_bytes(self) -> int:
+        """Returns the bytes that all processes have read from the device."""
+        return int((self.path / "stat").read_text().split()[2]) * SECTOR_BYTES
 
     def disk_number(self) -> str:
         """Returns MAJOR:MINOR of the whole disk, because a partition cannot be capped."""

@@ -25,7 +25,6 @@ from subjects import D, PEERS, R, TWO_SHARED, Subject
 NAME = "memory"
 ABOUT = "resident memory at full load with 1,000 partitions, and a minute later"
 MINUTES = 3
-IS_COST = True
 COLUMNS = {
     **MEMORY_COLUMNS,
     "mb_per_s_in": "MB/s in",

@@ -8,7 +8,6 @@ Idle memory is VmRSS 5 s after the topics were created, minus that of the same b
 """
 
 import time
-import typing
 
 import probe
 from bench import COST_COLUMNS, Bench, Row, loaded, records_per_second

@@ -1,0 +1,1 @@
+"""The headline benchmark: the ordinary load beside Apache Kafka."""

@@ -34,6 +34,8 @@ pub(super) struct GarbageAge {
     pub(super) since: rt::Instant,
     /// The number of the journal's next commit at that time.
     pub(super) commit: u64,
+    /// Whether an attempt to erase it has failed, at the time `since`.
+    pub(super) has_failed: bool,
 }
 
 impl SharedFile {
@@ -58,7 +60,7 @@ impl SharedFile {
 
     /// Records that the file has garbage since the journal's commit `commit`.
     pub(super) fn on_garbage(&self, commit: u64) {
-        let known = self.garbage.get().unwrap_or(GarbageAge { since: rt::now(), commit });
+        let known = self.garbage.get().unwrap_or(GarbageAge { since: rt::now(), commit, has_failed: false });
         self.garbage.set(Some(GarbageAge { commit: commit.min(known.commit), ..known }));
     }
 

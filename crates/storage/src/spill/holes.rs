@@ -58,6 +58,11 @@ impl Garbage {
         Garbage::is_due(files, u64::MAX)
     }
 
+    /// Like [`Garbage::exists`], without the garbage whose erasure has failed.
+    pub(crate) fn is_erasable(files: &SpillFiles) -> bool {
+        most_urgent(files, u64::MAX).and_then(|file| file.shared().garbage.get()).is_some_and(|age| !age.has_failed)
+    }
+
     /// Returns the most urgent garbage that is due. That includes all from before the journal's
     /// commit `erase_before`. No spill may be in progress.
     pub(crate) fn take(files: &SpillFiles, journal: &Journal, erase_before: u64) -> Option<Garbage> {
@@ -108,7 +113,8 @@ impl Garbage {
             file.erased.replace(erased);
             Ok(())
         };
-        erase.await.inspect_err(|_| file.on_garbage(self.age.commit))
+        let failed = || Some(GarbageAge { since: rt::now(), has_failed: true, ..self.age });
+        erase.await.inspect_err(|_| file.garbage.set(failed()))
     }
 
     /// Returns the ranges of the file that are no garbage.
@@ -158,7 +164,7 @@ fn most_urgent(files: &SpillFiles, erase_before: u64) -> Option<GarbageFile> {
     let urgency = |file: &SharedFile| {
         let age = file.garbage.get().filter(|_| !(is_unsure && file.is_found) && file.in_journal.borrow().is_none())?;
         let is_due = age.commit < erase_before || files.is_space_short() || age.since.elapsed() >= age_max;
-        is_due.then_some((age.commit >= erase_before, age.since))
+        is_due.then_some((age.commit >= erase_before || age.has_failed, age.since))
     };
     let (spills, kept) = (files.spills.borrow(), files.kept.borrow());
     // Unused files are removed instead.

@@ -65,8 +65,9 @@ fn next_pass(shared: &SharedStorage, logs: Vec<Rc<Log>>, file: Option<u64>) -> V
 async fn gather(shared: &SharedStorage, pass: Vec<(Rc<Log>, Hold)>) -> bool {
     let (config, mut rest) = (&shared.config, &pass[..]);
     while !rest.is_empty() {
-        // On a full disk, the space that this task has freed so far must come back first.
-        if shared.is_full() && Garbage::exists(&shared.spill) {
+        // On a full disk, the space that this task has freed so far must come back first. An
+        // erasure that has failed may succeed only after the gathering, so it is not waited for.
+        if shared.is_full() && Garbage::is_erasable(&shared.spill) {
             shared.wake_drain();
             return false;
         }

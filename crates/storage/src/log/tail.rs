@@ -317,7 +317,7 @@ impl Tail {
 
     /// Copies the entries to memory that is just large enough. After a burst of appends, a slow
     /// log would otherwise keep the last, large chunk for a long time.
-    fn shrink(&mut self) {
+    pub(crate) fn shrink(&mut self) {
         self.chunk = None;
         self.unused = 0;
         self.entries.iter_mut().for_each(|entry| entry.unused = 0);

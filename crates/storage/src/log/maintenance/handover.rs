@@ -33,6 +33,10 @@ impl Handover<'_> {
     /// segments. All of it goes into one commit, so after a crash the journal contains either the
     /// complete log or nothing of it.
     pub(crate) fn enter_journal(self, segments: SegmentCheckpoint) {
+        // The entries may lie in chunks of another shard, whose size the tail and the cache of this
+        // shard cannot see.
+        self.log.state_mut().tail.shrink();
+        self.log.charge(&self.log.state());
         self.log.shared().journal.in_one_commit(|| {
             self.log.checkpointer().finish_drain(segments);
             let tail: Vec<TailEntry> = self.log.state().tail.entries().iter().cloned().collect();

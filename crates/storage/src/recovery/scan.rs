@@ -20,6 +20,7 @@ use crate::journal::format::{
     BLOCK, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, WRITTEN_VERSION_MIN, check,
 };
 use crate::journal::remnants::Remnants;
+use crate::spill::spill_number;
 
 /// Number of bytes read at a time.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -137,6 +138,11 @@ async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<Fil
             _ if block.iter().all(|byte| *byte == 0) => files.blank.push(inner),
             _ => files.headless.push(inner),
         }
+    }
+    // An empty journal refers to no extent, so the start would remove all spill and kept files.
+    if let Some((name, _)) = names().find(|(name, _)| files.headed.is_empty() && spill_number(name.as_ref()).is_some())
+    {
+        return Err(StorageError::corrupt(dir, format!("the journal files are missing, though there is {name}")));
     }
     files.headed.sort_by_key(|file| file.head.file_seq);
     Ok(files)

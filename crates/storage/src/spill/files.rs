@@ -383,7 +383,8 @@ impl SpillFiles {
     }
 }
 
-fn spill_number(name: &Path) -> Option<u64> {
+/// Returns the number in the `name` of a spill file.
+pub(crate) fn spill_number(name: &Path) -> Option<u64> {
     name.extension().filter(|extension| *extension == EXTENSION)?;
     name.file_stem()?.to_str()?.parse().ok()
 }

@@ -39,7 +39,7 @@ mod write;
 
 pub(crate) use content::{ExtentContent, LostEntries};
 pub(crate) use extent::{HeldExtent, OwnedExtent};
-pub(crate) use files::SpillFiles;
+pub(crate) use files::{SpillFiles, spill_number};
 pub(crate) use format::{ExtentList, ListedExtent, SpilledAt};
 pub(crate) use found::{FoundExtents, NamedExtents, find_extents};
 pub(crate) use holes::Garbage;

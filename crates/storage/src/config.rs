@@ -101,6 +101,9 @@ pub struct StorageConfig {
     pub scrub_bytes_per_second: u64,
     /// Whether the journal and segments use direct I/O where the file system supports it.
     pub direct_io: bool,
+    /// Whether the directory is a temporary copy whose kept files have only zeros. Their records
+    /// then need no disk space, and their loss is not reported.
+    pub is_hollow: bool,
 }
 
 impl StorageConfig {
@@ -144,6 +147,7 @@ impl StorageConfig {
             scrub_interval: Some(Duration::from_secs(7 * 24 * 3600)),
             scrub_bytes_per_second: 8 << 20,
             direct_io: true,
+            is_hollow: false,
         }
     }
 

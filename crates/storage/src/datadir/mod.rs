@@ -432,7 +432,7 @@ async fn retire(config: &StorageConfig, layout: JournalLayout) -> Result<(), Sto
         extents.extend(extents_of(config, &files, &logs).await?);
     }
     let bytes: u64 = extents.values().flat_map(|found| &found.list).map(|owned| u64::from(owned.bytes)).sum();
-    if bytes > 0 {
+    if bytes > 0 && !config.is_hollow {
         tracing::info!(bytes, "copying the records of kept files and spill files to segments");
         // These files are deleted only when all logs are complete.
         if rt::fs::free_space(&config.dir).await.is_ok_and(|free| free < bytes) {
@@ -514,7 +514,9 @@ async fn drain_extents(
         let step: Vec<_> = step.map(|owned| HeldExtent::clone(owned)).collect();
         let content = read_content(found.replica, &step, rt::IoClass::Raft).await.map_err(unreadable)?;
         let (frames, damages) = content.frames_from(segments.end()).map_err(unreadable)?;
-        damages.iter().for_each(|damage| tracing::warn!(%damage, "damaged records move to a segment"));
+        if !config.is_hollow {
+            damages.iter().for_each(|damage| tracing::warn!(%damage, "damaged records move to a segment"));
+        }
         segments.writer().append(&frames).await?;
         rest = &rest[step.len()..];
     }

@@ -156,7 +156,9 @@ impl Log {
 
     /// Records damage in an extent.
     pub(super) fn note_damage(&self, damage: &DamagedRange) {
-        self.shared.segments.damages.note(self.id.replica, damage);
+        if !self.shared.config.is_hollow {
+            self.shared.segments.damages.note(self.id.replica, damage);
+        }
     }
 
     /// Returns the progress of the log on this disk.

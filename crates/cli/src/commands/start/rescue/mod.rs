@@ -37,6 +37,7 @@ pub(crate) async fn plan(broker: &BrokerOptions, stand_in: Option<PathBuf>) -> R
     let mut prepared = prepare(broker, Rescue::Plan).await?;
     if let Some(copy) = stand_in {
         let storage = &mut prepared.cluster_options.storage;
+        storage.is_hollow = true;
         stand_in::fill(std::mem::replace(&mut storage.dir, copy), storage).await?;
     }
     match node::start(prepared.cluster_options).await {

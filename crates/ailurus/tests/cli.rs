@@ -211,8 +211,9 @@ fn cluster_health_has_one_result() {
     let broker = Broker::start(&fresh("health"), &[]);
     broker.out(&["topic", "create", "t", "-p", "2"]);
     assert_eq!(broker.out(&["cluster", "health"]), "healthy: 1 broker, 1 topic, 2 partitions\n");
-    let dirs = broker.json(&["cluster", "log-dirs"]);
-    assert!(dirs[0]["journal_bytes"].as_i64().unwrap() >= 4 << 20, "{dirs}");
+    until("the journal has its spare file", || {
+        broker.json(&["cluster", "log-dirs"])[0]["journal_bytes"].as_i64().unwrap() >= 4 << 20
+    });
     drop(broker);
 
     // Requires more free disk space than there is.

@@ -7,6 +7,8 @@ use ailurus_storage::{Arrival, Departure};
 use super::spill::create;
 use super::*;
 
+mod faults;
+
 const LOGS: u64 = 8;
 const LEN: usize = 5000;
 /// Batches per log in [`with_backlogs`]. They fill several journal files.
@@ -54,18 +56,22 @@ fn value(replica: u64, offset: i64) -> Vec<u8> {
     format!("{name}{}{name}", "x".repeat(LEN - 2 * name.len())).into_bytes()
 }
 
-/// Appends one batch to each log, with one commit for each of `rounds` rounds. A record has its
-/// offset as timestamp.
+/// Appends one batch to each log. A record has its offset as timestamp.
+fn append_to_each(logs: &[Rc<Log>]) {
+    for log in logs {
+        let mut builder = BatchBuilder::new().at(log.end_offset(), TERM);
+        builder.push(log.end_offset().0, None, Some(&value(log.id().replica.0, log.end_offset().0)), &[]);
+        let bytes = builder.build();
+        let header = BatchHeader::parse(&bytes).expect("it was just built");
+        log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken");
+    }
+}
+
+/// Appends one batch to each log, with one commit for each of `rounds` rounds.
 async fn write(storage: &Storage, logs: &[Rc<Log>], rounds: i64) {
     for _ in 0..rounds {
         storage.until_space().await;
-        for log in logs {
-            let mut builder = BatchBuilder::new().at(log.end_offset(), TERM);
-            builder.push(log.end_offset().0, None, Some(&value(log.id().replica.0, log.end_offset().0)), &[]);
-            let bytes = builder.build();
-            let header = BatchHeader::parse(&bytes).expect("it was just built");
-            log.writer().append(TERM, LogEntry::Batch { header, bytes }).expect("it is taken");
-        }
+        append_to_each(logs);
         for log in logs {
             commit(log, log.frontiers().appended).await;
         }
@@ -441,6 +447,49 @@ fn a_log_leaves_its_shard_without_its_backlog() {
         storage.release_log(ReplicaId(2)).await.expect("it is released");
         assert_whole(&[storage.create_log(id(2), log_config()).await.expect("it is taken over")]).await;
     });
+}
+
+#[test]
+fn a_relocated_tail_holds_no_memory_of_its_former_shard() {
+    run(async || {
+        let config = StorageConfig { tail_chunk_bytes: (4 << 10, 64 << 10), ..config() };
+        let _dir = DataDir::open(&config, 2).await.expect("it opens");
+        let (from, _) = Storage::open(config.clone(), ShardId(0)).await.expect("it opens");
+        let (to, _) = Storage::open(config, ShardId(1)).await.expect("it opens");
+        let logs = create(&from, 1, &log_config()).await;
+        let departure = Departure::begin(&from, logs[0].clone()).await.expect("it may leave");
+        let arrival = Arrival::prepare(&to, departure.segments()).await.expect("the segments are complete");
+        append_to_each(&logs);
+        departure.until_flushed().await;
+        let first_batch = async |log: &Rc<Log>| {
+            log.reader().read(Offset(0), Offset(1), 1, true).await.expect("it reads").batches[0].clone()
+        };
+        let before = first_batch(&logs[0]).await;
+        let former = rt::memory::dma::chunk_around(&before).expect("the batch is in a chunk");
+        let log = arrival.complete(&to, departure.leave().0);
+        let after = first_batch(&log).await;
+        assert!(after == before && !former.contains(&after.as_ptr().addr()));
+        let own = rt::memory::dma::chunk_around(&after).expect("the batch is in a chunk");
+        assert!(to.stats().tail_bytes >= own.len() as u64, "{:?}", to.stats());
+    });
+}
+
+#[test]
+fn a_limit_of_zero_empties_the_files() {
+    for off in [StorageConfig { kept_bytes_max: 0, ..config() }, StorageConfig { spill_bytes_max: 0, ..config() }] {
+        let test = || async {
+            let (_dir, storage, logs) = open_with(off).await.expect("it opens");
+            // The logs still have their backlogs when they get further records.
+            write(&storage, &logs, ROUNDS).await;
+            until(|| storage.stats().kept_file_bytes + storage.stats().spill_file_bytes == 0).await;
+            assert_eq!((files_of("kept").await, files_of("spill").await), (vec![], vec![]));
+            assert_eq!((storage.stats().kept_bytes, storage.stats().drain.kept_bytes), (0, 0));
+            for log in &logs {
+                assert_eq!(served(log).await, Vec::from_iter(0..2 * ROUNDS));
+            }
+        };
+        crashed_with_backlogs().run(test).finished();
+    }
 }
 
 #[test]

@@ -16,6 +16,7 @@ use ailurus_rt as rt;
 
 use crate::config::StorageConfig;
 use crate::erasures::Erasures;
+use crate::interval;
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
 use crate::segment::SegmentShard;
@@ -157,9 +158,7 @@ impl SharedStorage {
             let changed = self.clean_interval_changed.notified();
             let due = begun + self.clean_interval.get();
             let left = self.first_clean.get().filter(|first| begun < *first && *first < due).unwrap_or(due) - rt::now();
-            if rt::timeout(left, changed).await.is_err() {
-                // Waits for the next step of the coarse clock, so that timers share their wake-ups.
-                rt::sleep_coarse(Duration::ZERO).await;
+            if !interval::wait(left, changed).await {
                 return;
             }
         }

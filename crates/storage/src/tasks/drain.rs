@@ -9,6 +9,7 @@ use ailurus_rt as rt;
 use super::round::{FULL_RETRY, ROUND_FACTOR, count_for_round, drain_round, drain_together};
 use super::spill;
 use crate::Log;
+use crate::interval;
 use crate::log::budget::Hold;
 use crate::logs::ShardLogs;
 use crate::shared::SharedStorage;
@@ -58,7 +59,7 @@ pub(crate) async fn run(logs: Rc<ShardLogs>) {
         // after its commit while the tails are too large.
         if !is_scan || shared.tail_bytes() > 0 {
             let soon = !is_scan || shared.is_pressed() || shared.has_full_round();
-            let _ = rt::timeout(if soon { SOON } else { shared.config.drain_idle / 2 }, turned).await;
+            interval::wait(if soon { SOON } else { shared.config.drain_idle / 2 }, turned).await;
         } else {
             turned.await;
         }

@@ -7,6 +7,7 @@ use ailurus_rt as rt;
 
 use super::round::drain_together;
 use crate::Log;
+use crate::interval;
 use crate::logs::ShardLogs;
 use crate::shared::SharedStorage;
 
@@ -59,7 +60,7 @@ pub(crate) async fn check_space(shared: Rc<SharedStorage>) {
             shared.journal.on_enough_space();
         }
         shared.set_full(short || shared.journal.out_of_space());
-        let _ = rt::timeout(shared.config.housekeeping_interval, turned).await;
+        interval::wait(shared.config.housekeeping_interval, turned).await;
     }
 }
 

@@ -310,3 +310,34 @@ fn a_small_compacted_log_is_compacted_in_time() {
             .finished();
     }
 }
+
+/// In a cluster, the rounds of replication wake each shard anyway.
+#[test]
+fn the_periodic_tasks_of_an_idle_shard_need_no_wake_up_of_their_own() {
+    const ROUND_NS: u64 = 150_000_000;
+    const ROUND_WORK: Duration = Duration::from_millis(20);
+    let until_round = |now: rt::Instant| Duration::from_nanos(ROUND_NS - now.as_nanos() % ROUND_NS);
+    let mut world = rt::sim::World::new(1, rt::sim::WorldConfig::default());
+    let disk = DiskFaults { latency: Duration::from_micros(100), ..DiskFaults::default() };
+    let machine = world.add_machine(rt::sim::MachineConfig { shards: 1, disk, ..Default::default() });
+    let process = world.start(machine, move || async move {
+        let config = StorageConfig { scrub_interval: None, ..StorageConfig::new("/data") };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
+        // An entry that is not committed stays in the tail, so the drain task keeps its timer.
+        append(&log, 100);
+        while !log.failed() {
+            rt::sleep(until_round(rt::now())).await;
+        }
+    });
+    world.run_for(60 * SECOND);
+    let mut steps_between_rounds = 0;
+    for _ in 0..400 {
+        world.run_for(until_round(world.now()) + ROUND_WORK);
+        let before = world.steps();
+        world.run_for(until_round(world.now()) - Duration::from_micros(1));
+        steps_between_rounds += world.steps() - before;
+    }
+    assert!(process.is_running(), "the storage still runs");
+    assert_eq!(steps_between_rounds, 0);
+}

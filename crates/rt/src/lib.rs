@@ -84,4 +84,6 @@ pub use task::class::TaskClass;
 pub use task::gate::{Closed, Gate, Pass, StopRequest};
 pub use task::{Task, need_preempt, spawn, spawn_now, yield_if_needed, yield_now};
 pub use time::timers::LAZY_DELAY_MAX;
-pub use time::{Elapsed, Instant, Sleep, now, sleep, sleep_coarse, sleep_lazily, timeout, timeout_lazily, unix_ms};
+pub use time::{
+    Elapsed, Instant, Sleep, now, sleep, sleep_coarse, sleep_lazily, timeout, timeout_at, timeout_lazily, unix_ms,
+};

@@ -63,7 +63,7 @@ where
         .on_owners(Lane::Kafka, owned, move |owner, wanted| ask_here(owner, wanted, answers_here, ask));
     for (places, call) in calls {
         let answered = match deadline {
-            Some(deadline) => rt::timeout(deadline - rt::now(), call).await.unwrap_or_default(),
+            Some(deadline) => rt::timeout_at(deadline, call).await.unwrap_or_default(),
             None => call.await,
         };
         for (place, answer) in places.into_iter().zip(answered) {

@@ -164,6 +164,13 @@ pub async fn timeout<F: Future>(duration: Duration, future: F) -> Result<F::Outp
     std::future::poll_fn(|context| poll_until(future.as_mut(), sleep.as_mut(), context)).await
 }
 
+/// Like [`timeout`], until `deadline`. The clock is not read if `future` is ready at once.
+pub async fn timeout_at<F: Future>(deadline: Instant, future: F) -> Result<F::Output, Elapsed> {
+    let mut future = pin!(future);
+    let mut sleep = pin!(sleep_until(deadline));
+    std::future::poll_fn(|context| poll_until(future.as_mut(), sleep.as_mut(), context)).await
+}
+
 /// Like [`timeout`], with the timer of [`sleep_lazily`].
 pub async fn timeout_lazily<F: Future>(duration: Duration, future: F) -> Result<F::Output, Elapsed> {
     let mut future = pin!(future);

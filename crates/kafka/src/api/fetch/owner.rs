@@ -132,7 +132,7 @@ impl OwnerFetch {
     /// Waits for the next notification, or until the deadline.
     async fn until_notified(&self, waiting: &WaitingFetch) {
         match self.deadline {
-            Some(deadline) => _ = rt::timeout(deadline - rt::now(), waiting.waiter().notified()).await,
+            Some(deadline) => _ = rt::timeout_at(deadline, waiting.waiter().notified()).await,
             None => waiting.waiter().notified().await,
         }
     }

@@ -20,7 +20,7 @@ use crate::errors;
 /// Runs `work`. Returns `None` if `deadline` passes before `work` ends.
 pub(crate) async fn before<F: Future>(deadline: Option<Instant>, work: F) -> Option<F::Output> {
     match deadline {
-        Some(deadline) => rt::timeout(deadline - rt::now(), work).await.ok(),
+        Some(deadline) => rt::timeout_at(deadline, work).await.ok(),
         None => Some(work.await),
     }
 }

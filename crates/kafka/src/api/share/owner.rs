@@ -116,7 +116,7 @@ pub(super) async fn wait_here(
         if !partitions.iter().map(look).sum::<Result<u64, _>>().is_ok_and(|available| available < min_bytes) {
             return;
         }
-        let _notified_or_late = rt::timeout(deadline - rt::now(), waiting.waiter().notified()).await;
+        let _notified_or_late = rt::timeout_at(deadline, waiting.waiter().notified()).await;
     }
 }
 

@@ -399,7 +399,8 @@ impl RequestContext {
         // its records.
         self.decoded = None;
         self.header.client_id = self.header.client_id.take().map(|id| id.detached());
-        self.permit.take().map(|permit| Arc::new(Foreign::new(permit)))
+        let memory = self.shard.admission().for_frame(self.frame_bytes as u64);
+        self.permit.take().map(|permit| Arc::new(memory.hand_over(permit)))
     }
 
     /// Releases the memory granted for the decoded request. Call this once the decoded request has

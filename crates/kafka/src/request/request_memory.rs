@@ -11,7 +11,7 @@ use std::rc::{Rc, Weak};
 
 use ailurus_base::HashMap;
 use ailurus_base::sync::Semaphore;
-use ailurus_rt::{Memory, Permit};
+use ailurus_rt::{Foreign, Memory, Permit};
 use ailurus_security::Principal;
 
 /// Largest size of a small frame, in bytes. Heartbeats, queries and offset commits of ordinary
@@ -84,6 +84,16 @@ impl FrameMemory {
     /// Returns the whole memory of this size class, from which complete frames take theirs.
     pub(crate) fn all(&self) -> &Rc<Memory> {
         &self.all
+    }
+
+    /// Prepares the permit of a frame for the shards that its request calls.
+    ///
+    /// While at most a quarter of the memory is in use, the permit does not wake this shard, and
+    /// returns with the answers at the latest. Such permits therefore hold at most that quarter.
+    pub(crate) fn hand_over(&self, permit: Permit) -> Foreign<Permit> {
+        // The largest permit is half of the memory.
+        let is_plentiful = self.all.free() >= self.all.largest() / 2 * 3;
+        if is_plentiful { Foreign::unawaited(permit) } else { Foreign::new(permit) }
     }
 
     /// Grants memory for a whole frame before it has arrived. Returns `None` if too little would be
@@ -193,7 +203,40 @@ impl RequestMemory {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use ailurus_model::ShardId;
+    use ailurus_rt::{self as rt, Lane, RuntimeConfig, Sharded};
+
     use super::*;
+
+    /// Lets shard 1 drop the permits one by one, and answer `pause` after the last one.
+    fn drop_elsewhere(service: Sharded<()>, permits: Vec<Foreign<Permit>>, pause: Duration) -> rt::Call<()> {
+        service.on_async(ShardId(1), Lane::Kafka, move |_| async move {
+            for permit in permits {
+                rt::sleep(Duration::from_millis(5)).await;
+                drop(permit);
+            }
+            rt::sleep(pause).await;
+        })
+    }
+
+    #[test]
+    fn the_permit_of_a_frame_wakes_its_shard_only_if_memory_is_short() {
+        let case = || async {
+            let (service, memory) = (Sharded::start(|_| ()).await, FrameMemory::new(80));
+            let take = |bytes| memory.hand_over(memory.all().try_acquire(bytes).expect("the bytes are free"));
+            let before = rt::stats().parks;
+            drop_elsewhere(service, (0..20).map(|_| take(1)).collect(), Duration::ZERO).await;
+            assert!(rt::stats().parks - before <= 5, "only the answer wakes this shard");
+            assert_eq!(memory.all().free(), 80);
+
+            let call = drop_elsewhere(service, vec![take(40), take(40)], Duration::from_secs(20));
+            let _permit = memory.all().acquire(40).await;
+            assert!(!call.has_ended(), "a frame that needs the memory does not wait for the answer");
+        };
+        rt::run(RuntimeConfig::small(), case).expect("the machine runs");
+    }
 
     #[test]
     fn every_frame_up_to_the_largest_can_be_granted() {

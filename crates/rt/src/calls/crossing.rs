@@ -23,6 +23,7 @@
 //! - Returns are never refused. If their queue is full, they wait in a second queue at the sender.
 //! - Bodies start in the order of the calls, per (from, to, lane). This includes calls that waited
 //!   for a credit.
+//! - Of the calls of a [`CallGroup`], only the last one to be answered wakes the sender.
 //! - A turn visits only the queues that have messages, so its cost does not grow with the shards.
 
 use crate::calls::hub::Hub;
@@ -86,7 +87,8 @@ pub(crate) enum Return {
     Value(Box<dyn Send>),
     /// Like `Value`, but nothing waits for its drop, so its home shard is not woken for it.
     Unawaited(Box<dyn Send>),
-    /// A buffer that belongs to the slab of its home shard.
+    /// A buffer that belongs to the slab of its home shard. That shard is not woken for it, because
+    /// no task waits for a slab.
     Buffer(crate::memory::dma::slab::PageBlock),
 }
 
@@ -193,6 +195,11 @@ pub(crate) struct Homeward<R> {
     sender: ShardId,
 }
 
+/// Calls whose sender needs all answers before it can continue. Each call holds a clone until it is
+/// answered, and the sender must drop its own before it sleeps.
+#[derive(Clone, Default)]
+pub(crate) struct CallGroup(Arc<()>);
+
 impl<R> Homeward<R> {
     pub(crate) fn answer(self, answer: R) {
         // SAFETY: the parcel is still on this shard (`Some` until the drop below), so `load` is
@@ -203,7 +210,25 @@ impl<R> Homeward<R> {
         }
     }
 
-    /// Returns a call for which nothing waits, and does not wake its sender.
+    /// Like [`Homeward::answer`], but wakes the sender only if no other call of `group` is left.
+    pub(crate) fn answer_in(self, group: CallGroup, answer: R) {
+        let sender = self.sender;
+        // SAFETY: as in `answer`. The parcel leaves in `return_unawaited`.
+        #[allow(unsafe_code, reason = "see SAFETY")]
+        unsafe {
+            *self.answer = Some(answer);
+        }
+        Shard::with(|shard| {
+            self.return_unawaited(shard);
+            // Each owner publishes its answer before it leaves the group. So the sender finds all
+            // answers when the last owner wakes it.
+            if Arc::into_inner(group.0).is_some() {
+                shard.crossing.mark(shard.crossing.peer(sender));
+            }
+        });
+    }
+
+    /// Returns the call, and does not wake its sender.
     pub(crate) fn return_unawaited(self, shard: &Shard) {
         let mut this = std::mem::ManuallyDrop::new(self);
         let parcel = this.parcel.take().expect("a call returns to its sender once");
@@ -374,7 +399,7 @@ impl Crossing {
 
     /// Sends a value to its home shard. Never refused.
     pub(crate) fn send_home(&self, shard: &Shard, to: ShardId, value: Return) {
-        let is_awaited = !matches!(value, Return::Unawaited(_));
+        let is_awaited = !matches!(value, Return::Unawaited(_) | Return::Buffer(_));
         self.push_home(shard, to, value, is_awaited);
     }
 

@@ -68,7 +68,7 @@ unsafe impl<T> Send for Shipped<T> {}
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Lane, RuntimeConfig, Sharded};
+    use crate::{DmaBuf, Lane, RuntimeConfig, Sharded};
     use ailurus_model::ShardId;
     use std::rc::Rc;
 
@@ -86,6 +86,22 @@ mod tests {
             }
             drop(service.on(ShardId(1), Lane::Kafka, |part| Foreign::new(Rc::clone(&**part))).await);
             assert!(notifies());
+        };
+        crate::run(RuntimeConfig::small(), case).unwrap();
+    }
+
+    #[test]
+    fn a_buffer_returns_without_a_notification() {
+        let case = || async {
+            let service = Sharded::start(|_| ()).await;
+            let kept = || service.on(ShardId(1), Lane::Kafka, |_| crate::stats().slab_kept_now);
+            let buffer = service.on(ShardId(1), Lane::Kafka, |_| DmaBuf::new(1)).await;
+            let (before, begun) = (kept().await, crate::now());
+            drop(buffer);
+            assert!(!Shard::with(|shard| shard.crossing.is_dirty()));
+            while kept().await == before {
+                assert!(begun.elapsed().as_secs() < 20, "the buffer does not return");
+            }
         };
         crate::run(RuntimeConfig::small(), case).unwrap();
     }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use ailurus_model::ShardId;
 
+use crate::calls::crossing::CallGroup;
 use crate::calls::sharded::{Call, Lane, Sharded};
 
 /// The items of a request that one shard owns.
@@ -34,16 +35,19 @@ impl<S: 'static> Sharded<S> {
     /// the places of these items together with each call.
     ///
     /// All calls are made before this function returns, so they run concurrently. See
-    /// [`Sharded::on_async`].
+    /// [`Sharded::on_async`]. Only the last answer wakes this shard, so `work` must not wait for
+    /// anything that the caller does with another answer. After a timeout, the caller finds the
+    /// answers that were given until then.
     pub fn on_owners<P, T: Send + 'static, R: Send + 'static, F: Future<Output = R> + 'static>(
         &self,
         lane: Lane,
         items: impl IntoIterator<Item = (ShardId, P, T)>,
         work: impl FnOnce(Rc<S>, Vec<T>) -> F + Clone + Send + 'static,
     ) -> Vec<(Vec<P>, Call<R>)> {
+        let group = CallGroup::default();
         let call = |(owner, share): (ShardId, Share<P, T>)| {
             let work = work.clone();
-            (share.places, self.on_async(owner, lane, move |part| work(part, share.items)))
+            (share.places, self.on_async_in(&group, owner, lane, move |part| work(part, share.items)))
         };
         by_owner(items).into_iter().map(call).collect()
     }

@@ -1,6 +1,6 @@
 //! Services with one instance per shard, and calls between the instances.
 
-use crate::calls::crossing::{Body, CallAnswer, Homeward};
+use crate::calls::crossing::{Body, CallAnswer, CallGroup, Homeward};
 use crate::reactor::shard::Shard;
 use crate::task::boxed::LocalBoxFuture;
 use crate::task::class::TaskClass;
@@ -110,10 +110,27 @@ impl<S: 'static> Sharded<S> {
         let start = move |shard: &Rc<Shard>| f(this.part(shard));
         Shard::with(|shard| {
             if shard.id == to {
-                let future: LocalBoxFuture<R> = Box::pin(start(shard));
-                return Call(Way::Here(Some(spawn_inline(shard, lane.class(), future))));
+                return Call::here(shard, lane, Box::pin(start(shard)));
             }
             Call(Way::There(shard.crossing.call(shard, to, lane, Deferred(lane.class(), start))))
+        })
+    }
+
+    /// Like [`Sharded::on_async`], for one of the calls of `group`.
+    pub(super) fn on_async_in<R: Send + 'static, F: Future<Output = R> + 'static>(
+        &self,
+        group: &CallGroup,
+        to: ShardId,
+        lane: Lane,
+        f: impl FnOnce(Rc<S>) -> F + Send + 'static,
+    ) -> Call<R> {
+        let this = *self;
+        let start = move |shard: &Rc<Shard>| f(this.part(shard));
+        Shard::with(|shard| {
+            if shard.id == to {
+                return Call::here(shard, lane, Box::pin(start(shard)));
+            }
+            Call(Way::There(shard.crossing.call(shard, to, lane, GroupedBody(lane.class(), group.clone(), start))))
         })
     }
 
@@ -172,15 +189,13 @@ impl<S: 'static> Sharded<S> {
         lane: Lane,
         f: impl Fn(Rc<S>) -> F + Clone + Send + 'static,
     ) -> Vec<R> {
-        self.gather(|id| {
-            let f = f.clone();
-            self.on_async(id, lane, f)
-        })
-        .await
+        let (group, f) = (CallGroup::default(), &f);
+        self.gather(move |id| self.on_async_in(&group, id, lane, f.clone())).await
     }
 
+    /// Makes a call for each shard, drops `call`, and waits for the answers.
     async fn gather<R>(&self, call: impl Fn(ShardId) -> Call<R>) -> Vec<R> {
-        let calls: Vec<Call<R>> = (0..crate::shard_count()).map(|id| call(ShardId(id))).collect();
+        let calls: Vec<Call<R>> = (0..crate::shard_count()).map(ShardId).map(call).collect();
         let mut answers = Vec::with_capacity(calls.len());
         for call in calls {
             answers.push(call.await);
@@ -253,6 +268,23 @@ where
     }
 }
 
+/// Like [`Deferred`], for a call of a group.
+struct GroupedBody<F>(TaskClass, CallGroup, F);
+
+impl<R, Fut, F> Body<R> for GroupedBody<F>
+where
+    R: 'static,
+    Fut: Future<Output = R> + 'static,
+    F: FnOnce(&Rc<Shard>) -> Fut + Send + 'static,
+{
+    fn start(self, shard: &Rc<Shard>, homeward: Homeward<R>) {
+        let GroupedBody(class, group, start) = self;
+        let future = start(shard);
+        let answer: LocalBoxFuture<()> = Box::pin(async move { homeward.answer_in(group, future.await) });
+        spawn_inline(shard, class, answer).detach();
+    }
+}
+
 /// The future of a call's result. Dropping it does not stop the call, but discards the result.
 ///
 /// If the runtime stops before the call has run, this future never completes.
@@ -262,6 +294,13 @@ enum Way<R> {
     Now(Option<R>),
     Here(Option<Task<R>>),
     There(Rc<dyn CallAnswer<R>>),
+}
+
+impl<R: 'static> Call<R> {
+    /// Starts a call of a shard to itself.
+    fn here(shard: &Rc<Shard>, lane: Lane, future: LocalBoxFuture<R>) -> Self {
+        Call(Way::Here(Some(spawn_inline(shard, lane.class(), future))))
+    }
 }
 
 impl<R> Call<R> {

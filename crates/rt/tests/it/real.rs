@@ -723,3 +723,51 @@ fn a_post_runs_before_the_next_call_and_the_last_credit_wakes_its_owner() {
     });
     assert_eq!(counted, posted);
 }
+
+/// Runs `main` on a machine with twelve shards.
+fn on_twelve_shards<T: Send + 'static, F: Future<Output = T> + 'static>(main: fn() -> F) -> T {
+    rt::run(RuntimeConfig { shards: 12, ..RuntimeConfig::small() }, main).expect("the machine runs")
+}
+
+/// Returns the number of this shard, after 10 ms for each shard before it.
+async fn answer_in_turn() -> u16 {
+    let ShardId(id) = rt::this_shard();
+    rt::sleep(u32::from(id) * Duration::from_millis(10)).await;
+    id
+}
+
+#[test]
+fn only_the_last_answer_of_several_owners_wakes_the_caller() {
+    let parks = on_twelve_shards(|| async {
+        let service = Sharded::start(|_| ()).await;
+        let before = rt::stats().parks;
+        let items = (0..12).map(|id| (ShardId(id), id, ()));
+        for (places, call) in service.on_owners(Lane::Kafka, items, |_, _| answer_in_turn()) {
+            assert_eq!(places, [call.await]);
+        }
+        let between = rt::stats().parks;
+        assert_eq!(service.map_async(Lane::Kafka, |_| answer_in_turn()).await, Vec::from_iter(0..12));
+        [between - before, rt::stats().parks - between]
+    });
+    // A late wake-up for an earlier call may end a sleep, too.
+    assert!(parks.iter().all(|parks| *parks <= 5), "{parks:?} sleeps for eleven answers");
+}
+
+#[test]
+fn a_timeout_finds_the_answers_of_the_other_owners() {
+    let answers = on_twelve_shards(|| async {
+        let service = Sharded::start(|_| ()).await;
+        let items = [(1, true), (2, false), (3, true)].map(|(id, answers)| (ShardId(id), (), answers));
+        let work = |_, answers: Vec<bool>| async move {
+            if !answers[0] {
+                std::future::pending::<()>().await;
+            }
+        };
+        let (deadline, mut answers) = (rt::now() + Duration::from_secs(2), Vec::new());
+        for (_, call) in service.on_owners(Lane::Kafka, items, work) {
+            answers.push(rt::timeout_at(deadline, call).await.is_ok());
+        }
+        answers
+    });
+    assert_eq!(answers, [true, false, true]);
+}

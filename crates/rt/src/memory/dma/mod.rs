@@ -6,8 +6,8 @@
 //! them up to a limit. Other blocks are not reused.
 //!
 //! Invariants: every byte of a block was written at least once, because new blocks are zeroed. A
-//! buffer that is dropped on another shard returns to its home shard with the next batch of
-//! messages.
+//! buffer that is dropped on another shard returns to its slab when its home shard is awake for
+//! another reason.
 
 pub(crate) mod slab;
 

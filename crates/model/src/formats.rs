@@ -101,7 +101,7 @@ impl Format {
         match self {
             Format::DataDirectory => &[(FIRST, 5), (SECOND, 6), (THIRD, 7)],
             Format::Identity => &[(FIRST, 2)],
-            Format::Journal => &[(FIRST, 3), (SECOND, 4)],
+            Format::Journal => &[(FIRST, 3), (SECOND, 4), (THIRD, 5)],
             Format::CheckpointFile => &[(FIRST, 3), (SECOND, 4), (THIRD, 5)],
             Format::Segment => &[(FIRST, 1)],
             Format::SegmentCheckpoint => &[(FIRST, 1)],

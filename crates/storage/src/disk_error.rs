@@ -29,3 +29,9 @@ pub(crate) fn is_out_of_handles(error: &io::Error) -> bool {
     const EMFILE: i32 = 24;
     matches!(error.raw_os_error(), Some(ENFILE | EMFILE))
 }
+
+/// Returns whether the error of a read reports an unreadable sector.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    const EIO: i32 = 5;
+    error.raw_os_error() == Some(EIO)
+}

@@ -102,12 +102,33 @@ impl Pages {
         partial
     }
 
-    /// Writes the bytes to `file` at `at`, followed by zeros up to the end of the last page. After
-    /// a success no bytes are left. After an error, the same write can be repeated.
-    pub(crate) async fn write(&mut self, file: &File, class: IoClass, at: u64) -> io::Result<()> {
+    /// Returns the blocks that [`Pages::write`] will write, without a copy. No bytes may be added
+    /// or changed afterwards.
+    pub(crate) fn freeze(&mut self) -> Vec<Bytes> {
+        self.pad();
+        let parts = self.take_frozen();
+        self.parts.extend(parts.iter().cloned().map(PagesPart::Shared));
+        parts
+    }
+
+    fn pad(&mut self) {
         if let Some(PagesPart::Copied(last)) = self.parts.last_mut() {
             last.set_len(last.len().next_multiple_of(PAGE));
         }
+    }
+
+    fn take_frozen(&mut self) -> Vec<Bytes> {
+        let freeze = |part| match part {
+            PagesPart::Copied(buffer) => buffer.freeze(),
+            PagesPart::Shared(pages) => pages,
+        };
+        self.parts.drain(..).map(freeze).collect()
+    }
+
+    /// Writes the bytes to `file` at `at`, followed by zeros up to the end of the last page. After
+    /// a success no bytes are left. After an error, the same write can be repeated.
+    pub(crate) async fn write(&mut self, file: &File, class: IoClass, at: u64) -> io::Result<()> {
+        self.pad();
         // Small writes are the most frequent ones, and need no list of parts.
         if self.parts.len() == 1
             && let Some(PagesPart::Copied(only)) = self.parts.pop_if(|part| matches!(part, PagesPart::Copied(_)))
@@ -115,11 +136,7 @@ impl Pages {
             let (written, only) = file.write_at(class, at, only).await;
             return written.inspect_err(|_| self.parts.push(PagesPart::Copied(only)));
         }
-        let freeze = |part| match part {
-            PagesPart::Copied(buffer) => buffer.freeze(),
-            PagesPart::Shared(pages) => pages,
-        };
-        let parts: Vec<Bytes> = self.parts.drain(..).map(freeze).collect();
+        let parts = self.take_frozen();
         let written = file.write_pages_at(class, at, parts.clone()).await;
         written.inspect_err(|_| self.parts.extend(parts.into_iter().map(PagesPart::Shared)))
     }

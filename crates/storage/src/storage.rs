@@ -12,16 +12,16 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 
 use crate::config::{LogConfig, StorageConfig};
-use crate::datadir::{self, OpenedSegments};
+use crate::datadir::{self, OpenedSegments, RecoveredJournal};
 use crate::entry::LogId;
+use crate::journal::commit::CommitWriter;
 use crate::journal::format::EntryKind;
 use crate::journal::{Journal, JournalStats};
 use crate::log::epochs::EpochTable;
 use crate::logs::ShardLogs;
 use crate::offline::OfflineLog;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile};
-use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, RecoveredLogs};
-use crate::recovery::scan::scan;
+use crate::recovery::collect::{EndedLog, Journaled, RecoveredLog, RecoveredLogs};
 use crate::segment::{CacheStats, DamagedRange, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, SharedStorage};
 use crate::spill::{FoundExtents, SpillFiles};
@@ -48,6 +48,7 @@ pub struct ScannedJournal {
     extents: HashMap<ReplicaId, FoundExtents>,
     /// The records in the journal; `None` if the journal is new.
     journaled: Option<Vec<Journaled>>,
+    writer: CommitWriter,
 }
 
 impl ScannedJournal {
@@ -67,7 +68,7 @@ impl ScannedJournal {
     ) -> rt::BorrowingFuture<'_, Result<Rc<Storage>, StorageError>> {
         Box::pin(async move {
             self.storage.open_logs(self.logs, self.extents, outdated).await?;
-            self.storage.start(self.journaled);
+            self.storage.start(self.writer, self.journaled);
             if !outdated.is_empty() {
                 self.storage.flush_all().await;
             }
@@ -136,10 +137,9 @@ impl Storage {
                 return Err(StorageError::Layout { path: config.dir.clone(), found, expected: shard.0 + 1 });
             };
             let dir = datadir::journal_dir(&config.dir, shard.0);
-            let mut collector = Collector::default();
-            let scanned = scan(&config, &dir, layout.salt, &mut collector).await?;
-            let journaled = (!scanned.files.remnants().is_empty()).then(|| collector.journaled());
-            let logs = datadir::collected_logs(&config, &dir, collector).await?;
+            let RecoveredJournal { scanned, journaled, logs } =
+                datadir::recover_journal(&config, &dir, layout.salt).await?;
+            let journaled = (!scanned.files.remnants().is_empty()).then_some(journaled);
             tracing::debug!(
                 shard = shard.0,
                 commits = scanned.last,
@@ -154,6 +154,7 @@ impl Storage {
             let extents = datadir::extents_of(&config, &spill, &logs).await?;
             spill.attach(&journal);
             journal.create_first_file().await?;
+            let writer = CommitWriter::new(journal.clone(), scanned.in_doubt.is_some());
             let shared = SharedStorage::new(layout.shards, scanned.clean, config, journal, segments, spill, volume);
             let storage = Rc::new(Storage {
                 logs: ShardLogs::new(shared.clone()),
@@ -162,7 +163,7 @@ impl Storage {
                 writer: RefCell::new(None),
                 tasks: RefCell::default(),
             });
-            Ok(ScannedJournal { storage, logs, extents, journaled })
+            Ok(ScannedJournal { storage, logs, extents, journaled, writer })
         })
     }
 
@@ -240,12 +241,12 @@ impl Storage {
         datadir::log_dir(&self.shared.config.dir, found.checkpoint.topic, found.replica)
     }
 
-    fn start(self: &Rc<Self>, journaled: Option<Vec<Journaled>>) {
+    fn start(self: &Rc<Self>, writer: CommitWriter, journaled: Option<Vec<Journaled>>) {
         if journaled.is_some() {
             self.shared.clean_soon();
         }
         let journal = &self.shared.journal;
-        *self.writer.borrow_mut() = Some(rt::spawn(rt::TaskClass::Raft, journal.clone().run()));
+        *self.writer.borrow_mut() = Some(rt::spawn(rt::TaskClass::Raft, writer.run()));
         *self.tasks.borrow_mut() = vec![
             rt::spawn(rt::TaskClass::Recovery, journal.clone().prepare_spares()),
             rt::spawn(rt::TaskClass::Compaction, drain::run(self.logs.clone())),

@@ -22,7 +22,7 @@
 mod set_aside;
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -34,9 +34,9 @@ use crate::StorageError;
 use crate::config::{LogConfig, StorageConfig};
 use crate::position::LogPosition;
 use crate::recovery::checkpoint::CheckpointFile;
-use crate::recovery::collect::{Collector, EndedLog, RecoveredLog, RecoveredLogs};
-use crate::recovery::references::read_referenced;
-use crate::recovery::scan::scan;
+use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, RecoveredLogs};
+use crate::recovery::references::{RebuildError, read_referenced};
+use crate::recovery::scan::{Scanned, scan};
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentError, SegmentSet, SegmentShard};
 use crate::spill::{ExtentList, FoundExtents, HeldExtent, NamedExtents, SpillFiles, find_extents, read_content};
 use set_aside::LOCK_FILE;
@@ -164,15 +164,19 @@ impl DataDir {
     ) -> rt::BorrowingFuture<'_, Result<Vec<(PathBuf, u64)>, StorageError>> {
         Box::pin(async move {
             let Some(layout) = read_layout(&config.dir).await? else { return Ok(Vec::new()) };
-            let logs = scan_all(config, layout).await?.finish();
-            let logs = logs.map_err(|error| StorageError::corrupt(&config.dir, error.to_string()))?;
-            let mut parts = Vec::new();
-            for found in logs.into_iter().filter_map(|(_, found)| found.ok()).filter(|found| !found.unread.is_empty()) {
-                let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
-                let growing = segment_checkpoint(&dir, &found)?.growing;
-                parts.extend(growing.map(|growing| (dir.join(growing.name.log()), growing.summary.bytes)));
+            let mut parts = BTreeMap::new();
+            for shard in 0..layout.shards {
+                let dir = journal_dir(&config.dir, shard);
+                let scanned = add_referenced_parts(config, &dir, layout.salt, None, &mut parts).await?;
+                let Some(commit) = scanned.in_doubt else { continue };
+                // Without this commit, older checkpoints may count. If the journal is not complete
+                // without it, a start reads no more than it does with the commit.
+                match add_referenced_parts(config, &dir, layout.salt, Some(commit.number), &mut parts).await {
+                    Ok(_) | Err(StorageError::Corrupt { .. }) => {}
+                    Err(error) => return Err(error),
+                }
             }
-            Ok(parts)
+            Ok(parts.into_iter().collect())
         })
     }
 
@@ -397,12 +401,72 @@ async fn write_layout(dir: &Path, shards: u16) -> Result<(), StorageError> {
     rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))
 }
 
+/// The content of the journal of one shard.
+pub(crate) struct RecoveredJournal {
+    pub(crate) scanned: Scanned,
+    pub(crate) journaled: Vec<Journaled>,
+    pub(crate) logs: RecoveredLogs,
+}
+
+/// Reads the journal in `dir` and the batches that it refers to. Revokes a last commit whose
+/// batches are incomplete; see [`crate::journal::commit`]. A damaged journal is not changed.
+pub(crate) async fn recover_journal(
+    config: &StorageConfig,
+    dir: &Path,
+    salt: u64,
+) -> Result<RecoveredJournal, StorageError> {
+    let read = async |torn| {
+        let mut collector = Collector::default();
+        let scanned = scan(config, dir, salt, torn, &mut collector).await?;
+        Ok::<_, StorageError>((scanned, collector.journaled(), collected_logs(config, dir, collector).await))
+    };
+    let (damage, commit) = match read(None).await? {
+        (Scanned { in_doubt: Some(commit), .. }, _, Err(RebuildError::Differs(damage))) => (damage, commit),
+        (scanned, journaled, logs) => return Ok(RecoveredJournal { scanned, journaled, logs: logs? }),
+    };
+    // If a reference of an earlier commit differs, it differs without the last commit too.
+    let (scanned, journaled, logs) = match read(Some(commit.number)).await {
+        // The files that the commit has freed are gone, so it had been durable.
+        Err(StorageError::Corrupt { .. }) => return Err(damage),
+        read => read?,
+    };
+    let logs = logs?;
+    rt::rare!("storage: a start revokes a commit whose batches are incomplete");
+    tracing::info!(commit = commit.number, reason = %damage, "the last commit of the journal is incomplete and is dropped");
+    if !rt::planted!("drop a provisional commit without revoking it") {
+        commit.revoke().await?;
+    }
+    Ok(RecoveredJournal { scanned, journaled, logs })
+}
+
+/// Scans the journal in `dir` as if the commit `torn` were unreadable, and adds to `parts` as
+/// [`DataDir::referenced_parts`] describes them. Reads no segment.
+async fn add_referenced_parts(
+    config: &StorageConfig,
+    dir: &Path,
+    salt: u64,
+    torn: Option<u64>,
+    parts: &mut BTreeMap<PathBuf, u64>,
+) -> Result<Scanned, StorageError> {
+    let mut collector = Collector::default();
+    let scanned = scan(config, dir, salt, torn, &mut collector).await?;
+    let logs = collector.finish().map_err(|error| StorageError::corrupt(dir, error.to_string()))?;
+    for found in logs.into_iter().filter_map(|(_, found)| found.ok()).filter(|found| !found.unread.is_empty()) {
+        let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
+        if let Some(growing) = segment_checkpoint(&dir, &found)?.growing {
+            let position = parts.entry(dir.join(growing.name.log())).or_insert(u64::MAX);
+            *position = growing.summary.bytes.min(*position);
+        }
+    }
+    Ok(scanned)
+}
+
 /// Returns the logs that `collector` has found in the journals below `dir`, with all their entries.
-pub(crate) async fn collected_logs(
+async fn collected_logs(
     config: &StorageConfig,
     dir: &Path,
     collector: Collector,
-) -> Result<RecoveredLogs, StorageError> {
+) -> Result<RecoveredLogs, RebuildError> {
     let mut logs = collector.finish().map_err(|error| StorageError::corrupt(dir, error.to_string()))?;
     for found in logs.iter_mut().filter_map(|(_, found)| found.as_mut().ok()).filter(|found| !found.unread.is_empty()) {
         let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
@@ -412,11 +476,14 @@ pub(crate) async fn collected_logs(
     Ok(logs)
 }
 
-/// Reads the journals of all shards.
+/// Reads the journals of all shards. Each is recovered by itself first, which decides whether its
+/// last commit counts.
 async fn scan_all(config: &StorageConfig, layout: JournalLayout) -> Result<Collector, StorageError> {
     let mut collector = Collector::default();
     for shard in 0..layout.shards {
-        scan(config, &journal_dir(&config.dir, shard), layout.salt, &mut collector).await?;
+        let dir = journal_dir(&config.dir, shard);
+        recover_journal(config, &dir, layout.salt).await?;
+        scan(config, &dir, layout.salt, None, &mut collector).await?;
     }
     Ok(collector)
 }

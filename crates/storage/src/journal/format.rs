@@ -29,6 +29,8 @@ pub(crate) const VERSION: u32 = Format::Journal.newest();
 pub(crate) const WRITTEN_VERSION_MIN: u32 = Format::Journal.version_at(FormatLevel::FIRST);
 /// The first version with [`EntryKind::BatchReference`].
 pub(crate) const REFERENCES_VERSION: u32 = 4;
+/// The first version with [`CommitFlags::provisional`].
+pub(crate) const PROVISIONAL_VERSION: u32 = 5;
 pub(crate) const COMMIT_HEAD_LEN: usize = 64;
 pub(crate) const ENTRY_HEAD_LEN: usize = 48;
 
@@ -36,6 +38,7 @@ const FILE_MAGIC: [u8; 8] = *b"AILURUSJ";
 const FILE_HEAD_LEN: usize = 64;
 const COMMIT_MAGIC: u32 = u32::from_le_bytes(*b"ACMT");
 const FLAG_CLEAN: u32 = 1;
+const FLAG_PROVISIONAL: u32 = 2;
 /// The flag of an entry whose payload is an aligned batch; see [`EntryHead::encode_aligned`].
 const FLAG_ALIGNED: u8 = 1;
 
@@ -115,8 +118,27 @@ pub(crate) struct CommitHead {
     pub(crate) oldest: u64,
     /// Size of the entries in bytes.
     pub(crate) length: u32,
+    pub(crate) flags: CommitFlags,
+}
+
+/// The flags in the header of a commit.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub(crate) struct CommitFlags {
     /// Whether the journal was cleanly shut down with this commit. Nothing was appended after it.
     pub(crate) clean: bool,
+    /// Whether the commit was written before its referenced batches were flushed; see
+    /// [`super::commit`].
+    pub(crate) provisional: bool,
+}
+
+impl CommitFlags {
+    fn encode(self) -> u32 {
+        u32::from(self.clean) * FLAG_CLEAN + u32::from(self.provisional) * FLAG_PROVISIONAL
+    }
+
+    fn decode(bits: u32) -> Self {
+        CommitFlags { clean: bits & FLAG_CLEAN != 0, provisional: bits & FLAG_PROVISIONAL != 0 }
+    }
 }
 
 impl CommitHead {
@@ -135,7 +157,7 @@ impl CommitHead {
         bytes[24..32].copy_from_slice(&self.flushed.to_le_bytes());
         bytes[32..40].copy_from_slice(&self.oldest.to_le_bytes());
         bytes[40..44].copy_from_slice(&self.length.to_le_bytes());
-        bytes[44..48].copy_from_slice(&(u32::from(self.clean) * FLAG_CLEAN).to_le_bytes());
+        bytes[44..48].copy_from_slice(&self.flags.encode().to_le_bytes());
         let crc = crc32c_append(heads_crc, &bytes[8..COMMIT_HEAD_LEN]);
         bytes[4..8].copy_from_slice(&crc.to_le_bytes());
     }
@@ -150,7 +172,7 @@ impl CommitHead {
             flushed: u64_at(bytes, 24),
             oldest: u64_at(bytes, 32),
             length: u32_at(bytes, 40),
-            clean: u32_at(bytes, 44) & FLAG_CLEAN != 0,
+            flags: CommitFlags::decode(u32_at(bytes, 44)),
         })
     }
 }
@@ -343,7 +365,8 @@ mod tests {
             bytes.extend_from_slice(payload);
         }
         let length = (bytes.len() - COMMIT_HEAD_LEN) as u32;
-        let head = CommitHead { file_seq: 4, number: 17, flushed: 16, oldest: 2, length, clean: false };
+        let flags = CommitFlags { clean: false, provisional: true };
+        let head = CommitHead { file_seq: 4, number: 17, flushed: 16, oldest: 2, length, flags };
         head.encode(crc, &mut bytes);
         bytes
     }
@@ -356,7 +379,8 @@ mod tests {
     fn a_commit_is_read_back() {
         let bytes = commit(3);
         let head = CommitHead::peek(&bytes).expect("it begins as a commit does");
-        assert_eq!((head.file_seq, head.number, head.flushed, head.oldest, head.clean), (4, 17, 16, 2, false));
+        assert_eq!((head.file_seq, head.number, head.flushed, head.oldest), (4, 17, 16, 2));
+        assert_eq!(head.flags, CommitFlags { clean: false, provisional: true });
         let entries = check(&head, &bytes, 3).expect("it is sound");
         assert_eq!(entries.iter().map(|(head, _)| head.sequence).collect::<Vec<_>>(), [1, 2, 3, 4]);
         assert_eq!((entries[0].1, entries[2].1), (&b"abc"[..], &batch()[..]));

@@ -6,14 +6,17 @@ use std::rc::Rc;
 use ailurus_model::Index;
 use ailurus_rt::LocalBoxFuture;
 
-use super::barrier::PendingWrite;
+/// The flush that completes an early write. It begins when it is first polled, and returns false
+/// if the journal must store the batches after all.
+pub(crate) type EarlyFlush = LocalBoxFuture<bool>;
 
 /// A log whose entries the journal commits. The journal knows nothing else about logs.
 pub(crate) trait JournaledLog {
     /// Returns the journal's note about this log.
     fn commit_slot(&self) -> &CommitSlot;
 
-    /// Records that the write of a commit with this mark has completed.
+    /// Records that the write of a commit with this mark has completed. Its entries then survive
+    /// the end of the process.
     fn on_written(&self, mark: &CommitMark);
 
     /// Records that the commit with this mark was flushed. It is in the journal file with the
@@ -28,10 +31,10 @@ pub(crate) trait JournaledLog {
     /// the journal.
     fn prefers_early_write(&self, mean_bytes: u64) -> bool;
 
-    /// Writes the batches with these sequence numbers to the log's segment, completes
-    /// `pending`, and flushes them. Returns false if the journal must store them. Must not wait for
-    /// the journal, or for another early write before `pending` is complete.
-    fn write_early(self: Rc<Self>, sequences: Vec<u64>, pending: PendingWrite) -> LocalBoxFuture<bool>;
+    /// Writes the batches with these sequence numbers to the log's segment, and returns their
+    /// flush. Returns `None` if the journal must store them. Neither the write nor the flush may
+    /// wait for the journal or for another log.
+    fn write_early(self: Rc<Self>, sequences: Vec<u64>) -> LocalBoxFuture<Option<EarlyFlush>>;
 }
 
 /// The place of consecutive entries in a journal file. It includes their heads, and the padding

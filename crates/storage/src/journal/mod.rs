@@ -18,11 +18,11 @@
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
 //! log; [`open_commit`] is a commit that collects entries; `deferred` orders its batches or
-//! replaces them by a [`mod@reference`], and [`barrier`] orders their flushes; [`files`] has the
+//! replaces them by a [`mod@reference`], and [`commit`] writes and flushes it; [`files`] has the
 //! files, and [`remnants`] their old content; `delay` slows producers, and [`pace`] background
 //! work. After a restart, [`crate::recovery`] reads the journal.
 
-pub(crate) mod barrier;
+pub(crate) mod commit;
 mod deferred;
 mod delay;
 pub(crate) mod files;
@@ -36,7 +36,6 @@ pub(crate) mod remnants;
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io;
-use std::ops::Range;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
@@ -52,8 +51,8 @@ use crate::pages::Pages;
 use delay::CommitDelay;
 use files::{GROWTH, JournalFile, JournalFiles, PREPARE_BYTES, ReleasedFile, create_file};
 use format::{BLOCK, EntryHead, FileHead, REFERENCES_VERSION, WRITTEN_VERSION_MIN};
-use journaled_log::{CommitMark, JournalPlace, JournaledLog};
-use open_commit::{Due, OpenCommit, Payload, Sealed};
+use journaled_log::{CommitMark, JournaledLog};
+use open_commit::{Due, OpenCommit, Payload};
 use pace::DiskPace;
 
 /// Time between two attempts to create a file when the disk is full.
@@ -73,8 +72,6 @@ const _: () = assert!(COMMITS_IN_MEMORY >= 2, "no entry could be added during a 
 /// its files are recycled. With a smaller factor it would spend most of its writes on copying live
 /// bytes.
 pub(crate) const BYTES_PER_LIVE: u64 = 4;
-/// The mean size of commits covers about this many of the latest ones.
-const MEAN_COMMITS: u64 = 16;
 
 /// Statistics of one journal. Counters begin at the start of the process.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -494,63 +491,11 @@ impl Journal {
         self.closing.get()
     }
 
-    /// Closes the journal: it accepts no more entries. [`Journal::run`] commits the pending
-    /// entries, then writes the mark of a clean shutdown and returns.
+    /// Closes the journal: it accepts no more entries. Its writer commits the pending entries,
+    /// then writes the mark of a clean shutdown and returns.
     pub(crate) fn close(&self) {
         self.closing.set(true);
         self.hastened.notify_all();
-    }
-
-    /// Writes commits until the journal is closed. There is one such task per journal.
-    pub(crate) async fn run(self: Rc<Self>) {
-        loop {
-            self.until_due().await;
-            // Tasks that are ready to run now can still add entries to this commit.
-            rt::yield_now().await;
-            while let Some(commit) = self.take_due() {
-                self.writing_since.set(Some(rt::now()));
-                let is_written = self.commit(commit, false).await;
-                self.writing_since.set(None);
-                if !is_written {
-                    return;
-                }
-                let delay = self.delay.left();
-                if !delay.is_zero() {
-                    rt::rare!("storage: a commit waits for the drain");
-                    rt::sleep(delay).await;
-                }
-            }
-            if self.closing.get() {
-                self.commit(self.next_commit(Due::Now), true).await;
-                return;
-            }
-        }
-    }
-
-    /// Waits until a commit is due or the journal is closed.
-    async fn until_due(&self) {
-        loop {
-            let hastened = self.hastened.notified();
-            match self.due() {
-                Some(Due::Now) => return,
-                Some(Due::By(at)) => match at - rt::now() {
-                    Duration::ZERO => return,
-                    // After the timeout or the notification, the loop checks again what is due.
-                    left => _ = rt::timeout(left, hastened).await,
-                },
-                None => hastened.await,
-            }
-        }
-    }
-
-    /// Returns the time at which the next commit is due, or `None` if there is no commit.
-    fn due(&self) -> Option<Due> {
-        let queue = self.open.borrow();
-        match queue.front() {
-            _ if self.closing.get() => Some(Due::Now),
-            Some(first) if queue.len() > 1 || self.is_large(first.length()) => Some(Due::Now),
-            first => first.map(|commit| commit.due),
-        }
     }
 
     /// Returns whether a commit of `length` bytes is written without waiting for more entries.
@@ -617,90 +562,6 @@ impl Journal {
     fn next_file_bytes(&self, files: &JournalFiles) -> u64 {
         let wanted = files.next_bytes().unwrap_or(GROWTH * self.config.journal_first_file_bytes);
         wanted.min(self.config.journal_file_bytes)
-    }
-
-    fn take_due(&self) -> Option<OpenCommit> {
-        let is_due = match self.due()? {
-            Due::Now => true,
-            Due::By(at) => at <= rt::now(),
-        };
-        is_due.then(|| self.open.borrow_mut().pop_front()).flatten()
-    }
-
-    /// Chooses the place of each deferred batch of `commit`.
-    async fn settle(&self, commit: &mut OpenCommit) {
-        let referenced_bytes = deferred::settle(commit, &self.config).await;
-        self.count(|stats| stats.referenced_bytes += referenced_bytes);
-        let mut files = self.files.borrow_mut();
-        if referenced_bytes > 0 && files.head().is_some_and(|head| head.version < REFERENCES_VERSION) {
-            files.end_head();
-        }
-    }
-
-    /// Writes and flushes a commit. Returns false if the journal is closed and the disk has no
-    /// space for it. No commit may follow then, because its number would leave a gap.
-    async fn commit(&self, mut commit: OpenCommit, clean: bool) -> bool {
-        let length = commit.length();
-        if commit.has_deferred() {
-            Box::pin(self.settle(&mut commit)).await;
-        }
-        if !self.make_space(commit.number, commit.size()).await {
-            return false;
-        }
-        let (sealed, file_seq) = self.seal(commit, clean);
-        let Sealed { number, mut pages, members, placed, size } = sealed;
-        let (file, at) = self.files.borrow_mut().allocate(size);
-        if let Err(error) = pages.write(&file, IoClass::Produce, at).await
-            && !Box::pin(self.write_again(error, &mut pages, &file, at)).await
-        {
-            return false;
-        }
-        self.on_disk_progress();
-        for (log, mark) in &members {
-            log.on_written(mark);
-        }
-        if !rt::planted!("omit every flush of the journal") && !rt::planted!("forget to flush the journal") {
-            file.sync_data(IoClass::Produce).await.unwrap_or_else(|error| self.fail("flush", &error));
-        }
-        self.count(|stats| {
-            stats.commits += 1;
-            stats.flushes += 1;
-            stats.bytes += size;
-        });
-        let had_space = self.has_space();
-        self.unflushed_bytes.set(self.unflushed_bytes.get() - length);
-        if !had_space && self.has_space() {
-            self.space_freed.notify_all();
-        }
-        self.pace.on_commit();
-        if !placed.is_empty() {
-            self.commit_bytes_mean.update(|mean| mean - mean / MEAN_COMMITS + size / MEAN_COMMITS);
-        }
-        for batches in
-            placed.chunk_by(|one, next| one.member == next.member).filter(|_| u32::try_from(at + size).is_ok())
-        {
-            let place = |bytes: &Range<u32>| JournalPlace {
-                file_seq,
-                position: at as u32 + bytes.start,
-                len: bytes.len() as u32,
-            };
-            members[batches[0].member]
-                .0
-                .on_placed(&mut batches.iter().map(|batch| (batch.sequence, place(&batch.bytes))));
-        }
-        for (log, mark) in &members {
-            log.on_durable(mark, file_seq);
-        }
-        assert_eq!(number, self.flushed.get() + 1, "commits become durable in order");
-        self.flushed.set(number);
-        self.recycle(number).await;
-        true
-    }
-
-    fn seal(&self, commit: OpenCommit, clean: bool) -> (Sealed, u64) {
-        let files = self.files.borrow();
-        let file_seq = files.head().expect("there is space, so there is a head").file_seq;
-        (commit.seal(file_seq, self.flushed.get(), files.oldest(), clean), file_seq)
     }
 
     /// Ensures that the head has space for commit `number` with `size` bytes. Returns false if

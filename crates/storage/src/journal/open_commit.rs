@@ -7,8 +7,8 @@ use ailurus_base::crc::crc32c_append;
 use ailurus_rt::Instant;
 use bytes::Bytes;
 
-use super::format::{BLOCK, COMMIT_HEAD_LEN, CommitHead, ENTRY_HEAD_LEN, EntryHead, start_crc};
-use super::journaled_log::{CommitMark, JournaledLog};
+use super::format::{BLOCK, COMMIT_HEAD_LEN, CommitFlags, CommitHead, ENTRY_HEAD_LEN, EntryHead, start_crc};
+use super::journaled_log::{CommitMark, JournalPlace, JournaledLog};
 use crate::pages::{Pages, gap_to_align};
 
 // A block of the journal is written from one page of memory.
@@ -35,12 +35,12 @@ pub(super) struct DeferredBatch {
 }
 
 /// A deferred batch that is among the blocks of its commit.
-pub(super) struct PlacedBatch {
+struct PlacedBatch {
     /// See [`DeferredBatch::member`].
-    pub(super) member: usize,
-    pub(super) sequence: u64,
+    member: usize,
+    sequence: u64,
     /// The bytes of the entry, counted from the beginning of the commit.
-    pub(super) bytes: Range<u32>,
+    bytes: Range<u32>,
 }
 
 /// The latest time at which the write of an entry must begin.
@@ -52,11 +52,12 @@ pub(crate) enum Due {
     By(Instant),
 }
 
-/// A commit that is not being written yet.
+/// A commit that is not durable yet.
 pub(crate) struct OpenCommit {
     pub(crate) number: u64,
     /// The earliest time at which one of the entries is due.
     pub(crate) due: Due,
+    pub(super) flags: CommitFlags,
     pages: Pages,
     heads_crc: u32,
     length: u64,
@@ -67,16 +68,6 @@ pub(crate) struct OpenCommit {
     members: Vec<(Rc<dyn JournaledLog>, CommitMark)>,
 }
 
-/// A complete commit, ready to be written.
-pub(crate) struct Sealed {
-    pub(crate) number: u64,
-    pub(crate) pages: Pages,
-    pub(crate) members: Vec<(Rc<dyn JournaledLog>, CommitMark)>,
-    pub(super) placed: Vec<PlacedBatch>,
-    /// Size of the commit in the file, in bytes.
-    pub(crate) size: u64,
-}
-
 impl OpenCommit {
     /// Creates an empty commit.
     pub(crate) fn new(number: u64, salt: u64, due: Due) -> Self {
@@ -84,6 +75,7 @@ impl OpenCommit {
         OpenCommit {
             number,
             due,
+            flags: CommitFlags::default(),
             pages,
             heads_crc: start_crc(salt),
             length,
@@ -121,6 +113,11 @@ impl OpenCommit {
     /// Returns whether the commit has deferred batches.
     pub(super) fn has_deferred(&self) -> bool {
         !self.deferred.is_empty()
+    }
+
+    /// Returns whether deferred batches are among the blocks of the commit.
+    pub(super) fn has_placed(&self) -> bool {
+        !self.placed.is_empty()
     }
 
     /// Removes and returns the deferred batches. The caller adds an entry for each of them.
@@ -202,18 +199,52 @@ impl OpenCommit {
         self.members.len() - 1
     }
 
-    /// Completes the commit by writing its header.
-    pub(crate) fn seal(mut self, file_seq: u64, flushed: u64, oldest: u64, clean: bool) -> Sealed {
+    /// Completes the commit by writing its header, and gives up its blocks.
+    pub(super) fn seal(&mut self, file_seq: u64, flushed: u64, oldest: u64) -> Pages {
         assert!(!self.has_deferred(), "a commit is sealed without some of its batches");
         self.reserve_commit_head(0);
         let length = u32::try_from(self.length).expect("a commit is far below 4 GiB");
-        let head = CommitHead { file_seq, number: self.number, flushed, oldest, length, clean };
+        let head = CommitHead { file_seq, number: self.number, flushed, oldest, length, flags: self.flags };
         head.encode(self.heads_crc, self.pages.front_mut());
-        // With its padding, a commit of kept batches leaves nothing that could need erasure.
-        if let Some(last) = self.placed.last_mut().filter(|last| last.bytes.end == COMMIT_HEAD_LEN as u32 + length) {
-            last.bytes.end = head.size() as u32;
+        std::mem::take(&mut self.pages)
+    }
+
+    /// Takes back the `blocks` of [`OpenCommit::seal`], so that further entries can be added.
+    pub(super) fn reopen(&mut self, blocks: &[Bytes]) {
+        assert_eq!(self.pages.len(), 0, "only a sealed commit is reopened");
+        let mut left = COMMIT_HEAD_LEN + self.length as usize;
+        for part in blocks {
+            let len = part.len().min(left);
+            left -= len;
+            self.pages.copy(&part[..len], left);
         }
-        Sealed { number: self.number, size: head.size(), pages: self.pages, members: self.members, placed: self.placed }
+        assert_eq!(left, 0, "the blocks are those of this commit");
+    }
+
+    /// Tells the logs that the commit is written.
+    pub(super) fn report_written(&self) {
+        for (log, mark) in &self.members {
+            log.on_written(mark);
+        }
+    }
+
+    /// Tells the logs that the commit is durable, at the position `at` of the file `file_seq`.
+    pub(super) fn report_durable(&mut self, file_seq: u64, at: u64) {
+        let (end, size) = (COMMIT_HEAD_LEN as u32 + self.length as u32, self.size());
+        // With its padding, a commit of kept batches leaves nothing that could need erasure.
+        if let Some(last) = self.placed.last_mut().filter(|last| last.bytes.end == end) {
+            last.bytes.end = size as u32;
+        }
+        let place =
+            |bytes: &Range<u32>| JournalPlace { file_seq, position: at as u32 + bytes.start, len: bytes.len() as u32 };
+        let of_logs = self.placed.chunk_by(|one, next| one.member == next.member);
+        for batches in of_logs.filter(|_| u32::try_from(at + size).is_ok()) {
+            let mut places = batches.iter().map(|batch| (batch.sequence, place(&batch.bytes)));
+            self.member(batches[0].member).on_placed(&mut places);
+        }
+        for (log, mark) in &self.members {
+            log.on_durable(mark, file_seq);
+        }
     }
 }
 
@@ -221,8 +252,7 @@ impl OpenCommit {
 mod tests {
     use ailurus_model::Index;
 
-    use super::super::barrier::PendingWrite;
-    use super::super::journaled_log::CommitSlot;
+    use super::super::journaled_log::{CommitSlot, EarlyFlush};
     use super::*;
 
     #[derive(Default)]
@@ -239,12 +269,12 @@ mod tests {
 
         fn on_durable(&self, _: &CommitMark, _: u64) {}
 
-        fn on_placed(&self, _: &mut dyn Iterator<Item = (u64, crate::journal::journaled_log::JournalPlace)>) {}
+        fn on_placed(&self, _: &mut dyn Iterator<Item = (u64, JournalPlace)>) {}
         fn prefers_early_write(&self, _: u64) -> bool {
             true
         }
-        fn write_early(self: Rc<Self>, _: Vec<u64>, _: PendingWrite) -> ailurus_rt::LocalBoxFuture<bool> {
-            Box::pin(async { false })
+        fn write_early(self: Rc<Self>, _: Vec<u64>) -> ailurus_rt::LocalBoxFuture<Option<EarlyFlush>> {
+            Box::pin(async { None })
         }
     }
 

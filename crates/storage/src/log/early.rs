@@ -18,8 +18,8 @@ use ailurus_rt as rt;
 use super::replica_log::Log;
 use super::tail::TailEntry;
 use crate::entry::JournalTicket;
-use crate::journal::barrier::PendingWrite;
-use crate::segment::{SegmentError, SegmentFrame};
+use crate::journal::journaled_log::EarlyFlush;
+use crate::segment::{SegmentError, SegmentFrame, UnflushedFrames};
 
 /// An early write begins with the entries that wait for their drain. They may be at most this many
 /// times [`crate::StorageConfig::drain_bytes`], because all logs of the commit wait for the write.
@@ -51,44 +51,49 @@ impl Log {
 }
 
 impl EarlyWriter<'_> {
-    /// Writes and flushes the tail up to the last of the entries with these sequence numbers.
-    /// Returns false if that is not possible at once; the journal then stores the entries itself.
-    pub(super) async fn write(self, sequences: &[u64], pending: PendingWrite) -> bool {
+    /// Writes the tail up to the last of the entries with these sequence numbers, and returns the
+    /// flush. Returns `None` if that is not possible at once; the journal then stores the entries.
+    pub(super) async fn write(self, sequences: &[u64]) -> Option<EarlyFlush> {
         let (state, file) = (self.log.early_state(), self.log.segments().early_frames());
         if self.log.failed()
             || state.pauses.get() > 0
             || self.is_outdated()
             || !self.log.is_durable(state.blocked_until.get())
         {
-            return false;
+            return None;
         }
         let is_busy = state.attempted_at.replace(rt::now()).elapsed() <= BUSY_INTERVAL_MAX;
         state.busy_at.update(|at| if is_busy { rt::now() } else { at });
         file.set_busy(is_busy);
         self.log.account().wants_segment.set(is_busy && file.lacks_segment());
-        let Some((lock, from)) = file.try_begin() else { return false };
-        let Some((frames, end)) = self.frames_until(from, sequences) else { return false };
+        let (lock, from) = file.try_begin()?;
+        let (frames, end) = self.frames_until(from, sequences)?;
         if !file.fits(frames.iter().map(SegmentFrame::encoded_len).sum()) {
-            return false;
+            return None;
         }
         state.began_at.set(Some(self.log.frontiers().truncations));
-        let journal = &self.log.shared().journal;
-        let before_flush = async {
-            journal.on_disk_progress();
-            pending.complete().await;
-        };
-        if let Err(error) = file.write(&lock, &frames, before_flush).await {
-            rt::rare!("storage: an early write fails");
-            self.log.failed_if(error);
-            return false;
-        }
-        journal.on_disk_progress();
-        // The next start must not depend on the files of a log that has gone offline meanwhile.
-        if self.log.failed() {
-            return false;
-        }
+        let unflushed = self.finish_step(file.write(lock, &frames).await)?;
+        // The journal may have the references before the flush is complete, and even if it fails.
         state.referenced_end.set(Some(end));
-        true
+        let log = self.log.clone();
+        Some(Box::pin(async move { log.early_writer().flush(unflushed).await }))
+    }
+
+    /// Flushes the frames of an early write. Returns whether the journal may refer to them.
+    async fn flush(self, unflushed: UnflushedFrames) -> bool {
+        let flushed = self.log.segments().early_frames().flush(unflushed).await;
+        // The next start must not depend on the files of a log that has gone offline meanwhile.
+        self.finish_step(flushed).is_some() && !self.log.failed()
+    }
+
+    /// Handles the `result` of the write or the flush of early frames.
+    fn finish_step<T>(self, result: Result<T, SegmentError>) -> Option<T> {
+        self.log.shared().journal.on_disk_progress();
+        let on_error = |error| {
+            rt::rare!("storage: an early write fails");
+            self.log.failed_if(error)
+        };
+        result.map_err(on_error).ok()
     }
 
     /// Returns the frames from the index `from` to the last of `sequences`, and the index after

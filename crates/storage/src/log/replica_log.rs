@@ -20,8 +20,7 @@ use crate::disk_error::{disk_failed, is_full};
 use crate::entry::{JournalTicket, LogId, StoredHardState};
 use crate::erasures::LogErasure;
 use crate::error::{LogReadError, StorageError};
-use crate::journal::barrier::PendingWrite;
-use crate::journal::journaled_log::{CommitMark, CommitSlot, JournalPlace, JournaledLog};
+use crate::journal::journaled_log::{CommitMark, CommitSlot, EarlyFlush, JournalPlace, JournaledLog};
 use crate::position::{LogPosition, LogStart};
 use crate::recovery::collect::RecoveredLog;
 use crate::segment::{DamagedRange, SegmentCheckpoint, SegmentError, SegmentFrame, SegmentSet};
@@ -630,7 +629,7 @@ impl JournaledLog for Log {
         self.state().spilled.is_empty() && (mean_bytes >= self.shared.config.kept_batch_bytes_max || !self.may_keep())
     }
 
-    fn write_early(self: Rc<Self>, sequences: Vec<u64>, pending: PendingWrite) -> ailurus_rt::LocalBoxFuture<bool> {
-        Box::pin(async move { self.early_writer().write(&sequences, pending).await })
+    fn write_early(self: Rc<Self>, sequences: Vec<u64>) -> ailurus_rt::LocalBoxFuture<Option<EarlyFlush>> {
+        Box::pin(async move { self.early_writer().write(&sequences).await })
     }
 }

@@ -1,36 +1,61 @@
 //! Reads the batches that the journal has only as references.
 //!
 //! Until a checkpoint covers them, these bytes of a segment file are a part of the journal. So if
-//! they are missing or damaged, the journal is damaged.
+//! they are missing or damaged, the journal is damaged, unless they belong to a
+//! [provisional](crate::journal::commit) commit at its end.
 
 use std::path::Path;
 
 use super::collect::{LoggedEntry, RecoveredLog};
 use crate::StorageError;
+use crate::disk_error::is_unreadable;
 use crate::journal::reference::BatchReference;
 use crate::segment::{SegmentCheckpoint, SegmentError, SegmentFrame, read_early};
+
+/// The reason why the logs of a journal cannot be rebuilt.
+pub(crate) enum RebuildError {
+    /// A segment has other bytes than a reference describes. An incomplete write can cause this.
+    Differs(StorageError),
+    /// Any other damage, or an error of the disk.
+    Failed(StorageError),
+}
+
+impl From<StorageError> for RebuildError {
+    fn from(error: StorageError) -> Self {
+        RebuildError::Failed(error)
+    }
+}
+
+impl From<RebuildError> for StorageError {
+    fn from((RebuildError::Differs(error) | RebuildError::Failed(error)): RebuildError) -> Self {
+        error
+    }
+}
 
 /// Moves the entries of [`RecoveredLog::unread`] to the log's frames. `dir` is the directory of the
 /// log, and `checkpoint` describes its segments.
 ///
 /// # Errors
-/// [`StorageError::Corrupt`], or an error of the disk.
+/// A [`RebuildError`] with [`StorageError::Corrupt`], or with an error of the disk.
 pub(crate) async fn read_referenced(
     found: &mut RecoveredLog,
     dir: &Path,
     checkpoint: &SegmentCheckpoint,
     direct_io: bool,
-) -> Result<(), StorageError> {
+) -> Result<(), RebuildError> {
     let damaged = |what: String| StorageError::corrupt(dir, format!("the journal refers to records here, but {what}"));
     let unread = std::mem::take(&mut found.unread);
-    let (frames, end) = match read_early(dir, checkpoint, unread.len(), direct_io).await {
-        Err(error @ (SegmentError::Corrupt { .. } | SegmentError::Missing { .. })) => {
-            return Err(damaged(format!("they cannot be read: {error}")));
+    let (frames, end) = read_early(dir, checkpoint, unread.len(), direct_io).await.map_err(|error| {
+        let unreadable = damaged(format!("they cannot be read: {error}"));
+        match &error {
+            SegmentError::Corrupt { .. } => RebuildError::Differs(unreadable),
+            SegmentError::Missing { .. } => RebuildError::Failed(unreadable),
+            SegmentError::Io { doing: "read", source, .. } if is_unreadable(source) => RebuildError::Failed(unreadable),
+            _ => RebuildError::Failed(error.into()),
         }
-        read => read?,
-    };
+    })?;
     if let Some((_, frame)) = unread.iter().zip(&frames).find(|((_, entry), frame)| !is_same(entry, frame)) {
-        return Err(damaged(format!("the segment has another entry at index {}", frame.index)));
+        return Err(RebuildError::Differs(damaged(format!("the segment has another entry at index {}", frame.index))));
     }
     ailurus_rt::rare!("storage: recovery reads referenced batches");
     found.frames.splice(..0, unread.into_iter().map(|(sequence, _)| sequence).zip(frames));

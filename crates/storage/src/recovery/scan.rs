@@ -5,10 +5,12 @@
 //! needed. The first commit that cannot be read ends the sequence. If any readable block proves
 //! that this commit had been flushed, the journal is damaged and is refused. Otherwise its write
 //! was incomplete: it was never reported as durable, and the next commit overwrites it.
+//!
+//! A readable commit at the end may be incomplete too, if it is a [`ProvisionalCommit`].
 
 use std::collections::VecDeque;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
 
@@ -33,24 +35,45 @@ pub(crate) struct Scanned {
     pub(crate) last: u64,
     /// Whether the journal was cleanly shut down.
     pub(crate) clean: bool,
+    /// The last commit, if it is provisional and no later block proves that it was durable.
+    pub(crate) in_doubt: Option<ProvisionalCommit>,
 }
 
-/// Reads the journal in `dir` and passes every valid entry to `collector`. This can be repeated: it
-/// changes nothing, except that it flushes the recovered files and removes files whose creation was
-/// interrupted.
+/// A commit that was written before its referenced batches were flushed; see
+/// [`crate::journal::commit`].
+pub(crate) struct ProvisionalCommit {
+    pub(crate) number: u64,
+    file: File,
+    path: PathBuf,
+    at: u64,
+}
+
+impl ProvisionalCommit {
+    /// Makes the commit unreadable, durably. It would otherwise return if the next commit with its
+    /// number began another file.
+    pub(crate) async fn revoke(&self) -> Result<(), StorageError> {
+        let (written, _) = self.file.write_at(IoClass::Produce, self.at, DmaBuf::from_slice(&[0; BLOCK])).await;
+        written.map_err(StorageError::io("a write", &self.path))?;
+        self.file.sync_data(IoClass::Produce).await.map_err(StorageError::io("a flush", &self.path))
+    }
+}
+
+/// Reads the journal in `dir` and passes every valid entry to `collector`. The commit with the
+/// number `torn` counts as unreadable. This can be repeated: it changes nothing, except that it
+/// flushes the recovered files and removes files whose creation was interrupted.
 pub(crate) async fn scan(
     config: &StorageConfig,
     dir: &Path,
     salt: u64,
+    torn: Option<u64>,
     collector: &mut Collector,
 ) -> Result<Scanned, StorageError> {
     let mut files = open_files(config, dir, salt).await?;
-    let oldest = oldest_needed(&files.headed, salt).await.map_err(StorageError::io("a read", dir))?;
+    let oldest = oldest_needed(&files.headed, salt, torn).await.map_err(StorageError::io("a read", dir))?;
     let unneeded = files.headed.partition_point(|file| file.head.file_seq < oldest);
     let live = files.headed.split_off(unneeded);
     check_complete(dir, &live, oldest)?;
-    let mut chain =
-        Chain { salt, expected: live.first().map_or(1, |file| file.head.first_commit), flushed: 0, last: None };
+    let mut chain = Chain::new(salt, live.first().map_or(1, |file| file.head.first_commit), torn);
     let mut kept = VecDeque::new();
     let mut live = live.into_iter().peekable();
     while let Some(file) = live.next() {
@@ -83,8 +106,9 @@ pub(crate) async fn scan(
     }
     let spares = files.headed.into_iter().map(|file| file.inner).chain(files.headless).chain(files.blank).collect();
     let last = chain.expected - 1;
-    let clean = chain.last.is_some_and(|head| head.clean);
-    Ok(Scanned { files: JournalFiles::new(kept, spares, files.next_file), last, clean })
+    let clean = chain.last.is_some_and(|(head, _)| head.flags.clean);
+    let in_doubt = chain.in_doubt(&kept).filter(|_| !rt::planted!("trust a provisional commit without a check"));
+    Ok(Scanned { files: JournalFiles::new(kept, spares, files.next_file), last, clean, in_doubt })
 }
 
 /// Flushes a recovered file: its content may be only in a cache, which a power failure would lose
@@ -150,11 +174,11 @@ async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<Fil
 
 /// Returns the sequence number of the oldest journal file that is needed, as the last readable
 /// commit records it.
-async fn oldest_needed(files: &[Headed], salt: u64) -> io::Result<u64> {
+async fn oldest_needed(files: &[Headed], salt: u64, torn: Option<u64>) -> io::Result<u64> {
     for file in files.iter().rev() {
-        let mut chain = Chain { salt, expected: file.head.first_commit, flushed: 0, last: None };
+        let mut chain = Chain::new(salt, file.head.first_commit, torn);
         chain.walk(file, |_, _| {}).await?;
-        if let Some(last) = chain.last {
+        if let Some((last, _)) = chain.last {
             return Ok(last.oldest);
         }
     }
@@ -180,10 +204,30 @@ struct Chain {
     expected: u64,
     /// The last commit that is known to have been flushed, according to all readable blocks.
     flushed: u64,
-    last: Option<CommitHead>,
+    /// The last valid commit, and its position in its file.
+    last: Option<(CommitHead, u64)>,
+    /// The number of a commit that counts as unreadable.
+    torn: Option<u64>,
 }
 
 impl Chain {
+    fn new(salt: u64, expected: u64, torn: Option<u64>) -> Self {
+        Chain { salt, expected, flushed: 0, last: None, torn }
+    }
+
+    /// Returns the last commit in `files` if only its referenced batches can tell whether it is
+    /// complete.
+    fn in_doubt(&self, files: &VecDeque<LiveFile>) -> Option<ProvisionalCommit> {
+        let (head, at) = self.last.filter(|(head, _)| head.flags.provisional && head.number > self.flushed)?;
+        let live = files.iter().find(|file| file.file_seq == head.file_seq).expect("the commit was read there");
+        Some(ProvisionalCommit {
+            number: head.number,
+            file: live.inner.file.clone(),
+            path: live.inner.path.clone(),
+            at,
+        })
+    }
+
     /// Follows the commits through one file, if the sequence continues there. Returns the end of
     /// the last valid commit in the file.
     async fn follow(&mut self, file: &Headed, collector: &mut Collector) -> Result<u64, StorageError> {
@@ -209,14 +253,14 @@ impl Chain {
         let mut window = ScanWindow::new(&file.inner.file, file.inner.bytes);
         let mut at = BLOCK as u64;
         while let Some((head, bytes)) = window.commit(at).await? {
-            if head.file_seq != file.head.file_seq || head.number != self.expected {
+            if head.file_seq != file.head.file_seq || head.number != self.expected || Some(head.number) == self.torn {
                 break;
             }
             let Some(entries) = check(&head, bytes, self.salt) else { break };
             entries.iter().for_each(|(entry, payload)| visit(entry, payload));
             self.flushed = self.flushed.max(head.flushed);
             self.expected += 1;
-            self.last = Some(head);
+            self.last = Some((head, at));
             at += head.size();
             rt::yield_if_needed().await;
         }

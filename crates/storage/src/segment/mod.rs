@@ -68,7 +68,7 @@ pub(crate) use scrub::ListedSegment;
 pub use set::SegmentSet;
 pub use shard::{BLOCK, SegmentLimits, SegmentShard};
 pub use write::append::SegmentWriter;
-pub(crate) use write::append::{DrainRound, FrameOrigin};
+pub(crate) use write::append::{DrainRound, FrameOrigin, UnflushedFrames};
 pub(crate) use write::blocks::BlockWriter;
 pub(crate) use write::early::read_early;
 pub(crate) use write::roll::TailFacts;

@@ -145,11 +145,11 @@ fn every_version_is_read() {
 }
 
 /// Writes a log whose last three batches are references, and does not stop the storage.
-async fn write_references() {
-    let config = StorageConfig { level_initial: FormatLevel::SECOND, ..config() };
+async fn write_references(level: FormatLevel) {
+    let config = StorageConfig { level_initial: level, ..config() };
     let _dir = DataDir::open(&config, 1).await.expect("it opens");
     let (storage, _) = Storage::open(config, ShardId(0)).await.expect("it opens");
-    storage.set_format_level(FormatLevel::SECOND);
+    storage.set_format_level(level);
     let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
     (0..2).for_each(|_| append(&log, 2));
     storage.flush_all().await;
@@ -167,9 +167,18 @@ async fn write_references() {
 
 #[test]
 fn references_are_read() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/references");
+    check_references("testdata/references", FormatLevel::SECOND);
+}
+
+#[test]
+fn a_provisional_commit_is_read() {
+    check_references("testdata/provisional", FormatLevel::THIRD);
+}
+
+fn check_references(folder: &str, level: FormatLevel) {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     if std::env::var_os("AILURUS_WRITE_CORPUS").is_some() {
-        write_corpus(root.clone(), write_references);
+        write_corpus(root.clone(), async move || write_references(level).await);
     }
     let check = move || async move {
         load(&root).await;

@@ -264,6 +264,8 @@ enum Mix {
     Even,
     /// Appends come in bursts, and their batches stay in the journal's files.
     Busy,
+    /// Appends come in bursts and are written early. Runs are short, and end during a commit.
+    Early,
 }
 
 impl Mix {
@@ -271,6 +273,7 @@ impl Mix {
         let even = StorageConfig { write_caching_bytes_max: WRITE_CACHING_BYTES_MAX, ..StorageConfig::tiny("/data") };
         match self {
             Mix::Even => even,
+            Mix::Early => StorageConfig { kept_batch_bytes_max: 0, drain_bytes: 2 << 10, ..even },
             Mix::Busy => StorageConfig {
                 kept_batch_bytes_max: 8 << 10,
                 spill_tail_bytes_max: 1 << 10,
@@ -495,8 +498,8 @@ async fn act(dice: &mut Dice, storage: &Rc<Storage>, world: &World, next_replica
     }
 }
 
-/// Appends several entries to random logs, and commits them.
-async fn burst(dice: &mut Dice, storage: &Storage, world: &World) {
+/// Appends several entries to random logs.
+fn append_to_some(dice: &mut Dice, storage: &Storage, world: &World) {
     let logs = storage.logs();
     for _ in 0..dice.below(8).min(8 * logs.len() as u64) {
         let log = &logs[dice.below(logs.len() as u64) as usize];
@@ -504,6 +507,12 @@ async fn burst(dice: &mut Dice, storage: &Storage, world: &World) {
             change(world, log, |model| append(dice, log, model, log.last_term().max(log.hard_state().term)));
         }
     }
+}
+
+/// Appends several entries to random logs, and commits them.
+async fn burst(dice: &mut Dice, storage: &Storage, world: &World) {
+    let logs = storage.logs();
+    append_to_some(dice, storage, world);
     storage.flush_all().await;
     for log in logs.iter().filter(|log| !log.failed()) {
         change(world, log, Model::ack_all);
@@ -590,25 +599,33 @@ fn live(seed: u64, liar: Liar, mix: Mix) {
     for run in 0..4 {
         let level = if run < upgraded_at { FormatLevel::FIRST } else { FormatLevel::NEWEST };
         sim.crash_after(200 + dice.below(6000));
-        let (world, seed) = (world.clone(), dice.below(u64::MAX));
+        let (model, seed) = (world.clone(), dice.below(u64::MAX));
         let outcome = sim.run(move || async move {
-            let mut dice = Dice::new(seed);
+            let (world, mut dice) = (model, Dice::new(seed));
             let Some((_dir, storage, logs)) = open(liar, mix, level).await else { return };
             for log in &logs {
                 log.set_config(Policy::config(log.id().replica.0, dice.below(2) == 0));
                 log.hooks().set_producer_source(Rc::new(|_| Vec::new()));
             }
             check_recovered(&logs, &world).await;
-            for step in 0..dice.below(400) {
-                if mix == Mix::Busy && dice.below(2) == 0 {
+            for step in 0..dice.below(if mix == Mix::Early { 30 } else { 400 }) {
+                if mix != Mix::Even && dice.below(2) == 0 {
                     burst(&mut dice, &storage, &world).await;
                 } else {
                     act(&mut dice, &storage, &world, next_replica + step).await;
                 }
             }
+            if mix == Mix::Early {
+                // The process ends during a commit, and the disk keeps its cache.
+                append_to_some(&mut dice, &storage, &world);
+                return ailurus_rt::sleep(Duration::from_micros(50 + dice.below(150))).await;
+            }
             storage.shutdown().await;
             world.borrow_mut().values_mut().for_each(Model::ack_all);
         });
+        if outcome == Outcome::Finished(()) && mix == Mix::Early && liar != Liar::Failing && dice.below(2) == 0 {
+            check_start(&mut sim, &world, liar, mix);
+        }
         if outcome == Outcome::Finished(()) && (liar == Liar::Failing || dice.below(2) == 0) {
             sim.crash();
         }
@@ -616,7 +633,21 @@ fn live(seed: u64, liar: Liar, mix: Mix) {
         assert!(failed && liar == Liar::Failing || !matches!(outcome, Outcome::Fatal(_)), "{outcome:?}");
         next_replica += 1000;
     }
-    // The final check runs on a machine that does not crash.
+    check_at_last(sim, world, liar, mix);
+}
+
+/// Runs a process that checks the recovered logs, relies on them, and ends without a flush.
+fn check_start(sim: &mut Sim, world: &World, liar: Liar, mix: Mix) {
+    let world = world.clone();
+    sim.run(move || async move {
+        let (_dir, _storage, logs) = open(liar, mix, FormatLevel::FIRST).await.expect("the disk does not fail");
+        check_recovered(&logs, &world).await;
+    })
+    .finished();
+}
+
+/// Runs the final check, on a machine that does not crash.
+fn check_at_last(mut sim: Sim, world: World, liar: Liar, mix: Mix) {
     sim.disk().set_faults(DiskFaults { honour_flush: liar != Liar::Disk, ..DiskFaults::default() });
     sim.run(move || async move {
         let (_dir, storage, logs) =
@@ -678,6 +709,16 @@ fn kept_batches_survive_a_failing_disk() {
     live_all(seeds(12), Liar::Failing, Mix::Busy);
 }
 
+#[test]
+fn early_writes_survive_a_kill_or_a_crash_during_their_commit() {
+    live_all(seeds(60), Liar::Nobody, Mix::Early);
+}
+
+#[test]
+fn early_writes_survive_a_failing_disk() {
+    live_all(seeds(30), Liar::Failing, Mix::Early);
+}
+
 /// A failed write to the journal ends the process, and a failed write to a segment takes its log
 /// offline. Neither loses durable data.
 #[test]
@@ -703,6 +744,8 @@ fn each_planted_bug_is_detected() {
         ("forget to flush an early write", Mix::Even),
         ("discard early frames that the journal refers to", Mix::Even),
         ("drain early frames that were truncated", Mix::Even),
+        ("acknowledge a commit before its segments are flushed", Mix::Early),
+        ("trust a provisional commit without a check", Mix::Early),
         ("forget to flush a spill file", Mix::Even),
         ("reuse a journal file with kept batches", Mix::Busy),
         ("erase the bytes of an extent", Mix::Busy),

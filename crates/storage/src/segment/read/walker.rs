@@ -7,6 +7,7 @@ use ailurus_model::Offset;
 use ailurus_rt::{DmaBuf, File, IoClass};
 use bytes::Bytes;
 
+use crate::disk_error::is_unreadable;
 use crate::segment::damage::DamagedRange;
 use crate::segment::format::frame::{FRAME_HEADER_LEN, FrameFault, FrameHeader, Seal};
 use crate::segment::shard::BLOCK;
@@ -83,12 +84,19 @@ pub(crate) struct Walker {
     piece_at: u64,
     /// Size in bytes of the memory that the current chunk occupies.
     piece_cost: u64,
+    /// The error of the last block that the disk could not read, and that was taken as zeros.
+    unreadable: Option<io::Error>,
 }
 
 impl Walker {
     pub(crate) fn new(walk: Walk) -> Self {
         let piece_at = walk.position;
-        Walker { walk, last: None, piece: Bytes::new(), piece_at, piece_cost: 0 }
+        Walker { walk, last: None, piece: Bytes::new(), piece_at, piece_cost: 0, unreadable: None }
+    }
+
+    /// Returns the disk's error if the walker has taken an unreadable block as zeros.
+    pub(crate) fn take_unreadable(&mut self) -> Option<io::Error> {
+        self.unreadable.take()
     }
 
     pub(crate) fn position(&self) -> u64 {
@@ -319,7 +327,7 @@ impl Walker {
         let len = (end - start).next_multiple_of(BLOCK);
         self.walk.pieces.0 = (self.walk.pieces.0 * 2).min(self.walk.pieces.1);
         let Walk { file, path, class, .. } = &self.walk;
-        let (piece, cost) = read_blocks(file, path, *class, start, len).await?;
+        let (piece, cost) = read_blocks(file, path, *class, start, len, &mut self.unreadable).await?;
         self.piece_cost = cost;
         self.piece = piece.slice(..piece.len().min((self.walk.limit - start) as usize));
         self.piece_at = start;
@@ -335,21 +343,22 @@ fn may_be_frame(bytes: &[u8]) -> bool {
 
 /// Reads the first `len` bytes of a file, or fewer if the file is shorter.
 pub(crate) async fn read_head(file: &File, path: &Path, len: usize, class: IoClass) -> Result<Bytes, SegmentError> {
-    let (head, _) = read_blocks(file, path, class, 0, (len as u64).next_multiple_of(BLOCK)).await?;
+    let (head, _) = read_blocks(file, path, class, 0, (len as u64).next_multiple_of(BLOCK), &mut None).await?;
     Ok(head.slice(..head.len().min(len)))
 }
 
 /// Reads whole blocks, or fewer if the file ends before. Also returns the size in bytes of the
 /// memory that they occupy.
 ///
-/// A block that the disk cannot read is returned as zeros. The batches in it then fail their CRC,
-/// and all other batches stay readable.
+/// A block that the disk cannot read is returned as zeros, and its error is left in `unreadable`.
+/// The batches in it then fail their CRC, and all other batches stay readable.
 async fn read_blocks(
     file: &File,
     path: &Path,
     class: IoClass,
     start: u64,
     len: u64,
+    unreadable: &mut Option<io::Error>,
 ) -> Result<(Bytes, u64), SegmentError> {
     let (read, buf) = file.read_at(class, start, DmaBuf::new(len as usize)).await;
     if !read.as_ref().is_err_and(is_unreadable) {
@@ -361,6 +370,7 @@ async fn read_blocks(
     for at in (start..start + len).step_by(BLOCK as usize) {
         let (read, block) = file.read_at(class, at, DmaBuf::new(BLOCK as usize)).await;
         if read.as_ref().is_err_and(is_unreadable) {
+            *unreadable = read.err();
             bytes.resize(bytes.len() + BLOCK as usize, 0);
             continue;
         }
@@ -371,10 +381,4 @@ async fn read_blocks(
         }
     }
     Ok((bytes.into(), len))
-}
-
-/// Returns whether the disk reported an unreadable sector.
-fn is_unreadable(error: &io::Error) -> bool {
-    const EIO: i32 = 5;
-    error.raw_os_error() == Some(EIO)
 }

@@ -63,6 +63,16 @@ pub(crate) struct FrameOrigin {
     pub(crate) cached_from: Index,
 }
 
+/// Early frames that are written and not flushed. Until the flush, they hold the writer lock and
+/// are not in the list of segments, so no drain can take them for flushed.
+#[must_use]
+pub(crate) struct UnflushedFrames {
+    file: File,
+    path: PathBuf,
+    end: EarlyEnd,
+    _lock: Units,
+}
+
 /// Appends to the growing segment of one log, and closes it. It does not flush.
 pub struct SegmentWriter<'a> {
     files: &'a SegmentFiles,
@@ -128,25 +138,28 @@ impl<'a> SegmentWriter<'a> {
         count
     }
 
-    /// Writes and flushes early frames; see [`super::early::EarlyFrames::write`].
+    /// Writes early frames; see [`super::early::EarlyFrames::write`].
     pub(super) async fn write_early(
         &self,
-        _lock: &Units,
+        lock: Units,
         frames: &[SegmentFrame],
-        before_flush: impl Future<Output = ()>,
-    ) -> Result<(), SegmentError> {
+    ) -> Result<UnflushedFrames, SegmentError> {
         let index = frames.last().expect("an early write has frames").header().end().index;
         let bytes =
             self.growing(|growing| growing.written_bytes()) + frames.iter().map(SegmentFrame::encoded_len).sum::<u64>();
         let (file, path) = self.write(frames, true, IoClass::Produce).await?;
-        before_flush.await;
+        Ok(UnflushedFrames { file, path, end: EarlyEnd { index, bytes }, _lock: lock })
+    }
+
+    /// Flushes early frames; see [`super::early::EarlyFrames::flush`].
+    pub(super) async fn flush_early(&self, frames: &UnflushedFrames) -> Result<(), SegmentError> {
         if !ailurus_rt::planted!("forget to flush an early write")
-            && let Err(error) = file.sync_data(IoClass::Produce).await
+            && let Err(error) = frames.file.sync_data(IoClass::Produce).await
         {
             self.growing(Growing::discard_write);
-            return Err(SegmentError::io("flush", &path)(error));
+            return Err(SegmentError::io("flush", &frames.path)(error));
         }
-        self.growing(|growing| growing.on_written_early(EarlyEnd { index, bytes }));
+        self.growing(|growing| growing.on_written_early(frames.end));
         Ok(())
     }
 

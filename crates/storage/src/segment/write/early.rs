@@ -17,7 +17,7 @@ use ailurus_model::Index;
 use ailurus_rt::{self as rt, File, IoClass, OpenOptions};
 use bytes::Bytes;
 
-use super::append::SegmentWriter;
+use super::append::{SegmentWriter, UnflushedFrames};
 use super::roll::must_roll;
 use crate::segment::files::SegmentFiles;
 use crate::segment::format::checkpoint::SegmentCheckpoint;
@@ -79,19 +79,21 @@ impl<'a> EarlyFrames<'a> {
         list.growing().is_some_and(Growing::has_records) && !must_roll(&list, early + bytes, rt::unix_ms(), true)
     }
 
-    /// Writes and flushes `frames`, which begin at the index that [`EarlyFrames::try_begin`] has
-    /// returned with `lock`. Awaits `before_flush` between the two.
+    /// Writes `frames`, which begin at the index that [`EarlyFrames::try_begin`] has returned with
+    /// `lock`. The caller passes the result to [`EarlyFrames::flush`].
     ///
     /// # Errors
     /// [`SegmentError::Io`] takes the log offline. After other errors, no frame was added.
-    pub(crate) async fn write(
-        &self,
-        lock: &Units,
-        frames: &[SegmentFrame],
-        before_flush: impl Future<Output = ()>,
-    ) -> Result<(), SegmentError> {
-        let written = self.writer.write_early(lock, frames, before_flush).await;
-        self.files.fail_on_error(written)
+    pub(crate) async fn write(&self, lock: Units, frames: &[SegmentFrame]) -> Result<UnflushedFrames, SegmentError> {
+        self.files.fail_on_error(self.writer.write_early(lock, frames).await)
+    }
+
+    /// Flushes `frames`, which then are early frames of the growing segment.
+    ///
+    /// # Errors
+    /// As [`EarlyFrames::write`].
+    pub(crate) async fn flush(&self, frames: UnflushedFrames) -> Result<(), SegmentError> {
+        self.files.fail_on_error(self.writer.flush_early(&frames).await)
     }
 
     /// Gives up the early frames. Their bytes are cut before the next write.
@@ -103,11 +105,12 @@ impl<'a> EarlyFrames<'a> {
 }
 
 /// Reads the first `count` frames after `checkpoint` from its growing segment in `dir`. Returns
-/// them and their end.
+/// them and their end. Flushes them first, because a killed process may have left them in a cache.
 ///
 /// # Errors
-/// [`SegmentError::Corrupt`] or [`SegmentError::Missing`] if the frames are not there;
-/// [`SegmentError::Io`].
+/// [`SegmentError::Corrupt`] if the file has other bytes after the checkpoint's end, as it may
+/// after an incomplete write. [`SegmentError::Missing`] if the file does not exist or does not
+/// reach this end. [`SegmentError::Io`], also for an unreadable sector.
 pub(crate) async fn read_early(
     dir: &Path,
     checkpoint: &SegmentCheckpoint,
@@ -122,7 +125,13 @@ pub(crate) async fn read_early(
     }
     let options = OpenOptions { direct, create: false, create_new: false, write: false, truncate: false };
     let file = File::open(&path, options).await.map_err(SegmentError::io("open", &path))?;
-    let limit = file.len().await.map_err(SegmentError::io("read", &path))?.max(growing.summary.bytes);
+    let limit = file.len().await.map_err(SegmentError::io("read", &path))?;
+    if limit < growing.summary.bytes {
+        return Err(missing(&format!("the checkpoint has {} bytes of {}", growing.summary.bytes, growing.name.log())));
+    }
+    if !rt::planted!("forget to flush referenced batches at a start") {
+        file.sync_data(IoClass::Raft).await.map_err(SegmentError::io("flush", &path))?;
+    }
     let mut walker = Walker::new(Walk {
         file,
         path: path.clone(),
@@ -135,17 +144,27 @@ pub(crate) async fn read_early(
         class: IoClass::Raft,
         pieces: (READ_BYTES, READ_BYTES),
     });
-    let (mut frames, mut index) = (Vec::with_capacity(count), checkpoint.end.index);
+    let frames = match read_frames(&mut walker, count).await {
+        Err(error) => return Err(walker.take_unreadable().map_or(error, SegmentError::io("read", &path))),
+        Ok(frames) => frames,
+    };
+    let index = frames.last().map_or(checkpoint.end.index, |frame| frame.header().end().index);
+    Ok((frames, EarlyEnd { index, bytes: walker.position() }))
+}
+
+async fn read_frames(walker: &mut Walker, count: usize) -> Result<Vec<SegmentFrame>, SegmentError> {
+    let mut frames = Vec::with_capacity(count);
     while frames.len() < count {
-        let stored = walker.next().await?.ok_or_else(|| SegmentError::corrupt(&path, limit, "the file ends early"))?;
+        let Some(stored) = walker.next().await? else {
+            return Err(SegmentError::corrupt(walker.path(), walker.position(), "the file ends early"));
+        };
         if !stored.header.payload_ok(&stored.payload) {
-            return Err(SegmentError::corrupt(&path, stored.position, "the batch does not match its crc"));
+            return Err(SegmentError::corrupt(walker.path(), stored.position, "the batch does not match its crc"));
         }
         // The copy lets the memory of each entry be counted and freed by itself.
         let body = stored.header.body(Bytes::copy_from_slice(&stored.payload));
         frames.push(SegmentFrame { term: stored.header.term, index: stored.header.index, body });
-        index = stored.header.end().index;
         rt::yield_if_needed().await;
     }
-    Ok((frames, EarlyEnd { index, bytes: walker.position() }))
+    Ok(frames)
 }

@@ -7,14 +7,14 @@ use ailurus_storage::{Arrival, Departure};
 use super::*;
 
 /// Returns a tiny configuration under which a tail stays until it is large.
-fn config() -> StorageConfig {
+pub(super) fn config() -> StorageConfig {
     let hour = Duration::from_secs(3600);
     let large = StorageConfig { drain_bytes: 64 << 10, tail_bytes_max: 1 << 20, journal_bytes_max: 1 << 20, ..tiny() };
     StorageConfig { drain_idle: hour, ..large }
 }
 
 /// Creates a log with a growing segment that a durable checkpoint lists, and an empty tail.
-async fn busy_log(storage: &Rc<Storage>, replica: u64, len: usize) -> Rc<Log> {
+pub(super) async fn busy_log(storage: &Rc<Storage>, replica: u64, len: usize) -> Rc<Log> {
     let log = storage.create_log(id(replica), LogConfig::keeping()).await.expect("it is created");
     commit(&log, append(&log, len)).await;
     until(|| log.drained().offset == log.end_offset()).await;
@@ -59,7 +59,7 @@ fn a_simulation_journals_recovered_batches_alike_wherever_they_are_allocated() {
     assert!(written[0] > 4 * 3000 && written == [written[0]; 8], "{written:?}");
 }
 
-async fn segment_path() -> PathBuf {
+pub(super) async fn segment_path() -> PathBuf {
     let dir = PathBuf::from(format!("/data/topics/{}/1-1", TopicId(7)));
     let names = rt::fs::read_dir(&dir).await.expect("it is there");
     assert_eq!(names.len(), 1, "the log has one segment");

@@ -31,6 +31,7 @@ mod kept;
 mod killed_start;
 mod memory;
 mod placement;
+mod provisional;
 mod scrubbing;
 mod set_aside;
 mod spill;

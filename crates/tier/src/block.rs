@@ -1,13 +1,18 @@
 //! The block: consecutive batches as they were in the log, and which of them were aborted.
 
+use std::mem::{replace, take};
 use std::ops::Range;
 
+use ailurus_base::crc::crc32c_append;
 use ailurus_model::Offset;
 use ailurus_record::{BatchHeader, Batches, crc_ok};
 use bytes::Bytes;
 
 /// Size of the number of batches, with which a block ends.
 pub(crate) const COUNT_BYTES: usize = 4;
+/// A block is built in parts of this size, so that its bytes are copied once although its size is
+/// not known. A part is still in the CPU's cache when its checksum is computed.
+const PART_BYTES: usize = 64 << 10;
 
 /// A batch whose transaction, if it has one, is decided.
 #[derive(Clone, Debug)]
@@ -58,29 +63,59 @@ impl RemoteBlock {
     }
 }
 
+/// The bytes of a section that is not written yet, with their size and their checksum.
+#[derive(Default)]
+pub(crate) struct SectionParts {
+    pub(crate) parts: Vec<Bytes>,
+    pub(crate) length: usize,
+    pub(crate) crc: u32,
+}
+
+impl SectionParts {
+    /// Returns the section with `part` at its end.
+    pub(crate) fn with(mut self, part: Vec<u8>) -> SectionParts {
+        if !part.is_empty() {
+            (self.length, self.crc) = (self.length + part.len(), crc32c_append(self.crc, &part));
+            self.parts.push(part.into_boxed_slice().into());
+        }
+        self
+    }
+}
+
 /// A block that is being filled.
 #[derive(Default)]
 pub(crate) struct BlockBuilder {
-    batches: Vec<u8>,
+    full: SectionParts,
+    /// The last part, which has less than [`PART_BYTES`].
+    open: Vec<u8>,
     flags: Vec<u8>,
 }
 
 impl BlockBuilder {
     pub(crate) fn push(&mut self, batch: &RemoteBatch) {
-        self.batches.extend_from_slice(&batch.bytes);
+        self.write(&batch.bytes);
         self.flags.push(u8::from(batch.is_aborted));
     }
 
     /// Returns the size of the batches in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.batches.len()
+        self.full.length + self.open.len()
     }
 
     /// Returns the section.
-    pub(crate) fn finish(mut self) -> Bytes {
-        self.batches.reserve_exact(self.flags.len() + COUNT_BYTES);
-        self.batches.extend_from_slice(&self.flags);
-        self.batches.extend((self.flags.len() as u32).to_le_bytes());
-        self.batches.into_boxed_slice().into()
+    pub(crate) fn finish(mut self) -> SectionParts {
+        let flags = take(&mut self.flags);
+        self.write(&flags);
+        self.write(&(flags.len() as u32).to_le_bytes());
+        self.full.with(self.open)
+    }
+
+    fn write(&mut self, mut bytes: &[u8]) {
+        while let Some((last, rest)) = bytes.split_at_checked(PART_BYTES - self.open.len()) {
+            self.open.extend_from_slice(last);
+            self.full = take(&mut self.full).with(replace(&mut self.open, Vec::with_capacity(PART_BYTES)));
+            bytes = rest;
+        }
+        self.open.extend_from_slice(bytes);
     }
 }

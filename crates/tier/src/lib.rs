@@ -24,7 +24,8 @@
 //! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
 //! them; `plan` decides about uploads, and `compaction` about passes; `cut` ends a list at a time;
 //! `position` compares lists; `unlisted` reads objects without one, and `rebuild` makes one from
-//! them; `quota` limits reads. `damage` checks a list, and has the parts of a repair.
+//! them; `quota` limits reads, `streams` sizes their read-ahead, and `loan` has further memory for
+//! it. `damage` checks a list, and has the parts of a repair.
 
 mod block;
 mod cache;
@@ -32,6 +33,7 @@ mod compaction;
 mod cut;
 mod damage;
 mod error;
+mod loan;
 mod names;
 mod object;
 mod plan;
@@ -40,6 +42,7 @@ mod quota;
 mod rebuild;
 mod root;
 mod row;
+mod streams;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -54,6 +57,7 @@ pub use damage::{
     verify,
 };
 pub use error::{TierDamage, TierError};
+pub use loan::LoanClaim;
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
 pub use plan::{SHARED_TIME_MAX_MS, UploadFacts, UploadKind, UploadRules};

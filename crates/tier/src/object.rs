@@ -6,7 +6,7 @@ use ailurus_base::crc::crc32c;
 use ailurus_model::{Offset, Term, TopicIdPartition};
 use bytes::{BufMut, Bytes};
 
-use crate::block::{BlockBuilder, RemoteBatch};
+use crate::block::{BlockBuilder, RemoteBatch, SectionParts};
 use crate::names::ObjectName;
 use crate::root::{FORMAT_VERSION, TierRoot};
 use crate::row::{BLOCK_HEIGHT, ObjectSection, SEGMENT_HEIGHT, TierRow, encode_rows, recount};
@@ -64,7 +64,7 @@ struct FilledBlock {
 
 enum BlockContent {
     /// The section to write.
-    New(Bytes),
+    New(SectionParts),
     /// A section of another object that could not be read.
     Lost(ObjectSection),
 }
@@ -208,18 +208,17 @@ impl ObjectWriter {
         ObjectWriter { name, parts: Vec::new(), length: 0, directory: Vec::new() }
     }
 
-    fn add(&mut self, bytes: Bytes) -> ObjectSection {
+    fn add(&mut self, SectionParts { parts, length, crc }: SectionParts) -> ObjectSection {
         let narrow = |size: usize| u32::try_from(size).expect("an object and one batch are far below 4 GiB");
-        let (position, length) = (narrow(self.length), narrow(bytes.len()));
-        let section = ObjectSection { object: self.name, position, length, crc: crc32c(&bytes) };
-        self.length += bytes.len();
-        self.parts.push(bytes);
+        let section = ObjectSection { object: self.name, position: narrow(self.length), length: narrow(length), crc };
+        self.length += length;
+        self.parts.extend(parts);
         section
     }
 
     /// Adds a node for `rows`, and returns the row that refers to it.
     fn add_node(&mut self, rows: &[TierRow], height: u8) -> TierRow {
-        TierRow::above(rows, height, self.add(encode_rows(rows).into()))
+        TierRow::above(rows, height, self.add(SectionParts::default().with(encode_rows(rows))))
     }
 
     /// Appends the `row` of a segment to `rows`, and adds the pages that it completes.
@@ -247,7 +246,7 @@ impl ObjectWriter {
         let (mut base, mut rows) = (segment.base, Vec::new());
         for FilledBlock { content, end, max_timestamp, bytes } in segment.filled.drain(..) {
             let section = match content {
-                BlockContent::New(bytes) => self.add(bytes),
+                BlockContent::New(parts) => self.add(parts),
                 BlockContent::Lost(section) => section,
             };
             let youngest_ms = if max_timestamp < 0 { segment.now_ms } else { max_timestamp };

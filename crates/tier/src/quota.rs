@@ -38,6 +38,11 @@ impl ByteQuota {
         self.credit.get().is_some_and(|credit| credit <= 0)
     }
 
+    /// Returns whether there is a limit.
+    pub(crate) fn is_limited(&self) -> bool {
+        self.credit.get().is_some()
+    }
+
     /// Sets whether there is a limit. A new limit begins without credit.
     pub fn set_limited(&self, is_limited: bool) {
         self.credit.update(|credit| is_limited.then(|| credit.unwrap_or(0)));

@@ -194,6 +194,105 @@ fn a_sequential_reader_waits_for_no_list_of_rows() {
     });
 }
 
+/// The memory that each section of the model takes in a cache.
+const CHARGE: u64 = 16 << 10;
+const LATENCY: Duration = Duration::from_millis(30);
+
+/// Returns a list of 30 objects with 8 blocks each, in a store with [`LATENCY`].
+async fn long_list() -> TierRoot {
+    let mut model = Model::new();
+    for _ in 0..30 {
+        model.upload(32, false, &mut Dice::new(1)).await;
+    }
+    with_store(|store| store.set_faults(StoreFaults { latency: LATENCY, ..Default::default() }));
+    model.root
+}
+
+/// Reads `count` blocks from `next` on as fetches do. Returns the offset after them.
+async fn consume(tree: TierTree<'_>, mut next: Offset, count: usize) -> Offset {
+    for _ in 0..count {
+        let loaded = tree.load(next).await.unwrap();
+        let (row, _) = tree.cached_block(next, loaded).unwrap().unwrap();
+        tree.continue_after(&row, tree.root().end());
+        next = row.end;
+    }
+    next
+}
+
+fn gets() -> u64 {
+    with_store(|store| store.counts().gets)
+}
+
+#[test]
+fn a_consumer_that_seeks_loads_few_blocks_in_vain() {
+    run(1, async |_| {
+        let (root, cache) = (long_list().await, SectionCache::new(ObjectStore::simulated(), 100 * CHARGE));
+        let tree = TierTree::new(&root, &cache);
+        tree.find_block(Offset(0), &|_| true).await.unwrap();
+        let before = gets();
+        consume(tree, Offset(0), 1).await;
+        rt::sleep(10 * LATENCY).await;
+        assert_eq!(gets() - before, 1 + 4 + 2, "its block, four more, and the rows of two objects");
+    });
+}
+
+#[test]
+fn a_fast_consumer_fills_borrowed_memory_and_reads_each_section_once() {
+    run(1, async |_| {
+        let root = long_list().await;
+        let cache = SectionCache::borrowing(ObjectStore::simulated(), 20 * CHARGE, 60 * CHARGE);
+        let (tree, mut next) = (TierTree::new(&root, &cache), Offset(0));
+        for consumed in 1..=240 {
+            next = consume(tree, next, 1).await;
+            assert!(cache.charged() <= 80 * CHARGE);
+            rt::sleep(if consumed == 100 { 10 * LATENCY } else { LATENCY / 3 }).await;
+            // By then, about 38 requests were for lists of rows.
+            assert!(consumed != 100 || gets() >= 100 + 32 + 30, "{} requests", gets());
+        }
+        assert_eq!((next, gets()), (root.end(), 240 + 30 + 14), "blocks, segments and pages");
+    });
+}
+
+#[test]
+fn uploads_get_their_memory_back_and_keep_it_between_two_objects() {
+    run(1, async |_| {
+        let root = long_list().await;
+        let cache = SectionCache::borrowing(ObjectStore::simulated(), 16 * CHARGE, 16 * CHARGE);
+        let tree = TierTree::new(&root, &cache);
+        for block in 0..26 {
+            tree.load(Offset(8 * block)).await.unwrap();
+        }
+        assert!(cache.charged() > 24 * CHARGE);
+        let claims = (cache.reclaim(8 * CHARGE).await, cache.reclaim(8 * CHARGE).await);
+        assert!(cache.charged() <= 16 * CHARGE);
+        rt::sleep(Duration::from_secs(3)).await;
+        drop(claims);
+        let next = consume(tree, Offset(0), 3).await;
+        assert!(cache.charged() <= 16 * CHARGE);
+        rt::sleep(Duration::from_secs(3)).await;
+        consume(tree, next, 60).await;
+        rt::sleep(10 * LATENCY).await;
+        assert!(cache.charged() > 24 * CHARGE);
+        let claim = rt::timeout(LATENCY, cache.reclaim(16 * CHARGE)).await;
+        assert!(claim.is_ok() && cache.charged() <= 16 * CHARGE, "blocks that were read ahead give way");
+    });
+}
+
+#[test]
+fn a_large_block_is_built_in_parts_and_checked_in_steps() {
+    run(1, async |cache| {
+        let batches: Vec<_> = (0..1000).map(|number| batch(Offset(2 * number), 1, 0, number % 3 == 0)).collect();
+        let mut segment = RemoteSegmentBuilder::new(Offset(0), 1 << 20, 0);
+        batches.iter().for_each(|batch| segment.push(batch));
+        let (name, parts, root) = own_object(&Model::new().root, segment, 1, ObjectSizes::tiny());
+        assert!(parts.len() > 4 && parts.iter().all(|part| part.len() <= 64 << 10));
+        cache.store().put(name.to_string(), parts).await.unwrap();
+        let block = TierTree::new(&root, &cache).sound_block(&root.rows()[0]).await.unwrap();
+        let content = |batch: RemoteBatch| (batch.bytes, batch.is_aborted);
+        assert!(block.batches().map(content).eq(batches.into_iter().map(content)));
+    });
+}
+
 #[test]
 fn replaced_segments_leave_a_small_root_and_the_right_objects() {
     for seed in seeds(3) {

@@ -14,11 +14,16 @@ use crate::names::ObjectName;
 use crate::root::TierRoot;
 use crate::row::{BLOCK_HEIGHT, SEGMENT_HEIGHT, TierRow, decode_rows, recount};
 
-/// Blocks that are read ahead of a sequential reader.
-const AHEAD_BLOCKS_MAX: usize = 16;
-/// Segments after those blocks whose rows are read ahead. Otherwise the reader would wait for two
-/// requests in a row at each object.
-const AHEAD_SEGMENTS: usize = 2;
+/// Maximum number of blocks that are read ahead of one reader. Each needs a connection.
+const AHEAD_BLOCKS_MAX: usize = 32;
+/// The least number of segments after those blocks whose rows are read ahead. Otherwise the reader
+/// would wait for two requests in a row at each object.
+const AHEAD_SEGMENTS_MIN: usize = 3;
+/// The largest number of such segments.
+const AHEAD_SEGMENTS_MAX: usize = 10;
+/// A segment counts as at least this multiple of the memory of its rows, so that the rows of small
+/// segments do not fill the cache.
+const BYTES_PER_BYTE_OF_ROWS: u64 = 16;
 
 /// One root with the nodes below it. All methods that wait may fail with [`TierError`].
 #[derive(Clone, Copy)]
@@ -162,27 +167,59 @@ impl<'a> TierTree<'a> {
         Ok(Some((row, parse_block(&row, section)?)))
     }
 
-    /// Begins to load the next blocks from `from` on that begin before `below`.
-    pub fn read_ahead(self, mut from: Offset, below: Offset) {
-        let next = |from, height| self.descend(from, height).ok().flatten().filter(|row| row.base < below);
-        let mut bytes_left = self.cache.ahead_bytes_max();
+    /// Begins to load the next blocks from `from` on that begin before `below`, for work that will
+    /// read all of them.
+    pub fn read_ahead(self, from: Offset, below: Offset) {
+        let from = self.load_blocks(from..below, self.cache.ahead_bytes_max());
+        self.load_rows(from..below, 0);
+    }
+
+    /// Records that a consumer has finished the block of `row`. Begins to load further blocks that
+    /// begin before `below`, as many as the consumer's speed and its share of the cache allow.
+    pub fn continue_after(self, row: &TierRow, below: Offset) {
+        let bytes = self.cache.advance_stream(self.root.partition(), row, below.min(self.root.end()));
+        let from = self.load_blocks(row.end..below, bytes);
+        // The request for a page and that for a segment's rows may follow each other.
+        self.load_rows(from..below, 2 * bytes);
+    }
+
+    /// Begins to load the first blocks in `offsets`, up to `bytes` in total. Returns the offset at
+    /// which the loads end.
+    fn load_blocks(self, mut offsets: Range<Offset>, bytes: u64) -> Offset {
+        let mut charged = 0;
         for _ in 0..AHEAD_BLOCKS_MAX {
-            let Some(row) = next(from, BLOCK_HEIGHT) else { return };
-            let Some(left) = bytes_left.checked_sub(self.cache.charge_of(&row.section)) else { break };
-            self.cache.read_ahead(row);
-            if row.height > BLOCK_HEIGHT {
+            let known = self.known_row(&offsets, BLOCK_HEIGHT);
+            let Some(row) = known.filter(|row| row.height == BLOCK_HEIGHT) else { break };
+            charged += self.cache.charge_of(&row.section);
+            if charged > bytes || !self.cache.read_ahead(row) {
                 break;
             }
-            (from, bytes_left) = (row.end, left);
+            offsets.start = row.end;
         }
-        for _ in 0..=AHEAD_SEGMENTS {
-            let Some(row) = next(from, SEGMENT_HEIGHT).filter(|row| row.height > BLOCK_HEIGHT) else { return };
-            self.cache.read_ahead(row);
-            if row.height > SEGMENT_HEIGHT {
+        offsets.start
+    }
+
+    /// Begins to load the rows of the first segments in `offsets`, which have about `bytes`.
+    fn load_rows(self, mut offsets: Range<Offset>, bytes: u64) {
+        let mut covered = 0;
+        for count in 1..=AHEAD_SEGMENTS_MAX {
+            let Some(row) = self.known_row(&offsets, SEGMENT_HEIGHT) else { return };
+            // A segment with one block has no rows, and the segments of a page are not known yet.
+            if (row.height > BLOCK_HEIGHT && !self.cache.read_ahead(row)) || row.height > SEGMENT_HEIGHT {
                 return;
             }
-            from = row.end;
+            offsets.start = row.end;
+            covered += row.bytes.max(BYTES_PER_BYTE_OF_ROWS * self.cache.charge_of(&row.section));
+            if count >= AHEAD_SEGMENTS_MIN && covered >= bytes {
+                return;
+            }
         }
+    }
+
+    /// Like [`TierTree::descend`], for the first row in `offsets`. The reader that needs a damaged
+    /// node reports it.
+    fn known_row(self, offsets: &Range<Offset>, height: u8) -> Option<TierRow> {
+        self.descend(offsets.start, height).ok().flatten().filter(|row| row.base < offsets.end)
     }
 
     /// Returns the same list with a root in which no page continues across one of `offsets`.

@@ -58,8 +58,7 @@ async fn compact(
             rt::sleep(YIELD_POLL).await;
         }
         // Local topics are not compacted meanwhile, so a pass does not wait for a failing store.
-        let turn =
-            rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await.map_err(|_| UploadError::Outdated)?;
+        let turn = rt::timeout(TURN_TIME_MAX, tiering.upload_turn()).await.map_err(|_| UploadError::Outdated)?;
         let CompactedSegment { upload, name, parts, root } = pass.step(tiering.sizes).await?;
         tiering.upload_quota.take(parts.iter().map(|part| part.len() as u64).sum()).await;
         let attempts = Cell::new(0);

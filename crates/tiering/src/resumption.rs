@@ -130,7 +130,7 @@ impl Resumption {
             tracing::error!(partition = %request.partition, %object, "an object with later offsets continues no list");
         }
         let _turn = match list.draft.needs_objects() {
-            true => Some(self.tiering.upload_turns.acquire(1).await),
+            true => Some(self.tiering.upload_turn().await),
             false => None,
         };
         Ok(Some(list.draft.write(&self.tiering.cache, self.tiering.sizes, request.refoundings).await?))

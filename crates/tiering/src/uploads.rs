@@ -116,15 +116,27 @@ impl Uploader {
             }
             let partition = upload.partition().clone();
             drop(upload);
-            let Some(next) = self.due(&partition, false).filter(|(_, kind)| *kind != UploadKind::Shared) else {
-                return;
-            };
+            let Some(next) = self.next_own(&partition).await else { return };
             (upload, kind) = next;
         }
     }
 
+    /// Begins the next upload of a partition that has just written an object. A busy partition does
+    /// not wait for the next look at all partitions, because its records would leave the memory.
+    async fn next_own(&self, partition: &Rc<Partition>) -> Option<(PartitionUpload, UploadKind)> {
+        let own = || self.due(partition, false).filter(|(_, kind)| *kind != UploadKind::Shared);
+        if let Some(next) = own() {
+            return Some(next);
+        }
+        let object_bytes = sizes(&self.cluster, &self.tiering).object_bytes as u64;
+        rt::timeout(TICK_MAX, partition.remote().until_pending(object_bytes)).await.ok()?;
+        let next = own()?;
+        rt::rare!("tiering: a busy partition uploads an object as soon as it is full");
+        Some(next)
+    }
+
     async fn write_own(&self, upload: &PartitionUpload, kind: UploadKind) -> Result<(), UploadError> {
-        let turn = self.tiering.upload_turns.acquire(1).await;
+        let turn = self.tiering.upload_turn().await;
         let sizes = sizes(&self.cluster, &self.tiering);
         let segment = upload.collect(kind, sizes).await?;
         if segment.is_empty() {
@@ -140,7 +152,7 @@ impl Uploader {
     /// Writes the recent records of slow partitions into as few objects as possible.
     async fn upload_shared(self: Rc<Self>, mut waiting: Vec<PartitionUpload>) {
         while !waiting.is_empty() {
-            let turn = self.tiering.upload_turns.acquire(1).await;
+            let turn = self.tiering.upload_turn().await;
             let sizes = sizes(&self.cluster, &self.tiering);
             let (mut object, mut added) = (SharedObject::new(rt::random_u128()), Vec::new());
             while object.bytes() < sizes.object_bytes

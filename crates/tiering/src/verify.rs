@@ -83,7 +83,7 @@ pub async fn partition(
         let partition = owner.partition(id).filter(|partition| partition.is_leader()).ok_or(VerifyError::NotLeader)?;
         // A stop of the broker must not wait for the store.
         drop(owner);
-        let turn = rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await;
+        let turn = rt::timeout(TURN_TIME_MAX, tiering.upload_turn()).await;
         let stuck = |_| VerifyError::Stuck(tiering.recent_failure().unwrap_or_else(|| "the store is slow".to_owned()));
         let _turn = turn.map_err(stuck)?;
         let mut found = TierVerification::default();

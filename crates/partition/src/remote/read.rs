@@ -123,18 +123,21 @@ impl<'a> RemoteTier<'a> {
             let fits = |read: &RemoteRead, batch: &RemoteBatch| {
                 read.bytes + batch.bytes.len() <= max_bytes || (at_least_one && read.batches.is_empty())
             };
+            let bytes_before = read.bytes;
             let mut wanted = block.batches().filter(|batch| batch.header.next_offset() > from).peekable();
             while let Some(batch) = wanted.next_if(|batch| fits(&read, batch) && !read.would_hide(batch)) {
                 read.push(batch);
             }
-            pinned_bytes += row.bytes as usize;
+            if read.bytes > bytes_before {
+                pinned_bytes += row.bytes as usize;
+            }
             if wanted.peek().is_some() {
                 return Ok(ReadOutcome::Batches(Some(detached(read, pinned_bytes))));
             }
             drop(wanted);
             from = row.end;
             // A reader that has reached the end of a block is likely to continue.
-            tree.read_ahead(from, self.partition.local_start());
+            tree.continue_after(&row, self.partition.local_start());
         }
         Ok(ReadOutcome::Batches((!read.batches.is_empty()).then(|| detached(read, pinned_bytes))))
     }

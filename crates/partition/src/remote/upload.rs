@@ -54,6 +54,11 @@ impl RemoteTier<'_> {
         }
     }
 
+    /// Waits until [`RemoteTier::pending_upload_bytes`] has reached `bytes`.
+    pub async fn until_pending(self, bytes: u64) {
+        self.replica().moved().until(|| (self.pending_upload_bytes() >= bytes).then_some(())).await;
+    }
+
     /// Returns for how long stable records have awaited their upload. The time counts from the
     /// first call that saw them, so the leader calls this regularly.
     pub fn pending_upload_age(self) -> Duration {
@@ -115,6 +120,7 @@ impl PartitionUpload {
                 }
                 from if from >= self.partition.local_start() => {
                     self.add_local(&mut segment, end.max(listed_end), sizes.block_bytes).await?;
+                    self.note_read(from.max(listed_end), segment.end());
                 }
                 from if from < listed_end => self.add_remote(&mut segment).await?,
                 // These records were deleted meanwhile, or were lost with a majority.
@@ -129,6 +135,14 @@ impl PartitionUpload {
             segment.note_caught_up();
         }
         Ok(segment)
+    }
+
+    /// Lets the log's cache treat the uploads as a consumer: it keeps the batches from `to` on, and
+    /// releases earlier ones. Otherwise uploads would read from the disk, and evict other batches.
+    fn note_read(&self, from: Offset, to: Offset) {
+        if from < to {
+            self.partition.replica().log().reader().note_consumer(from, to);
+        }
     }
 
     /// Adds the next batches before `below`. The segment must not end before the local start.

@@ -78,9 +78,9 @@ async fn repair(
     }
     let turn = match mode {
         // A backlog of uploads may last for ever, so the repair keeps its place in the queue.
-        RepairMode::Repair => tiering.upload_turns.acquire(1).await,
+        RepairMode::Repair => tiering.upload_turn().await,
         RepairMode::Plan | RepairMode::Skip => {
-            rt::timeout(TURN_TIME_MAX, tiering.upload_turns.acquire(1)).await.map_err(|_| UploadError::Outdated)?
+            rt::timeout(TURN_TIME_MAX, tiering.upload_turn()).await.map_err(|_| UploadError::Outdated)?
         }
     };
     let (lost, object) = repair.collect(tiering.sizes).await?;

@@ -299,7 +299,7 @@ impl TopicRestorer<'_> {
     async fn write_root(&self, draft: ListDraft, refoundings: u16) -> Result<TierRoot, TierError> {
         let (cache, sizes) = (&self.tiering.cache, self.tiering.sizes);
         let _turn = match draft.needs_objects() || self.request.until_ms.is_some() {
-            true => Some(self.tiering.upload_turns.acquire(1).await),
+            true => Some(self.tiering.upload_turn().await),
             false => None,
         };
         let mut root = draft.write(cache, sizes, refoundings).await?;

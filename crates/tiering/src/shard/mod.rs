@@ -9,11 +9,11 @@ use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_base::sync::{Notify, Semaphore};
+use ailurus_base::sync::{Notify, Semaphore, Units};
 use ailurus_cluster::ClusterShard;
 use ailurus_model::{Offset, Revision, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError, Sharded};
-use ailurus_tier::{ByteQuota, ObjectSizes, SectionCache};
+use ailurus_tier::{ByteQuota, LoanClaim, ObjectSizes, SectionCache};
 use bytes::Bytes;
 
 use self::standing::StoreStanding;
@@ -45,7 +45,8 @@ pub struct TieringOptions {
     pub store: ObjectStore,
     /// The sizes of objects.
     pub sizes: ObjectSizes,
-    /// The memory for sections that were read, in bytes.
+    /// The memory for sections that were read, in bytes. Uploads have as much, and lend it to the
+    /// cache while they do not need it.
     pub cache_bytes: u64,
 }
 
@@ -127,7 +128,9 @@ pub(crate) struct Tiering {
     pub(crate) cache: Rc<SectionCache>,
     pub(crate) sizes: ObjectSizes,
     /// One unit for each upload that may run.
-    pub(crate) upload_turns: Rc<Semaphore>,
+    upload_turns: Rc<Semaphore>,
+    /// The memory of one upload, in bytes.
+    turn_bytes: u64,
     pub(crate) upload_quota: ByteQuota,
     /// The size of the objects that the link has carried in time.
     link_object_bytes: Cell<usize>,
@@ -162,9 +165,10 @@ pub(crate) struct Tiering {
 impl Tiering {
     pub(crate) fn new(options: &TieringOptions) -> Rc<Tiering> {
         Rc::new(Tiering {
-            cache: SectionCache::new(options.store.clone(), options.cache_bytes),
+            cache: SectionCache::borrowing(options.store.clone(), options.cache_bytes, options.cache_bytes),
             sizes: options.sizes,
             upload_turns: Semaphore::new(UPLOADS_MAX),
+            turn_bytes: options.cache_bytes / UPLOADS_MAX,
             upload_quota: ByteQuota::default(),
             link_object_bytes: Cell::new(options.sizes.object_bytes),
             urgent: RefCell::default(),
@@ -185,6 +189,12 @@ impl Tiering {
 
     pub(crate) fn store(&self) -> &ObjectStore {
         self.cache.store()
+    }
+
+    /// Waits for the memory of one object, which the caller has until it drops the result.
+    pub(crate) async fn upload_turn(&self) -> (LoanClaim, Units) {
+        let turn = self.upload_turns.acquire(1).await;
+        (self.cache.reclaim(self.turn_bytes).await, turn)
     }
 
     pub(crate) fn stats(&self) -> TieringStats {

@@ -48,6 +48,38 @@ fn a_restore_has_everything_after_an_upload() {
     }
 }
 
+/// An object has 15 batches, and the shard looks at all partitions only after every 50.
+#[test]
+fn a_busy_partition_uploads_each_object_as_soon_as_it_is_full() {
+    live(1, RARE, &BTreeMap::new(), async |broker| {
+        broker.create("t", 1, &TIERED[..2]).await;
+        rt::sleep(Duration::from_secs(10)).await;
+        let producer = client();
+        for count in 1..500 {
+            producer.produce("t", 0, batch(&[rt::unix_ms(); 2]).build(), Acks::All).await.unwrap();
+            rt::sleep(Duration::from_millis(20)).await;
+            let pending = count - find(broker, "t", EARLIEST_PENDING).await.0 / 2;
+            assert!(count < 300 || pending < 30, "{pending} batches await their upload");
+        }
+    });
+}
+
+#[test]
+fn uploaded_batches_leave_the_cache() {
+    live(0, &[("storage.cache.bytes", "33554432")], &BTreeMap::new(), async |broker| {
+        broker.create("t", 1, &TIERED[1..2]).await;
+        let value = vec![7; 256 << 10];
+        for _ in 0..40 {
+            broker.produce("t", 0, &[(None, &value[..])]).await;
+        }
+        rt::sleep(Duration::from_secs(60)).await;
+        alter("t", &TIERED[..2]).await.unwrap();
+        until("all records are uploaded", async || offsets(broker).await[3] == 40).await;
+        let cached = broker.cluster.local().storage().stats().cache.bytes;
+        assert!(cached < 5 << 20, "the cache keeps {cached} bytes");
+    });
+}
+
 #[test]
 fn an_upload_names_what_the_store_lacks() {
     live(1, RARE, &BTreeMap::new(), async |broker| {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::{Body, Incoming};
-use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper::{Request, Response, Uri};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -18,6 +18,10 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 
 use crate::progress::{AnyCause, ByteCounter};
+
+/// Maximum size of a connection's buffer, and so of the head of a response. Each block that is read
+/// ahead from an object store has a connection, and the default of hyper is about 400 KiB.
+const BUFFER_BYTES_MAX: usize = 128 << 10;
 
 /// The server of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +99,8 @@ impl HttpConnection {
         } else {
             Box::new(socket)
         };
-        let (sender, connection) = handshake(TokioIo::new(stream)).await?;
+        let (sender, connection) =
+            Builder::new().max_buf_size(BUFFER_BYTES_MAX).handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection);
         Ok(HttpConnection { sender, progress })
     }

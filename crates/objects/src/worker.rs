@@ -49,7 +49,7 @@ impl StoreWorker {
             link,
             _stop: stop,
         };
-        ailurus_rt::start_thread("store", move || {
+        ailurus_rt::start_background_thread("store", move || {
             _ = runtime.block_on(stopped);
             runtime.shutdown_background();
         })?;

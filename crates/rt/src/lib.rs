@@ -52,7 +52,7 @@ pub mod time;
 
 pub use calls::foreign::Foreign;
 pub use calls::notice::{Notice, Posted};
-pub use calls::outside::{CallRefused, Outside, OutsideCall, start_thread};
+pub use calls::outside::{CallRefused, Outside, OutsideCall, start_background_thread, start_thread};
 pub use calls::owners::{Share, by_owner};
 pub use calls::sharded::{Call, Lane, Overloaded, Sharded};
 pub use config::{Backend, Pinning, RuntimeConfig, RuntimeError, Spin};

@@ -90,6 +90,24 @@ pub fn start_thread<T: Send + 'static>(
     start_thread_on(cpus, name, f)
 }
 
+/// Like [`start_thread`], for long steps of work that must not delay a shard on the same CPU. The
+/// thread and those that it starts get a quarter of a CPU that a shard uses fully.
+///
+/// # Errors
+/// Returns the error of the operating system.
+pub fn start_background_thread<T: Send + 'static>(
+    name: &str,
+    f: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<JoinHandle<T>> {
+    /// Added to the nice value, which Linux keeps for each thread.
+    const NICENESS: i32 = 5;
+    start_thread(name, move || {
+        // A sandbox may forbid the call. The thread then has the priority of the shards.
+        _ = rustix::process::nice(NICENESS);
+        f()
+    })
+}
+
 /// The future of the result of [`Outside::call`].
 pub struct OutsideCall<R>(AnswerReceiver<R>);
 

@@ -599,6 +599,14 @@ fn calls_from_other_threads_are_charged_bounded_and_monitored() {
 }
 
 #[test]
+fn only_a_background_thread_has_a_lower_priority() {
+    let niceness = || rustix::process::getpriority_process(None).expect("the system returns the priority");
+    let usual = niceness();
+    let background = rt::start_background_thread("background", niceness).expect("starts");
+    assert_eq!((background.join().expect("the thread returns"), niceness()), ((usual + 5).min(19), usual));
+}
+
+#[test]
 fn other_threads_may_use_all_cpus() {
     let cpus = || rustix::thread::sched_getaffinity(None).expect("the system returns the CPUs");
     let all = cpus();

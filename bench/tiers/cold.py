@@ -104,12 +104,11 @@ def measure(plan: Plan) -> Iterator[summaries.Row]:
 def _speed(readers: Readers) -> Iterator[summaries.Row]:
     downloads: dict[str, Callable[[], float]] = {name: functools.partial(readers.download, requests) for name, requests in (("serial", 1), ("parallel", PARALLEL_REQUESTS))}
     speeds = take_turns({"consumer": readers.consume, **downloads}, readers.sizes.repeats)
-    shares = {name: [ours / theirs for ours, theirs in zip(speeds["consumer"], speeds[name], strict=True)] for name in downloads}
+    shares = [ours / theirs for ours, theirs in zip(speeds["consumer"], speeds["parallel"], strict=True)]
     yield row(f"reading the {len(readers.objects())} objects directly, one at a time", middle(speeds["serial"], "MB/s", 0))
-    measured = f"{middle(speeds['consumer'], 'MB/s', 0)}; {middle(shares['serial'], 'x', 2)}"
-    yield row("a consumer", measured, f">= {SPEED_SHARE_MIN} x", statistics.median(shares["serial"]) >= SPEED_SHARE_MIN)
-    measured = f"{middle(speeds['parallel'], 'MB/s', 0)}; the consumer has {middle(shares['parallel'], 'x', 2)}"
-    yield row(f"reading the objects directly, {PARALLEL_REQUESTS} at a time", measured)
+    yield row(f"reading the objects directly, {PARALLEL_REQUESTS} at a time", middle(speeds["parallel"], "MB/s", 0))
+    measured = f"{middle(speeds['consumer'], 'MB/s', 0)}; {middle(shares, 'x', 2)}"
+    yield row(f"a consumer, against {PARALLEL_REQUESTS} at a time", measured, f">= {SPEED_SHARE_MIN} x", statistics.median(shares) >= SPEED_SHARE_MIN)
 
 
 def _latency(readers: Readers) -> Iterator[summaries.Row]:

@@ -8,6 +8,7 @@ use crate::calls::crossing::Return;
 use crate::calls::lane::LANES;
 use crate::calls::ring::Padded;
 use crate::config::RuntimeConfig;
+use crate::fs::reclaim::ReclaimBacklog;
 use crate::fs::space::SpaceLimit;
 use crate::reactor::pinning::state::AtomicPinState;
 use crate::reactor::shard::Shard;
@@ -46,6 +47,7 @@ pub(crate) struct Hub {
     pub(crate) phase: Phase,
     pub(crate) pool: Arc<Pool>,
     pub(crate) space: SpaceLimit,
+    pub(crate) reclaim: ReclaimBacklog,
     /// The CPUs of the process. Threads that are started on a shard run on these, instead of
     /// sharing the shard's one CPU.
     pub(crate) cpus: Option<CpuSet>,
@@ -118,6 +120,7 @@ impl Hub {
             phase: Phase::default(),
             pool: Pool::new(config.blocking_threads, cpus)?,
             space,
+            reclaim: ReclaimBacklog::default(),
             cpus,
             pin_state: AtomicPinState::default(),
             spin_max_ns,

@@ -4,7 +4,8 @@
 //! durable only after [`sync_dir`] of its directory.
 //!
 //! [`file`](mod@file) has open files, `disk_queue` the order of their operations, `deferral` the
-//! work that gives way to commits, `rationing` its reads, and `space` the limit of disk space.
+//! work that gives way to commits, `rationing` its reads, `reclaim` the blocks of removed files,
+//! and `space` the limit of disk space.
 
 pub(crate) mod deferral;
 pub(crate) mod deferral_state;
@@ -12,11 +13,13 @@ pub(crate) mod disk_queue;
 pub mod file;
 mod file_system;
 pub(crate) mod rationing;
+pub(crate) mod reclaim;
 pub(crate) mod space;
 
 pub use file_system::{FileSystem, Medium, Volume};
 
 use crate::fs::file::{File, IoClass, OpenOptions};
+use crate::fs::reclaim::{DoomedFile, free_in_steps};
 use crate::fs::space::size_below;
 use crate::process::containment::Containment;
 use crate::reactor::shard::Shard;
@@ -65,24 +68,29 @@ pub async fn create_dir_all(path: &Path) -> io::Result<()> {
     on_machine!(machine => machine.name_op(|disk| disk.create_dir_all(&path)).await, real)
 }
 
-/// Removes a directory and all of its contents.
+/// Removes a directory and all of its contents; see [`remove_file`].
 ///
 /// # Errors
 /// Returns the error of the operating system.
 pub async fn remove_dir_all(path: &Path) -> io::Result<()> {
-    let path = path.to_path_buf();
-    let hub = Shard::with(|shard| shard.hub.clone());
+    #[cfg(feature = "sim")]
+    if let Some(machine) = Shard::with(|shard| shard.sim_machine().cloned()) {
+        return machine.name_op(|disk| disk.remove_dir_all(path)).await;
+    }
     #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
-    let real = {
-        let path = path.clone();
-        move || {
-            let bytes = if hub.space.covers(&path) { size_below(&path) } else { 0 };
-            std::fs::remove_dir_all(path)?;
-            hub.space.release(bytes);
-            Ok(())
-        }
-    };
-    on_machine!(machine => machine.name_op(|disk| disk.remove_dir_all(&path)).await, real)
+    remove_real(path, |path| std::fs::remove_dir_all(path)).await
+}
+
+async fn remove_real(path: &Path, remove: fn(&Path) -> io::Result<()>) -> io::Result<()> {
+    let (path, hub) = (path.to_path_buf(), Shard::with(|shard| shard.hub.clone()));
+    let removed = run_blocking(move || {
+        let bytes = if hub.space.covers(&path) { size_below(&path) } else { 0 };
+        let large = DoomedFile::below(&hub, &path);
+        remove(&path)?;
+        hub.space.release(bytes);
+        Ok(large)
+    });
+    removed.await.map(free_in_steps)
 }
 
 /// Removes an empty directory.
@@ -100,24 +108,18 @@ pub async fn remove_dir(path: &Path) -> io::Result<()> {
     on_machine!(machine => machine.name_op(|disk| disk.remove_dir(&path)).await, real)
 }
 
-/// Removes the name of a file. Open files continue to work.
+/// Removes the name of a file. Open files continue to work. On a disk with much free space, the
+/// blocks of a large file become free a little later.
 ///
 /// # Errors
 /// Returns the error of the operating system.
 pub async fn remove_file(path: &Path) -> io::Result<()> {
-    let path = path.to_path_buf();
-    let hub = Shard::with(|shard| shard.hub.clone());
+    #[cfg(feature = "sim")]
+    if let Some(machine) = Shard::with(|shard| shard.sim_machine().cloned()) {
+        return machine.name_op(|disk| disk.remove_file(path)).await;
+    }
     #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
-    let real = {
-        let path = path.clone();
-        move || {
-            let bytes = if hub.space.covers(&path) { size_below(&path) } else { 0 };
-            std::fs::remove_file(path)?;
-            hub.space.release(bytes);
-            Ok(())
-        }
-    };
-    on_machine!(machine => machine.name_op(|disk| disk.remove_file(&path)).await, real)
+    remove_real(path, |path| std::fs::remove_file(path)).await
 }
 
 /// Renames a file or directory. An existing file at `to` is replaced.

@@ -20,6 +20,7 @@ use crate::stats::counters::Counters;
 use crate::task::class::RunQueues;
 use crate::task::registry::Registry;
 use crate::time::timers::Timers;
+use ailurus_base::sync::Semaphore;
 use ailurus_model::ShardId;
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -43,6 +44,8 @@ pub(crate) struct Shard {
     pub(crate) decompression: Rc<DecompressionMemory>,
     pub(crate) disk: DiskQueue,
     pub(crate) deferral: Deferral,
+    /// Held while a removed file is freed in steps.
+    pub(crate) reclaim_turn: Rc<Semaphore>,
     pub(crate) stats: Counters,
     pub(crate) machine: Machine,
     /// When the running task should yield, in nanoseconds of [`crate::now`].
@@ -90,6 +93,7 @@ impl Shard {
             decompression: DecompressionMemory::new(decompression),
             disk: DiskQueue::new(),
             deferral: Deferral::new(),
+            reclaim_turn: Semaphore::new(1),
             stats: Counters::default(),
             machine,
             slice_end_ns: Cell::new(u64::MAX),

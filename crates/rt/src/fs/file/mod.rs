@@ -343,7 +343,10 @@ impl File {
         let begun = shard.now_ns();
         counters.in_flight.add(1);
         let _flight = InFlight(&counters.in_flight);
-        let _commit = (class == IoClass::Produce).then(|| shard.deferral.begin_operation(begun));
+        let _commit = (class == IoClass::Produce).then(|| {
+            shard.hub.reclaim.on_commit(begun);
+            shard.deferral.begin_operation(begun)
+        });
         let outcome = run(&self.0).await;
         let histogram = match kind {
             FileOperation::Read => &counters.read_ns,

@@ -37,6 +37,22 @@ pub(crate) struct LogErasure {
     pub(crate) in_tail: bool,
 }
 
+/// The garbage in shared files that deadlines make due.
+#[derive(Clone, Copy)]
+pub(crate) struct SharedDeadlines {
+    /// All garbage from before this commit of the journal is due.
+    pub(crate) before: u64,
+    /// So is that from before this commit, in files that have lost extents.
+    pub(crate) dropped_before: u64,
+    /// While due garbage is left, the time until which its erasure gives way to producers.
+    pub(crate) hurry_at: Option<Instant>,
+}
+
+impl SharedDeadlines {
+    /// Makes all garbage due.
+    pub(crate) const ALL: Self = SharedDeadlines { before: u64::MAX, dropped_before: 0, hurry_at: None };
+}
+
 /// The deadlines of one shard.
 #[derive(Default)]
 pub(crate) struct Erasures {
@@ -46,7 +62,7 @@ pub(crate) struct Erasures {
     logs: Cell<Option<Instant>>,
     /// The time for which the erasure of the due commits may give way to producers.
     slack: Cell<Option<Duration>>,
-    /// See [`Erasures::of_shared_files`].
+    /// The arguments of [`Erasures::erase_in_shared_files`], while such garbage is left.
     shared_files: Cell<(u64, Option<Instant>)>,
     changed: Notify,
 }
@@ -93,10 +109,18 @@ impl Erasures {
             .update(|(before, at)| (before.max(commit + 1), Some(at.map_or(hurry_at, |at| at.min(hurry_at)))));
     }
 
-    /// Returns the commit before which the garbage in shared files is due. While some of it is
-    /// left, also returns the time until which its erasure gives way to producers.
-    pub(crate) fn of_shared_files(&self) -> (u64, Option<Instant>) {
-        self.shared_files.get()
+    /// Returns the deadlines for the garbage in shared files, if the erasure of their dropped extents
+    /// may take the time `work`. That much earlier it begins, and ends its rests.
+    pub(crate) fn of_shared_files(&self, work: Duration) -> SharedDeadlines {
+        let ((before, hurry_at), deadlines) = (self.shared_files.get(), self.journal.borrow());
+        let near = &deadlines[..deadlines.partition_point(|(_, due)| *due < rt::now() + work)];
+        let next_hurry_at = near.first().map(|(_, due)| *due + self.slack.get().unwrap_or_default());
+        let hurry_at = hurry_at.into_iter().chain(next_hurry_at).min();
+        SharedDeadlines {
+            before,
+            dropped_before: near.last().map_or(0, |(commit, _)| commit + 1),
+            hurry_at: hurry_at.map(|at| Instant::ZERO + (at - Instant::ZERO).saturating_sub(work)),
+        }
     }
 
     /// Records that no garbage in shared files is due.

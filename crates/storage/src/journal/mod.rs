@@ -546,7 +546,7 @@ impl Journal {
     /// Rests after the piece of a spare file that was `begun`, and returns whether to fill another.
     async fn fills_more(&self, begun: Option<rt::Instant>) -> bool {
         if let Some(begun) = begun {
-            self.pace.rest(begun, PREPARE_BYTES as u64, None).await;
+            self.pace.rest_after_zeros(begun, PREPARE_BYTES as u64).await;
         }
         self.files.borrow().has_time_to_fill()
     }

@@ -93,10 +93,10 @@ impl Drop for OwnedExtent {
         let Some(journal) = usage.journal.borrow().upgrade() else { return };
         let commit = journal.next_commit_number();
         if extent.frames_len > 0 && spill.kind == SpillKind::Indexed {
-            spill.file.on_garbage(commit);
+            spill.file.on_dropped(commit);
         }
         if extent.runs > 0 {
-            spill.kept.borrow().iter().for_each(|kept| kept.on_garbage(commit));
+            spill.kept.borrow().iter().for_each(|kept| kept.on_dropped(commit));
         }
         if !usage.has_dropped.replace(true) {
             journal.turned().notify_all();

@@ -22,6 +22,8 @@ pub(super) struct SharedFile {
     pub(super) in_journal: RefCell<Option<File>>,
     /// The oldest bytes that may be records of no extent, and are not erased.
     pub(super) garbage: Cell<Option<GarbageAge>>,
+    /// The last time at which an extent with bytes in the file was dropped, until they are erased.
+    pub(super) dropped_at: Cell<Option<rt::Instant>>,
     /// Ranges that are known to be erased, in ascending order.
     pub(super) erased: RefCell<Vec<Range<u32>>>,
     handles: Rc<SegmentShard>,
@@ -48,6 +50,7 @@ impl SharedFile {
             is_found: found_bytes.is_some(),
             in_journal: RefCell::default(),
             garbage: Cell::default(),
+            dropped_at: Cell::default(),
             erased: RefCell::default(),
             handles: handles.clone(),
             handle: handles.new_id(),
@@ -62,6 +65,12 @@ impl SharedFile {
     pub(super) fn on_garbage(&self, commit: u64) {
         let known = self.garbage.get().unwrap_or(GarbageAge { since: rt::now(), commit, has_failed: false });
         self.garbage.set(Some(GarbageAge { commit: commit.min(known.commit), ..known }));
+    }
+
+    /// Like [`SharedFile::on_garbage`], for the bytes of an extent.
+    pub(super) fn on_dropped(&self, commit: u64) {
+        self.on_garbage(commit);
+        self.dropped_at.set(Some(rt::now()));
     }
 
     /// Creates the file.

@@ -1,11 +1,14 @@
 //! Erases the *garbage* of a shared file: all records that no extent has any more, or ever had.
 //!
-//! Whole blocks become a hole. In a block that also has other bytes, the garbage is overwritten
-//! with zeros. A crash during this write loses nothing, because the other bytes are the same in
-//! both versions. Nothing is flushed: after a start, all files count as having garbage.
+//! Long ranges of whole blocks become holes. All other garbage is overwritten with zeros, and
+//! neighbours share a read and a write. So however garbage and records alternate, an erasure costs
+//! about one pass over the file at most. A crash during such a write loses nothing, because the
+//! other bytes are the same in both versions. Nothing is flushed: after a start, all files count as
+//! having garbage.
 
 use std::ops::Range;
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass};
 
@@ -13,6 +16,7 @@ use super::file::{GarbageAge, SharedFile, SpillFile};
 use super::files::SpillFiles;
 use super::ranges::{plan, read_ranges};
 use super::read::read_table;
+use crate::erasures::SharedDeadlines;
 use crate::journal::Journal;
 use crate::journal::format::COMMIT_HEAD_LEN;
 use crate::journal::pace::DiskPace;
@@ -23,6 +27,16 @@ use crate::segment::{BLOCK, SegmentError};
 const AGE_FACTOR: u32 = 12;
 /// A file remembers at most this many erased ranges. The edges of further ones are read again.
 const REMEMBERED_MAX: usize = 4096;
+/// Unless space is short, a hole has at least [`crate::StorageConfig::extent_bytes`] divided by
+/// this number. A shorter one and its two edges would cost more than one write of zeros.
+const HOLE_SHARE: u64 = 8;
+/// A shard on a slow disk can rewrite this many times [`crate::StorageConfig::drain_bytes`] in a
+/// second.
+const REWRITE_FACTOR: u64 = 8;
+/// An erasure begins ahead of its time only if the file has lost no extent for
+/// [`crate::StorageConfig::erase_within_min`] divided by this number. The partitions of a topic are
+/// removed one after the other, and may leave the file unused.
+const SETTLED_SHARE: u32 = 2;
 
 /// The garbage of one file.
 pub(crate) struct Garbage {
@@ -49,24 +63,32 @@ impl GarbageFile {
 
 impl Garbage {
     /// Returns whether [`Garbage::take`] would return a file.
-    pub(crate) fn is_due(files: &SpillFiles, erase_before: u64) -> bool {
-        most_urgent(files, erase_before).is_some()
+    pub(crate) fn is_due(files: &SpillFiles, deadlines: SharedDeadlines) -> bool {
+        most_urgent(files, deadlines).is_some()
     }
 
     /// Returns whether a file has garbage that is due, or will be.
     pub(crate) fn exists(files: &SpillFiles) -> bool {
-        Garbage::is_due(files, u64::MAX)
+        Garbage::is_due(files, SharedDeadlines::ALL)
     }
 
     /// Like [`Garbage::exists`], without the garbage whose erasure has failed.
     pub(crate) fn is_erasable(files: &SpillFiles) -> bool {
-        most_urgent(files, u64::MAX).and_then(|file| file.shared().garbage.get()).is_some_and(|age| !age.has_failed)
+        let first = most_urgent(files, SharedDeadlines::ALL);
+        first.and_then(|file| file.shared().garbage.get()).is_some_and(|age| !age.has_failed)
     }
 
-    /// Returns the most urgent garbage that is due. That includes all from before the journal's
-    /// commit `erase_before`. No spill may be in progress.
-    pub(crate) fn take(files: &SpillFiles, journal: &Journal, erase_before: u64) -> Option<Garbage> {
-        let file = most_urgent(files, erase_before)?;
+    /// Returns the time that a slow disk may need to erase all dropped extents.
+    pub(crate) fn work(files: &SpillFiles) -> Duration {
+        let mut bytes = 0;
+        for_each_used(files, |file| bytes += file.shared().dropped_at.get().map_or(0, |_| file.shared().bytes.get()));
+        Duration::from_millis(1000 * bytes / (REWRITE_FACTOR * files.config.drain_bytes))
+    }
+
+    /// Returns the most urgent garbage that is due. No spill may be in progress.
+    pub(crate) fn take(files: &SpillFiles, journal: &Journal, deadlines: SharedDeadlines) -> Option<Garbage> {
+        let file = most_urgent(files, deadlines)?;
+        file.shared().dropped_at.take();
         let uses = |spill: &&Rc<SpillFile>| match &file {
             GarbageFile::Spill(own) => Rc::ptr_eq(own, spill),
             GarbageFile::Kept(kept) => spill.kept.borrow().iter().any(|other| Rc::ptr_eq(kept, other)),
@@ -109,7 +131,11 @@ impl Garbage {
                 let place = known.partition_point(|known| u64::from(known.end) < gap.end);
                 known.get(place).is_none_or(|known| u64::from(known.start) > gap.start)
             });
-            erase_gaps(file, &gaps, pace, hurry_at).await?;
+            let hole_bytes_min = match files.is_space_short() {
+                true => BLOCK,
+                false => (files.config.extent_bytes / HOLE_SHARE).max(2 * BLOCK),
+            };
+            erase_gaps(file, &gaps, hole_bytes_min, pace, hurry_at).await?;
             file.erased.replace(erased);
             Ok(())
         };
@@ -159,20 +185,32 @@ impl Garbage {
     }
 }
 
-fn most_urgent(files: &SpillFiles, erase_before: u64) -> Option<GarbageFile> {
+/// Calls `visit` with each file that is in use. Unused files are removed instead of erased.
+fn for_each_used(files: &SpillFiles, mut visit: impl FnMut(GarbageFile)) {
+    let (spills, kept) = (files.spills.borrow(), files.kept.borrow());
+    spills.values().filter(|spill| Rc::strong_count(spill) > 1).cloned().map(GarbageFile::Spill).for_each(&mut visit);
+    kept.values().filter(|kept| Rc::strong_count(kept) > 1).cloned().map(GarbageFile::Kept).for_each(visit);
+}
+
+fn most_urgent(files: &SpillFiles, deadlines: SharedDeadlines) -> Option<GarbageFile> {
     let (is_unsure, age_max) = (files.has_unknown_extents(), files.config.drain_idle.saturating_mul(AGE_FACTOR));
     let urgency = |file: &SharedFile| {
         let age = file.garbage.get().filter(|_| !(is_unsure && file.is_found) && file.in_journal.borrow().is_none())?;
-        let is_due = age.commit < erase_before || files.is_space_short() || age.since.elapsed() >= age_max;
-        is_due.then_some((age.commit >= erase_before || age.has_failed, age.since))
+        let is_settled = |at: rt::Instant| at.elapsed() >= files.config.erase_within_min / SETTLED_SHARE;
+        let is_early = age.commit < deadlines.dropped_before && file.dropped_at.get().is_some_and(is_settled);
+        let has_deadline = age.commit < deadlines.before || is_early;
+        let is_due = has_deadline || files.is_space_short() || age.since.elapsed() >= age_max;
+        is_due.then_some((!has_deadline || age.has_failed, age.since))
     };
-    let (spills, kept) = (files.spills.borrow(), files.kept.borrow());
-    // Unused files are removed instead.
-    let spills = spills.values().filter(|spill| Rc::strong_count(spill) > 1);
-    let spills = spills.filter_map(|spill| Some((urgency(&spill.file)?, GarbageFile::Spill(spill.clone()))));
-    let kept = kept.values().filter(|kept| Rc::strong_count(kept) > 1);
-    let kept = kept.filter_map(|kept| Some((urgency(kept)?, GarbageFile::Kept(kept.clone()))));
-    spills.chain(kept).min_by_key(|(urgency, _)| *urgency).map(|(_, file)| file)
+    let mut most = None;
+    for_each_used(files, |file| {
+        if let Some(urgency) = urgency(file.shared())
+            && most.as_ref().is_none_or(|(other, _)| urgency < *other)
+        {
+            most = Some((urgency, file));
+        }
+    });
+    most.map(|(_, file)| file)
 }
 
 /// Returns the parts of a file of `size` bytes that none of the `needed` ranges covers, in order.
@@ -195,24 +233,27 @@ fn blocks_of(gap: &Range<u64>) -> Range<u64> {
 async fn erase_gaps(
     shared: &SharedFile,
     gaps: &[Range<u64>],
+    hole_bytes_min: u64,
     pace: &DiskPace,
     hurry_at: &dyn Fn() -> Option<rt::Instant>,
 ) -> Result<(), SegmentError> {
     let (file, path) = (shared.open().await?, shared.path());
-    let holes: Vec<_> = gaps.iter().map(blocks_of).filter(|blocks| !blocks.is_empty()).collect();
-    let edges_of = |gap: &Range<u64>| [gap.start..blocks_of(gap).start, blocks_of(gap).end..gap.end];
+    let hole_of = |gap: &Range<u64>| Some(blocks_of(gap)).filter(|blocks| blocks.end - blocks.start >= hole_bytes_min);
+    let holes: Vec<_> = gaps.iter().filter_map(hole_of).collect();
+    let edges_of = |gap: &Range<u64>| {
+        let hole = hole_of(gap).unwrap_or(gap.end..gap.end);
+        [gap.start..hole.start, hole.end..gap.end]
+    };
     let edges: Vec<_> = gaps.iter().flat_map(edges_of).map(|edge| (shared, edge)).collect();
     // The holes come first, because a write may need disk space. No write then spans a hole.
-    for hole in holes {
+    for hole in holes.iter().cloned() {
         rt::rare!("storage: a shared file gets a hole");
         let begun = rt::now();
         file.punch_hole(hole).await.map_err(SegmentError::io("write", &path))?;
         pace.rest(begun, 0, hurry_at()).await;
     }
-    let is_hole_between = |before: &(_, Range<u64>), after: &(_, Range<u64>)| {
-        before.1.end < after.1.start && before.1.end.is_multiple_of(BLOCK) && after.1.start.is_multiple_of(BLOCK)
-    };
-    for edges in edges.chunk_by(|before, after| !is_hole_between(before, after)) {
+    let is_before_hole = |edge: &Range<u64>| holes.binary_search_by_key(&edge.end, |hole| hole.start).is_ok();
+    for edges in edges.chunk_by(|before, _| !is_before_hole(&before.1)) {
         for read in plan(edges) {
             let (begun, ranges) = (rt::now(), read.places.iter().map(|place| edges[*place].1.clone()));
             let written = overwrite(&file, read.blocks, ranges).await.map_err(SegmentError::io("write", &path))?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
-use super::round::{FULL_RETRY, ROUND_FACTOR, count_for_round, drain_round, drain_together};
+use super::round::{FULL_RETRY, ROUND_FACTOR, count_for_round, drain_gently, drain_together};
 use super::spill;
 use crate::Log;
 use crate::interval;
@@ -87,7 +87,7 @@ async fn move_entries(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
     spilled.truncate(count_for_round(&spilled, ROUND_FACTOR * shared.config.drain_bytes, 0));
     spilled.sort_by_key(|(log, _)| log.id().replica);
     round.append(&mut spilled);
-    drain_round(shared, &round, 0).await || has_spilled || has_kept
+    drain_gently(shared, &round).await || has_spilled || has_kept
 }
 
 /// Returns the logs to drain: those whose tail is full or has been idle for long enough, the large

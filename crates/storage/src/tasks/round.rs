@@ -11,6 +11,7 @@ use std::time::Duration;
 use ailurus_model::Offset;
 use ailurus_rt as rt;
 
+use super::spread::Spread;
 use crate::Log;
 use crate::disk_error::disk_failed;
 use crate::log::budget::Hold;
@@ -45,6 +46,9 @@ const ROUND_LOGS_MAX: usize = 256;
 
 /// The result of writing one log, with its open files that are not flushed.
 type Written = Result<Option<(Drained, Vec<rt::File>)>, SegmentError>;
+
+/// Makes the schedule of a round when it begins.
+type Schedule = fn(&SharedStorage, &[(Rc<Log>, Hold)]) -> Spread;
 
 /// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
 /// nothing could be drained. A log with a [backlog](Log::has_backlog) only closes a segment that is
@@ -93,13 +97,24 @@ fn count_with(logs: &[(Rc<Log>, Hold)], bytes: u64, step_bytes: u64) -> usize {
 /// Like [`drain_together`], with a choice for the hold of each log. A log with a backlog drains
 /// extents of `step_bytes`.
 pub(super) async fn drain_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64) -> bool {
+    run_round(shared, logs, step_bytes, |_, _| Spread::none()).await
+}
+
+/// Like [`drain_round`] for tails, and gives way to producers while memory is not short.
+pub(super) async fn drain_gently(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)]) -> bool {
+    run_round(shared, logs, 0, Spread::of).await
+}
+
+async fn run_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64, schedule: Schedule) -> bool {
     if logs.is_empty() {
         return false;
     }
     let _turn = shared.drains.acquire(1).await;
+    let mut spread = schedule(shared, logs);
     let (mut round, mut ahead) =
         (Round::new(shared), ReadAhead { shared, step_bytes, next: VecDeque::new(), charged: 0 });
     for (place, (log, hold)) in logs.iter().enumerate() {
+        spread.until_due(shared, log).await;
         let in_tail = if log.has_backlog() { 0 } else { log.drainer().tail_cost() };
         let bytes = in_tail + log.spiller().bytes_to_drain(step_bytes);
         while !round.has_space(bytes) {

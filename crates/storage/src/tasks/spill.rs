@@ -15,8 +15,8 @@ use crate::segment::SegmentError;
 use crate::shared::SharedStorage;
 use crate::spill::SpillWriter;
 
-/// A spill of busy logs is due at the memory of the tails divided by this number at the latest, if
-/// there are few of them.
+/// A round of busy logs needs at most the memory of the tails divided by this number, so that it
+/// also fills on a shard with little memory.
 const ROUND_SHARE: u64 = 4;
 /// A spill with less than a round divided by this number copies its batches, because it would keep
 /// a journal file for a few of them.

@@ -11,6 +11,8 @@ use crate::spill::Garbage;
 
 /// Without garbage, the task looks for work this many times less often.
 const QUIET_FACTOR: u32 = 30;
+/// With much garbage, it looks this many times more often.
+const SOON_SHARE: u32 = 4;
 
 /// Runs the task until it is dropped. There is one such task per shard.
 pub(crate) async fn run(shared: Rc<SharedStorage>) {
@@ -21,8 +23,13 @@ pub(crate) async fn run(shared: Rc<SharedStorage>) {
             Ok(true) => rt::yield_if_needed().await,
             Ok(false) if shared.spill.is_empty() => turned.await,
             Ok(false) => {
-                let factor = if Garbage::exists(&shared.spill) { 1 } else { QUIET_FACTOR };
-                _ = rt::timeout(shared.config.erase_within_min.saturating_mul(factor), turned).await;
+                let least = shared.config.erase_within_min;
+                let wait = match Garbage::exists(&shared.spill) {
+                    true if Garbage::work(&shared.spill) > least / SOON_SHARE => least / SOON_SHARE,
+                    true => least,
+                    false => least.saturating_mul(QUIET_FACTOR),
+                };
+                _ = rt::timeout(wait, turned).await;
             }
             Err(error) => {
                 let text = Some(error.to_string());
@@ -42,18 +49,20 @@ async fn step(shared: &SharedStorage) -> Result<bool, SegmentError> {
     let (files, journal) = (&shared.spill, &shared.journal);
     let adopted = files.adopt_released(journal).await;
     let removed = files.remove_unused(journal).await;
-    let (erase_before, _) = shared.erasures.of_shared_files();
-    if !Garbage::is_due(files, erase_before) {
+    let work = Garbage::work(files);
+    if !Garbage::is_due(files, shared.erasures.of_shared_files(work)) {
         shared.erasures.on_shared_files_erased();
         return adopted.and(removed).map(|()| false);
     }
     // A spill in progress may refer to bytes that no extent has yet.
     let turn = shared.drains.acquire(1).await;
-    let Some(garbage) = Garbage::take(files, journal, erase_before) else { return Ok(true) };
+    let Some(garbage) = Garbage::take(files, journal, shared.erasures.of_shared_files(work)) else {
+        return Ok(true);
+    };
     drop(turn);
     if !rt::planted!("erase an extent before its checkpoint is durable") {
         journal.flush_before(garbage.durable_at()).await;
     }
-    let hurry_at = || files.is_space_short().then(rt::now).or(shared.erasures.of_shared_files().1);
+    let hurry_at = || files.is_space_short().then(rt::now).or(shared.erasures.of_shared_files(work).hurry_at);
     garbage.erase(files, &journal.pace, &hurry_at).await.map(|()| true)
 }

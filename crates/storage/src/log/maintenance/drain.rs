@@ -49,6 +49,11 @@ impl Drainer<'_> {
         self.log.state().tail.cost()
     }
 
+    /// Returns about how many bytes of the tail a drain writes. Early frames are in place already.
+    pub(crate) fn bytes_to_write(self) -> u64 {
+        if self.log.has_backlog() || self.log.early_writer().has_frames() { 0 } else { self.tail_cost() }
+    }
+
     /// Returns the time since the tail was empty or has lost entries.
     pub(crate) fn tail_age(self) -> Duration {
         self.log.state().growing_since.elapsed()

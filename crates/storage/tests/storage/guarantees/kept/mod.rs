@@ -272,6 +272,62 @@ fn deleted_records_leave_kept_files_in_time() {
     });
 }
 
+/// Returns the operations that erase every other log from kept files with `extent_bytes`, on a disk
+/// with this `latency`. Fails unless that is done in time.
+fn erase_alternating_logs(extent_bytes: u64, latency: Duration) -> u64 {
+    let test = move || async move {
+        let (_dir, storage, _) = open_with(StorageConfig { extent_bytes, ..config() }).await.expect("it opens");
+        let logs = create(&storage, LOGS, &log_config()).await;
+        write(&storage, &logs, 3 * ROUNDS).await;
+        for replica in [1, 3, 5, 7] {
+            storage.remove_log(ReplicaId(replica)).await.expect("it is removed");
+        }
+        let writes = || rt::stats().disk(rt::IoClass::Background).writes;
+        let before = writes();
+        rt::sim::with_disk(|disk| disk.set_faults(DiskFaults { latency, ..DiskFaults::default() }));
+        rt::sleep(WITHIN).await;
+        let writes = writes() - before;
+        rt::sim::with_disk(|disk| disk.set_faults(DiskFaults::default()));
+        assert_eq!((find("<001 ").await, find("<007 ").await), (vec![], vec![]));
+        assert_eq!(served(&logs[1]).await.len() as i64, 3 * ROUNDS);
+        writes
+    };
+    sim(1, disk()).run(test).finished()
+}
+
+#[test]
+fn short_gaps_share_their_writes() {
+    let writes = erase_alternating_logs(1 << 20, Duration::from_millis(1));
+    assert!(writes < 150, "{writes} writes for 1,200 batches");
+}
+
+/// The work takes more than half of the time for erasure.
+#[test]
+fn much_garbage_is_erased_in_time_on_a_slow_disk() {
+    assert!(erase_alternating_logs(1 << 20, Duration::from_millis(16)) > 0);
+}
+
+/// The tails of logs with equal loads become due together.
+#[test]
+fn drains_give_way_to_producers() {
+    run(async || {
+        let config = StorageConfig { kept_bytes_max: 0, ..StorageConfig::new("/data") };
+        let config = StorageConfig { drain_bytes: 512 << 10, early_write_bytes_min: u64::MAX, ..config };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        let logs = create(&storage, 100, &log_config()).await;
+        let written = || rt::stats().disk(rt::IoClass::Raft).write_bytes;
+        let mut most = 0;
+        for log in logs.chunks(5).cycle().take(20 * 30) {
+            let before = written();
+            write(&storage, log, 1).await;
+            rt::sleep(Duration::from_millis(5)).await;
+            most = most.max(written() - before);
+        }
+        let drained = storage.stats().drain.bytes;
+        assert!(drained > 6 << 20 && most < 500_000, "{most} of {drained} bytes between two commits");
+    });
+}
+
 #[test]
 fn deleted_records_leave_the_spill_files_of_slow_logs_in_time() {
     run(async || {
@@ -571,5 +627,5 @@ fn zeros_at_first(has_producers: bool) -> u64 {
 #[test]
 fn zeros_for_the_journal_give_way_to_producers() {
     let (alone, beside) = (zeros_at_first(false), zeros_at_first(true));
-    assert!(alone > 15 << 20 && (4 << 20..13 << 20).contains(&beside), "{alone} alone, {beside} beside producers");
+    assert!(alone > 15 << 20 && (1 << 20..4 << 20).contains(&beside), "{alone} alone, {beside} beside producers");
 }

@@ -1,0 +1,66 @@
+//! Spreads the writes of a round of the drain over time.
+//!
+//! Under an even load, the tails of all logs become due together. Commits would wait behind their
+//! writes if these were issued at once.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use ailurus_rt::{self as rt, Instant};
+
+use crate::Log;
+use crate::log::budget::Hold;
+use crate::shared::SharedStorage;
+
+/// A round takes at most the time in which its entries have arrived, divided by this number. So the
+/// drain keeps up with any load.
+const AGE_SHARE: u32 = 2;
+/// A round takes at most [`crate::StorageConfig::drain_idle`] divided by this number, because other
+/// work on its logs waits for it.
+const IDLE_SHARE: u32 = 5;
+/// A rest below that maximum divided by this number is not worth a timer.
+const RESTS_MAX: u32 = 1000;
+
+/// The schedule of one round.
+pub(super) struct Spread {
+    /// The time at which the next write is due.
+    due: Instant,
+    /// The time that is left for `bytes`.
+    time: Duration,
+    bytes: u64,
+}
+
+impl Spread {
+    /// Returns a schedule without rests.
+    pub(super) fn none() -> Self {
+        Spread { due: Instant::ZERO, time: Duration::ZERO, bytes: 0 }
+    }
+
+    /// Returns the schedule for the tails of `logs`.
+    pub(super) fn of(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)]) -> Self {
+        let sizes = || logs.iter().map(|(log, _)| (log.drainer().bytes_to_write(), log));
+        let bytes = sizes().map(|(bytes, _)| bytes).sum();
+        let age = sizes().max_by_key(|(bytes, _)| *bytes).map_or(Duration::ZERO, |(_, log)| log.drainer().tail_age());
+        let time = shared.journal.pace.time_for(bytes).min(age / AGE_SHARE).min(shared.config.drain_idle / IDLE_SHARE);
+        Spread { due: rt::now(), time, bytes }
+    }
+
+    /// Waits until the write of `log` is due, or the round has become urgent.
+    pub(super) async fn until_due(&mut self, shared: &SharedStorage, log: &Rc<Log>) {
+        if self.bytes == 0 {
+            return;
+        }
+        let is_urgent = || {
+            let is_awaited = shared.drains.waiting() > 0 || shared.journal.is_closed();
+            (is_awaited || shared.is_pressed() || shared.is_full()).then_some(())
+        };
+        let rest = self.due - rt::now();
+        if rest > shared.config.drain_idle / IDLE_SHARE / RESTS_MAX {
+            rt::rare!("storage: a drain gives way to producers");
+            _ = rt::timeout(rest, shared.journal.turned().until(is_urgent)).await;
+        }
+        let bytes = log.drainer().bytes_to_write().min(self.bytes);
+        let share = self.time.mul_f64(bytes as f64 / self.bytes as f64).min(self.time);
+        *self = Spread { due: self.due + share, time: self.time - share, bytes: self.bytes - bytes };
+    }
+}

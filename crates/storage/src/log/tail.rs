@@ -25,6 +25,8 @@ use crate::position::LogPosition;
 use crate::segment::format::frame::FRAME_HEADER_LEN;
 use crate::segment::{FrameBody, SegmentFrame};
 
+/// A search tries this many of the last entries before it bisects.
+const RECENT_ENTRIES: usize = 4;
 /// Estimated memory of an entry in addition to its payload, in bytes: the frame, the handle, and
 /// its share of the queue.
 const ENTRY_OVERHEAD: u64 = 128;
@@ -338,7 +340,16 @@ impl Tail {
     /// Returns the position in the queue of the first entry that ends after `offset`. Control
     /// entries at `offset` itself are before this position.
     pub(crate) fn place_of(&self, offset: Offset) -> usize {
-        self.entries.partition_point(|entry| entry.end_offset <= offset)
+        self.count_from_back(|entry| entry.end_offset <= offset)
+    }
+
+    /// Returns the number of the first entries, which are those for which `is_before` holds. It
+    /// tries the last ones first, where commits and consumers usually are.
+    fn count_from_back(&self, is_before: impl Fn(&TailEntry) -> bool) -> usize {
+        match self.entries.iter().rev().take(RECENT_ENTRIES).position(&is_before) {
+            Some(after) => self.entries.len() - after,
+            None => self.entries.partition_point(is_before),
+        }
     }
 
     /// Returns the frames of the entries that end at or before `upto`.
@@ -354,7 +365,7 @@ impl Tail {
 
     /// Returns the cost of the entries that end after `index`, in bytes.
     pub(crate) fn cost_after(&self, index: Index) -> u64 {
-        let upto = self.entries.partition_point(|entry| entry.last <= index);
+        let upto = self.count_from_back(|entry| entry.last <= index);
         match (upto.checked_sub(1), self.entries.back()) {
             (Some(place), Some(last)) => last.cost_until_end - self.entries[place].cost_until_end,
             _ => self.cost,
@@ -373,7 +384,7 @@ impl Tail {
 
     /// Returns the bytes that the entries after `index` will take in a segment.
     pub(crate) fn encoded_len_after(&self, index: Index) -> u64 {
-        let count = self.entries.len() - self.entries.partition_point(|entry| entry.last <= index);
+        let count = self.entries.len() - self.count_from_back(|entry| entry.last <= index);
         self.cost_after(index) - count as u64 * (ENTRY_OVERHEAD - FRAME_HEADER_LEN as u64)
     }
 

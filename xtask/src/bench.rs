@@ -114,7 +114,7 @@ const BENCHMARKS: [Benchmark; 14] = [
     Benchmark {
         name: "flame",
         minutes: 4,
-        about: "a flame graph of the broker under the workload `cpu`",
+        about: "a flame graph of the broker with large batches",
         program: Program::Script("bench/flame"),
     },
     Benchmark {

@@ -109,8 +109,8 @@ impl Erasures {
             .update(|(before, at)| (before.max(commit + 1), Some(at.map_or(hurry_at, |at| at.min(hurry_at)))));
     }
 
-    /// Returns the deadlines for the garbage in shared files, if the erasure of their dropped extents
-    /// may take the time `work`. That much earlier it begins, and ends its rests.
+    /// Returns the deadlines for the garbage in shared files, if erasing their dropped extents may
+    /// take the time `work`. The erasure begins, and ends its rests, that much earlier.
     pub(crate) fn of_shared_files(&self, work: Duration) -> SharedDeadlines {
         let ((before, hurry_at), deadlines) = (self.shared_files.get(), self.journal.borrow());
         let near = &deadlines[..deadlines.partition_point(|(_, due)| *due < rt::now() + work)];

@@ -22,7 +22,6 @@
 //! - [`config`], [`entry`], [`position`], [`error`], `disk_error`: the basic types.
 //! - `cursor`, `pages`, [`background`]: decoding binary formats, the bytes of a direct write, and
 //!   the memory for reading stored records in the background.
-//! - `interval`: the waits of periodic tasks.
 //! - [`journal`]: the journal, which has each new entry or a reference to it.
 //! - [`segment`]: the segment files, where entries are stored permanently.
 //! - `spill`: entries of many logs in shared files, until they are deleted or moved to segments.
@@ -42,7 +41,6 @@ mod disk_error;
 mod entry;
 mod erasures;
 mod error;
-mod interval;
 mod journal;
 mod log;
 mod logs;

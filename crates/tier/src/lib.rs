@@ -21,35 +21,30 @@
 //!
 //! This crate knows neither replicas nor settings. `docs/formats/tier.md` has the formats.
 //!
-//! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `cache` and `tree` read
+//! Reading order: `names`, `row`, `root`, `block`; `object` writes them; `reading` and `tree` read
 //! them; `plan` decides about uploads, and `compaction` about passes; `cut` ends a list at a time;
 //! `position` compares lists; `unlisted` reads objects without one, and `rebuild` makes one from
-//! them; `quota` limits reads, `streams` sizes their read-ahead, and `loan` has further memory for
-//! it. `damage` checks a list, and has the parts of a repair.
+//! them. `damage` checks a list, and has the parts of a repair.
 
 mod block;
-mod cache;
 mod compaction;
 mod cut;
 mod damage;
 mod error;
-mod loan;
 mod names;
 mod object;
 mod plan;
 mod position;
-mod quota;
+mod reading;
 mod rebuild;
 mod root;
 mod row;
-mod streams;
 #[cfg(test)]
 mod tests;
 mod tree;
 mod unlisted;
 
 pub use block::{RemoteBatch, RemoteBlock};
-pub use cache::SectionCache;
 pub use compaction::CompactionRules;
 pub use cut::TierCut;
 pub use damage::{
@@ -57,12 +52,13 @@ pub use damage::{
     verify,
 };
 pub use error::{TierDamage, TierError};
-pub use loan::LoanClaim;
 pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
 pub use plan::{SHARED_TIME_MAX_MS, UploadFacts, UploadKind, UploadRules};
 pub use position::ListPosition;
-pub use quota::ByteQuota;
+pub use reading::cache::SectionCache;
+pub use reading::loan::LoanClaim;
+pub use reading::quota::ByteQuota;
 pub use rebuild::{ListBuilder, ListDraft};
 pub use root::{TierCompaction, TierRoot};
 pub use row::TierRow;

@@ -8,9 +8,9 @@ use ailurus_rt as rt;
 use bytes::Bytes;
 
 use crate::block::RemoteBlock;
-use crate::cache::SectionCache;
 use crate::error::TierError;
 use crate::names::ObjectName;
+use crate::reading::cache::SectionCache;
 use crate::root::TierRoot;
 use crate::row::{BLOCK_HEIGHT, SEGMENT_HEIGHT, TierRow, decode_rows, recount};
 

@@ -8,7 +8,7 @@ use crate::calls::crossing::Return;
 use crate::calls::lane::LANES;
 use crate::calls::ring::Padded;
 use crate::config::RuntimeConfig;
-use crate::fs::reclaim::ReclaimBacklog;
+use crate::fs::reclaim_backlog::ReclaimBacklog;
 use crate::fs::space::SpaceLimit;
 use crate::reactor::pinning::state::AtomicPinState;
 use crate::reactor::shard::Shard;

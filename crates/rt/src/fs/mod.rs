@@ -13,7 +13,8 @@ pub(crate) mod disk_queue;
 pub mod file;
 mod file_system;
 pub(crate) mod rationing;
-pub(crate) mod reclaim;
+mod reclaim;
+pub(crate) mod reclaim_backlog;
 pub(crate) mod space;
 
 pub use file_system::{FileSystem, Medium, Volume};

@@ -9,10 +9,10 @@ use ailurus_rt as rt;
 use super::round::{FULL_RETRY, ROUND_FACTOR, count_for_round, drain_gently, drain_together};
 use super::spill;
 use crate::Log;
-use crate::interval;
 use crate::log::budget::Hold;
 use crate::logs::ShardLogs;
 use crate::shared::SharedStorage;
+use crate::shared::interval;
 
 /// Tails that are too large together are drained by [`crate::StorageConfig::drain_bytes`] divided
 /// by this number beyond their excess. Each round sorts all logs, and with thousands of small

@@ -7,9 +7,9 @@ use ailurus_rt as rt;
 
 use super::round::drain_together;
 use crate::Log;
-use crate::interval;
 use crate::logs::ShardLogs;
 use crate::shared::SharedStorage;
+use crate::shared::interval;
 
 /// Maximum number of overdue logs that are drained together. They share a flush. Until it has
 /// ended, no other log of the shard is drained, although producers may wait for that.

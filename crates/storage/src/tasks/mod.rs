@@ -3,7 +3,7 @@
 //!
 //! Modules in reading order:
 //! - [`drain`]: moves entries from tails to segments, and frees journal files. [`round`] writes and
-//!   flushes several logs, `spread` paces that, and `spill` is the part that writes extents instead.
+//!   flushes several logs, `spread` paces that, and `spill` writes extents instead.
 //! - [`gather`]: moves old extents to segments. [`sweeper`] frees their files.
 //! - [`housekeeping`]: the check of free disk space, retention and compaction.
 //! - [`eraser`]: erases deleted records from the files that stay.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use ailurus_model::Offset;
 use ailurus_rt as rt;
 
-use super::spread::Spread;
+use super::spread::RoundSchedule;
 use crate::Log;
 use crate::disk_error::disk_failed;
 use crate::log::budget::Hold;
@@ -48,7 +48,7 @@ const ROUND_LOGS_MAX: usize = 256;
 type Written = Result<Option<(Drained, Vec<rt::File>)>, SegmentError>;
 
 /// Makes the schedule of a round when it begins.
-type Schedule = fn(&SharedStorage, &[(Rc<Log>, Hold)]) -> Spread;
+type Scheduler = fn(&SharedStorage, &[(Rc<Log>, Hold)]) -> RoundSchedule;
 
 /// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
 /// nothing could be drained. A log with a [backlog](Log::has_backlog) only closes a segment that is
@@ -97,15 +97,15 @@ fn count_with(logs: &[(Rc<Log>, Hold)], bytes: u64, step_bytes: u64) -> usize {
 /// Like [`drain_together`], with a choice for the hold of each log. A log with a backlog drains
 /// extents of `step_bytes`.
 pub(super) async fn drain_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64) -> bool {
-    run_round(shared, logs, step_bytes, |_, _| Spread::none()).await
+    run_round(shared, logs, step_bytes, |_, _| RoundSchedule::none()).await
 }
 
 /// Like [`drain_round`] for tails, and gives way to producers while memory is not short.
 pub(super) async fn drain_gently(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)]) -> bool {
-    run_round(shared, logs, 0, Spread::of).await
+    run_round(shared, logs, 0, RoundSchedule::of).await
 }
 
-async fn run_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64, schedule: Schedule) -> bool {
+async fn run_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64, schedule: Scheduler) -> bool {
     if logs.is_empty() {
         return false;
     }

@@ -22,7 +22,7 @@ const IDLE_SHARE: u32 = 5;
 const RESTS_MAX: u32 = 1000;
 
 /// The schedule of one round.
-pub(super) struct Spread {
+pub(super) struct RoundSchedule {
     /// The time at which the next write is due.
     due: Instant,
     /// The time that is left for `bytes`.
@@ -30,10 +30,10 @@ pub(super) struct Spread {
     bytes: u64,
 }
 
-impl Spread {
+impl RoundSchedule {
     /// Returns a schedule without rests.
     pub(super) fn none() -> Self {
-        Spread { due: Instant::ZERO, time: Duration::ZERO, bytes: 0 }
+        RoundSchedule { due: Instant::ZERO, time: Duration::ZERO, bytes: 0 }
     }
 
     /// Returns the schedule for the tails of `logs`.
@@ -42,7 +42,7 @@ impl Spread {
         let bytes = sizes().map(|(bytes, _)| bytes).sum();
         let age = sizes().max_by_key(|(bytes, _)| *bytes).map_or(Duration::ZERO, |(_, log)| log.drainer().tail_age());
         let time = shared.journal.pace.time_for(bytes).min(age / AGE_SHARE).min(shared.config.drain_idle / IDLE_SHARE);
-        Spread { due: rt::now(), time, bytes }
+        RoundSchedule { due: rt::now(), time, bytes }
     }
 
     /// Waits until the write of `log` is due, or the round has become urgent.
@@ -61,6 +61,6 @@ impl Spread {
         }
         let bytes = log.drainer().bytes_to_write().min(self.bytes);
         let share = self.time.mul_f64(bytes as f64 / self.bytes as f64).min(self.time);
-        *self = Spread { due: self.due + share, time: self.time - share, bytes: self.bytes - bytes };
+        *self = RoundSchedule { due: self.due + share, time: self.time - share, bytes: self.bytes - bytes };
     }
 }

@@ -3,8 +3,8 @@
 use ailurus_model::Offset;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
-use crate::cache::SectionCache;
 use crate::error::{TierDamage, TierError};
+use crate::reading::cache::SectionCache;
 use crate::root::TierRoot;
 use crate::row::{SEGMENT_HEIGHT, TierRow};
 use crate::tree::TierTree;

@@ -6,9 +6,9 @@ use std::ops::Range;
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
-use crate::cache::is_refused_alone;
 use crate::error::TierError;
 use crate::names::ObjectName;
+use crate::reading::cache::is_refused_alone;
 use crate::root::TierRoot;
 use crate::row::{SEGMENT_HEIGHT, TierRow, recount};
 use crate::tree::TierTree;

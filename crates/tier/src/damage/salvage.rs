@@ -10,7 +10,7 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use bytes::Bytes;
 
 use crate::block::{COUNT_BYTES, RemoteBatch};
-use crate::cache::is_refused_alone;
+use crate::reading::cache::is_refused_alone;
 use crate::root::TierRoot;
 use crate::row::{BLOCK_HEIGHT, TierRow};
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use ailurus_model::Offset;
 use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 
-use crate::cache::SectionCache;
 use crate::error::{TierDamage, TierError};
+use crate::reading::cache::SectionCache;
 use crate::root::TierRoot;
 use crate::row::TierRow;
 use crate::tree::TierTree;

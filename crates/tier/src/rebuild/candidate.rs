@@ -6,8 +6,8 @@ use std::rc::Rc;
 use ailurus_model::{Offset, Term, TopicIdPartition};
 use ailurus_rt::{self as rt, ObjectStoreError};
 
-use crate::cache::SectionCache;
 use crate::error::TierError;
+use crate::reading::cache::SectionCache;
 use crate::root::TierRoot;
 use crate::row::TierRow;
 use crate::tree::TierTree;

@@ -7,10 +7,10 @@ use ailurus_model::{Offset, Term};
 use ailurus_rt as rt;
 
 use super::candidate::root_of;
-use crate::cache::SectionCache;
 use crate::error::TierError;
 use crate::names::ObjectName;
 use crate::object::{ObjectSizes, RemoteSegmentBuilder, own_object};
+use crate::reading::cache::SectionCache;
 use crate::root::{TierCompaction, TierRoot};
 use crate::row::{SEGMENT_HEIGHT, TierRow, recount};
 use crate::tree::TierTree;

@@ -25,7 +25,7 @@ use self::candidate::{Coverage, ListCandidate, contested};
 pub use self::draft::ListDraft;
 use self::draft::ListPiece;
 use self::path::ListStep;
-use crate::cache::SectionCache;
+use crate::reading::cache::SectionCache;
 use crate::root::TierRoot;
 use crate::row::TierRow;
 

@@ -5,6 +5,8 @@
 //! Every log holds a reference to it. It does not know the logs: a log reports by how much its own
 //! numbers changed, and this module adds them up.
 
+pub(crate) mod interval;
+
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -16,7 +18,6 @@ use ailurus_rt as rt;
 
 use crate::config::StorageConfig;
 use crate::erasures::Erasures;
-use crate::interval;
 use crate::journal::Journal;
 use crate::offline::OfflineReports;
 use crate::segment::SegmentShard;

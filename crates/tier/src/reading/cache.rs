@@ -21,11 +21,11 @@ use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use bytes::Bytes;
 
 use crate::error::{TierDamage, TierError};
-use crate::loan::{LoanClaim, MemoryLoan};
 use crate::names::{OWNER_FOLDER, ObjectName};
-use crate::quota::ByteQuota;
+use crate::reading::loan::{LoanClaim, MemoryLoan};
+use crate::reading::quota::ByteQuota;
+use crate::reading::streams::BlockStreams;
 use crate::row::{BLOCK_HEIGHT, ObjectSection, TierRow};
-use crate::streams::BlockStreams;
 
 /// Time for which a section that nobody has read is not evicted.
 const KEEP_TIME: Duration = Duration::from_secs(2);

@@ -20,6 +20,7 @@ const GAINS: &[LevelGain] = &[
     (FormatLevel::SECOND, "the patterns of groups and telemetry can be larger, and use all syntax of RE2/J"),
     (FormatLevel::THIRD, "small batches of a busy shard stay in the journal file in which they were flushed"),
     (FormatLevel::THIRD, "thousands of slow partitions share files for their recent records"),
+    (FormatLevel::THIRD, "a commit with large batches waits for one flush instead of two"),
 ];
 
 /// The state of an upgrade.

@@ -422,7 +422,13 @@ pub(crate) async fn recover_journal(
     };
     let (damage, commit) = match read(None).await? {
         (Scanned { in_doubt: Some(commit), .. }, _, Err(RebuildError::Differs(damage))) => (damage, commit),
-        (scanned, journaled, logs) => return Ok(RecoveredJournal { scanned, journaled, logs: logs? }),
+        (scanned, journaled, logs) => {
+            let logs = logs?;
+            if scanned.in_doubt.is_some() && !rt::planted!("forget to flush referenced batches at a start") {
+                rewrite_referenced(config, &logs).await?;
+            }
+            return Ok(RecoveredJournal { scanned, journaled, logs });
+        }
     };
     // If a reference of an earlier commit differs, it differs without the last commit too.
     let (scanned, journaled, logs) = match read(Some(commit.number)).await {
@@ -459,6 +465,16 @@ async fn add_referenced_parts(
         }
     }
     Ok(scanned)
+}
+
+/// Stores the referenced batches of `logs` again, because their last flush may have failed.
+async fn rewrite_referenced(config: &StorageConfig, logs: &RecoveredLogs) -> Result<(), StorageError> {
+    for found in logs.iter().filter_map(|(_, found)| found.as_ref().ok()) {
+        let Some(end) = found.early_end else { continue };
+        let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
+        crate::segment::rewrite_early(&dir, &segment_checkpoint(&dir, found)?, end, config.direct_io).await?;
+    }
+    Ok(())
 }
 
 /// Returns the logs that `collector` has found in the journals below `dir`, with all their entries.

@@ -16,7 +16,7 @@
 //! 2. If the flush of a segment fails, the commit is *revoked*: its first block is durably
 //!    overwritten with zeros. Then it is written again, with the batches of this segment.
 //! 3. A start revokes a last commit that lacks batches, before it changes a segment. Otherwise it
-//!    flushes the segments, so rule 1 holds for the commits of the new process too.
+//!    writes and flushes the batches again, so rule 1 holds for the commits of the new process too.
 //!
 //! Damage to the batches of the last commit would pass as an incomplete write, as damage to its
 //! own blocks does. So another commit follows within [`PROOF_AFTER`], and proves the flush.

@@ -70,7 +70,7 @@ pub use shard::{BLOCK, SegmentLimits, SegmentShard};
 pub use write::append::SegmentWriter;
 pub(crate) use write::append::{DrainRound, FrameOrigin, UnflushedFrames};
 pub(crate) use write::blocks::BlockWriter;
-pub(crate) use write::early::read_early;
+pub(crate) use write::early::{read_early, rewrite_early};
 pub(crate) use write::roll::TailFacts;
 
 #[cfg(test)]

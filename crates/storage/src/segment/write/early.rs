@@ -24,7 +24,7 @@ use crate::segment::format::checkpoint::SegmentCheckpoint;
 use crate::segment::format::frame::SegmentFrame;
 use crate::segment::list::{EarlyEnd, Growing};
 use crate::segment::read::walker::{OffsetSpan, Walk, Walker};
-use crate::segment::{LogPosition, SegmentError};
+use crate::segment::{BLOCK, LogPosition, SegmentError};
 
 /// The size of the reads of [`read_early`] in bytes.
 const READ_BYTES: usize = 256 << 10;
@@ -105,7 +105,7 @@ impl<'a> EarlyFrames<'a> {
 }
 
 /// Reads the first `count` frames after `checkpoint` from its growing segment in `dir`. Returns
-/// them and their end. Flushes them first, because a killed process may have left them in a cache.
+/// them and their end.
 ///
 /// # Errors
 /// [`SegmentError::Corrupt`] if the file has other bytes after the checkpoint's end, as it may
@@ -129,9 +129,6 @@ pub(crate) async fn read_early(
     if limit < growing.summary.bytes {
         return Err(missing(&format!("the checkpoint has {} bytes of {}", growing.summary.bytes, growing.name.log())));
     }
-    if !rt::planted!("forget to flush referenced batches at a start") {
-        file.sync_data(IoClass::Raft).await.map_err(SegmentError::io("flush", &path))?;
-    }
     let mut walker = Walker::new(Walk {
         file,
         path: path.clone(),
@@ -150,6 +147,37 @@ pub(crate) async fn read_early(
     };
     let index = frames.last().map_or(checkpoint.end.index, |frame| frame.header().end().index);
     Ok((frames, EarlyEnd { index, bytes: walker.position() }))
+}
+
+/// Writes the early frames that [`read_early`] has found up to `end` again, and flushes them. A
+/// killed process may have left them in a cache. If its flush has failed, another flush alone would
+/// not store them.
+///
+/// # Errors
+/// [`SegmentError::Io`].
+pub(crate) async fn rewrite_early(
+    dir: &Path,
+    checkpoint: &SegmentCheckpoint,
+    end: EarlyEnd,
+    direct: bool,
+) -> Result<(), SegmentError> {
+    let growing = checkpoint.growing.as_ref().expect("early frames are in the growing segment");
+    let path = dir.join(growing.name.log());
+    let rewrite = async {
+        let file = File::open(&path, OpenOptions { direct, write: true, ..OpenOptions::default() }).await?;
+        let blocks = growing.summary.bytes / BLOCK * BLOCK..end.bytes.next_multiple_of(BLOCK);
+        for at in blocks.clone().step_by(READ_BYTES).filter(|_| !rt::planted!("repeat a failed flush at a start")) {
+            let mut bytes = file.read_range(IoClass::Raft, at..blocks.end.min(at + READ_BYTES as u64)).await?;
+            let len = bytes.len();
+            bytes.set_len(len.next_multiple_of(file.alignment()));
+            bytes[len..].fill(0);
+            file.write_at(IoClass::Raft, at, bytes).await.0?;
+        }
+        // The failed flush may also have dropped the size, which is stored only if it changes.
+        file.set_len(file.len().await?.next_multiple_of(BLOCK) + BLOCK).await?;
+        file.sync_data(IoClass::Raft).await
+    };
+    rewrite.await.map_err(SegmentError::io("write", &path))
 }
 
 async fn read_frames(walker: &mut Walker, count: usize) -> Result<Vec<SegmentFrame>, SegmentError> {

@@ -232,3 +232,33 @@ fn a_commit_that_is_written_again_must_be_revoked() {
     assert!((0..10).all(|seed| run(seed, None).is_ok()));
     assert!((0..10).any(|seed| run(seed, Some("write a commit again without revoking it")).is_err()));
 }
+
+/// Like [`keeps_what_a_start_has_found`], and the flush of the segment fails before the kill.
+fn keeps_batches_whose_flush_has_failed(seed: u64, bug: Option<&'static str>) -> bool {
+    let mut sim = sim(seed, DiskFaults { latency: Duration::from_millis(1), ..DiskFaults::default() });
+    bug.inspect(|bug| sim.plant(bug));
+    sim.run(|| async {
+        let (_dir, storage, _) = open_with(config()).await.expect("it opens");
+        let log = busy_log(&storage, 1, 70_000).await;
+        busy_log(&storage, 2, 70_000).await;
+        rt::sleep(Duration::from_secs(1)).await;
+        rt::sim::with_disk(|disk| disk.fail_nth(DiskOp::Flush, 0));
+        append(&log, 10_000);
+        while !log.failed() {
+            assert!(log.end_offset() == Offset(2) && storage.stats().journal.unflushed_bytes > 0, "no flush fails");
+            rt::sleep(Duration::from_micros(100)).await;
+        }
+    });
+    let found = start(&mut sim, 1).expect("it opens");
+    sim.crash();
+    start(&mut sim, 1).is_ok_and(|again| again == found)
+}
+
+#[test]
+fn a_start_stores_the_batches_whose_flush_has_failed() {
+    for seed in 0..40 {
+        assert!(keeps_batches_whose_flush_has_failed(seed, None), "seed {seed}");
+    }
+    let bug = "repeat a failed flush at a start";
+    assert!(!(0..200).all(|seed| keeps_batches_whose_flush_has_failed(seed, Some(bug))), "no seed has noticed: {bug}");
+}

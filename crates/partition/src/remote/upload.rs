@@ -137,11 +137,11 @@ impl PartitionUpload {
         Ok(segment)
     }
 
-    /// Lets the log's cache treat the uploads as a consumer: it keeps the batches from `to` on, and
+    /// Lets a small cache treat the uploads as a consumer: it keeps the batches from `to` on, and
     /// releases earlier ones. Otherwise uploads would read from the disk, and evict other batches.
     fn note_read(&self, from: Offset, to: Offset) {
         if from < to {
-            self.partition.replica().log().reader().note_consumer(from, to);
+            self.partition.replica().log().reader().note_upload(from, to);
         }
     }
 

@@ -110,6 +110,14 @@ impl<'a> LogReader<'a> {
         self.log.segments().reader().note_consumer(from, to, self.log.drained().offset);
     }
 
+    /// Like [`LogReader::note_consumer`] for an upload. A large cache ignores it, because it keeps
+    /// the batches for longer if no consumer has read them.
+    pub fn note_upload(self, from: Offset, to: Offset) {
+        if !self.log.shared().segments.cache.borrow().is_large() {
+            self.note_consumer(from, to);
+        }
+    }
+
     /// Records that consumers may come for the batches before `end`, because this replica has
     /// appended them as the leader. A large cache keeps them for minutes after they were drained.
     pub fn offer_until(self, end: Offset) {

@@ -109,6 +109,7 @@ fn a_large_cache_keeps_the_batches_of_a_leader_for_a_consumer_that_comes_minutes
         for _ in 0..8 {
             write_and_drain(&storage, &log).await;
         }
+        log.reader().note_upload(from, log.end_offset());
         rt::sleep(Duration::from_secs(240)).await;
         consume(&log, from).await;
         assert_eq!(storage.stats().cache.misses, 0);

@@ -7,6 +7,8 @@ use std::time::Duration;
 
 /// The waiting files take at most the free space divided by this number.
 const SPACE_SHARE: u64 = 4;
+/// Their maximum size on any disk. A stop frees them at once, and must not take long.
+const BYTES_MAX: u64 = 32 << 30;
 /// They take at most the limit of descriptors divided by this number.
 const DESCRIPTORS_SHARE: u64 = 32;
 /// The maximum number of waiting files, whatever that limit is.
@@ -42,7 +44,7 @@ impl ReclaimBacklog {
     /// Returns the used part of the tighter limit, or `None` if the limit is exceeded or unknown.
     pub(super) fn fill(&self, fd: &OwnedFd) -> Option<f64> {
         let about = rustix::fs::fstatvfs(fd).ok()?;
-        let bytes_max = about.f_bavail.saturating_mul(about.f_frsize) / SPACE_SHARE;
+        let bytes_max = (about.f_bavail.saturating_mul(about.f_frsize) / SPACE_SHARE).min(BYTES_MAX);
         let descriptors = rustix::process::getrlimit(rustix::process::Resource::Nofile).current.unwrap_or(u64::MAX);
         let files_max = (descriptors / DESCRIPTORS_SHARE).min(FILES_MAX);
         let (bytes, files) = (self.bytes.load(Relaxed), self.files.load(Relaxed));

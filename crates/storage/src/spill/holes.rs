@@ -1,10 +1,9 @@
 //! Erases the *garbage* of a shared file: all records that no extent has any more, or ever had.
 //!
 //! Long ranges of whole blocks become holes. All other garbage is overwritten with zeros, and
-//! neighbours share a read and a write. So however garbage and records alternate, an erasure costs
-//! about one pass over the file at most. A crash during such a write loses nothing, because the
-//! other bytes are the same in both versions. Nothing is flushed: after a start, all files count as
-//! having garbage.
+//! neighbours share a read and a write. So an erasure costs at most one pass over the file. A crash
+//! during such a write loses nothing, because the other bytes are the same in both versions.
+//! Nothing is flushed: after a start, all files count as having garbage.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -30,9 +29,8 @@ const REMEMBERED_MAX: usize = 4096;
 /// Unless space is short, a hole has at least [`crate::StorageConfig::extent_bytes`] divided by
 /// this number. A shorter one and its two edges would cost more than one write of zeros.
 const HOLE_SHARE: u64 = 8;
-/// A shard on a slow disk can rewrite this many times [`crate::StorageConfig::drain_bytes`] in a
-/// second.
-const REWRITE_FACTOR: u64 = 8;
+/// A slow disk rewrites this many times [`crate::StorageConfig::drain_bytes`] in a second.
+const REWRITE_FACTOR: u64 = 16;
 /// An erasure begins ahead of its time only if the file has lost no extent for
 /// [`crate::StorageConfig::erase_within_min`] divided by this number. The partitions of a topic are
 /// removed one after the other, and may leave the file unused.
@@ -42,6 +40,8 @@ const SETTLED_SHARE: u32 = 2;
 pub(crate) struct Garbage {
     file: GarbageFile,
     age: GarbageAge,
+    /// See [`SharedFile::dropped_at`].
+    dropped_at: Option<rt::Instant>,
     durable_at: u64,
     /// The spill files whose extents may have bytes in the file, each with the rows that are owned.
     users: Vec<(Rc<SpillFile>, Vec<bool>)>,
@@ -78,17 +78,18 @@ impl Garbage {
         first.and_then(|file| file.shared().garbage.get()).is_some_and(|age| !age.has_failed)
     }
 
-    /// Returns the time that a slow disk may need to erase all dropped extents.
-    pub(crate) fn work(files: &SpillFiles) -> Duration {
+    /// Returns the time that a slow disk may need to erase all dropped extents, if its other
+    /// `shards` have as many.
+    pub(crate) fn work(files: &SpillFiles, shards: u16) -> Duration {
         let mut bytes = 0;
         for_each_used(files, |file| bytes += file.shared().dropped_at.get().map_or(0, |_| file.shared().bytes.get()));
-        Duration::from_millis(1000 * bytes / (REWRITE_FACTOR * files.config.drain_bytes))
+        Duration::from_millis(1000 * bytes * u64::from(shards) / (REWRITE_FACTOR * files.config.drain_bytes))
     }
 
     /// Returns the most urgent garbage that is due. No spill may be in progress.
     pub(crate) fn take(files: &SpillFiles, journal: &Journal, deadlines: SharedDeadlines) -> Option<Garbage> {
         let file = most_urgent(files, deadlines)?;
-        file.shared().dropped_at.take();
+        let dropped_at = file.shared().dropped_at.take();
         let uses = |spill: &&Rc<SpillFile>| match &file {
             GarbageFile::Spill(own) => Rc::ptr_eq(own, spill),
             GarbageFile::Kept(kept) => spill.kept.borrow().iter().any(|other| Rc::ptr_eq(kept, other)),
@@ -96,7 +97,13 @@ impl Garbage {
         let spills = files.spills.borrow();
         let users = spills.values().filter(uses).map(|spill| (spill.clone(), spill.owned.borrow().clone()));
         let users = users.filter(|(_, owned)| owned.contains(&true)).collect();
-        Some(Garbage { age: file.shared().garbage.take()?, durable_at: files.durable_at(journal), file, users })
+        Some(Garbage {
+            age: file.shared().garbage.take()?,
+            dropped_at,
+            durable_at: files.durable_at(journal),
+            file,
+            users,
+        })
     }
 
     /// Returns the commit before which the journal must be flushed for [`Garbage::erase`].
@@ -140,7 +147,10 @@ impl Garbage {
             Ok(())
         };
         let failed = || Some(GarbageAge { since: rt::now(), has_failed: true, ..self.age });
-        erase.await.inspect_err(|_| file.garbage.set(failed()))
+        erase
+            .await
+            .inspect_err(|_| file.dropped_at.update(|at| at.or(self.dropped_at)))
+            .inspect_err(|_| file.garbage.set(failed()))
     }
 
     /// Returns the ranges of the file that are no garbage.

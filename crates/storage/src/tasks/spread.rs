@@ -50,10 +50,7 @@ impl RoundSchedule {
         if self.bytes == 0 {
             return;
         }
-        let is_urgent = || {
-            let is_awaited = shared.drains.waiting() > 0 || shared.journal.is_closed();
-            (is_awaited || shared.is_pressed() || shared.is_full()).then_some(())
-        };
+        let is_urgent = || (shared.drains.waiting() > 0 || shared.is_pressed() || shared.is_full()).then_some(());
         let rest = self.due - rt::now();
         if rest > shared.config.drain_idle / IDLE_SHARE / RESTS_MAX {
             rt::rare!("storage: a drain gives way to producers");

@@ -25,7 +25,7 @@ pub(crate) async fn run(shared: Rc<SharedStorage>) {
             Ok(false) => {
                 let least = shared.config.erase_within_min;
                 let wait = match Garbage::exists(&shared.spill) {
-                    true if Garbage::work(&shared.spill) > least / SOON_SHARE => least / SOON_SHARE,
+                    true if Garbage::work(&shared.spill, shared.shards) > least / SOON_SHARE => least / SOON_SHARE,
                     true => least,
                     false => least.saturating_mul(QUIET_FACTOR),
                 };
@@ -49,7 +49,7 @@ async fn step(shared: &SharedStorage) -> Result<bool, SegmentError> {
     let (files, journal) = (&shared.spill, &shared.journal);
     let adopted = files.adopt_released(journal).await;
     let removed = files.remove_unused(journal).await;
-    let work = Garbage::work(files);
+    let work = Garbage::work(files, shared.shards);
     if !Garbage::is_due(files, shared.erasures.of_shared_files(work)) {
         shared.erasures.on_shared_files_erased();
         return adopted.and(removed).map(|()| false);

@@ -272,8 +272,8 @@ fn deleted_records_leave_kept_files_in_time() {
     });
 }
 
-/// Returns the operations that erase every other log from kept files with `extent_bytes`, on a disk
-/// with this `latency`. Fails unless that is done in time.
+/// Returns the number of writes that erase every other log from kept files with `extent_bytes`, on
+/// a disk with this `latency`. Fails unless that is done in time.
 fn erase_alternating_logs(extent_bytes: u64, latency: Duration) -> u64 {
     let test = move || async move {
         let (_dir, storage, _) = open_with(StorageConfig { extent_bytes, ..config() }).await.expect("it opens");
@@ -481,7 +481,8 @@ fn a_copy_of_extents_ends_its_segments() {
 #[test]
 fn a_full_disk_gets_the_space_of_a_deleted_log_back() {
     run(async || {
-        let (_dir, storage, logs) = with_backlogs(config()).await;
+        // With this minimum, no erasure begins ahead of its time.
+        let (_dir, storage, logs) = with_backlogs(StorageConfig { erase_within_min: WITHIN, ..config() }).await;
         let faults = |space| DiskFaults { space, copy_on_write: true, ..disk() };
         storage.remove_log(ReplicaId(2)).await.expect("it is removed");
         storage.remove_log(ReplicaId(3)).await.expect("it is removed");

@@ -80,7 +80,7 @@ fn a_damaged_journal_costs_only_the_replicas_of_its_broker() {
 #[test]
 fn a_follower_whose_disk_has_gone_back_gets_its_entries_again() {
     // The entries stay in the leader's tail. From its segments, they would be copied in any case.
-    let storage = StorageConfig { journal_file_bytes: 1 << 20, ..StorageConfig::new("/data") };
+    let storage = StorageConfig { journal_file_bytes: 1 << 20, drain_idle: 60 * SECOND, ..StorageConfig::new("/data") };
     let mut cluster = Cluster::new(1, Setup { storage, ..Setup::new(Net::ByHand) });
     cluster.produce(0, (0..30).map(Batch::plain));
     cluster.run_for(3 * SECOND);

@@ -53,7 +53,6 @@ README = [
     ("highest rate, MB/s", "rate", "100 partitions", "mb_per_s"),
     ("CPU time at that rate, s/GB", "rate", "100 partitions", "cpu_s_per_gb"),
     ("bytes written to the disk per byte", "rate", "100 partitions", "disk_per_byte"),
-    ("highest rate with three replicas, MB/s", "three", "100 partitions", "mb_per_s"),
     ("publish p99 at 20 MB/s, ms", "latency", "20 MB/s", "publish_p99_ms"),
     ("a consumer that is 1 GB behind, MB/s", "backlog", "1 GB behind", "mb_per_s"),
     ("failover after a dead process, s", "failover", "a dead process", "seconds"),

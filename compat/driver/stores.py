@@ -25,6 +25,8 @@ from . import brokers, checks, tools
 PROGRAMS = ["minio-server=2025.01.20", "seaweedfs=4.18"]
 SERVERS, MODULES = tools.CACHE / "stores", tools.CACHE / "azurite"
 HOST, BUCKET, PREFIX = "127.0.0.1", "events", "test"
+#: The end of the name of a file that a broker is writing to a folder.
+UPLOAD_SUFFIX = "~upload"
 USER, SECRET = "testkey", "testsecret123"
 AZURE_KEY = base64.b64encode(SECRET.encode()).decode()
 
@@ -70,6 +72,12 @@ class Store:
         """Returns the names of objects without the prefix. A server returns only its first page."""
         raise NotImplementedError
 
+    def age_abandoned_uploads(self, begun_before: float) -> None:
+        """Lets a day pass for the uploads that killed brokers have left, so that brokers remove them.
+
+        A server drops such an upload by itself. `begun_before` is a time of `time.time`.
+        """
+
     def start(self) -> None:
         """Makes the store ready for requests, with an empty bucket."""
 
@@ -85,8 +93,15 @@ class Folder(Store):
         return self.folder.as_uri()
 
     def names(self) -> list[str]:
+        """Returns all files, including the temporary ones of uploads."""
         # Unlike `rglob`, `walk` tolerates folders that disappear meanwhile.
         return [os.path.relpath(f"{folder}/{file}", self.folder) for folder, _, files in os.walk(self.folder) for file in files]
+
+    def age_abandoned_uploads(self, begun_before: float) -> None:
+        for path in (self.folder / name for name in self.names() if name.endswith(UPLOAD_SUFFIX)):
+            with contextlib.suppress(FileNotFoundError):
+                if path.stat().st_mtime < begun_before:
+                    os.utime(path, (0, 0))
 
 
 class Server(Store):

@@ -61,8 +61,10 @@ class Scenario:
             self.borders = self._offsets(wire.EARLIEST_PENDING)
             victim = self._leader(self.chance.choice(PARTITIONS))
             self.cluster.members[victim].kill()
+            killed_at = time.time()
             self.ledger.wait_for_progress()
             self._wait_until_only_remote(self._offsets(wire.LATEST))
+            self.store.age_abandoned_uploads(killed_at)
             self.cluster.start([victim])
             self._wait_until_in_sync()
         self._check_uploaded()
@@ -74,6 +76,7 @@ class Scenario:
         with self.ledger.writing():
             for member in self.cluster.members.values():
                 member.kill()
+            self.store.age_abandoned_uploads(time.time())
             self.cluster.start(self.cluster.members)
             self._wait_until_in_sync()
         self._check_uploaded()
@@ -142,7 +145,7 @@ class Scenario:
         self._configure("retention.ms=1")
         self.starts = self._offsets(wire.LATEST)
         observe.until("retention deletes all records", lambda: self._offsets(wire.EARLIEST) == self.starts)
-        observe.until("retention empties the store", lambda: not self._objects())
+        self._wait_until_empty("retention")
         self._check()
         self._configure("retention.ms=-1")
         with self.ledger.writing():
@@ -187,7 +190,7 @@ class Scenario:
         require(bool(self._objects()), "the store has no objects before the topic is deleted")
         self.ledger.writers.clear()
         self.admin.delete_topics([TOPIC])[TOPIC].result(DEADLINE_SECONDS)
-        observe.until("the store is empty", lambda: not self._objects())
+        self._wait_until_empty("the deletion of the topic")
 
     def _check(self) -> None:
         """Checks the log start, and all records after it."""
@@ -217,6 +220,12 @@ class Scenario:
 
     def _wait_until_only_remote(self, offsets: dict[int, int]) -> None:
         observe.until(f"the local logs start after {offsets}", lambda: all(start > offsets[it] for it, start in self._offsets(wire.EARLIEST_LOCAL).items()))
+
+    def _wait_until_empty(self, cause: str) -> None:
+        try:
+            observe.until(f"{cause} empties the store", lambda: not self._objects())
+        except tools.Failed as failure:
+            raise tools.Failed(f"{failure}; it has {sorted(self._objects())}") from None
 
     def _wait_until_in_sync(self) -> None:
         observe.until("all replicas are in sync", lambda: observe.is_whole(self.cluster, TOPIC), interval=0.2)

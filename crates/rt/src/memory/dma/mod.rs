@@ -9,6 +9,7 @@
 //! buffer that is dropped on another shard returns to its slab when its home shard is awake for
 //! another reason.
 
+mod load;
 pub(crate) mod slab;
 
 use crate::calls::crossing::Return;
@@ -38,8 +39,9 @@ impl DmaBuf {
     /// this is called outside a shard.
     pub fn new(capacity: usize) -> DmaBuf {
         let capacity = rounded(capacity);
-        let (block, home) = Shard::try_with(|shard| (shard.slab.lend(capacity), Some(shard.inbox.clone())))
-            .unwrap_or_else(|| (PageBlock::new(capacity), None));
+        let (block, home) =
+            Shard::try_with(|shard| (shard.slab.lend(capacity, || shard.now_ns()), Some(shard.inbox.clone())))
+                .unwrap_or_else(|| (PageBlock::new(capacity), None));
         DmaBuf { block: Some(block), len: 0, home }
     }
 
@@ -49,8 +51,10 @@ impl DmaBuf {
     /// rounded up to a size class above 1 MiB, too.
     pub(crate) fn announced(capacity: usize) -> DmaBuf {
         let capacity = rounded_to_class(capacity);
-        let (block, home) = Shard::try_with(|shard| (shard.slab.lend_announced(capacity), Some(shard.inbox.clone())))
-            .unwrap_or_else(|| (PageBlock::new(capacity), None));
+        let (block, home) = Shard::try_with(|shard| {
+            (shard.slab.lend_announced(capacity, || shard.now_ns()), Some(shard.inbox.clone()))
+        })
+        .unwrap_or_else(|| (PageBlock::new(capacity), None));
         DmaBuf { block: Some(block), len: 0, home }
     }
 

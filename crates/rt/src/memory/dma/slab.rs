@@ -1,8 +1,9 @@
 //! Blocks of aligned memory, and the pool (slab) in which a shard keeps them for reuse.
 //!
-//! If many blocks of 64 KiB or more are needed, they are cut from arenas of one huge page each, if
-//! the operating system has huge pages. A direct read or write pins each page of its buffer, and
-//! huge pages reduce their number.
+//! If a heavy load needs many blocks of 64 KiB or more, they are cut from arenas of one huge page
+//! each, if the operating system has huge pages. A direct read or write pins each page of its
+//! buffer, and huge pages reduce their number. A light load gets none, because the first access to
+//! a huge page stalls the shard, in a virtual machine for several milliseconds.
 //!
 //! A fresh page costs a fault and its zeroing, which is more than copying its bytes. So a slab
 //! frees a block only if it has no space for it, or if the block was not needed between two trims.
@@ -14,6 +15,8 @@ use std::ops::Range;
 use std::ptr::NonNull;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::load::SlabLoad;
 
 /// Alignment of every buffer, and the granularity of its capacity, in bytes.
 pub const PAGE: usize = 4096;
@@ -215,6 +218,7 @@ pub(crate) struct Slab {
     lent_bytes: Cell<u64>,
     /// Size of all blocks that were lent since the last trim.
     turnover_bytes: Cell<u64>,
+    load: SlabLoad,
     /// The sizes of the lent blocks that are chunks, by their addresses.
     chunks: RefCell<BTreeMap<usize, usize>>,
     budget: u64,
@@ -261,6 +265,7 @@ impl Slab {
             kept_bytes: Cell::new(0),
             lent_bytes: Cell::new(0),
             turnover_bytes: Cell::new(0),
+            load: SlabLoad::default(),
             chunks: RefCell::default(),
             budget,
             storage_bytes,
@@ -268,19 +273,20 @@ impl Slab {
     }
 
     /// Returns a block, which must be given back if it has a size class.
-    pub(super) fn lend(&self, capacity: usize) -> PageBlock {
-        self.count_lent(capacity);
+    pub(super) fn lend(&self, capacity: usize, now_ns: impl FnOnce() -> u64) -> PageBlock {
+        self.count_lent(capacity, now_ns);
         self.take_or_make(capacity)
     }
 
     /// Like [`Slab::lend`], for a block that may never be written.
-    pub(super) fn lend_announced(&self, capacity: usize) -> PageBlock {
-        self.count_lent(capacity);
+    pub(super) fn lend_announced(&self, capacity: usize, now_ns: impl FnOnce() -> u64) -> PageBlock {
+        self.count_lent(capacity, now_ns);
         self.take_or_join_growth(capacity).unwrap_or_else(|| PageBlock::new(capacity))
     }
 
-    fn count_lent(&self, capacity: usize) {
+    fn count_lent(&self, capacity: usize, now_ns: impl FnOnce() -> u64) {
         if class(capacity).is_some() {
+            self.load.on_lent(capacity as u64, now_ns);
             self.lent_bytes.set(self.lent_bytes.get() + capacity as u64);
             self.turnover_bytes.set(self.turnover_bytes.get() + capacity as u64);
         }
@@ -349,12 +355,13 @@ impl Slab {
         self.kept_bytes.set(self.kept_bytes.get() - class.free(count));
     }
 
-    /// Returns true if an arena should be created. The slab must have space for all of the arena.
-    /// Also, the blocks that were requested since the last trim and could not be reused must be
-    /// larger together than an arena: a huge page uses all of its memory as soon as it is accessed,
-    /// which would be too much for a broker with little load.
+    /// Returns true if an arena should be created. The load must be heavy, and the slab must have
+    /// space for all of the arena. Also, the blocks that were requested since the last trim and
+    /// could not be reused must be larger together than an arena: a huge page uses all of its
+    /// memory as soon as it is accessed.
     fn wants_arena(&self, capacity: usize) -> bool {
-        let Some(class) = class(capacity).filter(|_| (MAPPED_MIN..=CUT_MAX).contains(&capacity)) else { return false };
+        let may_cut = self.load.is_heavy() && (MAPPED_MIN..=CUT_MAX).contains(&capacity);
+        let Some(class) = class(capacity).filter(|_| may_cut) else { return false };
         let mut classes = self.classes.borrow_mut();
         classes[class].missed += 1;
         classes[class].missed * capacity > ARENA
@@ -431,9 +438,25 @@ mod tests {
     use super::*;
     use crate::memory::dma::DmaBuf;
 
+    fn under_heavy_load(budget: u64) -> Slab {
+        let slab = Slab::new(budget, 0);
+        (0..2).for_each(|_| slab.load.on_lent(32 << 20, || 0));
+        slab
+    }
+
+    #[test]
+    fn only_a_heavy_load_gets_arenas() {
+        let has_arena = |ms_per_block: u64| {
+            let slab = Slab::new(16 << 20, 0);
+            let blocks: Vec<_> = (0..100).map(|step| slab.lend(CUT_MAX, || step * ms_per_block * 1_000_000)).collect();
+            blocks.iter().any(|block| block.mapping.as_ref().is_some_and(|mapping| mapping.len == ARENA))
+        };
+        assert_eq!([2, 20].map(has_arena), [true, false]);
+    }
+
     #[test]
     fn large_blocks_share_an_arena_and_return_their_pages() {
-        let slab = Slab::new(4 << 20, 0);
+        let slab = under_heavy_load(4 << 20);
         let plain: Vec<PageBlock> = (0..ARENA / MAPPED_MIN).map(|_| slab.take_or_make(MAPPED_MIN)).collect();
         assert!(plain.iter().all(|block| block.mapping.as_ref().is_some_and(|mapping| mapping.len == MAPPED_MIN)));
         assert_eq!(slab.kept_bytes(), 0, "a few are no reason for an arena");
@@ -457,7 +480,7 @@ mod tests {
 
     #[test]
     fn announced_blocks_come_from_an_arena_only_while_their_class_grows() {
-        let slab = Slab::new(16 << 20, 0);
+        let slab = under_heavy_load(16 << 20);
         assert!((0..100).all(|_| slab.take_or_join_growth(CUT_MAX).is_none()));
         let _in_use: Vec<PageBlock> = (0..4).map(|_| slab.take_or_make(CUT_MAX)).collect();
         assert_eq!(slab.kept_bytes(), 0);
@@ -503,7 +526,8 @@ mod tests {
         let slab = Slab::new(1 << 20, 64 << 20);
         let cycle = || {
             let sizes = [MAPPED_MIN, 2 * MAPPED_MIN, 4 * MAPPED_MIN, 8 * MAPPED_MIN];
-            let blocks: Vec<PageBlock> = sizes.iter().flat_map(|size| [*size; 50]).map(|it| slab.lend(it)).collect();
+            let blocks: Vec<PageBlock> =
+                sizes.iter().flat_map(|size| [*size; 50]).map(|it| slab.lend(it, || 0)).collect();
             blocks.into_iter().for_each(|block| slab.give_back(block));
         };
         cycle();
@@ -521,7 +545,7 @@ mod tests {
     fn blocks_of_one_size_give_way_to_those_of_another() {
         let slab = Slab::new(0, 24 << 20);
         (0..24).for_each(|_| slab.put(PageBlock::new(CUT_MAX)));
-        let lent: Vec<PageBlock> = (0..3).map(|_| slab.lend(4 << 20)).collect();
+        let lent: Vec<PageBlock> = (0..3).map(|_| slab.lend(4 << 20, || 0)).collect();
         assert_eq!(slab.kept_bytes(), 12 << 20);
         lent.into_iter().for_each(|block| slab.give_back(block));
         assert_eq!(slab.kept_bytes(), 24 << 20);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_base::sync::Units;
 use ailurus_rt as rt;
 
-use super::round::{FULL_RETRY, ROUND_FACTOR, count_for_round, drain_gently, drain_together};
+use super::round::{FULL_RETRY, ROUND_FACTOR, count_for_round, drain_gently, ignoring_holds};
 use super::spill;
 use crate::Log;
 use crate::log::budget::Hold;
@@ -87,7 +87,7 @@ async fn move_entries(shared: &Rc<SharedStorage>, logs: &[Rc<Log>]) -> bool {
     spilled.truncate(count_for_round(&spilled, ROUND_FACTOR * shared.config.drain_bytes, 0));
     spilled.sort_by_key(|(log, _)| log.id().replica);
     round.append(&mut spilled);
-    drain_gently(shared, &round).await || has_spilled || has_kept
+    drain_gently(shared, &round, None).await || has_spilled || has_kept
 }
 
 /// Returns the logs to drain: those whose tail is full or has been idle for long enough, the large
@@ -139,7 +139,7 @@ async fn make_space(logs: &ShardLogs) -> bool {
     let turn = shared.retiring.acquire(1).await;
     count_live_bytes(logs);
     let Some(oldest) = shared.journal.wants_space() else { return true };
-    if !retire_files(logs, oldest, turn).await {
+    if !retire_files(logs, oldest, turn, rt::now()).await {
         rt::sleep(FULL_RETRY).await;
     }
     true
@@ -152,8 +152,8 @@ fn count_live_bytes(logs: &ShardLogs) {
 /// Frees the journal files up to the sequence number `last`, which is not the head: the entries in
 /// them that are still needed are drained or written again at the head. Returns false if an entry
 /// changed meanwhile or the disk is full; the caller tries again later. `_turn` is that of
-/// [`SharedStorage::retiring`].
-pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> bool {
+/// [`SharedStorage::retiring`]. The drain gives way to producers until `hurry_at`.
+pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units, hurry_at: rt::Instant) -> bool {
     let shared = logs.shared();
     assert!(last < shared.journal.newest_file(), "the head of the journal may get further entries");
     let mut needing = logs.all();
@@ -163,7 +163,7 @@ pub(crate) async fn retire_files(logs: &ShardLogs, last: u64, _turn: Units) -> b
     let large: Vec<_> = needing.iter().filter(|log| !is_small(shared, log, last)).cloned().collect();
     spill::spill_busy_now(shared, &logs.all(), &large).await;
     let (small, large): (Vec<_>, Vec<_>) = needing.iter().cloned().partition(|log| is_small(shared, log, last));
-    drain_together(shared, &large).await;
+    drain_gently(shared, &ignoring_holds(&large), Some(hurry_at)).await;
     shared.journal.flush_all().await;
     let mut copied_bytes = 0;
     for log in small.iter().chain(&large).filter(|log| log.recycler().needs(last)) {

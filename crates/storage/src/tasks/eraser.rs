@@ -120,7 +120,7 @@ async fn erase_commits(logs: &ShardLogs, mut commit: u64, hurry_at: rt::Instant)
             journal.leave_file(last).await?;
         }
         let turn = shared.retiring.acquire(1).await;
-        if last == journal.newest_file() || !retire_files(logs, last, turn).await {
+        if last == journal.newest_file() || !retire_files(logs, last, turn, hurry_at).await {
             return Ok(false);
         }
     }

@@ -47,9 +47,6 @@ const ROUND_LOGS_MAX: usize = 256;
 /// The result of writing one log, with its open files that are not flushed.
 type Written = Result<Option<(Drained, Vec<rt::File>)>, SegmentError>;
 
-/// Makes the schedule of a round when it begins.
-type Scheduler = fn(&SharedStorage, &[(Rc<Log>, Hold)]) -> RoundSchedule;
-
 /// Drains these logs with as few flushes as possible, whatever their holds. Returns false if
 /// nothing could be drained. A log with a [backlog](Log::has_backlog) only closes a segment that is
 /// due.
@@ -73,7 +70,7 @@ pub(crate) async fn drain_whole(shared: &SharedStorage, log: &Rc<Log>) -> Result
     Ok(())
 }
 
-fn ignoring_holds(logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
+pub(super) fn ignoring_holds(logs: &[Rc<Log>]) -> Vec<(Rc<Log>, Hold)> {
     logs.iter().map(|log| (log.clone(), Hold::Ignore)).collect()
 }
 
@@ -97,20 +94,30 @@ fn count_with(logs: &[(Rc<Log>, Hold)], bytes: u64, step_bytes: u64) -> usize {
 /// Like [`drain_together`], with a choice for the hold of each log. A log with a backlog drains
 /// extents of `step_bytes`.
 pub(super) async fn drain_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64) -> bool {
-    run_round(shared, logs, step_bytes, |_, _| RoundSchedule::none()).await
+    run_round(shared, logs, step_bytes, Some(rt::Instant::ZERO)).await
 }
 
-/// Like [`drain_round`] for tails, and gives way to producers while memory is not short.
-pub(super) async fn drain_gently(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)]) -> bool {
-    run_round(shared, logs, 0, RoundSchedule::of).await
+/// Like [`drain_round`] for tails, and gives way to producers while memory is not short, until
+/// `hurry_at` at the latest.
+pub(super) async fn drain_gently(
+    shared: &SharedStorage,
+    logs: &[(Rc<Log>, Hold)],
+    hurry_at: Option<rt::Instant>,
+) -> bool {
+    run_round(shared, logs, 0, hurry_at).await
 }
 
-async fn run_round(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], step_bytes: u64, schedule: Scheduler) -> bool {
+async fn run_round(
+    shared: &SharedStorage,
+    logs: &[(Rc<Log>, Hold)],
+    step_bytes: u64,
+    hurry_at: Option<rt::Instant>,
+) -> bool {
     if logs.is_empty() {
         return false;
     }
     let _turn = shared.drains.acquire(1).await;
-    let mut spread = schedule(shared, logs);
+    let mut spread = RoundSchedule::of(shared, logs, hurry_at);
     let (mut round, mut ahead) =
         (Round::new(shared), ReadAhead { shared, step_bytes, next: VecDeque::new(), charged: 0 });
     for (place, (log, hold)) in logs.iter().enumerate() {

@@ -31,18 +31,17 @@ pub(super) struct RoundSchedule {
 }
 
 impl RoundSchedule {
-    /// Returns a schedule without rests.
-    pub(super) fn none() -> Self {
-        RoundSchedule { due: Instant::ZERO, time: Duration::ZERO, bytes: 0 }
-    }
-
-    /// Returns the schedule for the tails of `logs`.
-    pub(super) fn of(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)]) -> Self {
+    /// Returns the schedule for the tails of `logs`. It has no rests after `hurry_at`.
+    pub(super) fn of(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], hurry_at: Option<Instant>) -> Self {
+        let left = hurry_at.map_or(Duration::MAX, |hurry_at| hurry_at - rt::now());
+        if left.is_zero() {
+            return RoundSchedule { due: Instant::ZERO, time: Duration::ZERO, bytes: 0 };
+        }
         let sizes = || logs.iter().map(|(log, _)| (log.drainer().bytes_to_write(), log));
         let bytes = sizes().map(|(bytes, _)| bytes).sum();
         let age = sizes().max_by_key(|(bytes, _)| *bytes).map_or(Duration::ZERO, |(_, log)| log.drainer().tail_age());
         let time = shared.journal.pace.time_for(bytes).min(age / AGE_SHARE).min(shared.config.drain_idle / IDLE_SHARE);
-        RoundSchedule { due: rt::now(), time, bytes }
+        RoundSchedule { due: rt::now(), time: time.min(left), bytes }
     }
 
     /// Waits until the write of `log` is due, or the round has become urgent.

@@ -328,6 +328,30 @@ fn drains_give_way_to_producers() {
     });
 }
 
+/// An erasure retires the journal's files, so it drains all tails.
+#[test]
+fn the_drain_of_an_erasure_gives_way_to_producers() {
+    run(async || {
+        let config = StorageConfig { kept_bytes_max: 0, ..StorageConfig::new("/data") };
+        let config = StorageConfig { drain_bytes: 64 << 20, early_write_bytes_min: u64::MAX, ..config };
+        let (_dir, storage, _) = open_with(config).await.expect("it opens");
+        let mut logs = create(&storage, 101, &log_config()).await;
+        write(&storage, &logs, 20).await;
+        storage.remove_log(logs.remove(0).id().replica).await.expect("it is removed");
+        let written = || rt::stats().disk(rt::IoClass::Raft).write_bytes;
+        let (mut most, begun) = (0, rt::now());
+        for log in logs.chunks(2).cycle().take_while(|_| begun.elapsed() < WITHIN) {
+            let before = written();
+            write(&storage, log, 1).await;
+            rt::sleep(Duration::from_millis(5)).await;
+            most = most.max(written() - before);
+        }
+        let drained = storage.stats().drain.bytes;
+        assert!(drained > 6 << 20 && most < 800_000, "{most} of {drained} bytes between two commits");
+        assert_eq!(find("<001 ").await, []);
+    });
+}
+
 #[test]
 fn deleted_records_leave_the_spill_files_of_slow_logs_in_time() {
     run(async || {

@@ -136,6 +136,7 @@ impl Replica {
                 self.until_outcome(&self.moved, receipt, || self.acked_by_all()).await
             }
             Acks::Leader => {
+                self.log.expect_leader_acknowledgement();
                 self.until_outcome(self.log.progress(), receipt, || self.log.acknowledgeable_by_leader()).await
             }
             Acks::All => self.until_outcome(&self.moved, receipt, || self.acked_by_all()).await,

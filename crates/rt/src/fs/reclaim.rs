@@ -34,7 +34,7 @@ const F_SETSIG: libc::c_int = 10;
 pub(super) struct DoomedFile {
     hub: Arc<Hub>,
     fd: OwnedFd,
-    /// Its size in bytes, as the backlog counts it.
+    /// The bytes that are not freed yet. They count towards the backlog.
     bytes: u64,
 }
 

@@ -18,15 +18,16 @@ pub(crate) struct SimFile {
     machine: Rc<SimMachine>,
     id: FileId,
     pub(crate) direct: bool,
+    pub(crate) synchronous: bool,
     write: bool,
 }
 
 impl SimFile {
     pub(crate) async fn open(machine: Rc<SimMachine>, path: &Path, options: OpenOptions) -> io::Result<SimFile> {
-        let OpenOptions { direct, create, create_new, write, truncate } = options;
+        let OpenOptions { direct, create, create_new, write, truncate, synchronous } = options;
         let mode = OpenMode { create, create_new, truncate };
         let id = machine.name_op(|disk| disk.open(path, mode)).await?;
-        Ok(SimFile { machine, id, direct, write })
+        Ok(SimFile { machine, id, direct, synchronous, write })
     }
 
     pub(crate) async fn read_whole(machine: Rc<SimMachine>, path: &Path) -> io::Result<Vec<u8>> {
@@ -44,7 +45,12 @@ impl SimFile {
     pub(crate) async fn write(&self, offset: u64, slices: &[&[u8]]) -> io::Result<()> {
         self.check_writable()?;
         self.machine.shared.note(offset ^ 0x77);
-        self.machine.file_op(DiskOp::Write, |disk| disk.write_slices_at(self.id, offset, slices)).await
+        self.machine.file_op(DiskOp::Write, |disk| disk.write_slices_at(self.id, offset, slices)).await?;
+        if self.synchronous {
+            let len: usize = slices.iter().map(|slice| slice.len()).sum();
+            self.machine.flush(|disk| disk.flush_range_begin(self.id, offset..offset + len as u64)).await?;
+        }
+        Ok(())
     }
 
     pub(crate) async fn read(&self, offset: u64, bytes: &mut [u8]) -> io::Result<usize> {

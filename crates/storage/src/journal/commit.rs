@@ -21,6 +21,7 @@
 //! Damage to the batches of the last commit would pass as an incomplete write, as damage to its
 //! own blocks does. So another commit follows within [`PROOF_AFTER`], and proves the flush.
 
+use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -30,6 +31,8 @@ use super::Journal;
 use super::deferred::DeferredBatches;
 use super::format::{BLOCK, PROVISIONAL_VERSION};
 use super::open_commit::{Due, OpenCommit};
+use super::synchronous::{self, SynchronousHead};
+use crate::disk_error::is_full;
 use crate::pages::Pages;
 
 /// The mean size of commits covers about this many of the latest ones.
@@ -43,6 +46,7 @@ pub(crate) struct CommitWriter {
     journal: Rc<Journal>,
     /// When the next commit is due at the latest, if the last one is provisional.
     proof_due: Option<Due>,
+    synchronous: SynchronousHead,
 }
 
 /// The place of a commit in the journal's files.
@@ -55,7 +59,11 @@ struct CommitPlace {
 impl CommitWriter {
     /// Creates the writer of `journal`, whose last commit may be provisional.
     pub(crate) fn new(journal: Rc<Journal>, is_last_provisional: bool) -> Self {
-        CommitWriter { journal, proof_due: is_last_provisional.then(proof_due) }
+        CommitWriter {
+            journal,
+            proof_due: is_last_provisional.then(proof_due),
+            synchronous: SynchronousHead::default(),
+        }
     }
 
     /// Writes commits until the journal is closed.
@@ -155,21 +163,61 @@ impl CommitWriter {
         assert_eq!(number, journal.flushed.get() + 1, "commits become durable in order");
         journal.flushed.set(number);
         journal.recycle(number).await;
+        self.on_head_flushed();
         true
     }
 
+    fn on_head_flushed(&mut self) {
+        self.synchronous.on_flushed(self.journal.files.borrow().head().expect("a commit is in the head"));
+    }
+
     /// Writes and flushes a commit whose references, if it has any, point to flushed batches.
-    async fn store(&self, commit: &mut OpenCommit) -> Option<CommitPlace> {
+    async fn store(&mut self, commit: &mut OpenCommit) -> Option<CommitPlace> {
         let (place, mut pages) = self.seal(commit).await?;
+        if synchronous::is_premature() {
+            self.on_head_flushed();
+        }
+        let may_join = commit.number > self.journal.write_awaited.get() && !is_flush_omitted();
+        if let Some(file) = self.synchronous.of(place.file_seq).await.filter(|_| may_join) {
+            rt::rare!("storage: a commit is written and flushed in one operation");
+            self.write_durably(&mut pages, &file, &place).await?;
+            commit.report_written();
+            return Some(place);
+        }
         self.write(&mut pages, &place).await?;
         commit.report_written();
         flush(&self.journal, &place.file).await;
         Some(place)
     }
 
-    /// Chooses the place of each deferred batch of `commit`, and stores the batches and the commit.
-    async fn store_with_deferred(&self, commit: &mut OpenCommit) -> Option<CommitPlace> {
+    /// Writes `pages` to `place` through the `synchronous` handle. Returns `None` if the journal is
+    /// closed and the disk is full.
+    async fn write_durably(&self, pages: &mut Pages, synchronous: &File, place: &CommitPlace) -> Option<()> {
+        match pages.write(synchronous, IoClass::Produce, place.at).await {
+            Ok(()) => self.journal.on_disk_progress(),
+            Err(error) => Box::pin(self.write_separately(error, pages, place)).await?,
+        }
+        Some(())
+    }
+
+    /// Handles the `error` of a synchronous write. A failed flush must not be repeated, so this
+    /// continues only if a write without a flush lacks disk space too.
+    async fn write_separately(&self, error: io::Error, pages: &mut Pages, place: &CommitPlace) -> Option<()> {
         let journal = &self.journal;
+        if !is_full(&error) {
+            journal.fail("write or flush", &error);
+        }
+        let Err(of_write) = pages.write(&place.file, IoClass::Produce, place.at).await else {
+            journal.fail("flush", &error)
+        };
+        journal.write_again(of_write, pages, &place.file, place.at).await.then_some(())?;
+        flush(journal, &place.file).await;
+        Some(())
+    }
+
+    /// Chooses the place of each deferred batch of `commit`, and stores the batches and the commit.
+    async fn store_with_deferred(&mut self, commit: &mut OpenCommit) -> Option<CommitPlace> {
+        let journal = self.journal.clone();
         let mut deferred = DeferredBatches::write_early(commit, &journal.config).await;
         let version = journal.version.get();
         if version < PROVISIONAL_VERSION {
@@ -189,7 +237,7 @@ impl CommitWriter {
 
     /// Writes and flushes a commit while the segments behind its references are flushed.
     async fn store_provisional(
-        &self,
+        &mut self,
         commit: &mut OpenCommit,
         deferred: &mut DeferredBatches<'_>,
     ) -> Option<CommitPlace> {
@@ -262,8 +310,12 @@ fn proof_due() -> Due {
 
 /// Flushes a file of `journal`. A failure ends the process.
 async fn flush(journal: &Journal, file: &File) {
-    if !rt::planted!("omit every flush of the journal") && !rt::planted!("forget to flush the journal") {
+    if !is_flush_omitted() {
         file.sync_data(IoClass::Produce).await.unwrap_or_else(|error| journal.fail("flush", &error));
     }
     journal.on_disk_progress();
+}
+
+fn is_flush_omitted() -> bool {
+    rt::planted!("omit every flush of the journal") || rt::planted!("forget to flush the journal")
 }

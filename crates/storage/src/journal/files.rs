@@ -285,7 +285,7 @@ pub(crate) async fn create_file(
     fills: impl AsyncFn(Option<rt::Instant>) -> bool,
 ) -> io::Result<JournalFile> {
     let path = dir.join(file_name(number));
-    let options = OpenOptions { direct, create: true, create_new: false, write: true, truncate: true };
+    let options = OpenOptions { direct, create: true, write: true, truncate: true, ..OpenOptions::default() };
     let file = File::open(&path, options).await?;
     let bytes = bytes.next_multiple_of(BLOCK as u64);
     let filled = match file.allocate(0, bytes).await {

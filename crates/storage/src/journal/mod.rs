@@ -18,9 +18,9 @@
 //!
 //! Modules in reading order: [`format`] is the file format; [`journaled_log`] is the interface to a
 //! log; [`open_commit`] is a commit that collects entries; `deferred` orders its batches or
-//! replaces them by a [`mod@reference`], and [`commit`] writes and flushes it; [`files`] has the
-//! files, and [`remnants`] their old content; `delay` slows producers, and [`pace`] background
-//! work. After a restart, [`crate::recovery`] reads the journal.
+//! replaces them by a [`mod@reference`], and [`commit`] writes and flushes it, if possible in one
+//! `synchronous` write; [`files`] has the files, and [`remnants`] their old content; `delay` slows
+//! producers, and [`pace`] background work. After a restart, [`crate::recovery`] reads the journal.
 
 pub(crate) mod commit;
 mod deferred;
@@ -32,6 +32,7 @@ pub(crate) mod open_commit;
 pub(crate) mod pace;
 pub(crate) mod reference;
 pub(crate) mod remnants;
+mod synchronous;
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -106,6 +107,8 @@ pub(crate) struct Journal {
     open: RefCell<VecDeque<OpenCommit>>,
     next_number: Cell<u64>,
     flushed: Watch<u64>,
+    /// The last commit whose write a task may wait for, rather than for its flush.
+    write_awaited: Cell<u64>,
     files: RefCell<JournalFiles>,
     /// Bytes of entries that are not flushed yet, including those that are being written.
     unflushed_bytes: Cell<u64>,
@@ -157,6 +160,7 @@ impl Journal {
             open: RefCell::default(),
             next_number: Cell::new(last + 1),
             flushed: Watch::new(last),
+            write_awaited: Cell::new(0),
             files: RefCell::new(files),
             unflushed_bytes: Cell::new(0),
             live_bytes: Cell::new(0),
@@ -242,6 +246,11 @@ impl Journal {
             commit.due = Due::Now;
         }
         self.hastened.notify_all();
+    }
+
+    /// Lets the commits with the entries so far report their write before their flush.
+    pub(crate) fn report_write_first(&self) {
+        self.write_awaited.set(self.next_number.get() - 1);
     }
 
     /// Returns the bytes of entries that are not flushed yet.

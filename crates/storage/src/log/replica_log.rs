@@ -184,6 +184,14 @@ impl Log {
         frontiers.written.min(Index(frontiers.durable.0.saturating_add_unsigned(unflushed_max)))
     }
 
+    /// Announces a wait for [`Log::acknowledgeable_by_leader`]. The entries so far may otherwise be
+    /// written and flushed in one operation, so that the wait would include the flush.
+    pub fn expect_leader_acknowledgement(&self) {
+        if !self.caches() {
+            self.shared.journal.report_write_first();
+        }
+    }
+
     /// Returns whether appends may be acknowledged from memory now.
     pub fn caches(&self) -> bool {
         self.write_caching().is_some()

@@ -208,6 +208,6 @@ impl SegmentShard {
     }
 
     fn options(&self) -> OpenOptions {
-        OpenOptions { direct: self.limits.direct_io, create: false, create_new: false, write: false, truncate: false }
+        OpenOptions { direct: self.limits.direct_io, ..OpenOptions::default() }
     }
 }

@@ -742,6 +742,7 @@ fn a_missing_flush_is_detected() {
 fn each_planted_bug_is_detected() {
     for (bug, mix) in [
         ("forget to flush an early write", Mix::Even),
+        ("write synchronously to a file that was never flushed", Mix::Even),
         ("discard early frames that the journal refers to", Mix::Even),
         ("drain early frames that were truncated", Mix::Even),
         ("acknowledge a commit before its segments are flushed", Mix::Early),

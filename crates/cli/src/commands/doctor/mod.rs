@@ -352,7 +352,7 @@ struct Disk {
 }
 
 async fn test_disk(path: &Path, bar: &indicatif::ProgressBar) -> std::io::Result<Disk> {
-    let options = rt::OpenOptions { direct: true, create: true, create_new: false, write: true, truncate: true };
+    let options = rt::OpenOptions { direct: true, create: true, write: true, truncate: true, ..Default::default() };
     let file = rt::File::open(path, options).await?;
     file.allocate(0, TEST_BYTES).await?;
     let mut piece = rt::DmaBuf::new(PIECE_BYTES);

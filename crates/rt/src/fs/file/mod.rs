@@ -46,6 +46,7 @@ struct Real {
     fd: Arc<OwnedFd>,
     driver: Rc<Driver>,
     direct: bool,
+    synchronous: bool,
     alignment: usize,
     /// The file size that the space limit has counted. `None` if the file does not count towards
     /// the limit.
@@ -76,8 +77,8 @@ impl File {
             Ok::<_, io::Error>(opened)
         })
         .await?;
-        let counted = counted.then(|| Cell::new(size));
-        Ok(File(Rc::new(FileBackend::Real(Real { fd: Arc::new(fd), driver, direct, alignment, counted }))))
+        let (counted, synchronous) = (counted.then(|| Cell::new(size)), options.synchronous);
+        Ok(File(Rc::new(FileBackend::Real(Real { fd: Arc::new(fd), driver, direct, synchronous, alignment, counted }))))
     }
 
     /// Returns true if the file bypasses the page cache. Offsets, lengths and buffers must then be
@@ -328,7 +329,7 @@ impl File {
         Err(io::Error::new(io::ErrorKind::InvalidInput, what))
     }
 
-    /// Runs one operation and updates the metrics.
+    /// Runs one operation and updates the metrics. A synchronous write also counts as a flush.
     async fn timed<'a, T, B, F>(
         &'a self,
         class: IoClass,
@@ -353,7 +354,12 @@ impl File {
             FileOperation::Write => &counters.write_ns,
             FileOperation::Flush => &counters.flush_ns,
         };
-        record(histogram, shard.now_ns() - begun);
+        let took_ns = shard.now_ns() - begun;
+        record(histogram, took_ns);
+        if matches!(kind, FileOperation::Write) && self.0.is_synchronous() {
+            record(&counters.flush_ns, took_ns);
+            counters.flushes.add(1);
+        }
         if outcome.0.is_err() {
             counters.errors.add(1);
         }
@@ -394,6 +400,14 @@ fn count(class: IoClass, kind: FileOperation, bytes: usize) {
 }
 
 impl FileBackend {
+    fn is_synchronous(&self) -> bool {
+        match self {
+            FileBackend::Real(file) => file.synchronous,
+            #[cfg(feature = "sim")]
+            FileBackend::Sim(file) => file.synchronous,
+        }
+    }
+
     async fn write(&self, class: IoClass, offset: u64, buf: DmaBuf) -> (io::Result<()>, DmaBuf) {
         let end = offset + buf.len() as u64;
         if let Err(error) = self.grow(end) {
@@ -659,6 +673,7 @@ fn open_real(path: &PathBuf, options: OpenOptions) -> io::Result<(OwnedFd, bool,
     flags.set(OFlags::CREATE, options.create || options.create_new);
     flags.set(OFlags::EXCL, options.create_new);
     flags.set(OFlags::TRUNC, options.truncate);
+    flags.set(OFlags::DSYNC, options.synchronous);
     let open = |flags| rustix::fs::openat(rustix::fs::CWD, path, flags, Mode::from_raw_mode(0o644));
     let (fd, direct) = match options.direct.then(|| open(flags | OFlags::DIRECT)) {
         Some(Ok(fd)) => (fd, true),

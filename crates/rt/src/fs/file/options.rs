@@ -14,4 +14,7 @@ pub struct OpenOptions {
     pub write: bool,
     /// Truncates the file to zero bytes.
     pub truncate: bool,
+    /// Each write is durable when it completes (`O_DSYNC`). It makes no other write durable, and
+    /// its error may be that of a flush.
+    pub synchronous: bool,
 }

@@ -11,6 +11,7 @@
 //! (see [`FileState::abandon`]).
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::dice::{CrashOdds, DiskRandom};
 
@@ -178,7 +179,7 @@ impl FileState {
     }
 
     /// Frees the space of `pages`, which then read as zeros. A crash may restore each of them.
-    pub(super) fn free_pages(&mut self, pages: std::ops::Range<u64>, seq: u64) {
+    pub(super) fn free_pages(&mut self, pages: Range<u64>, seq: u64) {
         let bounded = self.flushing == 0;
         for (_, page) in self.pages.range_mut(pages) {
             if std::mem::take(&mut page.allocated) {
@@ -190,19 +191,19 @@ impl FileState {
         }
     }
 
-    /// Makes all versions up to `upto` durable.
-    pub(super) fn flush(&mut self, upto: u64) {
+    /// Makes all versions up to `upto` of the size and of these `pages` durable.
+    pub(super) fn flush(&mut self, pages: Range<u64>, upto: u64) {
         self.size.flush(upto);
-        self.pages.values_mut().for_each(|page| page.history.flush(upto));
+        self.pages.range_mut(pages).for_each(|(_, page)| page.history.flush(upto));
         self.forget_empty_pages();
     }
 
     /// Records that a flush failed. The kernel reports the error once and then considers the pages
     /// clean. Their data may or may not be on the disk, reads still return it, and **no later flush
     /// makes it durable**. Retrying a failed flush therefore loses data.
-    pub(super) fn abandon(&mut self, upto: u64) {
+    pub(super) fn abandon(&mut self, pages: Range<u64>, upto: u64) {
         self.size.abandon(upto);
-        self.pages.values_mut().for_each(|page| page.history.abandon(upto));
+        self.pages.range_mut(pages).for_each(|(_, page)| page.history.abandon(upto));
     }
 
     /// Simulates a power failure. The result is chosen separately for each unflushed page, and

@@ -31,6 +31,7 @@
 
 mod dice;
 mod file;
+mod flush;
 mod names;
 #[cfg(test)]
 mod tests;
@@ -38,14 +39,17 @@ mod tests;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io;
+use std::ops::Range;
 use std::path::{Component, Path};
 use std::time::Duration;
 
 use dice::{CrashOdds, DiskRandom};
 use file::FileState;
+use flush::{ALL_PAGES, FlushOutcome, FlushScope};
 use names::{Ino, Namespace, ROOT};
 
 pub use file::PAGE_BYTES;
+pub use flush::Flush;
 
 /// The faults and the size of a disk.
 ///
@@ -129,30 +133,6 @@ const OPS: usize = 4;
 /// it fail with EBADF.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileId(u64);
-
-/// A flush in progress, with the set of changes that it covers.
-#[derive(Debug)]
-#[must_use = "a flush that never ends makes nothing durable"]
-pub struct Flush {
-    scope: FlushScope,
-    upto: u64,
-    boot: u64,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum FlushScope {
-    File(Ino),
-    Dir(Ino),
-    All,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum FlushOutcome {
-    Done,
-    Failed,
-    /// The flush reports success without having any effect, because `honour_flush` is off.
-    Ignored,
-}
 
 /// An entry of a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -559,9 +539,14 @@ impl SimDisk {
     /// Begins a flush of a file's data and size. The flush covers everything that has been written
     /// so far.
     pub fn flush_begin(&mut self, id: FileId) -> io::Result<Flush> {
-        let ino = self.handle(id)?;
+        self.flush_range_begin(id, 0..u64::MAX)
+    }
+
+    /// Like [`SimDisk::flush_begin`], for the size and the pages with these `bytes`.
+    pub fn flush_range_begin(&mut self, id: FileId, bytes: Range<u64>) -> io::Result<Flush> {
+        let (ino, page) = (self.handle(id)?, PAGE_BYTES as u64);
         self.file_mut(ino)?.flushing += 1;
-        Ok(self.flush_of(FlushScope::File(ino)))
+        Ok(self.flush_of(FlushScope::File(ino, bytes.start / page..bytes.end.div_ceil(page))))
     }
 
     /// Begins a flush of the names in a directory.
@@ -600,17 +585,17 @@ impl SimDisk {
             (false, true) => FlushOutcome::Done,
             (false, false) => FlushOutcome::Ignored,
         };
-        match flush.scope {
-            FlushScope::File(ino) => {
-                self.nodes.get_mut(&ino).into_iter().for_each(|node| node.flushed(flush.upto, outcome))
+        match &flush.scope {
+            FlushScope::File(ino, pages) => {
+                self.nodes.get_mut(ino).into_iter().for_each(|node| node.flushed(pages.clone(), flush.upto, outcome))
             }
-            FlushScope::All => self.nodes.values_mut().for_each(|node| node.flushed(flush.upto, outcome)),
+            FlushScope::All => self.nodes.values_mut().for_each(|node| node.flushed(ALL_PAGES, flush.upto, outcome)),
             FlushScope::Dir(_) => {}
         }
         match (outcome, flush.scope) {
             (FlushOutcome::Failed, _) if self.faults.flushes_lack_space => return Err(ENOSPC.into()),
             (FlushOutcome::Failed, _) => return Err(EIO.into()),
-            (FlushOutcome::Ignored, _) | (_, FlushScope::File(_)) => return Ok(()),
+            (FlushOutcome::Ignored, _) | (_, FlushScope::File(..)) => return Ok(()),
             (FlushOutcome::Done, FlushScope::Dir(ino)) => self.names.flush(Some(ino), flush.upto),
             (FlushOutcome::Done, FlushScope::All) => self.names.flush(None, flush.upto),
         }
@@ -828,13 +813,13 @@ impl Inode {
         Inode::File { state: FileState::default(), linked: true, opens: 0 }
     }
 
-    fn flushed(&mut self, upto: u64, outcome: FlushOutcome) {
+    fn flushed(&mut self, pages: Range<u64>, upto: u64, outcome: FlushOutcome) {
         let Inode::File { state, .. } = self else { return };
         // A file that was created during a flush of the whole disk was not counted by that flush.
         state.flushing = state.flushing.saturating_sub(1);
         match outcome {
-            FlushOutcome::Done => state.flush(upto),
-            FlushOutcome::Failed => state.abandon(upto),
+            FlushOutcome::Done => state.flush(pages, upto),
+            FlushOutcome::Failed => state.abandon(pages, upto),
             FlushOutcome::Ignored => {}
         }
     }

@@ -164,6 +164,22 @@ fn a_flush_covers_only_earlier_writes() {
 }
 
 #[test]
+fn a_flush_of_a_range_covers_no_other_page() {
+    let first_is_lost = |seed| {
+        let mut disk = disk(seed);
+        let id = make_durable(&mut disk, "a");
+        disk.write_at(id, 0, &[1; 2 * PAGE_BYTES]).unwrap();
+        let flush = disk.flush_range_begin(id, PAGE_BYTES as u64..2 * PAGE_BYTES as u64).unwrap();
+        disk.flush_end(flush).unwrap();
+        disk.crash();
+        let content = content(&mut disk, "a");
+        assert_eq!(content[PAGE_BYTES..], [1; PAGE_BYTES]);
+        content[0] == 0
+    };
+    assert!(seeds(first_is_lost) > 20);
+}
+
+#[test]
 fn a_flush_fails_after_a_crash() {
     let mut disk = disk(5);
     let id = make_durable(&mut disk, "a");

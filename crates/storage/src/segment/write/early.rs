@@ -123,7 +123,7 @@ pub(crate) async fn read_early(
     if !rt::fs::exists(&path).await.map_err(SegmentError::io("open", &path))? {
         return Err(missing(&format!("the checkpoint names {}", growing.name.log())));
     }
-    let options = OpenOptions { direct, create: false, create_new: false, write: false, truncate: false };
+    let options = OpenOptions { direct, ..OpenOptions::default() };
     let file = File::open(&path, options).await.map_err(SegmentError::io("open", &path))?;
     let limit = file.len().await.map_err(SegmentError::io("read", &path))?;
     if limit < growing.summary.bytes {

@@ -40,6 +40,34 @@ async fn check_twenty_logs(shards: u16) {
     }
 }
 
+/// Returns whether an entry is reported as written before it is durable.
+fn is_written_first(faults: DiskFaults, has_waiter: bool) -> bool {
+    let test = move || async move {
+        let (_dir, storage, _) = open_with(StorageConfig::new("/data")).await.expect("it opens");
+        let log = storage.create_log(id(1), LogConfig::keeping()).await.expect("it is created");
+        commit(&log, append(&log, 100)).await;
+        rt::sleep(Duration::from_millis(100)).await;
+        let last = append(&log, 100);
+        if has_waiter {
+            log.expect_leader_acknowledgement();
+        }
+        log.progress().until(|| (log.acknowledgeable_by_leader() >= last).then_some(())).await;
+        log.frontiers().durable < last
+    };
+    sim(1, DiskFaults { latency: Duration::from_millis(1), ..faults }).run(test).finished()
+}
+
+#[test]
+fn a_commit_takes_one_operation_on_ext4() {
+    assert!(!is_written_first(DiskFaults::default(), false));
+}
+
+#[test]
+fn a_commit_has_a_separate_flush_on_fuse_and_for_acks_1() {
+    assert!(is_written_first(like_fuse(), false));
+    assert!(is_written_first(DiskFaults::default(), true));
+}
+
 #[test]
 fn drained_records_survive_where_syncfs_does_nothing() {
     for seed in seeds(5) {

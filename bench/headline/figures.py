@@ -168,12 +168,13 @@ def usual_tools(plan: Plan) -> None:
 
 
 def capped(setup: Setup, plan: Plan) -> None:
-    """New brokers on capped disks: their highest rate, and their latency in three situations."""
+    """New brokers on capped disks: their highest rate, and their latency in four situations."""
     sizes = plan.sizes
     with plan.fresh(OURS, dataclasses.replace(setup, has_throttles=True)) as subject, contextlib.ExitStack() as caps:
         for throttle in subject.throttles:
             caps.enter_context(throttle.capped(CAP))
-        paced = functools.partial(load.produce, subject, plan.create(subject, PARTITIONS), 0, sizes.window, FIXED_RATE)
+        steady = plan.create(subject, PARTITIONS)
+        paced = functools.partial(load.produce, subject, steady, 0, sizes.window, FIXED_RATE)
         found = {"new_p99_ms": paced()["publish_p99_ms"]}
         filled = []
         for partitions in (12, 100):
@@ -184,6 +185,7 @@ def capped(setup: Setup, plan: Plan) -> None:
         found["usual_p99_ms"] = paced()["publish_p99_ms"]
         doomed = Topics([name for topics in filled for name in topics.names], sum(topics.partitions for topics in filled))
         found["deleted_p99_ms"] = paced(at_begin=functools.partial(delete, subject, doomed))["publish_p99_ms"]
+        found["erasing_p99_ms"] = load.produce(subject, steady, 0, sizes.erasure - sizes.window, FIXED_RATE)["publish_p99_ms"]
         plan.keep(setup.name, OURS, found)
 
 

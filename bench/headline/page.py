@@ -28,6 +28,7 @@ TITLES = {
     "usual_p99_ms": "usual p99, ms",
     "new_p99_ms": "new broker, ms",
     "deleted_p99_ms": "after a deletion, ms",
+    "erasing_p99_ms": "during its erasure, ms",
     "idle_percent": "CPU of one broker, % of a core",
     "seconds": "without writes, s",
 }
@@ -39,7 +40,7 @@ TABLES = {
     "latency": (("latency",), ("publish_p50_ms", "publish_p99_ms", "end_to_end_p50_ms", "end_to_end_p99_ms", "cpu_s_per_gb")),
     "loads": (("tools", "caching", "large", "wide"), ("mb_per_s", "consumed_mb_per_s", "cpu_s_per_gb")),
     "backlog": (("backlog",), ("mb_per_s", "cpu_s_per_gb", "disk_read_mb")),
-    "capped": (("capped", "capped-three"), ("mb_per_s_12", "mb_per_s_100", "usual_p99_ms", "new_p99_ms", "deleted_p99_ms")),
+    "capped": (("capped", "capped-three"), ("mb_per_s_12", "mb_per_s_100", "usual_p99_ms", "new_p99_ms", "deleted_p99_ms", "erasing_p99_ms")),
     "shards": (("idle", "shards"), ("idle_percent", "cpu_s_per_gb")),
     "failover": (("failover",), ("seconds",)),
 }

@@ -25,9 +25,10 @@ MEMORY_BYTES = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE")
 ONE = Setup("one broker", os.cpu_count() or 1, frozenset(), frozenset(), MEMORY_BYTES)
 THREE = Setup("three brokers", 1, frozenset(), frozenset(), MEMORY_BYTES // 3, brokers=3)
 #: By default, retention would not act within a window, and a group would wait for more members.
-SETTINGS = {"log.retention.check.interval.ms": "2000", "log.segment.delete.delay.ms": "1000", "group.initial.rebalance.delay.ms": "0"}
-#: By default, Kafka begins its retention after 30 s, and its leaders return after five minutes.
-KAFKA_SETTINGS = {"log.initial.task.delay.ms": "1000", "leader.imbalance.check.interval.seconds": "2"}
+SETTINGS = {"log.retention.check.interval.ms": "2000", "group.initial.rebalance.delay.ms": "0"}
+#: By default, Kafka begins its retention after 30 s, and removes files a minute later, whereas Ailurus
+#: removes them at once. Kafka's leaders return after five minutes.
+KAFKA_SETTINGS = {"log.segment.delete.delay.ms": "1000", "log.initial.task.delay.ms": "1000", "leader.imbalance.check.interval.seconds": "2"}
 #: Kafka refuses to create about 10,000 partitions in one request.
 TOPIC_PARTITIONS_MAX = 2000
 SEGMENT_BYTES_MIN = 1 << 20
@@ -49,6 +50,8 @@ class Sizes:
     lead_in: float = 3
     window: float = 10
     burst: float = 6
+    #: The default of `file.delete.delay.ms`, within which deleted records are erased.
+    erasure: float = 60
     #: Each part of the window with very many partitions, whose acknowledgements come in waves.
     wide: float = 10
     warm: float = 5
@@ -66,7 +69,7 @@ class Sizes:
 
 
 QUICK = Sizes(
-    first=0.5, steady=1, lead_in=0.3, window=0.7, burst=0.5, wide=2.5, warm=0.3, warm_kafka=3, settle_max=0, idle_after=1,
+    first=0.5, steady=1, lead_in=0.3, window=0.7, burst=0.5, erasure=1.4, wide=2.5, warm=0.3, warm_kafka=3, settle_max=0, idle_after=1,
     records=20_000, retained_bytes=16 << 20, fewer_partitions=10, victims=1,
 )
 

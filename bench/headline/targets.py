@@ -52,7 +52,7 @@ def of(results: Results) -> list[Goal]:
 
     def main(figure: str, cases: tuple[str, ...], capped: str, setup: str, replicas: int) -> list[Goal]:
         shares = [_ratio(ours(capped, setup, f"mb_per_s_{partitions}"), CAP_MB_PER_S) for partitions in (12, 100)]
-        delays = [_ratio(ours(capped, setup, key), ours(capped, setup, "usual_p99_ms")) for key in ("new_p99_ms", "deleted_p99_ms")]
+        delays = [_ratio(ours(capped, setup, key), ours(capped, setup, "usual_p99_ms")) for key in ("new_p99_ms", "deleted_p99_ms", "erasing_p99_ms")]
         return [
             Goal(f"{setup}: rate / target", 1, True, [to_target(figure, case, replicas) for case in cases]),
             Goal(f"{setup}: CPU / Kafka's", 0.5, False, to_kafka(figure, cases, "cpu_s_per_gb")),

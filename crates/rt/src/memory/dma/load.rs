@@ -29,6 +29,17 @@ impl SlabLoad {
         }
     }
 
+    /// Records that the load has ended.
+    pub(super) fn on_ended(&self) {
+        self.is_heavy.set(false);
+    }
+
+    /// Makes the load heavy until the next step ends.
+    #[cfg(test)]
+    pub(super) fn assume_heavy(&self) {
+        self.is_heavy.set(true);
+    }
+
     /// Returns whether the last step was fast.
     pub(super) fn is_heavy(&self) -> bool {
         self.is_heavy.get()

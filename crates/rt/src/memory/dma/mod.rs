@@ -271,6 +271,7 @@ mod tests {
         let machine = crate::run(crate::RuntimeConfig { shards: 1, ..crate::RuntimeConfig::small() }, || async {
             let kept = || Shard::with(|shard| shard.slab.kept_bytes() as usize);
             for size in [MAPPED_MIN, 256 << 10, CUT_MAX, CUT_MAX + PAGE, 3 << 20] {
+                Shard::with(|shard| shard.slab.load.assume_heavy());
                 // With this many buffers, [`DmaBuf::new`] would have created arenas and kept some
                 // blocks of the last one.
                 let mut announced: Vec<DmaBuf> = (0..=TOTAL / size).map(|_| DmaBuf::announced(size)).collect();

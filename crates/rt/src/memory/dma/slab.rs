@@ -218,7 +218,7 @@ pub(crate) struct Slab {
     lent_bytes: Cell<u64>,
     /// Size of all blocks that were lent since the last trim.
     turnover_bytes: Cell<u64>,
-    load: SlabLoad,
+    pub(super) load: SlabLoad,
     /// The sizes of the lent blocks that are chunks, by their addresses.
     chunks: RefCell<BTreeMap<usize, usize>>,
     budget: u64,
@@ -382,6 +382,9 @@ impl Slab {
     /// and freed memory would cause page faults in the next burst. Frees all of them if their class
     /// was not used at all.
     pub(crate) fn trim(&self) {
+        if !self.is_busy() {
+            self.load.on_ended();
+        }
         self.turnover_bytes.set(0);
         for class in self.classes.borrow_mut().iter_mut() {
             let count = if class.is_used { class.spare.div_ceil(2) } else { class.spare };
@@ -440,7 +443,7 @@ mod tests {
 
     fn under_heavy_load(budget: u64) -> Slab {
         let slab = Slab::new(budget, 0);
-        (0..2).for_each(|_| slab.load.on_lent(32 << 20, || 0));
+        slab.load.assume_heavy();
         slab
     }
 
@@ -452,6 +455,9 @@ mod tests {
             blocks.iter().any(|block| block.mapping.as_ref().is_some_and(|mapping| mapping.len == ARENA))
         };
         assert_eq!([2, 20].map(has_arena), [true, false]);
+        let slab = under_heavy_load(16 << 20);
+        slab.trim();
+        assert!(!slab.load.is_heavy(), "nothing was lent since the last trim");
     }
 
     #[test]

@@ -18,7 +18,10 @@ const AGE_SHARE: u32 = 2;
 /// A round takes at most [`crate::StorageConfig::drain_idle`] divided by this number, because other
 /// work on its logs waits for it.
 const IDLE_SHARE: u32 = 5;
-/// A rest below that maximum divided by this number is not worth a timer.
+/// The round of an erasure takes at most the time until its deadline divided by this number,
+/// because further steps follow.
+const DEADLINE_SHARE: u32 = 4;
+/// A rest below the longest round divided by this number is not worth a timer.
 const RESTS_MAX: u32 = 1000;
 
 /// The schedule of one round.
@@ -28,20 +31,24 @@ pub(super) struct RoundSchedule {
     /// The time that is left for `bytes`.
     time: Duration,
     bytes: u64,
+    /// Whether the round retires journal files. Other rounds wait for it, because its tails include
+    /// theirs.
+    is_retiring: bool,
 }
 
 impl RoundSchedule {
-    /// Returns the schedule for the tails of `logs`. It has no rests after `hurry_at`.
+    /// Returns the schedule for the tails of `logs`. A round that retires journal files has no
+    /// rests after `hurry_at`.
     pub(super) fn of(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], hurry_at: Option<Instant>) -> Self {
-        let left = hurry_at.map_or(Duration::MAX, |hurry_at| hurry_at - rt::now());
+        let left = hurry_at.map_or(Duration::MAX, |hurry_at| (hurry_at - rt::now()) / DEADLINE_SHARE);
         if left.is_zero() {
-            return RoundSchedule { due: Instant::ZERO, time: Duration::ZERO, bytes: 0 };
+            return RoundSchedule { due: Instant::ZERO, time: Duration::ZERO, bytes: 0, is_retiring: false };
         }
         let sizes = || logs.iter().map(|(log, _)| (log.drainer().bytes_to_write(), log));
         let bytes = sizes().map(|(bytes, _)| bytes).sum();
         let age = sizes().max_by_key(|(bytes, _)| *bytes).map_or(Duration::ZERO, |(_, log)| log.drainer().tail_age());
         let time = shared.journal.pace.time_for(bytes).min(age / AGE_SHARE).min(shared.config.drain_idle / IDLE_SHARE);
-        RoundSchedule { due: rt::now(), time: time.min(left), bytes }
+        RoundSchedule { due: rt::now(), time: time.min(left), bytes, is_retiring: hurry_at.is_some() }
     }
 
     /// Waits until the write of `log` is due, or the round has become urgent.
@@ -49,7 +56,11 @@ impl RoundSchedule {
         if self.bytes == 0 {
             return;
         }
-        let is_urgent = || (shared.drains.waiting() > 0 || shared.is_pressed() || shared.is_full()).then_some(());
+        let is_awaited = || match self.is_retiring {
+            true => shared.journal.wants_space().is_some(),
+            false => shared.drains.waiting() > 0,
+        };
+        let is_urgent = || (is_awaited() || shared.is_pressed() || shared.is_full()).then_some(());
         let rest = self.due - rt::now();
         if rest > shared.config.drain_idle / IDLE_SHARE / RESTS_MAX {
             rt::rare!("storage: a drain gives way to producers");
@@ -57,6 +68,6 @@ impl RoundSchedule {
         }
         let bytes = log.drainer().bytes_to_write().min(self.bytes);
         let share = self.time.mul_f64(bytes as f64 / self.bytes as f64).min(self.time);
-        *self = RoundSchedule { due: self.due + share, time: self.time - share, bytes: self.bytes - bytes };
+        (self.due, self.time, self.bytes) = (self.due + share, self.time - share, self.bytes - bytes);
     }
 }

@@ -333,7 +333,7 @@ fn drains_give_way_to_producers() {
 fn the_drain_of_an_erasure_gives_way_to_producers() {
     run(async || {
         let config = StorageConfig { kept_bytes_max: 0, ..StorageConfig::new("/data") };
-        let config = StorageConfig { drain_bytes: 64 << 20, early_write_bytes_min: u64::MAX, ..config };
+        let config = StorageConfig { early_write_bytes_min: u64::MAX, ..config };
         let (_dir, storage, _) = open_with(config).await.expect("it opens");
         let mut logs = create(&storage, 101, &log_config()).await;
         write(&storage, &logs, 20).await;

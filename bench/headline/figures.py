@@ -173,8 +173,7 @@ def capped(setup: Setup, plan: Plan) -> None:
     with plan.fresh(OURS, dataclasses.replace(setup, has_throttles=True)) as subject, contextlib.ExitStack() as caps:
         for throttle in subject.throttles:
             caps.enter_context(throttle.capped(CAP))
-        steady = plan.create(subject, PARTITIONS)
-        paced = functools.partial(load.produce, subject, steady, 0, sizes.window, FIXED_RATE)
+        paced = functools.partial(load.produce, subject, plan.create(subject, PARTITIONS), 0, sizes.window, FIXED_RATE)
         found = {"new_p99_ms": paced()["publish_p99_ms"]}
         filled = []
         for partitions in (12, 100):
@@ -185,7 +184,7 @@ def capped(setup: Setup, plan: Plan) -> None:
         found["usual_p99_ms"] = paced()["publish_p99_ms"]
         doomed = Topics([name for topics in filled for name in topics.names], sum(topics.partitions for topics in filled))
         found["deleted_p99_ms"] = paced(at_begin=functools.partial(delete, subject, doomed))["publish_p99_ms"]
-        found["erasing_p99_ms"] = load.produce(subject, steady, 0, sizes.erasure - sizes.window, FIXED_RATE)["publish_p99_ms"]
+        found["erasing_p99_ms"] = max(paced()["publish_p99_ms"] for _ in range(sizes.erasure_windows))
         plan.keep(setup.name, OURS, found)
 
 

@@ -50,8 +50,8 @@ class Sizes:
     lead_in: float = 3
     window: float = 10
     burst: float = 6
-    #: The default of `file.delete.delay.ms`, within which deleted records are erased.
-    erasure: float = 60
+    #: The windows after that of a deletion, until the default of `file.delete.delay.ms` has passed.
+    erasure_windows: int = 5
     #: Each part of the window with very many partitions, whose acknowledgements come in waves.
     wide: float = 10
     warm: float = 5
@@ -69,7 +69,7 @@ class Sizes:
 
 
 QUICK = Sizes(
-    first=0.5, steady=1, lead_in=0.3, window=0.7, burst=0.5, erasure=1.4, wide=2.5, warm=0.3, warm_kafka=3, settle_max=0, idle_after=1,
+    first=0.5, steady=1, lead_in=0.3, window=0.7, burst=0.5, erasure_windows=1, wide=2.5, warm=0.3, warm_kafka=3, settle_max=0, idle_after=1,
     records=20_000, retained_bytes=16 << 20, fewer_partitions=10, victims=1,
 )
 

@@ -177,8 +177,8 @@ impl CommitWriter {
         if synchronous::is_premature() {
             self.on_head_flushed();
         }
-        let may_join = commit.number > self.journal.write_awaited.get() && !is_flush_omitted();
-        if let Some(file) = self.synchronous.of(place.file_seq).await.filter(|_| may_join) {
+        let is_allowed = commit.number > self.journal.write_awaited.get() && !is_flush_omitted();
+        if let Some(file) = self.synchronous.of(place.file_seq).await.filter(|_| is_allowed) {
             rt::rare!("storage: a commit is written and flushed in one operation");
             self.write_durably(&mut pages, &file, &place).await?;
             commit.report_written();
@@ -200,8 +200,9 @@ impl CommitWriter {
         Some(())
     }
 
-    /// Handles the `error` of a synchronous write. A failed flush must not be repeated, so this
-    /// continues only if a write without a flush lacks disk space too.
+    /// Handles the `error` of a synchronous write. It counts as that of the flush, which ends the
+    /// process, unless a write without a flush lacks disk space too. All blocks are then written
+    /// again when there is space.
     async fn write_separately(&self, error: io::Error, pages: &mut Pages, place: &CommitPlace) -> Option<()> {
         let journal = &self.journal;
         if !is_full(&error) {

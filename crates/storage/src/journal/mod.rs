@@ -107,7 +107,7 @@ pub(crate) struct Journal {
     open: RefCell<VecDeque<OpenCommit>>,
     next_number: Cell<u64>,
     flushed: Watch<u64>,
-    /// The last commit whose write a task may wait for, rather than for its flush.
+    /// Commits up to this number get a separate flush, because `acks=1` waits for their write.
     write_awaited: Cell<u64>,
     files: RefCell<JournalFiles>,
     /// Bytes of entries that are not flushed yet, including those that are being written.
@@ -248,7 +248,7 @@ impl Journal {
         self.hastened.notify_all();
     }
 
-    /// Lets the commits with the entries so far report their write before their flush.
+    /// Gives each pending commit a separate flush, so that its write is reported earlier.
     pub(crate) fn report_write_first(&self) {
         self.write_awaited.set(self.next_number.get() - 1);
     }

@@ -88,7 +88,10 @@ pub(crate) fn reactor_families(shards: &[ShardMetrics]) -> Vec<Family> {
 }
 
 pub(crate) fn disk_families(shards: &[ShardMetrics]) -> Vec<Family> {
-    let mut operations = Family::counter("ailurus_disk_operations_total", "Disk operations, by class and kind.");
+    let mut operations = Family::counter(
+        "ailurus_disk_operations_total",
+        "Disk operations, by class and kind. A synchronous write is also a flush.",
+    );
     let mut bytes = Family::counter("ailurus_disk_bytes_total", "Bytes read and written, by class and kind.");
     let mut errors = Family::counter("ailurus_disk_errors_total", "Disk operations that failed, by class.");
     let mut depth = Family::gauge("ailurus_disk_queue_depth", "Disk operations in progress or waiting, by class.");

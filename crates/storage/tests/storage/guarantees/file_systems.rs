@@ -97,7 +97,17 @@ fn a_change_of_shards_survives_where_syncfs_does_nothing() {
 
 #[test]
 fn a_full_copy_on_write_disk_stops_only_the_writes() {
-    let mut sim = sim(1, copy_on_write());
+    stop_only_the_writes(DiskFaults { honour_flush_all: false, ..copy_on_write() });
+}
+
+/// The journal has synchronous writes there.
+#[test]
+fn a_full_xfs_with_shared_blocks_stops_only_the_writes() {
+    stop_only_the_writes(copy_on_write());
+}
+
+fn stop_only_the_writes(faults: DiskFaults) {
+    let mut sim = sim(1, faults);
     sim.run(|| async {
         let (_dir, storage, _) =
             open_with(StorageConfig { min_free_bytes: 128 << 10, ..tiny() }).await.expect("it opens");

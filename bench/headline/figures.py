@@ -21,6 +21,8 @@ from .plan import ONE, OURS, THREE, Plan, delete
 PARTITIONS = 100
 CAP = disks.Writes(125_000_000, 3000)
 FIXED_RATE = "-rate=20"
+#: About a third of a second at the highest rate.
+BOUNDED_LAG = "-lag=100000"
 MANY_SHARDS = 32
 #: The timestamp with which ListOffsets returns the first offset.
 EARLIEST = -2
@@ -30,6 +32,7 @@ def rate(plan: Plan) -> None:
     """The highest rate of one broker, and that of its disk."""
     for partitions in (12, 100, 1000):
         plan.compare(f"{partitions:,} partitions", functools.partial(_sustained, plan, partitions))
+    plan.compare(f"{PARTITIONS} partitions, bounded lag", functools.partial(_sustained, plan, PARTITIONS, flags=(BOUNDED_LAG,)))
     with plan.attempt("fio"):
         plan.keep("the disk", "fio", _fio(plan))
 
@@ -39,12 +42,12 @@ def three(plan: Plan) -> None:
     plan.compare(f"{PARTITIONS} partitions", functools.partial(_sustained, plan, PARTITIONS), THREE)
 
 
-def _sustained(plan: Plan, partitions: int, subject: Subject) -> Values:
+def _sustained(plan: Plan, partitions: int, subject: Subject, flags: tuple[str, ...] = ()) -> Values:
     with plan.topics(subject, partitions, plan.retention(subject, partitions)) as topics:
         before = plan.device.written()
         for pid in subject.pids:
             probe.forget_peak(pid)
-        found = load.produce(subject, topics, plan.sizes.first, plan.sizes.steady)
+        found = load.produce(subject, topics, plan.sizes.first, plan.sizes.steady, *flags)
         found["deleted_records"] = _first_offset(subject, topics)
         plan.settle()
         found["disk_per_byte"] = (plan.device.written() - before).size_bytes / found["bytes"] / subject.setup.brokers

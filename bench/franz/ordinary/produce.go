@@ -42,7 +42,7 @@ func produce(within context.Context, with options) (result, error) {
 	var running sync.WaitGroup
 	for producer := range int64(producers) {
 		running.Go(func() {
-			if err := load.send(within, producer); err != nil {
+			if err := load.send(within, producer, &reader.meter); err != nil {
 				fail(err)
 			}
 		})
@@ -104,7 +104,7 @@ func (l *load) end() time.Time {
 }
 
 // send writes the records of one producer, and waits for their acknowledgements.
-func (l *load) send(within context.Context, producer int64) error {
+func (l *load) send(within context.Context, producer int64, consumed *meter) error {
 	// Idempotence and acks=all are the defaults of franz-go.
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(l.brokers...),
@@ -124,6 +124,9 @@ func (l *load) send(within context.Context, producer int64) error {
 			break
 		}
 		time.Sleep(time.Until(due))
+		for l.lag > 0 && l.acknowledged.records.Load()-consumed.records.Load() > l.lag && within.Err() == nil {
+			time.Sleep(time.Millisecond)
+		}
 		client.Produce(within, l.record(number, due), promise)
 	}
 	return client.Flush(within)

@@ -9,20 +9,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// member is the only member of a new consumer group, which starts at the first record.
+// member is the only member of a new consumer group.
 type member struct {
 	meter
 	client *kgo.Client
 }
 
 // join returns a member as soon as it has all partitions. A failed fetch calls `fail`.
+//
+// It starts at the first record. At a fixed rate it skips the existing records, because reading
+// them would delay the new ones.
 func join(within context.Context, with options, fail context.CancelCauseFunc) (*member, error) {
+	start := kgo.NewOffset().AtStart()
+	if with.rate > 0 {
+		start = kgo.NewOffset().AfterMilli(time.Now().UnixMilli())
+	}
 	assigned, isComplete := 0, make(chan struct{})
 	complete := sync.OnceFunc(func() { close(isComplete) })
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(with.brokers...),
 		kgo.ConsumerGroup(fmt.Sprint("ordinary-", time.Now().UnixNano())),
 		kgo.ConsumeTopics(with.topics...),
+		kgo.ConsumeStartOffset(start),
 		kgo.FetchMaxWait(500*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, topics map[string][]int32) {
 			for _, partitions := range topics {

@@ -15,12 +15,26 @@ use crate::history::{Content, RecordId, TopicPartition};
 const SETTLING_MAX: Duration = Duration::from_secs(90);
 /// Interval at which the auditor looks for unfinished transactions.
 const SETTLING_INTERVAL: Duration = Duration::from_millis(500);
+/// Time after the end of the faults within which a connection between brokers may still fail
+/// because of them, and its request with it.
+const AFTERMATH_MAX: Duration = Duration::from_secs(3);
 
 /// Creates the topics of the plan.
 ///
 /// # Errors
 /// Returns the error of the broker. Brokers have no faults at this time.
 pub async fn create_topics(context: Context) -> Result<(), ClientError> {
+    let healed_at = rt::now() + AFTERMATH_MAX;
+    match try_create_topics(&context).await {
+        Err(error) if error.code() == Some(ErrorCode::RequestTimedOut) && rt::now() < healed_at => {
+            rt::sleep(healed_at - rt::now()).await;
+            try_create_topics(&context).await
+        }
+        created => created,
+    }
+}
+
+async fn try_create_topics(context: &Context) -> Result<(), ClientError> {
     let own = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
     let topics = context.topics.iter().map(|topic| TopicSpec {
         name: topic.name.clone(),

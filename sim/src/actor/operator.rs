@@ -2,6 +2,8 @@
 //! replication factors and numbers of shards, and drains and decommissions brokers. In a run with
 //! transactions, the operator also moves coordinators.
 
+use std::time::Duration;
+
 use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_client::{Client, ClientError};
 use ailurus_rt as rt;
@@ -16,6 +18,9 @@ const NERVOUS: [(&str, &str); 3] =
 const CALM: [(&str, &str); 1] = [("balance.shard.bytes.per.second", "1000000000")];
 /// The replication factor of the coordinators' topics. A moving partition has more replicas.
 const COORDINATOR_REPLICAS_MAX: usize = 3;
+/// A paused broker carries out a command when it continues, although the client has repeated the
+/// command elsewhere. This time is longer than any pause.
+const LATE_COMMAND_MAX: Duration = Duration::from_secs(5);
 
 /// Operates the cluster until the run stops the actor, and then lets its commands come to an end.
 pub async fn run(context: Context, may_decommission: bool) {
@@ -107,12 +112,13 @@ async fn place(client: &Client, topic: &str, partition: i32, factor: usize) -> R
 
 /// Waits for the end of each decommission, unless it is blocked, and resumes all other brokers.
 async fn finish(client: &Client) -> Result<(), ClientError> {
+    let settled_at = rt::now() + LATE_COMMAND_MAX;
     configure(client, &Resource::Brokers, &CALM).await?;
     loop {
         let balance = client.describe_balance(None, false).await?;
         let is_blocked = balance.partitions.iter().any(|partition| &*partition.state == "blocked");
         let modes: Vec<_> = balance.brokers.iter().filter_map(|it| Some((it.broker_id, it.mode.as_deref()?))).collect();
-        if modes.is_empty() {
+        if modes.is_empty() && rt::now() >= settled_at {
             return Ok(());
         }
         for (broker, _) in modes.into_iter().filter(|(_, mode)| is_blocked || *mode == "drained") {

@@ -31,23 +31,23 @@ EARLIEST = -2
 def rate(plan: Plan) -> None:
     """The highest rate of one broker, and that of its disk."""
     for partitions in (12, 100, 1000):
-        plan.compare(f"{partitions:,} partitions", functools.partial(_sustained, plan, partitions))
-    plan.compare(f"{PARTITIONS} partitions, bounded lag", functools.partial(_sustained, plan, PARTITIONS, flags=(BOUNDED_LAG,)))
+        plan.compare(f"{partitions:,} partitions", functools.partial(_sustained, plan, partitions, plan.sizes.filling))
+    plan.compare(f"{PARTITIONS} partitions, bounded lag", functools.partial(_sustained, plan, PARTITIONS, plan.sizes.first, flags=(BOUNDED_LAG,)))
     with plan.attempt("fio"):
         plan.keep("the disk", "fio", _fio(plan))
 
 
 def three(plan: Plan) -> None:
     """The highest rate of three brokers with three replicas."""
-    plan.compare(f"{PARTITIONS} partitions", functools.partial(_sustained, plan, PARTITIONS), THREE)
+    plan.compare(f"{PARTITIONS} partitions", functools.partial(_sustained, plan, PARTITIONS, plan.sizes.first), THREE)
 
 
-def _sustained(plan: Plan, partitions: int, subject: Subject, flags: tuple[str, ...] = ()) -> Values:
+def _sustained(plan: Plan, partitions: int, first: float, subject: Subject, flags: tuple[str, ...] = ()) -> Values:
     with plan.topics(subject, partitions, plan.retention(subject, partitions)) as topics:
         before = plan.device.written()
         for pid in subject.pids:
             probe.forget_peak(pid)
-        found = load.produce(subject, topics, plan.sizes.first, plan.sizes.steady, *flags)
+        found = load.produce(subject, topics, first, plan.sizes.steady, *flags)
         found["deleted_records"] = _first_offset(subject, topics)
         plan.settle()
         found["disk_per_byte"] = (plan.device.written() - before).size_bytes / found["bytes"] / subject.setup.brokers

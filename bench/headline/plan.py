@@ -46,6 +46,8 @@ class Sizes:
     #: The two parts of a long window.
     first: float = 10
     steady: float = 20
+    #: Replaces `first` if the consumer can fall behind. Caches grow until retention bounds its lag.
+    filling: float = 25
     #: The two parts of a short window.
     lead_in: float = 3
     window: float = 10
@@ -69,7 +71,7 @@ class Sizes:
 
 
 QUICK = Sizes(
-    first=0.5, steady=1, lead_in=0.3, window=0.7, burst=0.5, erasure_windows=1, wide=2.5, warm=0.3, warm_kafka=3, settle_max=0, idle_after=1,
+    first=0.5, steady=1, filling=0.5, lead_in=0.3, window=0.7, burst=0.5, erasure_windows=1, wide=2.5, warm=0.3, warm_kafka=3, settle_max=0, idle_after=1,
     records=20_000, retained_bytes=16 << 20, fewer_partitions=10, victims=1,
 )
 

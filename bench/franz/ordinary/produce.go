@@ -48,6 +48,8 @@ func produce(within context.Context, with options) (result, error) {
 		})
 	}
 
+	sleepUntil(within, load.begin.at.Add(min(with.opening, with.first)))
+	opened := load.acknowledged.read()
 	sleepUntil(within, load.begin.at.Add(with.first))
 	steady, steadyRead := load.acknowledged.read(), reader.read()
 	fmt.Println("steady")
@@ -66,7 +68,7 @@ func produce(within context.Context, with options) (result, error) {
 	total := load.acknowledged.read()
 	found := result{"mb_per_s": end.rateSince(steady), "steady_bytes": end.bytesSince(steady), "bytes": total.bytesSince(load.begin)}
 	if with.first > 0 {
-		found["first_mb_per_s"] = steady.rateSince(load.begin)
+		found["first_mb_per_s"] = opened.rateSince(load.begin)
 	}
 	if with.hasConsumer {
 		found["consumed_mb_per_s"] = endRead.rateSince(steadyRead)

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub enum SchemaFormat {
     /// Apache Avro.
     Avro,
-    /// Protocol Buffers, with the syntax `proto2` or `proto3`.
+    /// Protocol Buffers, with the syntax `proto2` or `proto3`, or in an edition.
     Protobuf,
     /// JSON Schema, from draft 4 to 2020-12.
     Json,
@@ -42,11 +42,40 @@ pub struct ReferencedText {
     pub text: String,
 }
 
-/// The way in which decoded JSON shows the unions of Avro and the large integers of Protobuf.
+/// The way in which decoded JSON shows unions, large integers and logical types.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum JsonStyle {
     /// The standard forms: unions as `{"type": value}`, and integers of 64 bits as strings.
     Tagged,
     /// Unions as their bare value, and all integers as numbers, for people and filters.
     Plain,
+    /// Like `Plain`, with logical types in [`ValueNotation::Readable`].
+    Readable,
+}
+
+/// The way in which JSON writes decimals, dates, times, durations and UUIDs.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ValueNotation {
+    /// As people write them: `12.34`, `"2026-01-31"`.
+    Readable,
+    /// As the type in which they are stored: `"\u0004Ò"`, `20484`.
+    Standard,
+}
+
+impl ValueNotation {
+    /// Returns the notation with this name, which is `readable` or `standard`.
+    pub fn named(name: &str) -> Option<Self> {
+        [("readable", Self::Readable), ("standard", Self::Standard)].into_iter().find(|it| it.0 == name).map(|it| it.1)
+    }
+}
+
+/// The rules by which two versions of a JSON Schema are compared.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub enum CompatibilityPolicy {
+    /// The reader must allow each value that the writer allows.
+    #[default]
+    Strict,
+    /// Writers are assumed not to use the properties that an open object leaves undeclared.
+    Lenient,
 }

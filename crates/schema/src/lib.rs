@@ -9,8 +9,9 @@
 //! - Two schemas are called compatible only if the reader can read all data of the writer.
 //!
 //! Reading order: `schema` is the interface, and passes each call to `avro`, `protobuf` or `json`.
-//! These share `text` for comments and JSON, `bytes` for binary data, and `comparison` for
-//! recursive types. [`framing`] reads the prefix by which a record names its schema.
+//! These share `text` for comments and JSON, `bytes` for binary data, `logical` for decimals and
+//! times, and `comparison` for recursive types. [`framing`] reads the prefix by which a record
+//! names its schema, and `plain` decodes data that has none.
 
 mod avro;
 mod budget;
@@ -21,11 +22,14 @@ mod format;
 pub mod framing;
 mod json;
 pub mod limits;
+mod logical;
+mod plain;
 mod protobuf;
 mod schema;
 mod text;
 
 pub use error::{DataError, SchemaError};
-pub use format::{JsonStyle, ReferencedText, SchemaFormat};
+pub use format::{CompatibilityPolicy, JsonStyle, ReferencedText, SchemaFormat, ValueNotation};
 pub use framing::SchemaKey;
+pub use plain::PlainFormat;
 pub use schema::Schema;

@@ -29,6 +29,12 @@ pub const NAMES_BYTES_MAX: usize = 16 << 20;
 /// The length of the result of a conversion to or from JSON.
 pub const OUTPUT_BYTES_MAX: usize = 32 << 20;
 
+/// The digits of a decimal, as in PostgreSQL. The time for its conversion is quadratic.
+pub const DECIMAL_DIGITS_MAX: usize = 1000;
+
+/// The length of a value in MessagePack. Its tree takes up to 70 times as much memory.
+pub const MESSAGE_PACK_BYTES_MAX: usize = 1 << 20;
+
 /// The reasons that a comparison returns.
 pub const REASONS_MAX: usize = 20;
 
@@ -42,6 +48,9 @@ pub const DECLARATIONS_MAX: usize = 30_000;
 /// Protobuf: the extensions and the defaults of enum fields in a schema with its references, the
 /// fields of a oneof, and the ranges of a message or an enum. The library searches lists for these.
 pub const LIST_ITEMS_MAX: usize = 1000;
+
+/// Protobuf: the levels of messages that are declared inside each other, as in `protoc`.
+pub const MESSAGE_LEVELS_MAX: usize = 31;
 
 /// Protobuf: the ranges of extensions that share one list of options, which each range copies.
 pub const SHARING_RANGES_MAX: usize = 4;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::avro::AvroSchema;
 use crate::budget::InputBudget;
 use crate::error::{Checked, DataError, SchemaError, contained, excerpt, refuse};
-use crate::format::{JsonStyle, ReferencedText, SchemaFormat};
+use crate::format::{CompatibilityPolicy, JsonStyle, ReferencedText, SchemaFormat, ValueNotation};
 use crate::json::JsonSchema;
 use crate::limits::{NAME_BYTES_MAX, REFERENCES_MAX, TEXT_BYTES_MAX, TOTAL_BYTES_MAX};
 use crate::protobuf::ProtobufSchema;
@@ -87,6 +87,22 @@ impl Schema {
         }
     }
 
+    /// Returns an Avro schema with the types of its references written out, which is the text of a
+    /// generated class. Returns `None` for the other formats.
+    pub fn resolved(&self) -> Option<Result<Schema, SchemaError>> {
+        let ParsedSchema::Avro(schema) = &self.0 else { return None };
+        Some(schema.resolved_text().map_err(SchemaError).and_then(|text| Schema::parse(SchemaFormat::Avro, &text, &[])))
+    }
+
+    /// Returns whether [`JsonStyle::Readable`] can differ from [`JsonStyle::Plain`].
+    pub fn has_logical_types(&self) -> bool {
+        match &self.0 {
+            ParsedSchema::Avro(schema) => schema.has_logical_types(),
+            ParsedSchema::Protobuf(schema) => schema.has_logical_types(),
+            ParsedSchema::Json(schema) => schema.has_logical_types(),
+        }
+    }
+
     /// Returns the `FileDescriptorProto` of a Protobuf schema in base64.
     pub fn serialized(&self) -> Option<String> {
         match &self.0 {
@@ -108,10 +124,15 @@ impl Schema {
     /// Returns the reasons why a reader with this schema cannot read all data that was written with
     /// `writer`. Each one is a sentence. There are none if the schemas are compatible.
     pub fn problems_reading(&self, writer: &Schema) -> Vec<String> {
+        self.problems_reading_by(writer, CompatibilityPolicy::Strict)
+    }
+
+    /// Like [`Schema::problems_reading`], with this policy for JSON Schema.
+    pub fn problems_reading_by(&self, writer: &Schema, policy: CompatibilityPolicy) -> Vec<String> {
         match (&self.0, &writer.0) {
             (ParsedSchema::Avro(reader), ParsedSchema::Avro(writer)) => reader.problems_reading(writer),
             (ParsedSchema::Protobuf(reader), ParsedSchema::Protobuf(writer)) => reader.problems_reading(writer),
-            (ParsedSchema::Json(reader), ParsedSchema::Json(writer)) => reader.problems_reading(writer),
+            (ParsedSchema::Json(reader), ParsedSchema::Json(writer)) => reader.problems_reading(writer, policy),
             _ => {
                 let (reader, writer) = (self.format().name(), writer.format().name());
                 vec![format!("The reader has the format {reader}, but the writer has the format {writer}.")]
@@ -135,18 +156,30 @@ impl Schema {
         contained(|| match &self.0 {
             ParsedSchema::Avro(schema) => schema.decode(payload, style),
             ParsedSchema::Protobuf(schema) => schema.decode(payload, style),
-            ParsedSchema::Json(schema) => schema.minified(payload),
+            ParsedSchema::Json(schema) => schema.decode(payload, style),
         })
         .map_err(DataError)
     }
 
     /// Returns the payload for the value in `json`. For Protobuf, `message` names its message, and
-    /// the default is the first one. The other formats do not use `message`.
+    /// the default is the first one. The other formats do not use `message`. Logical types may be
+    /// in either notation.
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, DataError> {
+        self.encode_from(json, message, None)
+    }
+
+    /// Like [`Schema::encode`]. A `notation` decides how a value is read that is valid in both.
+    /// [`ValueNotation::Standard`] also refuses all readable values.
+    pub fn encode_from(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        notation: Option<ValueNotation>,
+    ) -> Result<Vec<u8>, DataError> {
         contained(|| match &self.0 {
-            ParsedSchema::Avro(schema) => schema.encode(json),
-            ParsedSchema::Protobuf(schema) => schema.encode(json, message),
-            ParsedSchema::Json(schema) => schema.minified(json.as_bytes()).map(String::into_bytes),
+            ParsedSchema::Avro(schema) => schema.encode(json, notation),
+            ParsedSchema::Protobuf(schema) => schema.encode(json, message, notation),
+            ParsedSchema::Json(schema) => schema.encode(json, notation),
         })
         .map_err(DataError)
     }

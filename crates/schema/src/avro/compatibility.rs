@@ -68,7 +68,10 @@ fn compare_fields(reader: &AvroRecord, writer: &AvroRecord, search: &mut AvroSea
                 search.need(&field.name, (field.type_id, writer.fields[*position].type_id));
                 continue;
             }
-            (None, _) if field.default.is_some() => continue,
+            (None, _) if field.has_valid_default => continue,
+            (None, _) if field.default.is_some() => {
+                "the default of the reader's field is not a value of its type, and the writer lacks the field"
+            }
             (None, _) => "the reader's field has no default, and the writer lacks the field",
             (Some(_), Some(_)) => "more than one of the field's name and aliases match a field of the writer",
         };

@@ -1,14 +1,18 @@
 //! Avro, as Apache Avro's Java library reads, prints and compares it.
 //!
 //! `parser` turns JSON into a table of `types` and into the canonical text, with the rules of
-//! `names`, and `normal` sorts that text. `compatibility` compares two tables, `reader` checks and
-//! decodes data, and `writer` encodes it. Logical types are ordinary properties.
+//! `names` and `defaults`. `normal` sorts that text, and `resolution` writes its references out.
+//! `compatibility` compares two tables, `reader` checks and decodes data, and `writer` encodes it.
+//! Both use `logical`.
 
 mod compatibility;
+mod defaults;
+mod logical;
 mod names;
 mod normal;
 mod parser;
 mod reader;
+mod resolution;
 mod types;
 mod writer;
 
@@ -18,7 +22,7 @@ use self::parser::AvroParser;
 use self::types::{AvroKind, AvroTypes};
 use crate::budget::InputBudget;
 use crate::error::Checked;
-use crate::format::{JsonStyle, ReferencedText};
+use crate::format::{JsonStyle, ReferencedText, ValueNotation};
 use crate::limits::DEPTH_MAX;
 use crate::text::{CommentSyntax, JsonTree, check_json_size, without_comments};
 
@@ -26,22 +30,24 @@ use crate::text::{CommentSyntax, JsonTree, check_json_size, without_comments};
 pub(crate) struct AvroSchema {
     types: AvroTypes,
     text: String,
+    /// The canonical texts of the references.
+    references: Vec<String>,
 }
 
 impl AvroSchema {
     pub(crate) fn parse(text: &str, references: &[ReferencedText]) -> Checked<Self> {
-        let (mut parser, mut values) = (AvroParser::new(), InputBudget::of_values());
+        let (mut parser, mut values) = (AvroParser::new(!references.is_empty()), InputBudget::of_values());
         let mut read =
             |text: &str| parser.schema(&JsonTree::parse(&without_comments(text, CommentSyntax::Json)?, &mut values)?);
         // Two references can name two types of the same schema.
-        let mut seen = BTreeSet::new();
+        let (mut seen, mut texts) = (BTreeSet::new(), Vec::new());
         for reference in references.iter().filter(|reference| seen.insert(&reference.text)) {
-            read(&reference.text).map_err(|fault| fault.in_reference(&reference.name))?;
+            texts.push(read(&reference.text).map_err(|fault| fault.in_reference(&reference.name))?.1.compact());
         }
         let (root, canonical) = read(text)?;
         let text = canonical.compact();
         check_json_size(&text, DEPTH_MAX, &mut InputBudget::of_values())?;
-        Ok(Self { types: parser.finish(root), text })
+        Ok(Self { types: parser.finish(root), text, references: texts })
     }
 
     pub(crate) fn text(&self) -> &str {
@@ -50,6 +56,15 @@ impl AvroSchema {
 
     pub(crate) fn normalized_text(&self) -> String {
         normal::normalized(JsonTree::of_own_text(&self.text)).compact()
+    }
+
+    pub(crate) fn resolved_text(&self) -> Checked<String> {
+        let references: Vec<JsonTree> = self.references.iter().map(|text| JsonTree::of_own_text(text)).collect();
+        resolution::resolved(&JsonTree::of_own_text(&self.text), &references).map(|tree| tree.compact())
+    }
+
+    pub(crate) fn has_logical_types(&self) -> bool {
+        self.types.has_logical
     }
 
     pub(crate) fn record_names(&self) -> Vec<String> {
@@ -71,7 +86,7 @@ impl AvroSchema {
         reader::read(&self.types, payload, Some(style))
     }
 
-    pub(crate) fn encode(&self, json: &str) -> Checked<Vec<u8>> {
-        writer::write(&self.types, json)
+    pub(crate) fn encode(&self, json: &str, notation: Option<ValueNotation>) -> Checked<Vec<u8>> {
+        writer::write(&self.types, json, notation)
     }
 }

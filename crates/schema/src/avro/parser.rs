@@ -1,11 +1,15 @@
 //! Reads the JSON of Avro schemas into a table of types, and builds their canonical form.
 //!
 //! The canonical form has its attributes in the order of Java's `Schema.toString`. A name may be
-//! used before its definition. Defaults of fields are not checked, as in Confluent's registry.
+//! used before its definition, and a text may repeat a definition of an earlier text. An invalid
+//! default is accepted, because registries hold many, but it does not count in a comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::defaults::check_defaults;
+use super::logical::logical_type;
 use super::names::{check_simple, qualified, relative, split};
+use super::resolution::essence;
 use super::types::{AvroEnum, AvroField, AvroKind, AvroRecord, AvroType, AvroTypes, PRIMITIVES};
 use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
@@ -28,13 +32,20 @@ pub(super) struct AvroParser {
     named: BTreeMap<String, usize>,
     /// The types that are used but not defined yet. Their entries have only a name.
     undefined: BTreeSet<usize>,
+    /// The essence of each type that an earlier text has defined, and the current one has not.
+    earlier: BTreeMap<usize, JsonTree>,
+    /// The same for the current text, if `keeps_essences`.
+    current: BTreeMap<usize, JsonTree>,
+    keeps_essences: bool,
     names: InputBudget,
 }
 
 impl AvroParser {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(has_references: bool) -> Self {
         let types = PRIMITIVES.into_iter().map(|(name, kind)| AvroType::new(name, kind)).collect();
-        Self { types, named: BTreeMap::new(), undefined: BTreeSet::new(), names: InputBudget::of_names() }
+        let (named, undefined, names) = (BTreeMap::new(), BTreeSet::new(), InputBudget::of_names());
+        let (earlier, current) = (BTreeMap::new(), BTreeMap::new());
+        Self { types, named, undefined, earlier, current, keeps_essences: has_references, names }
     }
 
     /// Reads one schema, and returns the position of its type and its canonical form.
@@ -43,11 +54,13 @@ impl AvroParser {
         if let Some(id) = self.undefined.first() {
             refuse!("the type `{}` is not defined in the schema or in a reference", excerpt(&self.types[*id].name));
         }
+        self.earlier.extend(std::mem::take(&mut self.current));
         Ok(result)
     }
 
-    pub(super) fn finish(self, root: usize) -> AvroTypes {
-        AvroTypes { all: self.types, root }
+    pub(super) fn finish(mut self, root: usize) -> AvroTypes {
+        check_defaults(&mut self.types);
+        AvroTypes { has_logical: self.types.iter().any(|it| it.logical.is_some()), all: self.types, root }
     }
 
     fn any_type(&mut self, json: &JsonTree, namespace: &str) -> Checked<(usize, JsonTree)> {
@@ -88,6 +101,11 @@ impl AvroParser {
             return Ok((id, written));
         }
         let attributes = [("type".to_owned(), written)].into_iter().chain(properties(json, &TYPE_KEYS));
+        let (name, kind) = PRIMITIVES.into_iter().nth(id).expect("the type is primitive");
+        let id = match logical_type(json, &kind) {
+            None => id,
+            logical => self.add(AvroType { logical, ..AvroType::new(name, kind) }),
+        };
         Ok((id, JsonTree::Object(attributes.collect())))
     }
 
@@ -125,7 +143,7 @@ impl AvroParser {
         let given_namespace = json.get("namespace").and_then(JsonTree::as_str);
         let full_name = qualified(text_of(json, "name")?, given_namespace.unwrap_or(outer))?;
         let (namespace, simple) = split(&full_name);
-        let id = self.declare(&full_name)?;
+        let (id, repeated) = self.declare(&full_name)?;
         let mut attributes = vec![attribute("type", kind), attribute("name", simple)];
         attributes.extend((namespace != outer).then(|| attribute("namespace", namespace)));
         attributes.extend(documentation(json));
@@ -137,7 +155,16 @@ impl AvroParser {
         self.types[id].kind = content.map_err(|fault| fault.inside(simple))?;
         attributes.extend(properties(json, &TYPE_KEYS).filter(|(key, _)| kind != "enum" || key != "default"));
         attributes.extend(self.aliases(json, id, namespace)?);
-        Ok((id, JsonTree::Object(attributes)))
+        self.types[id].logical = logical_type(json, &self.types[id].kind);
+        let canonical = JsonTree::Object(attributes);
+        if self.keeps_essences {
+            let essence = essence(&canonical, namespace)?;
+            if repeated.is_some_and(|earlier| earlier != essence) {
+                refuse!("the type `{}` is defined twice, in different ways", excerpt(&full_name));
+            }
+            self.current.insert(id, essence);
+        }
+        Ok((id, canonical))
     }
 
     /// Stores the aliases of the type `id`, and returns their attribute.
@@ -177,20 +204,23 @@ impl AvroParser {
         attributes.extend(sort_order(json)?);
         attributes.extend(list_attribute("aliases", &aliases));
         attributes.extend(properties(json, &FIELD_KEYS));
-        Ok((AvroField { name: name.to_owned(), aliases, type_id, default }, JsonTree::Object(attributes)))
+        let field = AvroField { name: name.to_owned(), aliases, type_id, default, has_valid_default: false };
+        Ok((field, JsonTree::Object(attributes)))
     }
 
-    /// Starts the definition of `full_name`, and returns its position.
-    fn declare(&mut self, full_name: &str) -> Checked<usize> {
+    /// Starts the definition of `full_name`, and returns its position. If an earlier text has
+    /// defined the type, it also returns the essence of that definition.
+    fn declare(&mut self, full_name: &str) -> Checked<(usize, Option<JsonTree>)> {
         check_simple(split(full_name).1)?;
         if self.types[..PRIMITIVES.len()].iter().any(|primitive| primitive.name == full_name) {
             refuse!("`{full_name}` is the name of a primitive type, and cannot be defined");
         }
         let id = self.position_of(full_name)?;
-        if !self.undefined.remove(&id) {
+        let repeated = self.earlier.remove(&id);
+        if !self.undefined.remove(&id) && repeated.is_none() {
             refuse!("the type `{}` is defined twice", excerpt(full_name));
         }
-        Ok(id)
+        Ok((id, repeated))
     }
 
     /// Returns the position of a named type. The first use of a name reserves it.

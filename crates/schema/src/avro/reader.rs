@@ -2,13 +2,15 @@
 
 use std::fmt::{self, Write};
 
-use super::types::{AvroKind, AvroRecord, AvroTypes};
+use super::logical::readable;
+use super::types::{AvroKind, AvroRecord, AvroType, AvroTypes};
 use crate::budget::InputBudget;
 use crate::bytes::{UnreadBytes, utf8};
 use crate::error::{Checked, InputFault, refuse};
 use crate::format::JsonStyle;
 use crate::limits::{DEPTH_MAX, avro_steps_max, output_bytes_max};
-use crate::text::push_quoted;
+use crate::logical::{Decimal, LogicalType};
+use crate::text::{JsonTree, push_quoted};
 
 /// Checks `payload`, and returns its JSON. Without a `style`, the returned text is empty.
 pub(super) fn read(types: &AvroTypes, payload: &[u8], style: Option<JsonStyle>) -> Checked<String> {
@@ -20,7 +22,10 @@ pub(super) fn read(types: &AvroTypes, payload: &[u8], style: Option<JsonStyle>) 
         out_bytes_max: output_bytes_max(payload.len()),
         steps: InputBudget::new(avro_steps_max(payload.len()), "values for a payload of this size"),
     };
-    if types.is_raw() { reader.bytes(payload.len() as u64) } else { reader.value(types.root, 0) }?;
+    match types.is_raw() {
+        true => reader.bytes(payload.len() as u64, types[types.root].logical),
+        false => reader.value(types.root, 0),
+    }?;
     reader.check_output(0)?;
     match reader.input.0.len() {
         0 => Ok(reader.out),
@@ -42,16 +47,34 @@ impl<'a> AvroReader<'a> {
     fn value(&mut self, id: usize, depth: usize) -> Checked<()> {
         self.steps.spend(1)?;
         self.check_output(0)?;
-        match &self.types[id].kind {
+        let expected = &self.types[id];
+        if expected.logical == Some(LogicalType::ScaledRecord) && self.scaled_decimal().is_some() {
+            return Ok(());
+        }
+        match &expected.kind {
             AvroKind::Array(items) => self.blocks(*items, false, deeper(depth)?),
             AvroKind::Map(values) => self.blocks(*values, true, deeper(depth)?),
             AvroKind::Record(record) => self.record(record, deeper(depth)?),
             AvroKind::Union(branches) => self.union(branches, depth),
-            scalar => self.scalar(scalar),
+            _ => self.scalar(expected),
         }
     }
 
-    fn scalar(&mut self, kind: &AvroKind) -> Checked<()> {
+    /// Reads a scale and an unscaled integer as one number, if the style and the data allow that.
+    fn scaled_decimal(&mut self) -> Option<()> {
+        let mut input = self.is_readable().then_some(self.input)?;
+        let (scale, length) = (input.zigzag().ok()?.try_into().ok()?, input.zigzag().ok()?.try_into().ok()?);
+        let decimal = Decimal::from_bytes(input.take(length).ok()?, scale)?;
+        self.push_formatted(format_args!("{decimal}"));
+        self.input = input;
+        Some(())
+    }
+
+    fn is_readable(&self) -> bool {
+        self.style == Some(JsonStyle::Readable)
+    }
+
+    fn scalar(&mut self, AvroType { kind, logical, .. }: &AvroType) -> Checked<()> {
         match kind {
             AvroKind::Boolean => match self.input.array()? {
                 [0] => self.push("false"),
@@ -63,7 +86,15 @@ impl<'a> AvroReader<'a> {
                 if matches!(kind, AvroKind::Int) && i32::try_from(number).is_err() {
                     refuse!("{number} is out of range for an int");
                 }
-                self.push_formatted(format_args!("{number}"));
+                match logical {
+                    Some(LogicalType::Time(time))
+                        if self.is_readable()
+                            && let Some(text) = time.text(number) =>
+                    {
+                        self.push_quoted(&text);
+                    }
+                    _ => self.push_formatted(format_args!("{number}")),
+                }
             }
             AvroKind::Float => {
                 let number = f32::from_le_bytes(self.input.array()?);
@@ -73,8 +104,8 @@ impl<'a> AvroReader<'a> {
                 let number = f64::from_le_bytes(self.input.array()?);
                 self.push_float(number, &number);
             }
-            AvroKind::Bytes => self.length().and_then(|length| self.bytes(length))?,
-            AvroKind::Fixed(size) => self.bytes(*size)?,
+            AvroKind::Bytes => self.length().and_then(|length| self.bytes(length, *logical))?,
+            AvroKind::Fixed(size) => self.bytes(*size, *logical)?,
             AvroKind::String => self.string().map(drop)?,
             AvroKind::Enum(declared) => {
                 let position = self.position(declared.symbols.len(), "symbols")?;
@@ -103,11 +134,16 @@ impl<'a> AvroReader<'a> {
         if matches!(branch.kind, AvroKind::Null) {
             return self.value(id, depth);
         }
-        // Without its tag, an object could be taken for another branch, or for the tag of one.
+        // Without its tag, an object could be taken for another branch, or for the tag of one. The
+        // same holds for the readable notation beside other scalars.
         let is_ambiguous = || {
-            let mut others = branches.iter().filter(|other| **other != id);
-            matches!(branch.kind, AvroKind::Record(_) | AvroKind::Map(_))
-                && others.any(|other| !matches!(self.types[*other].kind, AvroKind::Null))
+            use AvroKind::{Array, Boolean, Map, Null, Record};
+            let mut others = branches.iter().filter(|other| **other != id).map(|other| &self.types[*other].kind);
+            match branch.kind {
+                Record(_) | Map(_) => others.any(|other| !matches!(other, Null)),
+                _ if branch.logical.is_none() || !self.is_readable() => false,
+                _ => others.any(|other| !matches!(other, Null | Boolean | Array(_) | Map(_) | Record(_))),
+            }
         };
         let is_tagged = self.style.is_some_and(|style| style == JsonStyle::Tagged || is_ambiguous());
         if is_tagged {
@@ -156,13 +192,20 @@ impl<'a> AvroReader<'a> {
         Ok(text)
     }
 
-    /// Reads bytes, each of which is one character in JSON.
-    fn bytes(&mut self, length: u64) -> Checked<()> {
+    /// Reads bytes. In the standard notation, each one is a character.
+    fn bytes(&mut self, length: u64, logical: Option<LogicalType>) -> Checked<()> {
         let bytes = self.input.take(length)?;
-        if self.style.is_some() {
-            self.check_escaped(bytes)?;
-            self.push_quoted(&bytes.iter().copied().map(char::from).collect::<String>());
+        if self.style.is_none() {
+            return Ok(());
         }
+        self.check_escaped(bytes)?;
+        let standard = || match bytes.iter().copied().map(char::from).collect::<String>() {
+            // The escapes tell an encoder that these are not the digits of the decimal.
+            text if logical.is_some() && Decimal::parse(&text).is_some() => JsonTree::Escaped(text),
+            text => JsonTree::Text(text),
+        };
+        let json = logical.filter(|_| self.is_readable()).and_then(|it| readable(it, bytes)).unwrap_or_else(standard);
+        json.write(&mut self.out, None);
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Index;
 
+use crate::logical::LogicalType;
 use crate::text::JsonTree;
 
 /// The primitive types. They are the first entries of each table.
@@ -21,6 +22,7 @@ pub(super) const PRIMITIVES: [(&str, AvroKind); 8] = [
 pub(super) struct AvroTypes {
     pub(super) all: Vec<AvroType>,
     pub(super) root: usize,
+    pub(super) has_logical: bool,
 }
 
 pub(super) struct AvroType {
@@ -29,6 +31,7 @@ pub(super) struct AvroType {
     /// The other full names of a named type.
     pub(super) aliases: BTreeSet<String>,
     pub(super) kind: AvroKind,
+    pub(super) logical: Option<LogicalType>,
 }
 
 pub(super) enum AvroKind {
@@ -66,11 +69,21 @@ pub(super) struct AvroField {
     pub(super) type_id: usize,
     /// The default as it is written. It need not be a value of the type.
     pub(super) default: Option<JsonTree>,
+    /// Whether a reader can use the default for data that lacks the field.
+    pub(super) has_valid_default: bool,
+}
+
+impl AvroRecord {
+    /// Returns whether the fields are an int `scale` and the bytes `value`.
+    pub(super) fn is_scaled_decimal(&self) -> bool {
+        let kinds = self.fields.iter().map(|it| (it.name.as_str(), PRIMITIVES.get(it.type_id).map(|it| it.0)));
+        kinds.eq([("scale", Some("int")), ("value", Some("bytes"))])
+    }
 }
 
 impl AvroType {
     pub(super) fn new(name: &str, kind: AvroKind) -> Self {
-        Self { name: name.to_owned(), aliases: BTreeSet::new(), kind }
+        Self { name: name.to_owned(), aliases: BTreeSet::new(), kind, logical: None }
     }
 
     pub(super) fn is_named(&self) -> bool {

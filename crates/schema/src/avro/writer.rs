@@ -3,12 +3,15 @@
 //! The value of a union is first read as `{"tag": value}`, and then as a bare value of each branch
 //! in turn. A failed attempt is undone, but its steps count.
 
+use super::logical::{LogicalBytes, bytes_of};
 use super::reader::deeper;
 use super::types::{AvroField, AvroKind, AvroRecord, AvroType, AvroTypes};
 use crate::budget::InputBudget;
 use crate::bytes::push_zigzag;
 use crate::error::{Checked, InputFault, excerpt, refuse};
+use crate::format::ValueNotation;
 use crate::limits::{avro_steps_max, output_bytes_max};
+use crate::logical::{Decimal, LogicalType, parse_uuid};
 use crate::text::JsonTree;
 
 /// The steps as which a failed attempt counts, because it builds a message.
@@ -17,20 +20,26 @@ const FAILURE_STEPS: usize = 8;
 /// The bytes of a string that count as one step.
 const STEP_BYTES: usize = 32;
 
-/// Returns the payload for the value in `json`.
-pub(super) fn write(types: &AvroTypes, json: &str) -> Checked<Vec<u8>> {
-    let value = JsonTree::parse(json, &mut InputBudget::of_values())?;
-    if let (true, JsonTree::Text(text)) = (types.is_raw(), &value) {
-        return bytes_of(text);
+/// Returns the payload for the value in `json`. Without a `notation`, both are accepted.
+pub(super) fn write(types: &AvroTypes, json: &str, notation: Option<ValueNotation>) -> Checked<Vec<u8>> {
+    let value = JsonTree::parse_data(json)?;
+    match (types[types.root].logical, value.as_str()) {
+        (Some(logical), _) if types.is_raw() => return LogicalBytes { logical, size: None }.content(&value, notation),
+        (None, Some(text)) if types.is_raw() => return bytes_of(text),
+        _ => {}
     }
     let steps = InputBudget::new(avro_steps_max(json.len()), "steps for a value of this size");
-    let mut writer = AvroWriter { types, out: Vec::new(), out_bytes_max: output_bytes_max(json.len()), steps };
+    let out_bytes_max = output_bytes_max(json.len());
+    let mut writer = AvroWriter { types, notation, is_in_default: false, out: Vec::new(), out_bytes_max, steps };
     writer.value(types.root, &value, 0)?;
     Ok(writer.out)
 }
 
 struct AvroWriter<'a> {
     types: &'a AvroTypes,
+    notation: Option<ValueNotation>,
+    /// A default is in the standard notation, and is written even if its logical type forbids it.
+    is_in_default: bool,
     out: Vec<u8>,
     out_bytes_max: usize,
     steps: InputBudget,
@@ -39,6 +48,11 @@ struct AvroWriter<'a> {
 impl AvroWriter<'_> {
     fn value(&mut self, id: usize, value: &JsonTree, depth: usize) -> Checked<()> {
         self.steps.spend(1 + value.as_str().map_or(0, str::len) / STEP_BYTES)?;
+        if let Some(logical) = self.types[id].logical.filter(|_| !self.is_in_default)
+            && self.logical(&self.types[id], logical, value)?
+        {
+            return self.check_output();
+        }
         match (&self.types[id].kind, value) {
             (AvroKind::Union(branches), _) => self.union(branches, value, depth),
             (AvroKind::Array(id), JsonTree::Array(items)) => self.array(*id, items, deeper(depth)?),
@@ -47,6 +61,31 @@ impl AvroWriter<'_> {
             _ => self.scalar(&self.types[id], value),
         }?;
         self.check_output()
+    }
+
+    /// Checks a value of a logical type. Returns whether it has also been written.
+    fn logical(&mut self, expected: &AvroType, logical: LogicalType, value: &JsonTree) -> Checked<bool> {
+        let takes_readable = self.notation != Some(ValueNotation::Standard);
+        match (logical, &expected.kind, value) {
+            (_, AvroKind::Bytes, _) => {
+                self.push_with_length(&LogicalBytes { logical, size: None }.content(value, self.notation)?);
+            }
+            (_, AvroKind::Fixed(size), _) => {
+                self.out.extend(LogicalBytes { logical, size: Some(*size) }.content(value, self.notation)?);
+            }
+            (LogicalType::Time(time), _, JsonTree::Text(text)) if takes_readable => {
+                self.scalar(expected, &time.parse(text)?.into())?;
+            }
+            (LogicalType::Time(time), ..) => return value.as_i64().map_or(Ok(()), |it| time.check(it)).map(|()| false),
+            (LogicalType::Uuid, ..) => return value.as_str().map(parse_uuid).transpose().map(|_| false),
+            (LogicalType::ScaledRecord, ..) if takes_readable && !matches!(value, JsonTree::Object(_)) => {
+                let decimal = Decimal::of_json(value)?;
+                push_zigzag(&mut self.out, decimal.scale().into());
+                self.push_with_length(&decimal.to_bytes());
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
     }
 
     fn check_output(&self) -> Checked<()> {
@@ -74,13 +113,13 @@ impl AvroWriter<'_> {
                 self.out.extend((number.ok_or_else(mismatch)? as f32).to_le_bytes());
             }
             (AvroKind::Double, _) => self.out.extend(float_of(value).ok_or_else(mismatch)?.to_le_bytes()),
-            (AvroKind::String, JsonTree::Text(text)) => self.push_with_length(text.as_bytes()),
-            (AvroKind::Bytes, JsonTree::Text(text)) => self.push_with_length(&bytes_of(text)?),
-            (AvroKind::Fixed(size), JsonTree::Text(text)) => match bytes_of(text)? {
+            (AvroKind::String, _) => self.push_with_length(value.as_str().ok_or_else(mismatch)?.as_bytes()),
+            (AvroKind::Bytes, _) => self.push_with_length(&bytes_of(value.as_str().ok_or_else(mismatch)?)?),
+            (AvroKind::Fixed(size), _) => match bytes_of(value.as_str().ok_or_else(mismatch)?)? {
                 bytes if bytes.len() as u64 == *size => self.out.extend(bytes),
                 bytes => refuse!("expected {size} bytes, but found {}", bytes.len()),
             },
-            (AvroKind::Enum(declared), JsonTree::Text(symbol)) => {
+            (AvroKind::Enum(declared), JsonTree::Text(symbol) | JsonTree::Escaped(symbol)) => {
                 push_zigzag(&mut self.out, *declared.positions.get(symbol).ok_or_else(mismatch)? as i64);
             }
             _ => return Err(mismatch()),
@@ -127,7 +166,10 @@ impl AvroWriter<'_> {
         match (given, &field.default) {
             (Some(value), _) => self.value(field.type_id, value, depth),
             (None, Some(default)) => {
-                self.value(field.type_id, default, depth).map_err(|fault| fault.inside("[default]"))
+                let was_in_default = std::mem::replace(&mut self.is_in_default, true);
+                let written = self.value(field.type_id, default, depth);
+                self.is_in_default = was_in_default;
+                written.map_err(|fault| fault.inside("[default]"))
             }
             (None, None) => refuse!("the field is missing, and has no default"),
         }
@@ -169,9 +211,14 @@ fn readings<'a>(types: &AvroTypes, ids: &[usize], value: &'a JsonTree) -> Vec<(u
     }
     readings
         .extend(branches().filter(|(_, branch)| is_written_as(&branch.kind, value)).map(|(index, _)| (index, value)));
-    if let JsonTree::Number(number) = value {
-        readings.sort_by_key(|(index, _)| rounds(&types[ids[*index]].kind, number));
-    }
+    readings.sort_by_key(|(index, _)| rounds(&types[ids[*index]].kind, value));
+    let is_readable_as = |branch: &AvroType| match branch.logical {
+        Some(LogicalType::Time(_)) => value.as_str().is_some(),
+        Some(LogicalType::Decimal(_) | LogicalType::BigDecimal) => value.as_f64().is_some(),
+        Some(LogicalType::ScaledRecord) => value.as_f64().is_some() || value.as_str().is_some(),
+        _ => false,
+    };
+    readings.extend(branches().filter(|(_, branch)| is_readable_as(branch)).map(|(index, _)| (index, value)));
     // A string such as "NaN" is a number only if no branch takes it as a string.
     if value.as_str().is_some() && float_of(value).is_some() {
         let floats = branches().filter(|(_, branch)| matches!(branch.kind, AvroKind::Float | AvroKind::Double));
@@ -181,7 +228,7 @@ fn readings<'a>(types: &AvroTypes, ids: &[usize], value: &'a JsonTree) -> Vec<(u
 }
 
 /// Returns whether a type would give back another number.
-fn rounds(kind: &AvroKind, number: &serde_json::Number) -> bool {
+fn rounds(kind: &AvroKind, number: &JsonTree) -> bool {
     let Some(double) = number.as_f64() else { return false };
     let changes_whole = |stored: f64| number.as_i64().is_some_and(|whole| stored as i128 != i128::from(whole));
     match kind {
@@ -195,8 +242,10 @@ fn is_written_as(kind: &AvroKind, value: &JsonTree) -> bool {
     match value {
         JsonTree::Null => matches!(kind, AvroKind::Null),
         JsonTree::Bool(_) => matches!(kind, AvroKind::Boolean),
-        JsonTree::Number(_) => matches!(kind, AvroKind::Int | AvroKind::Long | AvroKind::Float | AvroKind::Double),
-        JsonTree::Text(_) => {
+        JsonTree::Number(_) | JsonTree::Digits(_) => {
+            matches!(kind, AvroKind::Int | AvroKind::Long | AvroKind::Float | AvroKind::Double)
+        }
+        JsonTree::Text(_) | JsonTree::Escaped(_) => {
             matches!(kind, AvroKind::String | AvroKind::Bytes | AvroKind::Fixed(_) | AvroKind::Enum(_))
         }
         JsonTree::Array(_) => matches!(kind, AvroKind::Array(_)),
@@ -205,16 +254,10 @@ fn is_written_as(kind: &AvroKind, value: &JsonTree) -> bool {
 }
 
 fn float_of(value: &JsonTree) -> Option<f64> {
-    match (value, value.as_str()) {
-        (JsonTree::Number(number), _) => number.as_f64(),
-        (_, Some("NaN")) => Some(f64::NAN),
-        (_, Some("Infinity")) => Some(f64::INFINITY),
-        (_, Some("-Infinity")) => Some(f64::NEG_INFINITY),
-        _ => None,
+    match value.as_str() {
+        Some("NaN") => Some(f64::NAN),
+        Some("Infinity") => Some(f64::INFINITY),
+        Some("-Infinity") => Some(f64::NEG_INFINITY),
+        _ => value.as_f64(),
     }
-}
-
-fn bytes_of(text: &str) -> Checked<Vec<u8>> {
-    let bytes: Result<Vec<u8>, _> = text.chars().map(u8::try_from).collect();
-    bytes.map_err(|_| InputFault::new("a string for bytes has a character above U+00FF".to_owned()))
 }

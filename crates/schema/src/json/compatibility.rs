@@ -10,6 +10,7 @@ use super::shape::{ANYTHING, PlainShape, SchemaShape, SchemaShapes};
 use super::structures::{ShapeGoal, StructureRules, reads};
 use super::validation::CompiledSchema;
 use crate::comparison::GoalSearch;
+use crate::format::CompatibilityPolicy;
 
 /// The branches of a `oneOf` that are all tried for one branch of the writer. Of more branches,
 /// only those at the same position are tried.
@@ -18,7 +19,7 @@ const TRIED_BRANCHES_MAX: usize = 8;
 type ShapeSearch = GoalSearch<ShapeGoal>;
 
 /// Returns the reasons why `reader` may refuse a value that `writer` allows.
-pub(super) fn problems(reader: &CompiledSchema, writer: &CompiledSchema) -> Vec<String> {
+pub(super) fn problems(reader: &CompiledSchema, writer: &CompiledSchema, policy: CompatibilityPolicy) -> Vec<String> {
     let (graphs, patterns) = ([&reader.graph, &writer.graph], [&reader.patterns, &writer.patterns]);
     if graphs[0] == graphs[1] {
         return Vec::new();
@@ -26,7 +27,7 @@ pub(super) fn problems(reader: &CompiledSchema, writer: &CompiledSchema) -> Vec<
     let empty = Subschema::default();
     let shapes = SchemaShapes::new(graphs, &empty);
     let mut rules =
-        ShapeRules { shapes: &shapes, structures: StructureRules::new(&shapes, patterns), disjoint_steps: 0 };
+        ShapeRules { shapes: &shapes, structures: StructureRules::new(&shapes, patterns, policy), disjoint_steps: 0 };
     let [reader, writer] = shapes.roots();
     ShapeSearch::problems(reads(reader, writer), |goal, search| {
         let steps_before = rules.disjoint_steps;

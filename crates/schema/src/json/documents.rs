@@ -41,7 +41,7 @@ const MAP_KEYWORDS: [&str; 7] = [
 pub(super) struct SchemaDocuments {
     pub(super) root: Value,
     pub(super) base: Uri<String>,
-    references: Vec<(String, Value)>,
+    pub(super) references: Vec<(String, Value)>,
 }
 
 impl SchemaDocuments {
@@ -130,6 +130,7 @@ impl DocumentConverter<'_> {
             JsonTree::Bool(value) => Value::Bool(value),
             JsonTree::Number(number) => Value::Number(number),
             JsonTree::Text(text) => Value::String(text),
+            JsonTree::Digits(_) | JsonTree::Escaped(_) => unreachable!("only data has these variants"),
             JsonTree::Array(items) => {
                 self.paths.spend(if part == DocumentPart::Data { 0 } else { items.len() * path_bytes })?;
                 let items = items.into_iter().map(|item| self.value(item, part, path_bytes));

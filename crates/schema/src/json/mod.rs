@@ -4,17 +4,18 @@
 //! it into a table of subschemas. `validation` applies that table to data, with compiled
 //! `assertions` and `patterns`, and reports a `mismatch`. For a comparison, `shape` reduces two
 //! tables to a few kinds of nodes with `constraints`. `compatibility` and `structures` have the
-//! rules.
+//! rules. `repair` removes harmless faults, and `dialects` translates patterns.
 
 mod assertions;
 mod compatibility;
 mod constraints;
-
+mod dialects;
 mod documents;
 mod graph;
 mod metaschemas;
 mod mismatch;
 mod patterns;
+mod repair;
 mod shape;
 mod structures;
 mod validation;
@@ -27,8 +28,9 @@ use self::validation::CompiledSchema;
 use crate::budget::InputBudget;
 use crate::bytes::utf8;
 use crate::error::{Checked, InputFault};
-use crate::format::ReferencedText;
+use crate::format::{CompatibilityPolicy, JsonStyle, ReferencedText, ValueNotation};
 use crate::limits::DEPTH_MAX;
+use crate::logical::connect::LogicalPlaces;
 use crate::text::{CommentSyntax, JsonTree, check_json_size, minified, without_comments};
 
 /// A valid JSON Schema with its references.
@@ -36,6 +38,7 @@ pub(crate) struct JsonSchema {
     text: String,
     title: Option<String>,
     compiled: CompiledSchema,
+    logical: Option<LogicalPlaces>,
 }
 
 impl JsonSchema {
@@ -43,11 +46,21 @@ impl JsonSchema {
         let (text, mut values) = (without_comments(text, CommentSyntax::Json)?, InputBudget::of_values());
         let tree = JsonTree::parse(&text, &mut values)?;
         let title = tree.get("title").and_then(JsonTree::as_str).map(str::to_owned);
-        let documents = SchemaDocuments::new(tree, references, &mut values)?;
-        metaschemas::check(&documents.root, text.len())?;
-        let graph = SubschemaGraph::new(&documents.registry()?, &documents.base)?;
-        drop(documents);
-        Ok(Self { text: minified(&text), title, compiled: CompiledSchema::new(graph)? })
+        let logical = LogicalPlaces::of_json_schema(&tree);
+        let mut documents = SchemaDocuments::new(tree, references, &mut values)?;
+        let compile = |documents: &SchemaDocuments| {
+            metaschemas::check(&documents.root, text.len())?;
+            CompiledSchema::new(SubschemaGraph::new(&documents.registry()?, &documents.base)?)
+        };
+        let compiled = compile(&documents).or_else(|fault| match repair::repair(&mut documents) {
+            true => compile(&documents),
+            false => Err(fault),
+        })?;
+        Ok(Self { text: minified(&text), title, compiled, logical })
+    }
+
+    pub(crate) fn has_logical_types(&self) -> bool {
+        self.logical.is_some()
     }
 
     pub(crate) fn text(&self) -> &str {
@@ -58,8 +71,8 @@ impl JsonSchema {
         self.title.iter().cloned().collect()
     }
 
-    pub(crate) fn problems_reading(&self, writer: &JsonSchema) -> Vec<String> {
-        compatibility::problems(&self.compiled, &writer.compiled)
+    pub(crate) fn problems_reading(&self, writer: &JsonSchema, policy: CompatibilityPolicy) -> Vec<String> {
+        compatibility::problems(&self.compiled, &writer.compiled, policy)
     }
 
     pub(crate) fn check(&self, payload: &[u8]) -> Checked<()> {
@@ -73,8 +86,27 @@ impl JsonSchema {
     }
 
     /// Checks `payload`, and returns it on one line.
-    pub(crate) fn minified(&self, payload: &[u8]) -> Checked<String> {
+    pub(crate) fn decode(&self, payload: &[u8], style: JsonStyle) -> Checked<String> {
         self.check(payload)?;
-        utf8(payload).map(minified)
+        let Some(logical) = self.logical.as_ref().filter(|_| style == JsonStyle::Readable) else {
+            return utf8(payload).map(minified);
+        };
+        let mut json = JsonTree::parse_data(utf8(payload)?)?;
+        logical.make_readable(&mut json);
+        Ok(json.compact())
+    }
+
+    pub(crate) fn encode(&self, json: &str, notation: Option<ValueNotation>) -> Checked<Vec<u8>> {
+        let mut payload = minified(json);
+        if let Some(logical) = self.logical.as_ref().filter(|_| notation != Some(ValueNotation::Standard)) {
+            let given = JsonTree::parse_data(json)?;
+            let mut standard = given.clone();
+            logical.make_standard(&mut standard, notation)?;
+            if standard != given {
+                payload = standard.compact();
+                return self.check(payload.as_bytes()).map(|()| payload.into_bytes());
+            }
+        }
+        self.check(json.as_bytes()).map(|()| payload.into_bytes())
     }
 }

@@ -8,6 +8,7 @@ use jsonschema::error::ValidationErrorKind;
 use jsonschema::{Draft, PatternOptions, Validator};
 use serde_json::{Value, json};
 
+use super::dialects::{from_java, strict};
 use super::graph::SubschemaGraph;
 use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
@@ -58,8 +59,10 @@ impl CompiledPattern {
             options.with_pattern_options(PatternOptions::regex().size_limit(bytes_max).dfa_size_limit(bytes_max))
         };
         let build = |text: &str| options.build(&json!({"pattern": text})).ok();
-        let in_strict_syntax = || Some(strict(text)).filter(|it| it != text && depth(it) <= PATTERN_DEPTH_MAX);
-        let Some(validator) = build(text).or_else(|| build(&in_strict_syntax()?)) else {
+        let translated = |it: String| build(&Some(it).filter(|it| it != text && depth(it) <= PATTERN_DEPTH_MAX)?);
+        let Some(validator) =
+            build(text).or_else(|| translated(strict(text))).or_else(|| translated(strict(&from_java(text))))
+        else {
             refuse!("the pattern `{}` is invalid, or exceeds the limit of {bytes_max} compiled bytes", excerpt(text));
         };
         Ok(Self { validator, text_bytes: text.len(), backtracks })
@@ -85,33 +88,6 @@ impl CompiledPattern {
             }
         }
     }
-}
-
-/// Rewrites the forms that JavaScript accepts only without its flag `u`: a hyphen beside a class
-/// such as `\w`, a brace outside of a quantifier, and `[^]`.
-fn strict(pattern: &str) -> String {
-    let starts_class =
-        |text: &str| text.strip_prefix('\\').is_some_and(|it| it.starts_with(['w', 'W', 'd', 'D', 's', 'S']));
-    let (mut out, mut rest, mut previous) = (String::new(), pattern, "");
-    let (mut is_in_class, mut is_in_braces) = (false, false);
-    while let Some(first) = rest.chars().next() {
-        let escaped = rest.strip_prefix('\\').and_then(|it| it.chars().next()).map_or(0, char::len_utf8);
-        let length = if !is_in_class && rest.starts_with("[^]") { 3 } else { first.len_utf8() + escaped };
-        let (token, after) = rest.split_at(length);
-        let takes_braces =
-            matches!(previous, r"\p" | r"\P" | r"\u") || after.starts_with(|it: char| it.is_ascii_digit());
-        out.push_str(match token {
-            "[^]" => r"[\s\S]",
-            "-" if is_in_class && (starts_class(previous) || starts_class(after)) => r"\-",
-            "{" if !takes_braces => r"\{",
-            "}" if !is_in_braces => r"\}",
-            _ => token,
-        });
-        is_in_braces = if token == "{" { takes_braces } else { is_in_braces && token != "}" };
-        is_in_class = token == "[" || (is_in_class && token != "]");
-        (previous, rest) = (token, after);
-    }
-    out
 }
 
 /// Returns an upper bound for the levels of groups in `pattern`, or `usize::MAX` if it stacks

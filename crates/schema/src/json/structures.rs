@@ -9,6 +9,7 @@ use super::patterns::CompiledPatterns;
 use super::shape::{ANYTHING, PlainShape, SchemaShapes};
 use crate::comparison::GoalSearch;
 use crate::error::excerpt;
+use crate::format::CompatibilityPolicy;
 
 /// A statement about shapes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +28,7 @@ pub(super) struct StructureRules<'a> {
     shapes: &'a SchemaShapes<'a>,
     /// The patterns of the reader and of the writer.
     patterns: [&'a CompiledPatterns; 2],
+    is_lenient: bool,
 }
 
 /// Returns the goal that `reader` reads all values of `writer`.
@@ -35,8 +37,12 @@ pub(super) fn reads(reader: usize, writer: usize) -> ShapeGoal {
 }
 
 impl<'a> StructureRules<'a> {
-    pub(super) fn new(shapes: &'a SchemaShapes<'a>, patterns: [&'a CompiledPatterns; 2]) -> Self {
-        Self { shapes, patterns }
+    pub(super) fn new(
+        shapes: &'a SchemaShapes<'a>,
+        patterns: [&'a CompiledPatterns; 2],
+        policy: CompatibilityPolicy,
+    ) -> Self {
+        Self { shapes, patterns, is_lenient: policy == CompatibilityPolicy::Lenient }
     }
 
     pub(super) fn objects(&self, reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
@@ -47,7 +53,12 @@ impl<'a> StructureRules<'a> {
         for name in names.collect::<BTreeSet<_>>() {
             self.property(name, reader, writer, search);
         }
-        other_properties(reader, writer, search);
+        // Leniently, a writer has other properties only if it says what they are.
+        let declares_others = writer.children("patternProperties").next().is_some()
+            || self.shapes.resolved(writer.other_properties) != ANYTHING;
+        if !self.is_lenient || declares_others {
+            other_properties(reader, writer, search);
+        }
         if let Some(expected) = reader.child("propertyNames") {
             let written = writer.child("propertyNames").unwrap_or(ANYTHING);
             search.need("[propertyNames]", ShapeGoal::Reads(expected, written, STRING));
@@ -68,6 +79,9 @@ impl<'a> StructureRules<'a> {
             return search.fail(name, "the name cannot be matched with the patterns for properties".to_owned());
         };
         let is_undeclared = |shape: &PlainShape<'_>| shape.keyed("properties", name).is_none();
+        if self.is_lenient && is_undeclared(writer) {
+            return;
+        }
         for expected in expected {
             let options: Vec<ShapeGoal> = written.iter().map(|written| reads(expected, *written)).collect();
             if is_undeclared(writer) && written.iter().all(|written| self.shapes.resolved(*written) == ANYTHING) {

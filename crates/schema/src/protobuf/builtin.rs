@@ -9,6 +9,9 @@ use prost_reflect::prost_types::FileDescriptorProto;
 /// The file that declares the options. The libraries rely on its content.
 pub(super) const DESCRIPTOR_FILE: &str = "google/protobuf/descriptor.proto";
 
+/// The file that declares Confluent's options. Its registry knows them without an import.
+pub(super) const CONFLUENT_META_FILE: &str = "confluent/meta.proto";
+
 /// The files `google/type/<name>.proto`.
 const GOOGLE_TYPES: [(&str, &str); 17] = [
     (
@@ -87,7 +90,7 @@ pub(super) fn descriptor(path: &str) -> Option<FileDescriptorProto> {
 /// Returns the text of another built-in file.
 pub(super) fn text(path: &str) -> Option<String> {
     let (package, declarations) = match path {
-        "confluent/meta.proto" => ("confluent", CONFLUENT_META),
+        CONFLUENT_META_FILE => ("confluent", CONFLUENT_META),
         "confluent/type/decimal.proto" => ("confluent.type", CONFLUENT_DECIMAL),
         "confluent/type/variant.proto" => {
             ("confluent.type", "message Variant { bytes metadata = 1; bytes value = 2; }")

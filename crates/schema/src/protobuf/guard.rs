@@ -10,7 +10,7 @@ use prost_reflect::prost_types::{
 };
 use prost_reflect::{DescriptorPool, Kind, MessageDescriptor};
 
-use super::names::scoped;
+use super::names::{is_identifier, scoped};
 use crate::budget::InputBudget;
 use crate::error::{Checked, excerpt, refuse};
 use crate::limits::{LIST_ITEMS_MAX, NAME_BYTES_MAX, PARTS_MAX};
@@ -40,6 +40,11 @@ impl DescriptorGuard {
         let extensions = InputBudget::new(LIST_ITEMS_MAX, "extensions");
         let enum_defaults = InputBudget::new(LIST_ITEMS_MAX, "defaults of fields with an enum");
         Self { names: InputBudget::of_names(), extensions, enum_defaults, custom_options: BTreeSet::new() }
+    }
+
+    /// Returns whether a file has declared a custom option with this number.
+    pub(super) fn has_option_number(&self, number: i32) -> bool {
+        self.custom_options.iter().any(|(_, declared)| *declared == number)
     }
 
     pub(super) fn file(&mut self, file: &FileDescriptorProto) -> Checked<()> {
@@ -185,8 +190,7 @@ fn agrees_with(message: &DescriptorProto, standard: &MessageDescriptor) -> bool 
 }
 
 fn check_identifier(name: &str) -> Checked<()> {
-    let starts_well = name.starts_with(|first: char| !first.is_ascii_digit());
-    if !starts_well || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+    if !is_identifier(name) {
         refuse!("`{}` is not an identifier", excerpt(name));
     }
     Ok(())

@@ -8,16 +8,14 @@ use prost_reflect::prost::Message;
 use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage, SerializeOptions, Value};
 
 use super::layout::MessageLayouts;
+use super::readable::{self, TYPE_KEY};
 use super::wire::{self, ANY_URL_FIELD, ANY_VALUE_FIELD};
 use crate::budget::InputBudget;
 use crate::bytes::utf8;
 use crate::error::{Checked, InputFault, refuse};
-use crate::format::JsonStyle;
+use crate::format::{JsonStyle, ValueNotation};
 use crate::limits::{DEPTH_MAX, WRAPPERS_MAX, output_bytes_max};
 use crate::text::JsonTree;
-
-/// The key that names the content of an `Any`.
-const TYPE_KEY: &str = "@type";
 
 /// Returns the JSON of the message `id`. It includes the fields that have their default value.
 pub(super) fn decode(layouts: &MessageLayouts, id: usize, message: &[u8], style: JsonStyle) -> Checked<String> {
@@ -31,15 +29,30 @@ pub(super) fn decode(layouts: &MessageLayouts, id: usize, message: &[u8], style:
     drop(tree);
     let mut json = JsonTree::parse(utf8(&out.text)?, &mut InputBudget::of_values())?;
     FieldOrder { layouts, positions: BTreeMap::new() }.message(&layouts.all[id].descriptor, &mut json);
+    if style == JsonStyle::Readable {
+        readable::make_readable(layouts, id, &mut json);
+    }
     Ok(json.compact())
 }
 
 /// Returns the bytes of the message `id` that `json` describes.
-pub(super) fn encode(layouts: &MessageLayouts, id: usize, json: &str) -> Checked<Vec<u8>> {
-    if any_levels(&JsonTree::parse(json, &mut InputBudget::of_values())?) > WRAPPERS_MAX {
+pub(super) fn encode(
+    layouts: &MessageLayouts,
+    id: usize,
+    json: &str,
+    notation: Option<ValueNotation>,
+) -> Checked<Vec<u8>> {
+    let mut given = JsonTree::parse_data(json)?;
+    if any_levels(&given) > WRAPPERS_MAX {
         refuse!("the limit of {WRAPPERS_MAX} levels of `Any` is exceeded");
     }
-    let mut input = serde_json::Deserializer::from_str(json);
+    let standard = match readable::has_logical_types(layouts) {
+        true => readable::make_standard(layouts, id, &mut given, notation != Some(ValueNotation::Standard))
+            .map(|()| Some(given.compact()))?,
+        false => None,
+    };
+    drop(given);
+    let mut input = serde_json::Deserializer::from_str(standard.as_deref().unwrap_or(json));
     let tree = DynamicMessage::deserialize(layouts.all[id].descriptor.clone(), &mut input);
     let encoded = tree.map_err(InputFault::reported)?.encode_to_vec();
     // The library does not check required fields.

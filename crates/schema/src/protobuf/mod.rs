@@ -1,10 +1,12 @@
-//! Protobuf: `.proto` texts and file descriptors, compiled by protox and prost-reflect.
+//! Protobuf: `.proto` texts and file descriptors. prost-reflect resolves their names.
 //!
-//! `source` reads one file, `guard` refuses what the libraries cannot handle, and `linker` adds the
-//! imports, some of which are `builtin`. `printer` writes the canonical text, with `options` and
-//! `names`. For data, `layout` is a table of the messages, `wire` reads binary messages, and
-//! `mapping` converts them to and from JSON. `compatibility` compares two schemas.
+//! `source` reads one file, with the parser in `text` and its `syntax`. `guard` refuses what the
+//! library cannot handle, and `linker` adds the imports, some of which are `builtin`, if need be as
+//! an `adaptation`. `printer` writes the canonical text, with `options` and `names`. For data,
+//! `layout` is a table of the messages, `wire` reads binary messages, `mapping` converts them to
+//! and from JSON, and `readable` converts logical types. `compatibility` compares two schemas.
 
+mod adaptation;
 mod builtin;
 mod compatibility;
 mod guard;
@@ -14,7 +16,10 @@ mod mapping;
 mod names;
 mod options;
 mod printer;
+mod readable;
 mod source;
+mod syntax;
+mod text;
 mod wire;
 
 use base64::Engine;
@@ -24,7 +29,7 @@ use self::layout::MessageLayouts;
 use self::linker::LinkedFile;
 use self::printer::DeclarationOrder;
 use crate::error::{Checked, InputFault};
-use crate::format::{JsonStyle, ReferencedText};
+use crate::format::{JsonStyle, ReferencedText, ValueNotation};
 use crate::limits::TEXT_BYTES_MAX;
 
 /// A valid Protobuf file with its imports.
@@ -37,14 +42,15 @@ pub(crate) struct ProtobufSchema {
 impl ProtobufSchema {
     pub(crate) fn parse(text: &str, references: &[ReferencedText]) -> Checked<Self> {
         let mut linked = linker::link(text, references)?;
-        let mut printed = printer::print(&linked, DeclarationOrder::Declared)?;
+        let mut printed = canonical_text(&linked)?;
         // A descriptor can have content that no text has. The schema is what its stored text says.
-        if printed != text && printed.len() <= TEXT_BYTES_MAX {
+        if printed != text && printed.len() <= TEXT_BYTES_MAX && (linked.is_exact() || linked.text.is_none()) {
             drop(linked);
             let in_text = |fault| InputFault::new(format!("in the canonical text: {fault}"));
             linked = linker::link(&printed, references).map_err(in_text)?;
-            printed = printer::print(&linked, DeclarationOrder::Declared)?;
+            printed = canonical_text(&linked)?;
         }
+        linked.text = None;
         Ok(Self { layouts: MessageLayouts::new(&linked.file), linked, text: printed })
     }
 
@@ -53,7 +59,12 @@ impl ProtobufSchema {
     }
 
     pub(crate) fn normalized_text(&self) -> String {
-        printer::print(&self.linked, DeclarationOrder::Sorted).expect("the same declarations have been printed before")
+        let sorted = self.linked.is_exact().then(|| printer::print(&self.linked, DeclarationOrder::Sorted).ok());
+        sorted.flatten().unwrap_or_else(|| self.text.clone())
+    }
+
+    pub(crate) fn has_logical_types(&self) -> bool {
+        readable::has_logical_types(&self.layouts)
     }
 
     pub(crate) fn serialized(&self) -> String {
@@ -83,8 +94,24 @@ impl ProtobufSchema {
         mapping::decode(&self.layouts, id, message, style)
     }
 
-    pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Checked<Vec<u8>> {
+    pub(crate) fn encode(
+        &self,
+        json: &str,
+        message: Option<&str>,
+        notation: Option<ValueNotation>,
+    ) -> Checked<Vec<u8>> {
         let id = self.layouts.find(message)?;
-        Ok([self.layouts.indexes(id), mapping::encode(&self.layouts, id, json)?].concat())
+        Ok([self.layouts.indexes(id), mapping::encode(&self.layouts, id, json, notation)?].concat())
+    }
+}
+
+/// Returns the text that is stored. It is printed from the descriptor, unless that would lose a part
+/// of a given text.
+fn canonical_text(linked: &LinkedFile) -> Checked<String> {
+    let printed = || printer::print(linked, DeclarationOrder::Declared);
+    match &linked.text {
+        Some(given) if linked.is_exact() => Ok(printed().unwrap_or_else(|_| text::laid_out(given))),
+        Some(given) => Ok(text::laid_out(given)),
+        None => printed(),
     }
 }

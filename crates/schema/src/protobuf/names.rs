@@ -12,6 +12,8 @@ const KEYWORDS: &str = "bool bytes double enum extend extensions fixed32 fixed64
 pub(super) struct ProtoNames {
     package: String,
     all: BTreeSet<String>,
+    /// The fields, oneofs, values of enums and methods. They hide no type of a field.
+    members: BTreeSet<String>,
 }
 
 impl ProtoNames {
@@ -24,16 +26,37 @@ impl ProtoNames {
         all.extend(pool.all_enums().map(|it| it.full_name().to_owned()));
         all.extend(pool.all_extensions().map(|it| it.full_name().to_owned()));
         all.extend(pool.services().map(|it| it.full_name().to_owned()));
-        Self { package: file.package_name().to_owned(), all }
+        let mut members = BTreeSet::new();
+        for message in pool.all_messages().filter(|message| message.parent_file() == *file) {
+            members.extend(message.fields().map(|it| it.full_name().to_owned()));
+            members.extend(message.oneofs().map(|it| it.full_name().to_owned()));
+        }
+        pool.all_enums().for_each(|it| members.extend(it.values().map(|value| value.full_name().to_owned())));
+        file.services().for_each(|it| members.extend(it.methods().map(|method| method.full_name().to_owned())));
+        Self { package: file.package_name().to_owned(), all, members }
     }
 
     /// Returns a short name that means `full_name` inside `scope`. A leading dot is ignored.
     pub(super) fn relative(&self, full_name: &str, scope: &str) -> String {
+        self.shortest(full_name, scope, &|_, _| true)
+    }
+
+    /// Like [`ProtoNames::relative`] for an option, an extended message or the type of a method.
+    /// The library looks the name up in `scope`. `protoc` does so in `lookup`, among all symbols.
+    pub(super) fn of_symbol(&self, full_name: &str, [scope, lookup]: [&str; 2]) -> String {
+        self.shortest(full_name, scope, &|name, full_name| {
+            let mut candidates = scopes(lookup).map(|outer| scoped(outer, name)).take_while(|it| it != full_name);
+            let is_hidden = !name.contains('.') && candidates.any(|it| self.members.contains(&it));
+            !is_hidden && self.resolves(name, lookup, full_name)
+        })
+    }
+
+    fn shortest(&self, full_name: &str, scope: &str, allows: &dyn Fn(&str, &str) -> bool) -> String {
         let full_name = full_name.trim_start_matches('.');
         let mut own_scopes = scopes(scope).take_while(|outer| outer.len() >= self.package.len());
         let short = own_scopes.find_map(|outer| full_name.strip_prefix(outer)?.strip_prefix('.'));
-        let found = short.into_iter().chain([full_name]).find(|name| self.resolves(name, scope, full_name));
-        found.map_or_else(|| format!(".{full_name}"), str::to_owned)
+        let is_right = |name: &&str| self.resolves(name, scope, full_name) && allows(name, full_name);
+        short.into_iter().chain([full_name]).find(is_right).map_or_else(|| format!(".{full_name}"), str::to_owned)
     }
 
     /// Returns whether `name` means `full_name`. The innermost scope with its first part decides.
@@ -73,4 +96,9 @@ fn capitalized(name: &str) -> String {
         .filter_map(|word| word.split_at_checked(1))
         .map(|(first, rest)| first.to_uppercase() + rest)
         .collect()
+}
+
+pub(super) fn is_identifier(name: &str) -> bool {
+    name.starts_with(|first: char| !first.is_ascii_digit())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }

@@ -2,23 +2,20 @@
 
 use std::fmt::Write;
 
-use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage, Value};
+use prost_reflect::{DynamicMessage, Kind, MapKey, Value};
 
 use super::names::ProtoNames;
 use crate::error::{Checked, refuse};
 
-/// Returns each option of a declaration in `scope` as `name = value`.
-pub(super) fn assignments(options: &DynamicMessage, scope: &str, names: &ProtoNames) -> Checked<Vec<String>> {
-    let assignments = entries(options, &|extension| format!("({})", names.relative(extension, scope)))?;
+/// Returns each option of a declaration as `name = value`. See [`ProtoNames::of_symbol`] for `scopes`.
+pub(super) fn assignments(options: &DynamicMessage, scopes: [&str; 2], names: &ProtoNames) -> Checked<Vec<String>> {
+    let assignments = entries(options, &|extension| format!("({})", names.of_symbol(extension, scopes)))?;
     Ok(assignments.into_iter().map(|(name, value)| format!("{name} = {value}")).collect())
 }
 
-/// Returns the name and the text of each value of `message`. A list repeats its name.
+/// Returns the name and the text of each value of `message`. A list repeats its name. Fields that no
+/// import declares have no name, and are left out.
 fn entries(message: &DynamicMessage, extension_name: &dyn Fn(&str) -> String) -> Checked<Vec<(String, String)>> {
-    if let Some(unknown) = message.unknown_fields().next() {
-        let (number, owner) = (unknown.number(), message.descriptor());
-        refuse!("an option sets the field {number} of {}, which no import declares", owner.name());
-    }
     let mut entries = Vec::new();
     let mut add = |name: String, value: &Value, kind: Kind| {
         constants(value, &kind).map(|texts| entries.extend(texts.into_iter().map(|text| (name.clone(), text))))

@@ -8,27 +8,50 @@ use prost_reflect::DescriptorPool;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::FileDescriptorProto;
 
+use super::adaptation::is_of_confluent;
 use super::builtin::DESCRIPTOR_FILE;
 use super::layout::MessageLayouts;
+use super::syntax::ProtoSyntax;
+use super::text::{ParsedFile, parse};
 use super::wire;
 use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
 use crate::limits::{NAME_BYTES_MAX, SHARING_RANGES_MAX};
 use crate::text::{CommentSyntax, string_end, without_comments};
 
-/// The name under which protox parses a text. Its messages begin with this name.
-const PARSED_NAME: &str = "text";
-
 /// The field of a descriptor with its comments and positions.
 const SOURCE_INFO_FIELD: u32 = 9;
 
-const NO_EDITIONS: &str = "Protobuf editions are not supported: use the syntax proto2 or proto3";
+/// The field of a descriptor with its edition.
+pub(super) const EDITION_FIELD: u32 = 14;
+
+/// The tag of Confluent's options, which have the number 1088.
+const CONFLUENT_TAG: [u8; 2] = [0x82, 0x44];
 
 /// A file whose names are not resolved yet.
 pub(super) struct ProtoSource {
     pub(super) descriptor: FileDescriptorProto,
-    /// The descriptor as it was given. Only these bytes have its custom options.
-    pub(super) encoded: Option<Vec<u8>>,
+    pub(super) syntax: ProtoSyntax,
+    pub(super) form: SourceForm,
+    /// Whether the file may have custom options, and whether Confluent's may be among them.
+    pub(super) has_custom_options: bool,
+    pub(super) has_confluent_options: bool,
+}
+
+/// The form in which a file was given.
+pub(super) enum SourceForm {
+    /// The text without its comments.
+    Text(String),
+    /// The descriptor. Only these bytes have its custom options.
+    Encoded(Vec<u8>),
+    BuiltIn,
+}
+
+impl ProtoSource {
+    pub(super) fn built_in(descriptor: FileDescriptorProto) -> Self {
+        let syntax = if descriptor.syntax() == "proto3" { ProtoSyntax::Proto3 } else { ProtoSyntax::Proto2 };
+        Self { descriptor, syntax, form: SourceForm::BuiltIn, has_custom_options: false, has_confluent_options: false }
+    }
 }
 
 /// Reads `text`, and spends its declarations before a library builds them.
@@ -41,26 +64,21 @@ pub(super) fn read(text: &str, declarations: &mut InputBudget) -> Checked<ProtoS
     if content.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\r\n".contains(&byte)) {
         read_base64(content, declarations)
     } else {
-        read_text(&without_comments(text, CommentSyntax::Protobuf)?, declarations)
+        read_text(without_comments(text, CommentSyntax::Protobuf)?, declarations)
     }
 }
 
-fn read_text(text: &str, declarations: &mut InputBudget) -> Checked<ProtoSource> {
-    if text.trim_start().starts_with("edition") {
-        refuse!("{NO_EDITIONS}");
-    }
+fn read_text(text: String, declarations: &mut InputBudget) -> Checked<ProtoSource> {
     scan(text.as_bytes(), declarations)?;
-    let file = protox::file::File::from_source(PARSED_NAME, text).map_err(|error| {
-        // Only the `Debug` form has the position, as `name:line:column: reason`.
-        let message = format!("{error:?}");
-        match message.splitn(4, ':').collect::<Vec<_>>()[..] {
-            [PARSED_NAME, line, column, reason] => {
-                InputFault::reported(format_args!("{} at line {line} column {column}", reason.trim()))
-            }
-            _ => InputFault::reported(error),
-        }
-    })?;
-    Ok(ProtoSource { descriptor: file.into(), encoded: None })
+    let ParsedFile { mut descriptor, syntax, custom_options } = parse(&text)?;
+    descriptor.syntax = syntax.fields().0.map(str::to_owned);
+    Ok(ProtoSource {
+        descriptor,
+        syntax,
+        form: SourceForm::Text(text),
+        has_custom_options: !custom_options.is_empty(),
+        has_confluent_options: custom_options.iter().any(|name| is_of_confluent(name)),
+    })
 }
 
 /// Counts the declarations of a text, and refuses the parts that the parser would copy many times.
@@ -110,9 +128,18 @@ fn read_base64(text: &str, declarations: &mut InputBudget) -> Checked<ProtoSourc
     // A field has up to 16 values. The unknown bytes are custom options, which are decoded later.
     declarations.spend(size.values / 16 + size.unknown_bytes / 8)?;
     let descriptor = FileDescriptorProto::decode(&encoded[..]).map_err(|it| invalid(&it))?;
-    match descriptor.syntax.as_deref() {
-        None | Some("proto2" | "proto3") => Ok(ProtoSource { descriptor, encoded: Some(encoded) }),
-        Some("editions") => refuse!("{NO_EDITIONS}"),
-        Some(other) => refuse!("the syntax `{}` is unknown", excerpt(other)),
-    }
+    let fields =
+        (descriptor.syntax.as_deref().filter(|it| *it != "proto2"), wire::varint_field(&encoded, EDITION_FIELD));
+    // Some compilers also give proto2 and proto3 a number as an edition.
+    let is_meant = |it: &ProtoSyntax| it.fields().0 == fields.0 && (!it.is_edition() || it.fields().1 == fields.1);
+    let syntax = match (ProtoSyntax::EACH.into_iter().find(is_meant), fields) {
+        (Some(syntax), _) => syntax,
+        (None, (Some("editions"), edition)) => {
+            refuse!("the edition with the number {} is unknown", edition.unwrap_or(0))
+        }
+        (None, _) => refuse!("the syntax `{}` is unknown", excerpt(descriptor.syntax())),
+    };
+    let (has_custom_options, has_tag) = (size.unknown_bytes > 0, encoded.windows(2).any(|tag| tag == CONFLUENT_TAG));
+    let (form, has_confluent_options) = (SourceForm::Encoded(encoded), has_custom_options && has_tag);
+    Ok(ProtoSource { descriptor, syntax, form, has_custom_options, has_confluent_options })
 }

@@ -157,6 +157,12 @@ fn check_field(
     Ok(())
 }
 
+/// Returns the last value of a field with a varint.
+pub(super) fn varint_field(message: &[u8], number: u32) -> Option<u64> {
+    let values = occurrences(message).map_while(Result::ok).filter(|it| it.number == number && it.wire_type == VARINT);
+    UnreadBytes(values.last()?.value).varint().ok()
+}
+
 /// Returns `message` without the fields that have these numbers.
 pub(super) fn without_fields(message: &[u8], numbers: &[u32]) -> Checked<Vec<u8>> {
     let mut rest = Vec::with_capacity(message.len());

@@ -36,3 +36,21 @@ pub(crate) fn minified(json: &str) -> String {
     }
     result + &json[copied..]
 }
+
+/// The strings and numbers of a JSON text as they are written, in their order.
+pub(super) struct JsonScalars<'a>(pub(super) &'a str);
+
+impl<'a> Iterator for JsonScalars<'a> {
+    type Item = &'a str;
+
+    fn next(&mut self) -> Option<&'a str> {
+        let bytes = self.0.as_bytes();
+        let start = bytes.iter().position(|byte| matches!(byte, b'"' | b'-' | b'0'..=b'9'))?;
+        let digits =
+            || bytes[start..].iter().take_while(|byte| matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E' | b'0'..=b'9'));
+        let end = if bytes[start] == b'"' { string_end(bytes, start) } else { start + digits().count() };
+        let (scalar, rest) = self.0[start..].split_at_checked(end - start)?;
+        self.0 = rest;
+        Some(scalar)
+    }
+}

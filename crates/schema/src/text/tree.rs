@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::Number;
 
-use super::size::check_json_size;
+use super::size::{JsonScalars, check_json_size};
 use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt};
 use crate::limits::DEPTH_MAX;
@@ -23,7 +23,11 @@ pub(crate) enum JsonTree {
     Null,
     Bool(bool),
     Number(Number),
+    /// A number with exactly these digits. Only data has this variant.
+    Digits(String),
     Text(String),
+    /// A string of data that looks like a number, and was written with escapes.
+    Escaped(String),
     Array(Vec<JsonTree>),
     Object(Vec<(String, JsonTree)>),
 }
@@ -33,6 +37,19 @@ impl JsonTree {
     pub(crate) fn parse(json: &str, values: &mut InputBudget) -> Checked<JsonTree> {
         check_json_size(json, DEPTH_MAX, values)?;
         serde_json::from_str(json).map_err(|error| InputFault::reported(format_args!("invalid JSON: {error}")))
+    }
+
+    /// Like [`JsonTree::parse`], but keeps the spellings that matter for decimals.
+    pub(crate) fn parse_data(json: &str) -> Checked<JsonTree> {
+        check_json_size(json, DEPTH_MAX, &mut InputBudget::of_values())?;
+        let mut input = serde_json::Deserializer::from_str(json);
+        let tree = JsonTreeReader(&mut JsonScalars(json)).deserialize(&mut input);
+        let invalid = |error| InputFault::reported(format_args!("invalid JSON: {error}"));
+        tree.and_then(|tree| input.end().map(|()| tree)).map_err(invalid)
+    }
+
+    pub(crate) fn object<const N: usize>(members: [(&str, JsonTree); N]) -> JsonTree {
+        JsonTree::Object(members.map(|(key, value)| (key.to_owned(), value)).into())
     }
 
     /// Parses the canonical text of a schema.
@@ -51,16 +68,28 @@ impl JsonTree {
     }
 
     pub(crate) fn as_str(&self) -> Option<&str> {
-        if let JsonTree::Text(text) = self { Some(text) } else { None }
+        if let JsonTree::Text(text) | JsonTree::Escaped(text) = self { Some(text) } else { None }
+    }
+
+    pub(crate) fn as_i64(&self) -> Option<i64> {
+        if let JsonTree::Number(number) = self { number.as_i64() } else { None }
+    }
+
+    pub(crate) fn as_f64(&self) -> Option<f64> {
+        match self {
+            JsonTree::Number(number) => number.as_f64(),
+            JsonTree::Digits(digits) => digits.parse().ok(),
+            _ => None,
+        }
     }
 
     /// Returns a short description of the value, for a message.
     pub(crate) fn describe(&self) -> String {
         match self {
-            JsonTree::Text(text) => format!("\"{}\"", excerpt(text)),
+            JsonTree::Text(text) | JsonTree::Escaped(text) => format!("\"{}\"", excerpt(text)),
             JsonTree::Array(_) => "an array".to_owned(),
             JsonTree::Object(_) => "an object".to_owned(),
-            scalar => scalar.compact(),
+            scalar => excerpt(&scalar.compact()),
         }
     }
 
@@ -96,12 +125,18 @@ impl JsonTree {
     }
 
     /// `level` is the indentation of the current line, or `None` for a compact text.
-    fn write(&self, out: &mut String, level: Option<usize>) {
+    pub(crate) fn write(&self, out: &mut String, level: Option<usize>) {
         match self {
             JsonTree::Null => out.push_str("null"),
             JsonTree::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
             JsonTree::Number(number) => write!(out, "{number}").expect("a string accepts all text"),
+            JsonTree::Digits(digits) => out.push_str(digits),
             JsonTree::Text(text) => push_quoted(out, text),
+            JsonTree::Escaped(text) => {
+                out.push('"');
+                text.bytes().for_each(|byte| write!(out, "\\u{byte:04X}").expect("a string accepts all text"));
+                out.push('"');
+            }
             JsonTree::Array(items) => write_list(out, level, ['[', ']'], &mut items.iter().map(|item| (None, item))),
             JsonTree::Object(members) => {
                 write_list(out, level, ['{', '}'], &mut members.iter().map(|(key, value)| (Some(key.as_str()), value)));
@@ -164,15 +199,30 @@ impl From<&str> for JsonTree {
     }
 }
 
-impl<'de> Deserialize<'de> for JsonTree {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(JsonTreeVisitor)
+impl From<i64> for JsonTree {
+    fn from(number: i64) -> Self {
+        JsonTree::Number(number.into())
     }
 }
 
-struct JsonTreeVisitor;
+impl<'de> Deserialize<'de> for JsonTree {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        JsonTreeReader(&mut JsonScalars("")).deserialize(deserializer)
+    }
+}
 
-impl<'de> Visitor<'de> for JsonTreeVisitor {
+/// Builds a tree. It takes the spelling of each string and number from the scalars, if there are any.
+struct JsonTreeReader<'a, 't>(&'a mut JsonScalars<'t>);
+
+impl<'de> DeserializeSeed<'de> for JsonTreeReader<'_, '_> {
+    type Value = JsonTree;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<JsonTree, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for JsonTreeReader<'_, '_> {
     type Value = JsonTree;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -188,24 +238,29 @@ impl<'de> Visitor<'de> for JsonTreeVisitor {
     }
 
     fn visit_i64<E>(self, value: i64) -> Result<JsonTree, E> {
+        self.0.next();
         Ok(JsonTree::Number(value.into()))
     }
 
     fn visit_u64<E>(self, value: u64) -> Result<JsonTree, E> {
+        self.0.next();
         Ok(JsonTree::Number(value.into()))
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<JsonTree, E> {
-        Number::from_f64(value).map(JsonTree::Number).ok_or_else(|| E::custom("a number is not finite"))
+        let exact = self.0.next().map(|digits| JsonTree::Digits(digits.to_owned()));
+        exact.or(Number::from_f64(value).map(JsonTree::Number)).ok_or_else(|| E::custom("a number is not finite"))
     }
 
     fn visit_str<E>(self, value: &str) -> Result<JsonTree, E> {
-        Ok(value.into())
+        let has_escapes = self.0.next().is_some_and(|spelling| spelling.contains('\\'));
+        let is_like_number = || value.bytes().all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte));
+        Ok(if has_escapes && is_like_number() { JsonTree::Escaped(value.to_owned()) } else { value.into() })
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<JsonTree, A::Error> {
         let mut items = Vec::new();
-        while let Some(item) = access.next_element()? {
+        while let Some(item) = access.next_element_seed(JsonTreeReader(self.0))? {
             items.push(item);
         }
         Ok(JsonTree::Array(items))
@@ -213,7 +268,9 @@ impl<'de> Visitor<'de> for JsonTreeVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<JsonTree, A::Error> {
         let (mut members, mut positions) = (Vec::new(), BTreeMap::new());
-        while let Some((key, value)) = access.next_entry::<String, JsonTree>()? {
+        while let Some(key) = access.next_key::<String>()? {
+            self.0.next();
+            let value = access.next_value_seed(JsonTreeReader(self.0))?;
             let position = *positions.entry(key.clone()).or_insert(members.len());
             match members.get_mut(position) {
                 Some(earlier) => *earlier = (key, value),

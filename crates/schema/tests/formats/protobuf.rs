@@ -50,7 +50,7 @@ fn the_name_of_a_descriptor_and_its_default_json_names_do_not_count() {
     (file.name, file.message_type[0].field[0].json_name) = (Some("app/m.proto".into()), None);
     assert_eq!(parse(Protobuf, &STANDARD.encode(file.encode_to_vec())).identity(), schema.identity());
     file.syntax = Some("editions".into());
-    assert_refused(try_parse(Protobuf, &STANDARD.encode(file.encode_to_vec()), &[]), "editions are not supported");
+    assert_refused(try_parse(Protobuf, &STANDARD.encode(file.encode_to_vec()), &[]), "edition with the number 0");
 }
 
 #[test]
@@ -75,8 +75,8 @@ fn invalid_schemas_are_refused() {
         (" ", "empty"),
         ("message M {\n  optional int32 = 1; }", "at line 2 column 18"),
         ("message M {\n  optional N n = 1; }", "name 'N' is not defined at line 2 column 12"),
-        ("edition = \"2023\";", "editions are not supported"),
-        ("import \"../other.proto\";", "at line 1 column 8"),
+        ("edition = \"2077\";", "the edition `2077` is unknown"),
+        ("import other;", "at line 1 column 8"),
         ("import \"other.proto\";", "the import `other.proto` is neither a reference nor built in"),
         ("enum E {}", "has no values"),
         ("message M { reserved 1 to 5, 5; }", "overlap"),

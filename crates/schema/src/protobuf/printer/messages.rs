@@ -17,8 +17,7 @@ use crate::error::{Checked, refuse};
 use crate::protobuf::layout::declared_oneof;
 use crate::protobuf::names::{default_json_name, entry_name};
 use crate::protobuf::options::{constants, quoted};
-
-const FIELD_NUMBER_MAX: i32 = (1 << 29) - 1;
+use crate::protobuf::syntax::{FIELD_NUMBER_MAX, ProtoSyntax};
 
 /// The declarations of a file or a message, in their order.
 pub(super) struct ScopeContent {
@@ -143,7 +142,7 @@ impl ScopePrinter<'_> {
     /// Prints extensions of the same message.
     fn extend(&mut self, extensions: &[ExtensionDescriptor]) -> Checked<()> {
         self.messages_before_fields(&mut extensions.iter().map(ExtensionDescriptor::full_name))?;
-        let extended = self.out.names.relative(extensions[0].containing_message().full_name(), self.scope);
+        let extended = self.out.names.of_symbol(extensions[0].containing_message().full_name(), [self.scope; 2]);
         self.out.open(&format!("extend {extended}"))?;
         for field in extensions {
             let (proto, default) = (field.field_descriptor_proto(), field.default_value());
@@ -176,7 +175,7 @@ impl ScopePrinter<'_> {
             Label::Repeated => "repeated ",
             Label::Required => "required ",
             Label::Optional if field.proto3_optional() => "optional ",
-            Label::Optional if self.out.is_proto3 || field.oneof_index.is_some() => "",
+            Label::Optional if self.out.syntax != ProtoSyntax::Proto2 || field.oneof_index.is_some() => "",
             Label::Optional => "optional ",
         }
     }
@@ -219,7 +218,7 @@ impl ScopePrinter<'_> {
 fn print_message(out: &mut ProtoOutput, head: &str, message: &MessageDescriptor) -> Checked<()> {
     let proto = message.descriptor_proto();
     out.open(head)?;
-    out.option_lines(&message.options(), message.full_name())?;
+    out.own_option_lines(&message.options(), message.full_name())?;
     let reserved = proto.reserved_range.iter().map(|range| (range.start(), range.end() - 1));
     out.ranges("reserved", reserved.collect(), FIELD_NUMBER_MAX)?;
     out.reserved_names(&proto.reserved_name)?;

@@ -7,7 +7,7 @@
 mod messages;
 mod output;
 
-use prost_reflect::{ServiceDescriptor, Syntax};
+use prost_reflect::ServiceDescriptor;
 
 use self::messages::{ScopeContent, print_scope};
 pub(super) use self::output::DeclarationOrder;
@@ -18,9 +18,9 @@ use crate::error::Checked;
 
 /// Returns the text of `linked`.
 pub(super) fn print(linked: &LinkedFile, order: DeclarationOrder) -> Checked<String> {
-    let (file, package) = (&linked.file, linked.file.package_name());
-    let mut out = ProtoOutput::new(file, order);
-    out.line(if file.syntax() == Syntax::Proto3 { "syntax = \"proto3\";" } else { "syntax = \"proto2\";" })?;
+    let (file, [keyword, version]) = (linked.described(), linked.syntax.statement());
+    let (package, mut out) = (file.package_name(), ProtoOutput::new(file, linked.syntax, order));
+    out.line(&format!("{keyword} = \"{version}\";"))?;
     if !package.is_empty() {
         out.line(&format!("package {package};"))?;
     }
@@ -46,11 +46,11 @@ fn print_imports(out: &mut ProtoOutput, LinkedFile { imports, .. }: &LinkedFile)
 fn print_service(out: &mut ProtoOutput, service: &ServiceDescriptor) -> Checked<()> {
     let scope = service.full_name();
     out.open(&format!("service {}", service.name()))?;
-    out.option_lines(&service.options(), scope)?;
+    out.own_option_lines(&service.options(), scope)?;
     for method in service.methods() {
         let declared = method.method_descriptor_proto();
         let argument = |is_stream: bool, name: &str| {
-            format!("({}{})", if is_stream { "stream " } else { "" }, out.names.relative(name, scope))
+            format!("({}{})", if is_stream { "stream " } else { "" }, out.names.of_symbol(name, [scope, scope]))
         };
         let input = argument(declared.client_streaming(), declared.input_type());
         let output = argument(declared.server_streaming(), declared.output_type());

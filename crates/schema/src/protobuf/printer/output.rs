@@ -1,12 +1,13 @@
 //! The lines of a printed file, and the declarations that have no fields.
 
-use prost_reflect::{DynamicMessage, EnumDescriptor, FileDescriptor, Syntax};
+use prost_reflect::{DynamicMessage, EnumDescriptor, FileDescriptor};
 
 use crate::budget::InputBudget;
 use crate::error::Checked;
 use crate::limits::TOTAL_BYTES_MAX;
-use crate::protobuf::names::ProtoNames;
+use crate::protobuf::names::{ProtoNames, is_identifier};
 use crate::protobuf::options::{self, quoted};
+use crate::protobuf::syntax::ProtoSyntax;
 
 /// The order of imports, fields, values of enums, and reserved numbers and names.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -18,7 +19,7 @@ pub(in crate::protobuf) enum DeclarationOrder {
 /// A text that is being printed.
 pub(super) struct ProtoOutput {
     pub(super) names: ProtoNames,
-    pub(super) is_proto3: bool,
+    pub(super) syntax: ProtoSyntax,
     order: DeclarationOrder,
     text: String,
     level: usize,
@@ -26,10 +27,9 @@ pub(super) struct ProtoOutput {
 }
 
 impl ProtoOutput {
-    pub(super) fn new(file: &FileDescriptor, order: DeclarationOrder) -> Self {
-        let (names, is_proto3) = (ProtoNames::new(file), file.syntax() == Syntax::Proto3);
+    pub(super) fn new(file: &FileDescriptor, syntax: ProtoSyntax, order: DeclarationOrder) -> Self {
         let bytes = InputBudget::new(TOTAL_BYTES_MAX, "bytes for printing a schema");
-        Self { names, is_proto3, order, text: String::new(), level: 0, bytes }
+        Self { names: ProtoNames::new(file), syntax, order, text: String::new(), level: 0, bytes }
     }
 
     pub(super) fn is_sorted(&self) -> bool {
@@ -70,11 +70,19 @@ impl ProtoOutput {
     }
 
     pub(super) fn assignments(&self, options: &DynamicMessage, scope: &str) -> Checked<Vec<String>> {
-        options::assignments(options, scope, &self.names)
+        options::assignments(options, [scope, scope], &self.names)
     }
 
     pub(super) fn option_lines(&mut self, options: &DynamicMessage, scope: &str) -> Checked<()> {
         self.assignments(options, scope)?.iter().try_for_each(|option| self.line(&format!("option {option};")))
+    }
+
+    /// Prints the options of a message or a service, which `protoc` looks up around it.
+    pub(super) fn own_option_lines(&mut self, options: &DynamicMessage, full_name: &str) -> Checked<()> {
+        let scopes = [full_name, full_name.rsplit_once('.').map_or("", |(outer, _)| outer)];
+        options::assignments(options, scopes, &self.names)?
+            .iter()
+            .try_for_each(|it| self.line(&format!("option {it};")))
     }
 
     /// Prints one line for each range, whose ends are inclusive. `max` is the highest number.
@@ -94,7 +102,10 @@ impl ProtoOutput {
         if self.is_sorted() {
             names.sort_unstable();
         }
-        names.into_iter().try_for_each(|name| self.line(&format!("reserved {};", quoted(name.as_bytes()))))
+        let is_edition = self.syntax.is_edition();
+        let written =
+            |name: &String| if is_edition && is_identifier(name) { name.clone() } else { quoted(name.as_bytes()) };
+        names.into_iter().try_for_each(|name| self.line(&format!("reserved {};", written(name))))
     }
 
     pub(super) fn enumeration(&mut self, declared: &EnumDescriptor) -> Checked<()> {

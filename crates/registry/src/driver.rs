@@ -13,7 +13,7 @@ use ailurus_stm::{Loaded, Now, Runtime, Stm, StmError, Tick};
 
 use crate::state::RegistryState;
 use crate::stored::record::RegistryRecord;
-use crate::stored::schema::SchemaGuid;
+use crate::stored::schema::{SchemaGuid, SchemaSpelling};
 
 /// The registry in one term of the leader of `_schemas`.
 pub(crate) type RegistryRuntime = Runtime<RegistryState>;
@@ -22,9 +22,9 @@ pub(crate) type RegistryRuntime = Runtime<RegistryState>;
 pub(crate) struct RegistryTerm {
     /// Held while a change is prepared and appended.
     pub(crate) turn: Rc<Semaphore>,
-    /// The fingerprints of schemas that are not plain, by their GUIDs, as far as they were
+    /// The fingerprints that differ from the GUID of their schema, by that GUID, as far as they were
     /// computed. `None` for a schema that cannot be parsed.
-    pub(crate) fingerprints: RefCell<HashMap<SchemaGuid, Option<SchemaGuid>>>,
+    pub(crate) fingerprints: RefCell<HashMap<(SchemaGuid, SchemaSpelling), Option<SchemaGuid>>>,
     /// The end of the log that the state reflects.
     end: Cell<Offset>,
     /// Whether the log was a mirror when the load began.

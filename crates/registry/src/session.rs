@@ -17,7 +17,7 @@ use crate::driver::{self, RegistryRuntime};
 use crate::error::{RefusalCode, RegistryError, RegistryRefusal};
 use crate::state::RegistryState;
 use crate::stored::record::RegistryRecord;
-use crate::stored::schema::{SchemaGuid, StoredSchema};
+use crate::stored::schema::{SchemaGuid, SchemaSpelling, StoredSchema};
 use crate::worker::SchemaWorker;
 
 /// The client of a request.
@@ -153,13 +153,19 @@ impl RegistrySession {
         &self,
         context: &str,
         schema: &Arc<StoredSchema>,
+        spelling: SchemaSpelling,
     ) -> Result<Option<SchemaGuid>, StmError> {
-        let Some(runtime) = self.runtime.as_ref().filter(|_| !schema.is_plain()) else { return Ok(Some(schema.guid)) };
-        if let Some(known) = runtime.sink.fingerprints.borrow().get(&schema.guid) {
+        let needs_parsing = !schema.is_plain() || spelling == SchemaSpelling::Other;
+        let Some(runtime) = self.runtime.as_ref().filter(|_| needs_parsing) else { return Ok(Some(schema.guid)) };
+        if let Some(known) = runtime.sink.fingerprints.borrow().get(&(schema.guid, spelling)) {
             return Ok(*known);
         }
-        let compute = |parsed: Result<Schema, _>, it: &StoredSchema| {
-            Some(SchemaGuid::fingerprint(it.format, &parsed.ok()?.identity(), &it.references))
+        let compute = move |parsed: Result<Schema, _>, it: &StoredSchema| {
+            let parsed = parsed.ok()?;
+            match (spelling == SchemaSpelling::Other).then(|| parsed.resolved()).flatten() {
+                Some(resolved) => Some(SchemaGuid::fingerprint(it.format, &resolved.ok()?.identity(), &[])),
+                None => Some(SchemaGuid::fingerprint(it.format, &parsed.identity(), &it.references)),
+            }
         };
         let computed = match self.with_parsed(context, schema.clone(), compute).await {
             Ok(computed) => computed,
@@ -169,10 +175,10 @@ impl RegistrySession {
         };
         let versions = self.look(|state| state.counts().versions)?;
         let mut known = runtime.sink.fingerprints.borrow_mut();
-        if known.len() > versions {
+        if known.len() > 2 * versions {
             known.clear();
         }
-        known.insert(schema.guid, computed);
+        known.insert((schema.guid, spelling), computed);
         Ok(computed)
     }
 

@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use ailurus_schema::{Schema, SchemaFormat};
+use ailurus_schema::{Schema, SchemaError, SchemaFormat};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::call::RegistryQuery;
+use super::call::{RegistryQuery, TextForm};
 use crate::error::{RefusalCode, RegistryError, RegistryRefusal, invalid_schema};
 use crate::session::RegistrySession;
 use crate::stored::record::{SubjectVersion, to_json};
 use crate::stored::schema::{StoredReference, StoredSchema};
-use crate::subject::context_of;
+use crate::subject::{DEFAULT_CONTEXT, context_of, qualified};
 
 /// The body of a request that brings a schema.
 #[derive(Deserialize)]
@@ -103,14 +103,41 @@ pub(super) async fn formatted(
     schema: Arc<StoredSchema>,
     query: &RegistryQuery,
 ) -> Result<Arc<StoredSchema>, RegistryError> {
-    if !query.is_serialized || schema.format != SchemaFormat::Protobuf {
-        return Ok(schema);
-    }
-    let serialize = |parsed: Result<Schema, _>, stored: &StoredSchema| -> Result<_, RegistryRefusal> {
-        let text = parsed.map_err(invalid_schema)?.serialized().expect("Protobuf has descriptors");
-        Ok(Arc::new(StoredSchema { text: text.into(), ..stored.clone() }))
+    let mut schema = match (query.form, schema.format) {
+        (TextForm::Serialized, SchemaFormat::Protobuf) => {
+            converted(session, context, schema, |it| Ok(it.serialized().expect("Protobuf has descriptors"))).await?
+        }
+        (TextForm::Resolved, _) if schema.references.is_empty() => schema,
+        (TextForm::Resolved, SchemaFormat::Avro) => {
+            let resolve = |it: Schema| Ok(it.resolved().expect("Avro can be resolved")?.text().to_owned());
+            converted(session, context, schema, resolve).await?
+        }
+        (TextForm::Resolved, _) => {
+            return Err(RefusalCode::NotPermitted.because("Only the references of Avro can be resolved.").into());
+        }
+        _ => schema,
     };
-    Ok(session.with_parsed(context, schema, serialize).await??)
+    if query.qualifies_references {
+        for reference in &mut Arc::make_mut(&mut schema).references {
+            let subject = qualified(context, &reference.subject);
+            // Without its prefix, a subject of the default context would be in that of the schema.
+            let prefix = if context_of(&subject).is_empty() && !context.is_empty() { DEFAULT_CONTEXT } else { "" };
+            reference.subject = format!("{prefix}{subject}");
+        }
+    }
+    Ok(schema)
+}
+
+async fn converted(
+    session: &RegistrySession,
+    context: &str,
+    schema: Arc<StoredSchema>,
+    text: fn(Schema) -> Result<String, SchemaError>,
+) -> Result<Arc<StoredSchema>, RegistryError> {
+    let convert = move |parsed: Result<Schema, _>, stored: &StoredSchema| {
+        parsed.and_then(text).map(|text| Arc::new(StoredSchema { text: text.into(), ..stored.clone() }))
+    };
+    Ok(session.with_parsed(context, schema, convert).await?.map_err(invalid_schema)?)
 }
 
 /// Returns the response that shows a version of a subject.

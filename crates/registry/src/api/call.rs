@@ -53,7 +53,19 @@ pub(crate) enum SchemaPart {
     Ids,
 }
 
-/// The parameters of a request, under Confluent's names. Others are ignored.
+/// The form in which the text of a schema is returned.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) enum TextForm {
+    #[default]
+    Stored,
+    /// Protobuf as a descriptor. The other formats have no such form, and stay as they are.
+    Serialized,
+    /// With the types of its references written out.
+    Resolved,
+}
+
+/// The parameters of a request, under Confluent's names. Those of its parameters that would change
+/// an answer and are not supported are refused. Unknown ones are ignored.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct RegistryQuery {
     pub(crate) deleted: bool,
@@ -65,8 +77,9 @@ pub(crate) struct RegistryQuery {
     pub(crate) normalize: bool,
     pub(crate) permanent: bool,
     pub(crate) verbose: bool,
-    /// Whether Protobuf is returned as a descriptor.
-    pub(crate) is_serialized: bool,
+    pub(crate) form: TextForm,
+    /// Whether the subjects of references are returned with their contexts.
+    pub(crate) qualifies_references: bool,
     pub(crate) offset: usize,
     limit: Option<usize>,
     /// A qualified name, or empty.
@@ -95,7 +108,12 @@ impl RegistryQuery {
                 "normalize" => query.normalize = is_set,
                 "permanent" => query.permanent = is_set,
                 "verbose" => query.verbose = is_set,
-                "format" => query.is_serialized = value.eq_ignore_ascii_case("serialized"),
+                "format" => query.form = text_form(&value)?,
+                "referenceFormat" if value.eq_ignore_ascii_case("qualified") => query.qualifies_references = true,
+                "aliases" if is_set => return Err(unsupported(name, &value)),
+                "referenceFormat" | "findTags" | "ruleType" if !value.is_empty() => {
+                    return Err(unsupported(name, &value));
+                }
                 "offset" => query.offset = count(name, &value)?.unwrap_or(0),
                 "limit" => query.limit = count(name, &value)?.filter(|limit| *limit > 0),
                 "subject" => query.subject = qualified(prefix, &value),
@@ -195,6 +213,12 @@ impl RegistryCall {
         matches!(self.route, RegistryRoute::Register | RegistryRoute::PutConfig | RegistryRoute::PutMode)
     }
 
+    /// Returns whether an alias in the path stands for its subject. Settings belong to the alias.
+    pub(crate) fn follows_alias(&self) -> bool {
+        use RegistryRoute::*;
+        !matches!(self.route, GetConfig | PutConfig | DeleteConfig | GetMode | PutMode | DeleteMode)
+    }
+
     /// Returns the right that the request needs. Without one, its answer contains only what the
     /// user may see.
     pub(crate) fn right(&self) -> Option<Right<'_>> {
@@ -291,6 +315,19 @@ fn choice(text: &str) -> Result<VersionChoice, RegistryRefusal> {
             i32::MAX
         ))),
     }
+}
+
+fn text_form(name: &str) -> Result<TextForm, RegistryRefusal> {
+    match name.to_ascii_lowercase().as_str() {
+        "" | "default" => Ok(TextForm::Stored),
+        "serialized" => Ok(TextForm::Serialized),
+        "resolved" => Ok(TextForm::Resolved),
+        _ => Err(unsupported("format", name)),
+    }
+}
+
+fn unsupported(name: &str, value: &str) -> RegistryRefusal {
+    RefusalCode::NotPermitted.because(format_args!("The parameter {name}={} is not supported.", log_excerpt(value)))
 }
 
 /// Reads a number of items. A negative one stands for the default.

@@ -24,9 +24,10 @@ const BODY_BYTES_MAX: usize = 4 * TEXT_BYTES_MAX;
 /// Maximum size of `metadata`, and of `ruleSet`, in bytes.
 const CONTRACT_BYTES_MAX: usize = 256 << 10;
 
-/// A valid schema of a request.
+/// The schema of a request.
 pub(super) struct SchemaCandidate {
-    pub(super) parsed: Schema,
+    /// A schema that cannot be parsed can still be imported, and is then found by its exact text.
+    pub(super) parsed: Result<Schema, RegistryRefusal>,
     /// The schema as it would be stored, with its fingerprint as its GUID.
     pub(super) stored: StoredSchema,
     /// The fingerprints of the schema without its data contract: as it would be stored, and as it
@@ -51,60 +52,87 @@ impl SchemaCandidate {
         let mut body: SchemaBody = session.worker.run(move || bodies::parse(&body, BODY_BYTES_MAX)).await?;
         let references = body.references.get_or_insert_default();
         let (dependencies, normalizes) = session.ask(|state| {
-            resolve(session, state, subject, references)?;
-            let normalizes = query.normalize || state.config(subject).normalize == Some(true);
-            Ok((state.dependencies(context_of(subject), references)?, normalizes))
+            let dependencies = match resolve(session, state, subject, references)? {
+                None => state.dependencies(context_of(subject), references),
+                Some(missing) => Err(missing),
+            };
+            Ok((dependencies, query.normalize || state.config(subject).normalize == Some(true)))
         })?;
-        Ok(session.worker.run(move || SchemaCandidate::parse(body, &dependencies, normalizes).map(Box::new)).await?)
+        Ok(session.worker.run(move || SchemaCandidate::parse(body, dependencies, normalizes).map(Box::new)).await?)
     }
 
-    fn parse(body: SchemaBody, dependencies: &Dependencies, normalizes: bool) -> Result<Self, RegistryRefusal> {
+    fn parse(
+        body: SchemaBody,
+        dependencies: Result<Dependencies, RegistryRefusal>,
+        normalizes: bool,
+    ) -> Result<Self, RegistryRefusal> {
         let format = format_of(body.schema_type.as_deref())?;
         let text = body.schema.filter(|text| !text.trim().is_empty());
         let text = text.ok_or_else(|| invalid_schema("the field `schema` is missing or empty"))?;
-        let mut references = body.references.unwrap_or_default();
-        let mut parsed = dependencies.parse(format, fitting(&text)?).map_err(invalid_schema)?;
-        let as_sent = SchemaGuid::fingerprint(format, &parsed.identity(), &references);
-        let mut as_stored = as_sent;
-        if normalizes {
-            references.sort();
-            parsed = dependencies.parse(format, fitting(&parsed.normalized_text())?).map_err(invalid_schema)?;
-            as_stored = SchemaGuid::fingerprint(format, &parsed.identity(), &references);
-        }
         let contract =
             DataContract::of(contract_field("metadata", body.metadata)?, contract_field("ruleSet", body.rule_set)?);
         let guid =
             body.guid.map(|text| SchemaGuid::parse(&text).ok_or_else(|| invalid_schema("the `guid` is no UUID")));
+        let references = body.references.unwrap_or_default().into();
+        let mut stored =
+            StoredSchema { format, text: fitting(&text)?.into(), references, contract, guid: SchemaGuid([0; 16]) };
+        stored.guid = SchemaGuid::of_text(&stored);
+        let mut fingerprints = [stored.guid; 2];
+        let parsed = dependencies.and_then(|dependencies| {
+            let parsed;
+            (parsed, stored, fingerprints) = canonical(&stored, &dependencies, normalizes)?;
+            Ok(parsed)
+        });
         Ok(SchemaCandidate {
-            stored: StoredSchema {
-                format,
-                text: fitting(parsed.text())?.into(),
-                references: references.into(),
-                guid: as_stored.with(contract.as_deref()),
-                contract,
-            },
             parsed,
-            fingerprints: [as_stored, as_sent],
+            stored,
+            fingerprints,
             sent: text.into(),
             id: body.id.filter(|id| *id > 0),
             number: body.version.filter(|number| *number > 0),
             guid: guid.transpose()?,
         })
     }
+
+    /// Returns whether `other` has exactly the text and the references of a candidate that cannot
+    /// be parsed.
+    pub(super) fn is_copy_of(&self, other: &StoredSchema) -> bool {
+        let StoredSchema { format, text, references, .. } = &self.stored;
+        self.parsed.is_err() && (format, text, references) == (&other.format, &other.text, &other.references)
+    }
 }
 
-/// Checks that the user may read the versions to which a new schema refers, and that they exist.
-/// Replaces the version -1 by the latest one.
+/// Parses a schema as it was sent. Returns it with its stored form and its two fingerprints.
+fn canonical(
+    sent: &StoredSchema,
+    dependencies: &Dependencies,
+    normalizes: bool,
+) -> Result<(Schema, StoredSchema, [SchemaGuid; 2]), RegistryRefusal> {
+    let (format, mut references, contract) = (sent.format, sent.references.clone(), sent.contract.clone());
+    let mut parsed = dependencies.parse(format, &sent.text).map_err(invalid_schema)?;
+    let as_sent = SchemaGuid::fingerprint(format, &parsed.identity(), &references);
+    let mut as_stored = as_sent;
+    if normalizes {
+        references.sort();
+        parsed = dependencies.parse(format, fitting(&parsed.normalized_text())?).map_err(invalid_schema)?;
+        as_stored = SchemaGuid::fingerprint(format, &parsed.identity(), &references);
+    }
+    let (text, guid) = (fitting(parsed.text())?.into(), as_stored.with(contract.as_deref()));
+    Ok((parsed, StoredSchema { format, text, references, contract, guid }, [as_stored, as_sent]))
+}
+
+/// Checks that the user may read the versions to which a new schema refers. Replaces the version -1
+/// by the latest one. Returns the refusal of the first reference to a version that does not exist.
 fn resolve(
     session: &RegistrySession,
     state: &RegistryState,
     subject: &str,
     references: &mut [StoredReference],
-) -> Result<(), RegistryRefusal> {
+) -> Result<Option<RegistryRefusal>, RegistryRefusal> {
     if references.len() > REFERENCES_MAX {
         return Err(too_many());
     }
-    let takes_deleted = state.mode(subject) == RegistryMode::Import;
+    let (takes_deleted, mut missing) = (state.mode(subject) == RegistryMode::Import, None);
     for reference in references {
         if reference.name.len().max(reference.subject.len()) > SUBJECT_BYTES_MAX {
             return Err(invalid_schema(format_args!("a name in a reference has more than {SUBJECT_BYTES_MAX} bytes")));
@@ -116,9 +144,12 @@ fn resolve(
         }
         let choice =
             if reference.version == -1 { VersionChoice::Latest } else { VersionChoice::Number(reference.version) };
-        reference.version = state.find(&target, choice, takes_deleted).map_err(|_| unresolved(reference))?.0;
+        match state.find(&target, choice, takes_deleted) {
+            Ok((number, _)) => reference.version = number,
+            Err(_) => missing = missing.or_else(|| Some(unresolved(reference))),
+        }
     }
-    Ok(())
+    Ok(missing)
 }
 
 fn format_of(name: Option<&str>) -> Result<SchemaFormat, RegistryRefusal> {

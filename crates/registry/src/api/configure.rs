@@ -2,6 +2,7 @@
 //! registry, which has the defaults if nothing is set.
 
 use ailurus_rt::log_excerpt;
+use ailurus_schema::CompatibilityPolicy;
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -11,7 +12,8 @@ use super::call::RegistryQuery;
 use crate::error::{RefusalCode, RegistryError, RegistryRefusal, no_subject};
 use crate::session::RegistrySession;
 use crate::stored::record::to_json;
-use crate::stored::settings::{CompatibilityLevel, RegistryMode, SubjectConfig};
+use crate::stored::settings::{ALIAS, CompatibilityLevel, POLICY, RegistryMode, SubjectConfig};
+use crate::subject::{self, bare, context_of, qualified};
 
 /// Maximum size of the body of these requests, in bytes. The shard reads it in one step.
 const BODY_BYTES_MAX: usize = 16 << 10;
@@ -28,28 +30,33 @@ pub(super) fn config(session: &RegistrySession, subject: &str, query: &RegistryQ
 pub(super) async fn put_config(session: &RegistrySession, subject: &str, body: &[u8]) -> Result<Bytes, RegistryError> {
     let mut fields: Map<String, Value> = bodies::parse(body, BODY_BYTES_MAX)?;
     fields.retain(|_, value| !value.is_null());
-    let change = config_change(&fields)?;
+    let change = config_change(subject, &fields)?;
     let _turn = session.turn().await?;
     if session.look(|state| state.own_config(subject).is_none())? {
-        session.check_memory(subject.len())?;
+        session.check_memory(subject.len() + change.alias().map_or(0, str::len))?;
     }
     session.decide(|state, records| state.configure(subject, Some(&change), records))?;
     fields.extend(change.level.map(|level| ("compatibility".to_owned(), json!(level))));
     Ok(to_json(&fields))
 }
 
-fn config_change(fields: &Map<String, Value>) -> Result<SubjectConfig, RegistryRefusal> {
+fn config_change(subject: &str, fields: &Map<String, Value>) -> Result<SubjectConfig, RegistryRefusal> {
     let mut change = SubjectConfig::default();
     for (name, value) in fields {
         match (&**name, value) {
             ("compatibility" | "compatibilityLevel", _) => change.level = Some(level(value)?),
             ("normalize", Value::Bool(normalize)) => change.normalize = Some(*normalize),
+            (ALIAS, Value::String(alias)) => {
+                _ = change.others.insert(name.clone(), checked_alias(subject, alias)?.into())
+            }
+            (POLICY, Value::String(text)) if !text.is_empty() => _ = change.others.insert(name.clone(), policy(value)?),
             // Tools send the fields that they do not use with these values.
             (_, Value::Bool(false)) => {}
             (_, Value::String(text)) if text.is_empty() => {}
             (name, _) => {
                 let message = format!(
-                    "The field '{}' is not supported. A configuration has `compatibility`, and `normalize` as true or false.",
+                    "The field '{}' is not supported. A configuration has `compatibility`, `{POLICY}`, `{ALIAS}`, and \
+                     `normalize` as true or false.",
                     log_excerpt(name)
                 );
                 return Err(RefusalCode::NotPermitted.because(message));
@@ -57,6 +64,22 @@ fn config_change(fields: &Map<String, Value>) -> Result<SubjectConfig, RegistryR
         }
     }
     if change == SubjectConfig::default() { Err(invalid_level()) } else { Ok(change) }
+}
+
+/// Checks the subject for which `subject` is to stand. An empty one removes the alias.
+fn checked_alias<'a>(subject: &str, alias: &'a str) -> Result<&'a str, RegistryRefusal> {
+    let target = qualified(context_of(subject), alias);
+    subject::check(&target)?;
+    if !alias.is_empty() && (bare(subject).is_empty() || bare(&target).is_empty() || target == subject) {
+        return Err(RefusalCode::InvalidSubject.because("An alias belongs to a subject, and names another subject."));
+    }
+    Ok(alias)
+}
+
+fn policy(value: &Value) -> Result<Value, RegistryRefusal> {
+    let invalid =
+        |_| RefusalCode::InvalidCompatibility.because("Invalid compatibility policy. It is STRICT or LENIENT.");
+    CompatibilityPolicy::deserialize(in_capitals(value)).map(|policy| json!(policy)).map_err(invalid)
 }
 
 fn level(value: &Value) -> Result<CompatibilityLevel, RegistryRefusal> {

@@ -16,7 +16,7 @@ mod register;
 use bytes::Bytes;
 use serde_json::json;
 
-use self::call::{RegistryCall, RegistryRoute};
+use self::call::{RegistryCall, RegistryRoute, Right};
 use crate::error::RegistryError;
 use crate::session::RegistrySession;
 use crate::stored::record::to_json;
@@ -28,6 +28,8 @@ pub(crate) async fn handle(
     body: Bytes,
 ) -> Result<Bytes, RegistryError> {
     use RegistryRoute::*;
+    let aliased = without_aliases(session, call)?;
+    let call = aliased.as_ref().unwrap_or(call);
     let (subject, query) = (&*call.subject, &call.query);
     match call.route {
         Root => Ok(to_json(&json!({}))),
@@ -60,5 +62,25 @@ pub(crate) async fn handle(
         GetMode => configure::mode(session, subject, query),
         PutMode => configure::put_mode(session, subject, query, &body).await,
         DeleteMode => configure::delete_mode(session, subject).await,
+    }
+}
+
+/// Returns the request for the subject that an alias stands for, if it names one. The user needs
+/// the right on both names.
+fn without_aliases(session: &RegistrySession, call: &RegistryCall) -> Result<Option<RegistryCall>, RegistryError> {
+    let (in_path, in_query) = session.look(|state| {
+        (state.alias_target(&call.subject).filter(|_| call.follows_alias()), state.alias_target(&call.query.subject))
+    })?;
+    if in_path.is_none() && in_query.is_none() {
+        return Ok(None);
+    }
+    let mut call = call.clone();
+    (call.subject, call.query.subject) = (in_path.unwrap_or(call.subject), in_query.unwrap_or(call.query.subject));
+    let is_granted = |right: &Right<'_>| {
+        right.alternative.into_iter().chain([right.operation]).any(|it| session.allows(it, right.name))
+    };
+    match call.right().filter(|right| call.follows_alias() && !is_granted(right)) {
+        Some(right) => Err(right.refusal().into()),
+        None => Ok(Some(call)),
     }
 }

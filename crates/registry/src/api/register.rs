@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use ailurus_schema::{Schema, SchemaError};
+use ailurus_rt::log_excerpt;
+use ailurus_schema::{CompatibilityPolicy, Schema, SchemaError, SchemaFormat};
 use bytes::Bytes;
 use serde_json::json;
 
@@ -14,9 +15,12 @@ use crate::session::RegistrySession;
 use crate::state::RegistryState;
 use crate::state::rules::{NewVersion, VersionChoice};
 use crate::stored::record::{SubjectVersion, to_json};
-use crate::stored::schema::{DataContract, SchemaGuid, StoredSchema};
-use crate::stored::settings::CompatibilityLevel;
+use crate::stored::schema::{DataContract, SchemaGuid, SchemaSpelling, StoredSchema};
+use crate::stored::settings::{CompatibilityLevel, RegistryMode};
 use crate::subject::context_of;
+
+/// The latest versions of a subject that are parsed to find another spelling of a schema.
+const RESPELLED_VERSIONS_MAX: usize = 1000;
 
 /// A version with its number.
 type Numbered = (i32, SubjectVersion);
@@ -46,12 +50,20 @@ async fn add(
     subject: &str,
     mut candidate: SchemaCandidate,
 ) -> Result<Numbered, RegistryError> {
+    if let Err(fault) = &candidate.parsed {
+        let Some(id) = session.look(|state| candidate.id.filter(|_| state.mode(subject) == RegistryMode::Import))?
+        else {
+            return Err(fault.clone().into());
+        };
+        let (subject, reason) = (log_excerpt(subject), &fault.message);
+        tracing::warn!(%subject, id, reason, "an imported schema cannot be parsed; it is served as it is");
+    }
     session.ask(|state| state.check_new_version(subject, candidate.id.is_some()))?;
     let (id, number, sent) = (candidate.id, candidate.number, std::mem::take(&mut candidate.sent));
     let schema = match id {
         Some(id) => imported(session, context_of(subject), id, candidate).await?,
         None => {
-            let problems = problems(session, subject, &candidate.parsed, None).await?;
+            let problems = problems(session, subject, &candidate.parsed.clone()?, None).await?;
             if !problems.is_empty() {
                 let message = format!(
                     "Schema being registered is incompatible with an earlier schema for subject \"{subject}\", \
@@ -91,8 +103,9 @@ async fn imported(
     })?;
     let known = with_id.clone().map(|schema| (context.to_owned(), schema)).or(with_guid);
     if let Some((context, schema)) = known {
+        let fingerprint = session.fingerprint(&context, &schema, SchemaSpelling::Stored).await?;
         let is_equal =
-            session.fingerprint(&context, &schema).await?.is_some_and(|it| candidate.fingerprints.contains(&it));
+            candidate.is_copy_of(&schema) || fingerprint.is_some_and(|it| candidate.fingerprints.contains(&it));
         if !is_equal || schema.contract != candidate.stored.contract {
             let key = if with_id.is_some() { format!("id {id}") } else { format!("GUID {}", schema.guid) };
             let message = format!("Overwrite new schema with {key} is not permitted.");
@@ -122,7 +135,8 @@ pub(super) async fn look_up(
     session.ask(|state| state.find(subject, VersionChoice::Latest, query.deleted).map(drop))?;
     let _place = session.worker.place().await;
     let candidate = SchemaCandidate::read(session, subject, query, body).await?;
-    let found = find(session, subject, &candidate, query.deleted).await?.ok_or_else(|| no_schema(""))?;
+    let found = find(session, subject, &candidate, query.deleted).await?;
+    let found = found.ok_or_else(|| candidate.parsed.err().unwrap_or_else(|| no_schema("")))?;
     show_version(session, subject, found, query).await
 }
 
@@ -142,16 +156,43 @@ async fn find(
             && is_same(&wanted.metadata, has.and_then(|it| it.metadata.as_ref()))
             && is_same(&wanted.rule_set, has.and_then(|it| it.rule_set.as_ref()))
     };
-    let mut possible: Vec<Numbered> = session.look(|state| {
+    let possible: Vec<Numbered> = session.look(|state| {
         let named = |guid| state.with_guid(guid, subject).take_while(|(of, _)| **of == *subject);
         let plain = candidate.fingerprints.into_iter().flat_map(named).map(|name| (name.1, state.indexed(name)));
         let others = state.subject(subject).into_iter().flat_map(|versions| versions.not_plain());
         plain.chain(others).filter(fits).map(|(number, version)| (number, version.clone())).collect()
     })?;
+    if let Some(found) = best_match(session, subject, candidate, possible, SchemaSpelling::Stored).await? {
+        return Ok(Some(found));
+    }
+    let StoredSchema { format, text, references, .. } = &candidate.stored;
+    let is_written_out = *format == SchemaFormat::Avro && references.is_empty();
+    let names_symbols = *format == SchemaFormat::Protobuf && (text.contains('(') || text.contains("extend "));
+    if !is_written_out && !names_symbols {
+        return Ok(None);
+    }
+    let others = session.look(|state| {
+        let latest = state.versions(subject, deleted).rev().take(RESPELLED_VERSIONS_MAX).filter(fits);
+        let alike =
+            latest.filter(|(_, it)| it.schema.format == *format && (names_symbols || !it.schema.references.is_empty()));
+        alike.map(|(number, version)| (number, version.clone())).collect()
+    })?;
+    best_match(session, subject, candidate, others, SchemaSpelling::Other).await
+}
+
+/// Returns the latest of the `possible` versions that has the schema in this spelling. It is a
+/// soft-deleted one only if there is no other.
+async fn best_match(
+    session: &RegistrySession,
+    subject: &str,
+    candidate: &SchemaCandidate,
+    mut possible: Vec<Numbered>,
+    spelling: SchemaSpelling,
+) -> Result<Option<Numbered>, RegistryError> {
     possible.sort_by_key(|(number, version)| (!version.is_deleted, *number));
     while let Some((number, version)) = possible.pop() {
-        let fingerprint = session.fingerprint(context_of(subject), &version.schema).await?;
-        if fingerprint.is_some_and(|it| candidate.fingerprints.contains(&it)) {
+        let fingerprint = session.fingerprint(context_of(subject), &version.schema, spelling).await?;
+        if candidate.is_copy_of(&version.schema) || fingerprint.is_some_and(|it| candidate.fingerprints.contains(&it)) {
             return Ok(Some((number, version)));
         }
     }
@@ -166,8 +207,8 @@ pub(super) async fn compare(
     body: Bytes,
 ) -> Result<Bytes, RegistryError> {
     let _place = session.worker.place().await;
-    let problems = match SchemaCandidate::read(session, subject, query, body).await {
-        Ok(candidate) => problems(session, subject, &candidate.parsed, choice).await?,
+    let problems = match SchemaCandidate::read(session, subject, query, body).await.and_then(|it| Ok(it.parsed?)) {
+        Ok(parsed) => problems(session, subject, &parsed, choice).await?,
         Err(RegistryError::Refused(refusal)) if query.verbose && refusal.code == RefusalCode::InvalidSchema => {
             vec![refusal.message]
         }
@@ -187,20 +228,22 @@ async fn problems(
     new: &Schema,
     choice: Option<VersionChoice>,
 ) -> Result<Vec<String>, RegistryError> {
-    let (level, earlier) = session.ask(|state| {
-        let level = state.config(subject).level.unwrap_or_default();
+    let (level, policy, earlier) = session.ask(|state| {
+        let config = state.config(subject);
+        let (level, policy) = (config.level.unwrap_or_default(), config.policy().unwrap_or_default());
         let latest_first = state.versions(subject, false).rev();
         let earlier: Vec<_> = match choice {
             Some(choice @ VersionChoice::Number(_)) => vec![state.find(subject, choice, false)?],
             Some(VersionChoice::Latest) => latest_first.take(1).collect(),
             None => latest_first.take(level.versions_compared()).collect(),
         };
-        Ok((level, earlier.into_iter().map(|(number, it)| (number, it.schema.clone())).collect::<Vec<_>>()))
+        Ok((level, policy, earlier.into_iter().map(|(number, it)| (number, it.schema.clone())).collect::<Vec<_>>()))
     })?;
     for (number, schema) in earlier.into_iter().take(level.versions_compared()) {
         let new = new.clone();
-        let problems =
-            session.with_parsed(context_of(subject), schema, move |old, _| between(&new, old, number, level)).await?;
+        let problems = session
+            .with_parsed(context_of(subject), schema, move |old, _| between(&new, old, number, level, policy))
+            .await?;
         if !problems.is_empty() {
             return Ok(problems);
         }
@@ -209,13 +252,23 @@ async fn problems(
 }
 
 /// Returns why `new` does not fit `old`, which is the version `number`.
-fn between(new: &Schema, old: Result<Schema, SchemaError>, number: i32, level: CompatibilityLevel) -> Vec<String> {
+fn between(
+    new: &Schema,
+    old: Result<Schema, SchemaError>,
+    number: i32,
+    level: CompatibilityLevel,
+    policy: CompatibilityPolicy,
+) -> Vec<String> {
     let old = match old {
         Ok(old) => old,
-        Err(error) => return vec![format!("Version {number} cannot be compared, because it is invalid: {error}")],
+        Err(error) => {
+            return vec![format!(
+                "Version {number} cannot be compared, because it is invalid: {error}. The level NONE skips the comparison."
+            )];
+        }
     };
-    let backward = level.is_backward().then(|| new.problems_reading(&old)).into_iter().flatten();
-    let forward = level.is_forward().then(|| old.problems_reading(new)).into_iter().flatten();
+    let backward = level.is_backward().then(|| new.problems_reading_by(&old, policy)).into_iter().flatten();
+    let forward = level.is_forward().then(|| old.problems_reading_by(new, policy)).into_iter().flatten();
     let backward = backward.map(|reason| format!("The new schema cannot read the data of version {number}: {reason}"));
     backward
         .chain(forward.map(|reason| format!("Version {number} cannot read the data of the new schema: {reason}")))

@@ -18,13 +18,14 @@ use std::sync::Arc;
 
 use ailurus_partition::TransactionOutcome;
 use ailurus_stm::Loaded;
+use serde_json::json;
 
 use self::history::RegistryHistory;
 use self::spellings::KeySpellings;
 use crate::stored::record::{RegistryRecord, SubjectVersion};
 use crate::stored::schema::{SchemaGuid, StoredSchema};
-use crate::stored::settings::{RegistryMode, SubjectConfig};
-use crate::subject::{context_of, qualified};
+use crate::stored::settings::{POLICY, RegistryMode, SubjectConfig};
+use crate::subject::{bare, context_of, qualified};
 
 /// The memory in bytes of a version without its schema: its entries in all indexes.
 const VERSION_BYTES: usize = 200;
@@ -291,11 +292,16 @@ impl RegistryState {
     /// Returns the configuration that applies to a subject. It always has a level.
     pub(crate) fn config(&self, subject: &str) -> SubjectConfig {
         let set = || scopes(subject).filter_map(|scope| self.configs.get(scope));
-        SubjectConfig {
-            level: Some(set().find_map(|config| config.level).unwrap_or_default()),
-            normalize: set().find_map(|config| config.normalize),
-            others: set().next().map(|config| config.others.clone()).unwrap_or_default(),
-        }
+        let mut others = set().next().map(|config| config.others.clone()).unwrap_or_default();
+        others.extend(set().find_map(SubjectConfig::policy).map(|policy| (POLICY.to_owned(), json!(policy))));
+        let level = Some(set().find_map(|config| config.level).unwrap_or_default());
+        SubjectConfig { level, normalize: set().find_map(|config| config.normalize), others }
+    }
+
+    /// Returns the subject for which a name stands, if it is an alias. A second alias is not followed.
+    pub(crate) fn alias_target(&self, subject: &str) -> Option<String> {
+        let alias = self.own_config(subject).filter(|_| !bare(subject).is_empty())?.alias()?;
+        Some(qualified(context_of(subject), alias))
     }
 
     /// Returns the mode that is set for exactly this subject.

@@ -181,10 +181,12 @@ impl RegistryState {
     ) -> Ruling<()> {
         self.check_writable(subject)?;
         let old = self.own_config(subject).cloned().unwrap_or_default();
-        let merged = |new: &SubjectConfig| SubjectConfig {
-            level: new.level.or(old.level),
-            normalize: new.normalize.or(old.normalize),
-            others: old.others,
+        let merged = |new: &SubjectConfig| {
+            let mut others = old.others;
+            others.extend(new.others.clone());
+            // An empty text removes a field.
+            others.retain(|name, value| value != "" || !new.others.contains_key(name));
+            SubjectConfig { level: new.level.or(old.level), normalize: new.normalize.or(old.normalize), others }
         };
         records.push(RegistryRecord::Config(subject.to_owned(), change.map(merged)));
         Ok(())

@@ -97,6 +97,16 @@ fn tree_bytes(value: &Value) -> usize {
         }
 }
 
+/// The text of a stored schema of which a fingerprint is taken.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum SchemaSpelling {
+    /// The text from which its GUID was computed, if that is a fingerprint.
+    Stored,
+    /// Avro with its references written out. Protobuf as it is printed today: release `03f02289`
+    /// shortens some names further than `protoc` allows.
+    Other,
+}
+
 /// The name of a schema in all contexts, which newer clients put into a header of their records.
 ///
 /// The GUID of a schema that was registered here is its *fingerprint*: 12 bytes of the SHA-256 of

@@ -1,5 +1,6 @@
 //! The settings of a subject, a context or the whole registry.
 
+use ailurus_schema::CompatibilityPolicy;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -64,7 +65,24 @@ pub(crate) struct SubjectConfig {
     /// Whether schemas are normalized even if the request does not ask for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) normalize: Option<bool>,
-    /// The fields that another registry has stored. They are kept, and have no effect.
+    /// The other fields. Only [`ALIAS`] and [`POLICY`] have an effect, and any value is kept,
+    /// because another registry may have stored it.
     #[serde(flatten)]
     pub(crate) others: Map<String, Value>,
+}
+
+/// The field with the subject for which a name stands.
+pub(crate) const ALIAS: &str = "alias";
+
+/// The field with the policy for JSON Schema.
+pub(crate) const POLICY: &str = "compatibilityPolicy";
+
+impl SubjectConfig {
+    pub(crate) fn alias(&self) -> Option<&str> {
+        self.others.get(ALIAS)?.as_str().filter(|alias| !alias.is_empty())
+    }
+
+    pub(crate) fn policy(&self) -> Option<CompatibilityPolicy> {
+        CompatibilityPolicy::deserialize(self.others.get(POLICY)?).ok()
+    }
 }

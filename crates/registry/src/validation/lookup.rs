@@ -115,6 +115,8 @@ impl SchemaLookup {
 
     /// Returns whether the schema is a version of `subject` that is not deleted.
     fn is_version_of(&self, state: &RegistryState, subject: &str) -> bool {
+        let target = state.alias_target(subject);
+        let subject = target.as_deref().unwrap_or(subject);
         let from: &mut dyn Iterator<Item = _> = match self.key {
             SentKey::Id(id) => &mut state.uses(&self.rule.context, id, subject),
             SentKey::Guid(guid) => &mut state.with_guid(SchemaGuid(guid), subject),

@@ -74,6 +74,16 @@ impl<'a> FilterCursor<'a> {
         self.take(|c| is_in_word(c) || matches!(c, '.' | '+' | ':' | '/'))
     }
 
+    /// Consumes everything up to white space or a parenthesis.
+    pub(crate) fn bare_word(&mut self) -> &'a str {
+        self.take(|c| !c.is_whitespace() && !matches!(c, '(' | ')'))
+    }
+
+    /// Returns the text from this position to a later one.
+    pub(crate) fn text_until(self, end: Self) -> &'a str {
+        &self.text[self.at..end.at]
+    }
+
     fn take(&mut self, belongs: impl Fn(char) -> bool) -> &'a str {
         let rest = self.mark().rest();
         let length = rest.find(|c| !belongs(c)).unwrap_or(rest.len());

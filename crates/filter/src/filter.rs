@@ -7,7 +7,7 @@ use crate::error::ParseFilterError;
 use crate::expression::{FieldCondition, FilterExpression, RecordCoordinate, RecordSide};
 use crate::json::{FoundFields, PathTree};
 use crate::parser::FilterParser;
-use crate::predicate::FilterOperand;
+use crate::predicate::{FilterOperand, Predicate, has_text};
 
 /// A parsed filter. Each thread should have its own clone, because the threads that share a
 /// regular expression also share a lock.
@@ -32,7 +32,16 @@ impl Filter {
 
     /// Returns whether a record of `partition` matches.
     pub fn matches(&self, partition: i32, record: &Record) -> bool {
-        FilterEvaluation { paths: &self.paths, partition, record, fields: [None, None] }.holds(&self.expression)
+        self.matches_decoded(partition, record, [None, None])
+    }
+
+    /// Like [`Filter::matches`], for a record whose key or value was replaced by JSON in the standard
+    /// notation. `readable` has the JSON of each such part in the readable notation. A condition on
+    /// a logical type may use either.
+    pub fn matches_decoded(&self, partition: i32, record: &Record, readable: [Option<&str>; 2]) -> bool {
+        let (fields, readable_fields) = ([None, None], [None, None]);
+        FilterEvaluation { paths: &self.paths, partition, record, readable, fields, readable_fields }
+            .holds(&self.expression)
     }
 
     /// Returns whether the filter has a regular expression. [`Filter::matches`] can then take
@@ -47,8 +56,10 @@ struct FilterEvaluation<'a> {
     paths: &'a [PathTree; 2],
     partition: i32,
     record: &'a Record,
+    readable: [Option<&'a str>; 2],
     /// The fields of each [`RecordSide`], once a condition has needed one of them.
     fields: [Option<FoundFields<'a>>; 2],
+    readable_fields: [Option<Box<FoundFields<'a>>>; 2],
 }
 
 impl<'a> FilterEvaluation<'a> {
@@ -61,7 +72,7 @@ impl<'a> FilterEvaluation<'a> {
             FilterExpression::Coordinate(coordinate, comparator, number) => {
                 comparator.accepts(Some(self.coordinate(*coordinate).cmp(number)))
             }
-            FilterExpression::Whole(side, predicate) => predicate.accepts(FilterOperand::of_bytes(self.side(*side))),
+            FilterExpression::Whole(side, predicate) => self.has_whole(*side, predicate),
             FilterExpression::Header(wanted, predicate) => {
                 let mut named = self.record.headers.iter().filter(|(name, _)| name == wanted.as_bytes());
                 named.any(|(_, value)| predicate.accepts(FilterOperand::of_bytes(value.as_deref())))
@@ -85,18 +96,36 @@ impl<'a> FilterEvaluation<'a> {
         }
     }
 
+    fn has_whole(&self, side: RecordSide, predicate: &Predicate) -> bool {
+        let whole = FilterOperand::of_bytes(self.side(side));
+        // A decoded `null` is no tombstone.
+        match self.readable[side as usize].filter(|json| *json != "null") {
+            None => predicate.accepts(whole),
+            readable => predicate.accepts_decoded(Some(whole), readable),
+        }
+    }
+
     fn has_anywhere(&self, text: &Finder<'_>) -> bool {
-        let is_in = |bytes: Option<&[u8]>| bytes.is_some_and(|bytes| text.find(bytes).is_some());
+        let is_in = |bytes: Option<&[u8]>| bytes.is_some_and(|bytes| has_text(bytes, text));
         is_in(self.side(RecordSide::Key))
             || is_in(self.side(RecordSide::Value))
+            || self.readable.iter().any(|json| is_in(json.map(str::as_bytes)))
             || self.record.headers.iter().any(|(name, value)| is_in(Some(&name)) || is_in(value.as_deref()))
     }
 
     fn has_field(&mut self, condition: &FieldCondition) -> bool {
-        let is_possible = |document: &&[u8]| condition.screen.passes(document, &condition.predicate);
+        let (side, readable) = (condition.side as usize, self.readable[condition.side as usize]);
+        let is_possible =
+            |document: &&[u8]| readable.is_some() || condition.screen.passes(document, &condition.predicate);
         let Some(document) = self.side(condition.side).filter(is_possible) else { return false };
-        let side = condition.side as usize;
         let fields = self.fields[side].get_or_insert_with(|| self.paths[side].find(document));
-        fields[condition.slot].is_some_and(|text| condition.predicate.accepts(FilterOperand::of_json(text)))
+        let standard = fields[condition.slot];
+        let readable = match readable {
+            None => return standard.is_some_and(|text| condition.predicate.accepts(FilterOperand::of_json(text))),
+            Some(json) if json.as_bytes() == document => standard,
+            Some(json) => self.readable_fields[side]
+                .get_or_insert_with(|| self.paths[side].find(json.as_bytes()).into())[condition.slot],
+        };
+        condition.predicate.accepts_decoded(standard.map(FilterOperand::of_json), readable)
     }
 }

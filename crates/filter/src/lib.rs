@@ -8,14 +8,17 @@
 //! - Numbers are compared by their decimal digits, so they are never rounded.
 //!
 //! Reading order: `filter` evaluates an `expression`, which `parser` reads through a `cursor`.
-//! `predicate` tests one operand, `number` compares numbers, and `json` finds fields.
+//! `predicate` tests one operand, with `escapes` for texts, `number` for numbers and `meaning` for
+//! logical types. `json` finds fields.
 
 mod cursor;
 mod error;
+mod escapes;
 mod expression;
 mod filter;
 mod json;
 pub mod limits;
+mod meaning;
 mod number;
 mod parser;
 mod predicate;

@@ -4,7 +4,7 @@
 //! any       = all { "or" all }
 //! all       = term { "and" term }
 //! term      = "not" term | "(" any ")" | condition
-//! condition = TEXT | ("key" | "value") { "." NAME | "[" (INDEX | TEXT) "]" } predicate
+//! condition = TEXT | WORDS | ("key" | "value") { "." NAME | "[" (INDEX | TEXT) "]" } predicate
 //!           | "header" NAME predicate | ("partition" | "offset" | "timestamp") comparator NUMBER
 //! ```
 
@@ -29,6 +29,14 @@ const COMPARATORS: [(&str, Comparator); 7] = [
     (">=", Comparator::AtLeast),
     (">", Comparator::Greater),
 ];
+
+/// The words with which a condition begins, and those of its tests.
+const PARTS: [&str; 6] = ["key", "value", "header", "partition", "offset", "timestamp"];
+const TESTS: [&str; 6] = ["contains", "matches", "starts with", "ends with", "is null", "not null"];
+
+fn is_among(word: &str, keywords: &[&str]) -> bool {
+    keywords.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
+}
 
 /// The state of parsing.
 pub(crate) struct FilterParser<'a> {
@@ -97,6 +105,9 @@ impl<'a> FilterParser<'a> {
         if let Some(text) = self.cursor.quoted(Backslashes::Decoded)? {
             return Ok(FilterExpression::Anywhere(finder(text.as_bytes())));
         }
+        if let Some(words) = self.plain_words() {
+            return Ok(FilterExpression::Anywhere(finder(words.as_bytes())));
+        }
         let start = self.cursor;
         match self.cursor.word().to_ascii_lowercase().as_str() {
             "key" => self.on_side(RecordSide::Key),
@@ -107,6 +118,29 @@ impl<'a> FilterParser<'a> {
             "timestamp" => self.on_coordinate(RecordCoordinate::Timestamp),
             _ => Err(start.expected("key, value, header, partition, offset, timestamp or a text in quotes")),
         }
+    }
+
+    /// Consumes the words up to the next `and`, `or` or `)`, unless they look like a condition. A
+    /// condition with a mistake must be refused, because a search for it would just find nothing.
+    fn plain_words(&mut self) -> Option<&'a str> {
+        let (start, mut ahead, mut words) = (self.cursor.mark(), self.cursor, Vec::new());
+        let mut end = start;
+        while let word = ahead.bare_word()
+            && !is_among(word, &["", "and", "or"])
+        {
+            words.push(word);
+            end = ahead;
+        }
+        let (first, others) = words.split_first()?;
+        let names_part =
+            is_among(first.split(['.', '[']).next()?, &PARTS) && (!others.is_empty() || !is_among(first, &PARTS));
+        let has_test = others.iter().any(|word| is_among(word, &TESTS))
+            || others.windows(2).any(|it| is_among(&it.join(" "), &TESTS));
+        let has_symbol = words.iter().any(|word| word.contains(['=', '<', '>', '"']) || word.starts_with('\''));
+        (!names_part && !has_test && !has_symbol).then(|| {
+            self.cursor = end;
+            start.text_until(end)
+        })
     }
 
     fn on_side(&mut self, side: RecordSide) -> Result<FilterExpression, ParseFilterError> {

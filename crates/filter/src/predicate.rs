@@ -6,6 +6,8 @@ use std::cmp::Ordering;
 use memchr::memmem::Finder;
 use regex_lite::Regex;
 
+use crate::escapes::in_any_spelling;
+use crate::meaning;
 use crate::number::DecimalNumber;
 
 /// A part of a record that is present.
@@ -113,17 +115,39 @@ pub(crate) fn finder(text: &[u8]) -> Box<Finder<'static>> {
     Box::new(Finder::new(text).into_owned())
 }
 
+/// Returns whether `bytes` contain a text, however JSON has escaped it.
+pub(crate) fn has_text(bytes: &[u8], text: &Finder<'_>) -> bool {
+    in_any_spelling(bytes, |it| text.find(it).is_some())
+}
+
 impl Predicate {
     pub(crate) fn accepts(&self, operand: FilterOperand<'_>) -> bool {
         match self {
             Predicate::Exists => true,
             Predicate::Compare(comparator, constant) => comparator.accepts(operand.compare(constant)),
-            Predicate::Contains(text) => operand.content().is_some_and(|it| text.find(&it).is_some()),
+            Predicate::Contains(text) => operand.content().is_some_and(|it| has_text(&it, text)),
             Predicate::StartsWith(text) => operand.content().is_some_and(|it| it.starts_with(text.as_bytes())),
             Predicate::EndsWith(text) => operand.content().is_some_and(|it| it.ends_with(text.as_bytes())),
-            Predicate::Matches(regex) => {
-                operand.content().is_some_and(|it| str::from_utf8(&it).is_ok_and(|text| regex.is_match(text)))
-            }
+            Predicate::Matches(regex) => operand.content().is_some_and(|content| {
+                in_any_spelling(&content, |it| str::from_utf8(it).is_ok_and(|text| regex.is_match(text)))
+            }),
+        }
+    }
+
+    /// Tests a part of a decoded record, given in the standard and in the readable notation. A
+    /// notation in which the part is missing does not count.
+    pub(crate) fn accepts_decoded(&self, standard: Option<FilterOperand<'_>>, readable: Option<&str>) -> bool {
+        let is_logical = readable.map(str::as_bytes) != standard.and_then(FilterOperand::written);
+        if let (Predicate::Compare(comparator, FilterConstant::Text(text)), Some(json)) = (self, readable)
+            && let Some(order) = meaning::compare(json, text, is_logical)
+        {
+            return comparator.accepts(Some(order));
+        }
+        let mut verdicts =
+            standard.into_iter().chain(readable.map(FilterOperand::of_json)).map(|it| self.accepts(it)).peekable();
+        match self {
+            Predicate::Compare(Comparator::Unequal, _) => verdicts.peek().is_some() && verdicts.all(|it| it),
+            _ => verdicts.any(|it| it),
         }
     }
 

@@ -11,13 +11,15 @@
 //! # Reading order
 //!
 //! `failure`, `documents` (the JSON of the API), `transport`, `registry` (the requests), `cache`,
-//! `loading` (from an id or a version to a parsed schema), `records` (decoding and encoding),
-//! `topic` (the context of a topic's ids), and `difference` (the comparison of two versions).
+//! `loading` (from an id or a version to a parsed schema), `formats` and `records` (decoding and
+//! encoding), `topic` (the context of a topic's ids), and `difference` (the comparison of two
+//! versions).
 
 mod cache;
 mod difference;
 mod documents;
 mod failure;
+mod formats;
 mod loading;
 mod records;
 mod registry;
@@ -29,6 +31,7 @@ pub use documents::{
     RegisteredVersion, SchemaReference, SchemaSource, context_of, context_prefix, key_text, qualified,
 };
 pub use failure::RegistryFailure;
+pub use formats::{FieldFormat, RecordConversion};
 pub use records::{DecodedField, DecodedRecord, FieldEncoder, SchemaChoice, SchemaDecoder, SchemaSide};
 pub use registry::{RegistryClient as Registry, RegistrySetting, SoftDeleted};
 pub use topic::{context_of_setting, context_of_topic};

@@ -41,12 +41,16 @@ pub enum SoftDeleted {
 }
 
 /// A setting of a whole registry, a context or a subject.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RegistrySetting {
     /// The compatibility level, such as `BACKWARD`.
     Compatibility,
     /// The mode, such as `READWRITE`.
     Mode,
+    /// The policy for JSON Schema: `STRICT` or `LENIENT`.
+    Policy,
+    /// The subject for which a name stands.
+    Alias,
 }
 
 impl SoftDeleted {
@@ -63,7 +67,12 @@ impl RegistrySetting {
 
     /// Returns the names of the value in a request and in a response.
     fn members(self) -> (&'static str, &'static str) {
-        if self == RegistrySetting::Mode { ("mode", "mode") } else { ("compatibility", "compatibilityLevel") }
+        match self {
+            RegistrySetting::Compatibility => ("compatibility", "compatibilityLevel"),
+            RegistrySetting::Mode => ("mode", "mode"),
+            RegistrySetting::Policy => ("compatibilityPolicy", "compatibilityPolicy"),
+            RegistrySetting::Alias => ("alias", "alias"),
+        }
     }
 }
 
@@ -235,6 +244,18 @@ impl RegistryClient {
     pub async fn own(&self, setting: RegistrySetting, subject: &str) -> Result<Option<String>, RegistryFailure> {
         let json = if_found(self.get(setting.path(Some(subject))).await)?;
         Ok(json.and_then(|json| json[setting.members().1].as_str().map(str::to_owned)))
+    }
+
+    /// Returns the level, the policy and the alias that are set for a subject, a context, or with
+    /// `None` for the whole registry.
+    pub async fn configuration(
+        &self,
+        subject: Option<&str>,
+    ) -> Result<Vec<(RegistrySetting, String)>, RegistryFailure> {
+        use RegistrySetting::{Alias, Compatibility, Policy};
+        let json = if_found(self.get(Compatibility.path(subject)).await)?.unwrap_or_default();
+        let value = |setting: RegistrySetting| json[setting.members().1].as_str().filter(|it| !it.is_empty());
+        Ok([Compatibility, Policy, Alias].into_iter().filter_map(|it| Some((it, value(it)?.to_owned()))).collect())
     }
 
     /// Returns the value that applies to a subject.

@@ -2,6 +2,7 @@
 
 use ailurus_client::{Client, ClientError};
 use ailurus_registry_client::{SchemaSide, context_of_topic, context_prefix};
+use ailurus_schema::ValueNotation;
 use ailurus_wire::ErrorCode;
 use clap::ValueEnum;
 
@@ -28,6 +29,10 @@ impl SidesArg {
 /// Refuses the empty name. In a path of the registry's API, it would mean the whole registry.
 pub(crate) fn parse_subject(text: &str) -> Result<String, String> {
     if text.is_empty() { Err("the name of a subject is not empty".to_owned()) } else { Ok(text.to_owned()) }
+}
+
+pub(crate) fn parse_notation(text: &str) -> Result<ValueNotation, String> {
+    ValueNotation::named(text).ok_or_else(|| "use readable or standard".to_owned())
 }
 
 /// Parses a version or an id.

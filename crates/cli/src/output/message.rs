@@ -11,6 +11,8 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
+use crate::args::units::parse_time;
+
 /// A header of a record. Its value may be null.
 pub(crate) type Header = (String, Option<Bytes>);
 
@@ -34,6 +36,8 @@ pub(crate) struct InputRecord {
     pub(crate) topic: Option<String>,
     pub(crate) partition: Option<i32>,
     pub(crate) timestamp: Option<i64>,
+    /// Whether the timestamp is known to be in milliseconds: it was a date, or is from `consume`.
+    pub(crate) has_exact_timestamp: bool,
     pub(crate) key: Option<Bytes>,
     pub(crate) value: Option<Bytes>,
     pub(crate) headers: Vec<Header>,
@@ -64,8 +68,9 @@ pub(crate) fn add_schemas(json: &mut Value, decoded: &DecodedRecord) {
     for (side, field) in decoded.fields() {
         let side = side.name();
         match field.schema {
-            SchemaKey::Id(id) => json[format!("{side}_schema_id")] = id.into(),
-            SchemaKey::Guid(_) => json[format!("{side}_schema_guid")] = key_text(field.schema).into(),
+            Some(SchemaKey::Id(id)) => json[format!("{side}_schema_id")] = id.into(),
+            Some(guid) => json[format!("{side}_schema_guid")] = key_text(guid).into(),
+            None => {}
         }
         if let Err(why) = &field.json {
             json[format!("{side}_error")] = why.as_str().into();
@@ -108,10 +113,15 @@ pub(crate) fn from_json(line: &str) -> Result<InputRecord, String> {
         let name = name.and_then(|name| serde_json::from_str(name.get()).ok()).ok_or("a header has no name")?;
         headers.push((name, take_bytes(&header, "value")?));
     }
+    let date = object.get("timestamp").and_then(|json| serde_json::from_str::<String>(json.get()).ok());
     Ok(InputRecord {
+        has_exact_timestamp: date.is_some() || object.contains_key("offset"),
         topic: take(&object, "topic", "a text", serde_json::from_str)?,
         partition: take(&object, "partition", "a number that fits", serde_json::from_str)?,
-        timestamp: take(&object, "timestamp", "a number that fits", serde_json::from_str)?,
+        timestamp: match date {
+            Some(date) => Some(parse_time(&date, ailurus_rt::unix_ms())?),
+            None => take(&object, "timestamp", "a number that fits", serde_json::from_str)?,
+        },
         key: take_bytes(&object, "key")?,
         value: take_bytes(&object, "value")?,
         headers,

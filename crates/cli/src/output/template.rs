@@ -376,7 +376,7 @@ fn set_part(part: RecordPart, form: PartEncoding, bytes: Vec<u8>, draft: &mut In
         RecordPart::Partition => draft.partition = Some(read_number(&bytes, "a partition")?),
         RecordPart::Timestamp if form == PartEncoding::Iso => {
             let time = parse_time(&String::from_utf8_lossy(&bytes), ailurus_rt::unix_ms());
-            draft.timestamp = Some(time.map_err(malformed)?);
+            (draft.timestamp, draft.has_exact_timestamp) = (Some(time.map_err(malformed)?), true);
         }
         RecordPart::Timestamp => draft.timestamp = Some(read_number(&bytes, "a timestamp")?),
         RecordPart::Offset | RecordPart::KeyLength | RecordPart::ValueLength | RecordPart::ValueLengthBinary => {

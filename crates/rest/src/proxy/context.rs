@@ -8,6 +8,7 @@ use ailurus_client::{Client, PartitionMetadata, TopicMetadata, no_partition};
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_registry_client::{RegistryFailure, context_of_setting};
 use ailurus_rt as rt;
+use ailurus_schema::ValueNotation;
 
 use crate::error::RestError;
 use crate::memory::ByteBudget;
@@ -30,6 +31,8 @@ pub(super) struct ProxyResources {
 pub(super) struct ProxyContext {
     pub(super) shared: Rc<ProxyResources>,
     pub(super) caller: Rc<CallerClient>,
+    /// The notation of the logical types in posted records, if the request names one.
+    pub(super) notation: Option<ValueNotation>,
 }
 
 impl ProxyResources {
@@ -38,7 +41,7 @@ impl ProxyResources {
     }
 
     pub(super) fn context(self: &Rc<Self>, user: &RelayedUser) -> ProxyContext {
-        ProxyContext { shared: self.clone(), caller: self.shard.client_of(user) }
+        ProxyContext { shared: self.clone(), caller: self.shard.client_of(user), notation: None }
     }
 
     /// Returns the next of the numbers by which partitions and brokers take turns.

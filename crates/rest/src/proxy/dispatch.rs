@@ -5,7 +5,8 @@ use std::rc::Rc;
 use ailurus_rt::{LocalBoxFuture, Sharded};
 use serde_json::json;
 
-use super::context::ProxyResources;
+use super::context::{ProxyContext, ProxyResources};
+use super::input::UrlQuery;
 use super::instances::InstanceRouter;
 use super::metadata;
 use super::read::stateless;
@@ -48,7 +49,11 @@ impl ProxyShard {
 
     pub(super) fn handle(self: Rc<Self>, request: ProxyRequest) -> LocalBoxFuture<Result<ProxyReply, RestError>> {
         Box::pin(async move {
-            let (context, request, producers) = (&self.resources.context(&request.user), &request, &self.producers);
+            let context = &ProxyContext {
+                notation: UrlQuery(&request.query).notation()?,
+                ..self.resources.context(&request.user)
+            };
+            let (request, producers) = (&request, &self.producers);
             match &request.route {
                 ProxyRoute::Root => Ok(ProxyReply::json(&json!({}))),
                 ProxyRoute::Brokers => metadata::brokers(context).await,

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use ailurus_client::Isolation;
+use ailurus_schema::ValueNotation;
 use bytes::Bytes;
 use serde::de::{self, Deserialize, Deserializer, SeqAccess, Visitor};
 use serde_json::value::RawValue;
@@ -14,6 +15,9 @@ use crate::error::RestError;
 
 /// The longest time for which a request waits for records. A longer timeout is shortened.
 const WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// The digits of a Unix time in seconds from 2001 to 2286.
+const SECONDS_DIGITS: usize = 10;
 
 /// Replaces the percent escapes in a part of a path or a query.
 pub(super) fn unescape(text: &str) -> Result<String, RestError> {
@@ -52,6 +56,12 @@ impl UrlQuery<'_> {
         // Confluent's clients ask for the default with -1.
         let requested = self.get::<i64>("timeout")?.and_then(|millis| u64::try_from(millis).ok());
         Ok(requested.map_or(default, Duration::from_millis).min(WAIT_MAX))
+    }
+
+    /// Returns the parameter `values`, which chooses the notation of logical types.
+    pub(super) fn notation(self) -> Result<Option<ValueNotation>, RestError> {
+        let parse = |name: String| ValueNotation::named(&name).ok_or_else(|| invalid_parameter("values", &name));
+        self.get("values")?.map(parse).transpose()
     }
 
     pub(super) fn isolation(self) -> Result<Isolation, RestError> {
@@ -101,6 +111,11 @@ pub(super) struct JsonTime(pub(super) i64);
 impl<'de> Deserialize<'de> for JsonTime {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = <&RawValue>::deserialize(deserializer)?.get().trim_matches('"');
+        if text.len() == SECONDS_DIGITS && text.bytes().all(|byte| byte.is_ascii_digit()) {
+            return Err(de::Error::custom(format_args!(
+                "the time {text} would be in 1970: write milliseconds, not seconds"
+            )));
+        }
         let time = text.parse().map_or_else(|_| text.parse(), jiff::Timestamp::from_millisecond).ok();
         let millis = time.map(jiff::Timestamp::as_millisecond).filter(|millis| *millis >= 0);
         millis.map(JsonTime).ok_or_else(|| de::Error::custom("expected a time since 1970, like 2030-01-31T12:00:00Z"))
@@ -157,7 +172,9 @@ mod tests {
         assert_eq!(numbers, [LooseNumber(7); 2]);
         let times: Vec<JsonTime> = parse_body(br#"[1500, "1970-01-01T01:00:01.5+01:00"]"#).unwrap();
         assert_eq!(times, [JsonTime(1500); 2]);
-        assert!(["-1", "\"soon\"", "1e3"].iter().all(|text| parse_body::<JsonTime>(text.as_bytes()).is_err()));
+        assert!(
+            ["-1", "\"soon\"", "1e3", "1700000000"].iter().all(|text| parse_body::<JsonTime>(text.as_bytes()).is_err())
+        );
     }
 
     #[test]

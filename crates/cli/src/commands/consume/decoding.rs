@@ -1,16 +1,19 @@
-//! Decodes the keys and values that name a schema, and reports those that cannot be decoded.
+//! Turns keys and values into JSON, and reports those that cannot be decoded.
 
 use std::collections::BTreeMap;
+use std::io::{self, IsTerminal};
 use std::sync::Arc;
 
 use ailurus_client::TopicPartition;
+use ailurus_coordinator::format::json::to_json;
 use ailurus_record::Record;
-use ailurus_registry_client::{DecodedRecord, Registry, SchemaSide};
+use ailurus_registry_client::{DecodedRecord, FieldFormat, Registry, SchemaSide};
 use ailurus_rt as rt;
+use ailurus_schema::ValueNotation;
 use clap::Args;
 
 use crate::args::registry::RegistryFlags;
-use crate::args::subjects::{SidesArg, context_or_default, parse_context};
+use crate::args::subjects::{SidesArg, context_or_default, parse_context, parse_notation};
 use crate::args::units::counted;
 use crate::output::error::CommandError;
 use crate::output::report::tell;
@@ -29,8 +32,23 @@ pub(super) struct DecodingFlags {
     /// The context of the registry to which the ids of the records belong [default: the topic's].
     #[arg(long, value_name = "NAME", value_parser = parse_context, requires = "decode")]
     schema_context: Option<String>,
+    /// Print and filter keys in this format as JSON: short, int, long, float, double, uuid,
+    /// msgpack, connect (JSON with schema and payload), or offsets (as in __consumer_offsets).
+    #[arg(long, value_name = "FORMAT", value_parser = parse_format)]
+    key_as: Option<FieldFormat>,
+    /// Like --key-as, for values.
+    #[arg(long, value_name = "FORMAT", value_parser = parse_format)]
+    value_as: Option<FieldFormat>,
+    /// How decimals, dates and times are printed: readable (12.34) or standard, as in Avro's JSON
+    /// [default: readable on a terminal].
+    #[arg(long, value_name = "NOTATION", value_parser = parse_notation, requires = "decode")]
+    values: Option<ValueNotation>,
     #[command(flatten)]
     registry: RegistryFlags,
+}
+
+fn parse_format(text: &str) -> Result<FieldFormat, String> {
+    FieldFormat::named(text, to_json).ok_or_else(|| format!("use one of {}", FieldFormat::names().join(", ")))
 }
 
 /// The decoding of a command's records.
@@ -40,23 +58,40 @@ pub(super) struct RecordDecoding {
     given: Option<String>,
     /// The context of each topic that was read.
     contexts: BTreeMap<String, String>,
-    sides: &'static [SchemaSide],
+    /// The formats of keys and of values.
+    formats: [FieldFormat; 2],
+    pub(super) notation: ValueNotation,
+    /// Whether the output or a filter needs the readable notation.
+    needs_readable: bool,
     /// The number of records that could not be decoded.
     failures: i64,
 }
 
 impl DecodingFlags {
     /// Returns the decoding that the flags ask for, if any.
-    pub(super) fn open(&self, session: &Session) -> Result<Option<RecordDecoding>, CommandError> {
-        match self.decode {
-            None if self.registry.is_given() => Err(CommandError::usage("--registry has no effect without --decode")),
-            None => Ok(None),
-            Some(part) => {
-                let (registry, given, contexts) =
-                    (self.registry.open(session)?, self.schema_context.clone(), BTreeMap::new());
-                Ok(Some(RecordDecoding { registry, given, contexts, sides: part.sides(), failures: 0 }))
-            }
+    pub(super) fn open(&self, session: &Session, has_filter: bool) -> Result<Option<RecordDecoding>, CommandError> {
+        if self.decode.is_none() && self.registry.is_given() {
+            return Err(CommandError::usage("--registry has no effect without --decode"));
         }
+        if self.decode.is_none() && self.key_as.is_none() && self.value_as.is_none() {
+            return Ok(None);
+        }
+        let format = |(side, given): (SchemaSide, Option<FieldFormat>)| {
+            let has_schema = self.decode.is_some_and(|part| part.sides().contains(&side));
+            given.unwrap_or(if has_schema { FieldFormat::Schema } else { FieldFormat::Stored })
+        };
+        let is_for_people = io::stdout().is_terminal() && !session.output.is_json();
+        let notation =
+            self.values.unwrap_or(if is_for_people { ValueNotation::Readable } else { ValueNotation::Standard });
+        Ok(Some(RecordDecoding {
+            registry: self.registry.open(session)?,
+            given: self.schema_context.clone(),
+            contexts: BTreeMap::new(),
+            formats: [(SchemaSide::Key, self.key_as), (SchemaSide::Value, self.value_as)].map(format),
+            notation,
+            needs_readable: has_filter || notation == ValueNotation::Readable,
+            failures: 0,
+        }))
     }
 }
 
@@ -69,13 +104,19 @@ impl RecordDecoding {
         records: &Arc<[Record]>,
         first: usize,
     ) -> Result<Vec<DecodedRecord>, CommandError> {
-        if self.given.is_none() && !self.contexts.contains_key(topic) {
+        let of_topic = |format: FieldFormat| match format.is_schema() && topic == FieldFormat::OFFSETS_TOPIC {
+            true => FieldFormat::Offsets(to_json),
+            false => format,
+        };
+        let formats = self.formats.map(of_topic);
+        if self.given.is_none() && !self.contexts.contains_key(topic) && formats.into_iter().any(FieldFormat::is_schema)
+        {
             self.contexts.insert(topic.to_owned(), context_or_default(&session.client, topic).await?);
         }
-        let context = self.given.as_ref().unwrap_or_else(|| &self.contexts[topic]);
-        let decoder = self.registry.decoder(context, self.sides, &records[first..]).await?;
-        let records = records.clone();
-        Ok(rt::run_blocking(move || decoder.decode(&records[first..])).await)
+        let context = self.given.as_ref().or(self.contexts.get(topic)).map_or("", String::as_str);
+        let decoder = self.registry.decoder(context, formats, &records[first..]).await?;
+        let (records, needs_readable) = (records.clone(), self.needs_readable);
+        Ok(rt::run_blocking(move || decoder.decode(&records[first..], needs_readable)).await)
     }
 
     /// Counts a record that could not be decoded, and warns about the first ones.

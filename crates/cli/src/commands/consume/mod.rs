@@ -20,6 +20,7 @@ use ailurus_filter::Filter;
 use ailurus_record::Record;
 use ailurus_registry_client::DecodedRecord;
 use ailurus_rt as rt;
+use ailurus_schema::ValueNotation;
 use ailurus_wire::ErrorCode;
 use clap::{Args, ValueEnum};
 use indicatif::ProgressBar;
@@ -49,10 +50,11 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
     ailurus consume orders -g billing         as a member of a group\n  \
     ailurus consume orders --filter 'value.user.id = 7'\n  \
     ailurus consume orders --decode           Avro or Protobuf as JSON\n  \
+    ailurus consume counts --key-as long --value-as msgpack\n  \
     ailurus consume orders -f json            one JSON object per line\n  \
     ailurus consume orders -f '%T{iso} %k=%s\\n'\n\n\
     Conditions for --filter, combined with and, or, not and parentheses:\n  \
-    \"text\"                       anywhere in the key, the value or a header\n  \
+    word, \"any text\"             anywhere in the key, the value or a header\n  \
     value.items[0].sku = \"a-1\"   also != < <= > >=, with numbers, true, null\n  \
     key starts with \"eu-\"        also ends with, contains, matches \"REGEX\"\n  \
     header trace-id exists       also is null, is not null\n  \
@@ -131,7 +133,7 @@ impl Consume {
         let now = rt::unix_ms();
         let range = Range::parse(&self.offset, now).map_err(CommandError::usage)?;
         let filter = self.filter.as_deref().map(parse_filter).transpose()?;
-        let decoding = self.decoding.open(session)?;
+        let decoding = self.decoding.open(session, filter.is_some())?;
         self.tell_times(range, now);
         self.topics = names::expand(&session.client, &self.topics, false).await?;
         let printer = Printer::new(&self, session)?;
@@ -413,8 +415,7 @@ impl ConsumeState<'_> {
         {
             let decoded = decoding.decode(self.session, &place.0, &records, first).await?;
             let end = first + decoded.len();
-            let mut part =
-                records[first..end].iter().zip(decoded).map(|(it, decoded)| (decoded.applied_to(it), Some(decoded)));
+            let mut part = records[first..end].iter().cloned().zip(decoded.into_iter().map(Some));
             self.take(place.clone(), &mut part, records.get(end).map_or(fetched.next, |record| record.offset.0))?;
             if end == records.len() {
                 break;
@@ -444,11 +445,19 @@ impl ConsumeState<'_> {
             if let Some((decoding, decoded)) = self.decoding.as_mut().zip(decoded.as_ref()) {
                 decoding.note(&place, record.offset.0, decoded);
             }
-            if self.filter.as_ref().is_some_and(|filter| !filter.matches(place.1, &record)) {
+            let is_match = |filter: &Filter| match &decoded {
+                Some(it) => {
+                    filter.matches_decoded(place.1, &it.applied_to(&record, ValueNotation::Standard), it.readable())
+                }
+                None => filter.matches(place.1, &record),
+            };
+            if !self.filter.as_ref().is_none_or(is_match) {
                 skipped += 1;
                 continue;
             }
-            let message = message(&place, record);
+            let shown =
+                self.decoding.as_ref().zip(decoded.as_ref()).map(|(how, it)| it.applied_to(&record, how.notation));
+            let message = message(&place, shown.unwrap_or(record));
             self.printer.print(&message, decoded.as_ref())?;
             self.left = self.left.map(|left| left - 1);
         }

@@ -3,10 +3,11 @@
 use ailurus_client::ProducerRecord;
 use ailurus_registry_client::{FieldEncoder, Registry, SchemaChoice, SchemaSide, qualified};
 use ailurus_rt as rt;
+use ailurus_schema::ValueNotation;
 use clap::Args;
 
 use crate::args::registry::RegistryFlags;
-use crate::args::subjects::{SidesArg, context_or_default, parse_number, parse_subject};
+use crate::args::subjects::{SidesArg, context_or_default, parse_notation, parse_number, parse_subject};
 use crate::output::error::CommandError;
 use crate::session::Session;
 
@@ -41,6 +42,10 @@ pub(super) struct EncodingFlags {
     /// Like --value-message, for keys.
     #[arg(long, value_name = "NAME")]
     key_message: Option<String>,
+    /// How decimals, dates and times are written: readable (12.34) or standard, as in Avro's JSON
+    /// [default: either].
+    #[arg(long, value_name = "NOTATION", value_parser = parse_notation)]
+    values: Option<ValueNotation>,
     #[command(flatten)]
     registry: RegistryFlags,
 }
@@ -53,15 +58,23 @@ pub(super) type AddressedRecord = Result<(String, ProducerRecord), CommandError>
 pub(super) struct RecordEncoding(Vec<(SchemaSide, FieldEncoder)>);
 
 impl EncodingFlags {
-    /// Loads the schemas that the flags choose for the records of `topic`.
-    pub(super) async fn load(&self, session: &Session, topic: Option<&str>) -> Result<RecordEncoding, CommandError> {
+    /// Loads the schemas that the flags choose for the records of `topic`. Records that are typed
+    /// at a terminal are in the readable notation.
+    pub(super) async fn load(
+        &self,
+        session: &Session,
+        topic: Option<&str>,
+        is_typed: bool,
+    ) -> Result<RecordEncoding, CommandError> {
         let (registry, mut encoders, mut context) = (self.registry.open(session)?, Vec::new(), None);
         for side in SchemaSide::BOTH.iter().copied() {
             let encoder = self.encoder(session, &registry, side, topic, &mut context).await?;
-            encoders.extend(encoder.map(|encoder| (side, encoder)));
+            let notation = self.values.or(is_typed.then_some(ValueNotation::Readable));
+            encoders.extend(encoder.map(|encoder| (side, encoder.reading(notation))));
         }
-        if encoders.is_empty() && self.registry.is_given() {
-            return Err(CommandError::usage("--registry has no effect without a schema").hint("add --encode"));
+        if encoders.is_empty() && (self.registry.is_given() || self.values.is_some()) {
+            let flag = if self.values.is_some() { "--values" } else { "--registry" };
+            return Err(CommandError::usage(format!("{flag} has no effect without a schema")).hint("add --encode"));
         }
         Ok(RecordEncoding(encoders))
     }
@@ -133,6 +146,9 @@ impl RecordEncoding {
                 let fault =
                     CommandError::usage(format!("the {side} of record {number} does not fit schema {id}: {why}"));
                 match number {
+                    1 if why.contains("readable or standard") => {
+                        fault.hint("add --values readable, or --values standard")
+                    }
                     2.. => fault.hint("the records before it were sent"),
                     _ if why.contains("EOF") => fault.hint("each line is one record; --whole reads all input as one"),
                     _ => fault,

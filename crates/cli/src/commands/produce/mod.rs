@@ -2,6 +2,7 @@
 
 mod encoding;
 mod text;
+mod timestamps;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -30,6 +31,7 @@ use crate::output::template::{InputTemplate, ReadError, parse_header, unescape};
 use crate::session::Session;
 use encoding::{AddressedRecord, EncodingFlags, RecordEncoding};
 use text::{ForeignEncoding, MARK, Text};
+use timestamps::{InputTimestamps, TimestampUnit};
 
 /// The maximum number of records that are read before they are sent.
 const READ_RECORDS_MAX: usize = 1000;
@@ -81,6 +83,9 @@ pub(crate) struct Produce {
     /// Choose partitions by key or in turn, even if the input names them.
     #[arg(long, conflicts_with = "partition")]
     ignore_partitions: bool,
+    /// The unit of the timestamps in the input [default: by their digits: 10 s, 16 us, 19 ns, else ms].
+    #[arg(long, value_enum, value_name = "UNIT", hide_possible_values = true)]
+    timestamp_unit: Option<TimestampUnit>,
     /// Write the whole input as one record, byte for byte.
     #[arg(long, conflicts_with_all = ["input", "key_delimiter"])]
     whole: bool,
@@ -269,7 +274,7 @@ impl ProduceInput {
 impl Produce {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (cutter, input) = (self.cutter()?, self.open()?);
-        let encoding = Box::pin(self.encoding.load(session, self.topic.as_deref())).await?;
+        let encoding = Box::pin(self.encoding.load(session, self.topic.as_deref(), self.is_typed())).await?;
         let size = file_size(&input);
         if size.is_some() && cutter.has_partitions() && self.partition.is_none() && !self.ignore_partitions {
             self.check_partitions(session, &input, cutter.clone()).await?;
@@ -299,8 +304,12 @@ impl Produce {
             let unit = if self.whole { "the record" } else { "one record per line" };
             tell(&format!("type {unit}; Ctrl-D ends the input"));
         }
-        let sent = self.pump(source, &encoding, producer).await;
+        let mut times = InputTimestamps::new(self.timestamp_unit);
+        let sent = self.pump(source, &encoding, &mut times, producer).await;
         bar.finish_and_clear();
+        if sent.is_ok() {
+            Box::pin(times.warn_of_retention(&session.client)).await;
+        }
         let tally = tally.borrow();
         let line = tally.line(self.acks);
         match session.output.is_json() {
@@ -371,9 +380,10 @@ impl Produce {
         &self,
         source: ProduceInput,
         encoding: &RecordEncoding,
+        times: &mut InputTimestamps,
         mut producer: Producer,
     ) -> Result<(), CommandError> {
-        let taken = self.take_all(source, encoding, &mut producer).await;
+        let taken = self.take_all(source, encoding, times, &mut producer).await;
         let flushed = producer.flush().await;
         // The first fault is the cause. Faults of the last batches follow from it or happen after
         // it.
@@ -385,6 +395,7 @@ impl Produce {
         &self,
         mut source: ProduceInput,
         encoding: &RecordEncoding,
+        times: &mut InputTimestamps,
         producer: &mut Producer,
     ) -> Result<(), CommandError> {
         let mut has_warned = false;
@@ -399,7 +410,7 @@ impl Produce {
             if source.reader.get_ref().has_kept_return() && !std::mem::replace(&mut has_warned, true) {
                 tell(&"warning: the input contains binary data, so its carriage returns are kept, as with --binary");
             }
-            let records = haul.drafts.into_iter().map(|draft| self.record(draft)).collect();
+            let records = haul.drafts.into_iter().map(|draft| self.record(draft, times)).collect();
             for record in encoding.apply(records, first).await {
                 let (topic, record) = record?;
                 producer.send(&topic, record).await.map_err(|error| self.refusal(error))?;
@@ -424,7 +435,7 @@ impl Produce {
         }
     }
 
-    fn record(&self, draft: InputRecord) -> AddressedRecord {
+    fn record(&self, draft: InputRecord, times: &mut InputTimestamps) -> AddressedRecord {
         // The topic and partition on the command line take precedence, so that records can be
         // copied from topic to topic.
         let topic = self.topic.clone().or(draft.topic).ok_or_else(missing_topic)?;
@@ -432,7 +443,8 @@ impl Produce {
         let value = draft.value.filter(|value| !(self.empty_is_null && value.is_empty()));
         let headers = self.headers.iter().cloned().chain(draft.headers).collect();
         let partition = self.partition.or(draft.partition.filter(|_| !self.ignore_partitions));
-        Ok((topic, ProducerRecord { partition, timestamp: draft.timestamp, key, value, headers }))
+        let timestamp = draft.timestamp.map(|number| times.millis(&topic, number, draft.has_exact_timestamp));
+        Ok((topic, ProducerRecord { partition, timestamp, key, value, headers }))
     }
 }
 

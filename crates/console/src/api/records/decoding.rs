@@ -1,26 +1,44 @@
-//! Decodes records by their schemas, so that a search filters and shows their content as JSON.
+//! Decodes records by their schemas or formats, so that a search filters and shows their content as JSON.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ailurus_client::Client;
+use ailurus_coordinator::format::json::to_json;
 use ailurus_filter::Filter;
 use ailurus_record::Record;
-use ailurus_registry_client::{Registry, RegistryFailure, SchemaDecoder, SchemaSide, context_of_topic};
+use ailurus_registry_client::{FieldFormat, Registry, RegistryFailure, SchemaDecoder, context_of_topic};
 use ailurus_rt as rt;
+use ailurus_schema::ValueNotation;
 
 use super::pool::PoolThread;
 use super::shown::{ShownExtent, ShownRecord};
 
-/// The source of the schemas of one topic.
+/// Returns the formats of keys and of values that a request asks for, unless it asks for none.
+pub(super) fn formats_of(decodes: bool, names: [Option<&str>; 2]) -> Result<Option<[FieldFormat; 2]>, String> {
+    let [key, value] = names.map(|name| match name {
+        None => Ok(if decodes { FieldFormat::Schema } else { FieldFormat::Stored }),
+        Some(name) => FieldFormat::named(name, to_json)
+            .ok_or_else(|| format!("The formats are {}.", FieldFormat::names().join(", "))),
+    });
+    Ok(Some([key?, value?]).filter(|formats| !matches!(formats, [FieldFormat::Stored, FieldFormat::Stored])))
+}
+
+/// The formats of one topic's keys and values, and the source of its schemas.
 pub(super) struct TopicSchemas {
+    formats: [FieldFormat; 2],
     registry: Registry,
     context: String,
 }
 
 impl TopicSchemas {
-    pub(super) async fn open(client: &Client, topic: &str) -> Result<Self, RegistryFailure> {
-        Ok(TopicSchemas { registry: Registry::of(client.clone()), context: context_of_topic(client, topic).await? })
+    pub(super) async fn open(client: &Client, topic: &str, formats: [FieldFormat; 2]) -> Result<Self, RegistryFailure> {
+        let is_of_offsets = topic == FieldFormat::OFFSETS_TOPIC;
+        let formats =
+            formats.map(|it| if it.is_schema() && is_of_offsets { FieldFormat::Offsets(to_json) } else { it });
+        let needs_context = formats.into_iter().any(FieldFormat::is_schema);
+        let context = if needs_context { context_of_topic(client, topic).await? } else { String::new() };
+        Ok(TopicSchemas { formats, registry: Registry::of(client.clone()), context })
     }
 }
 
@@ -52,7 +70,7 @@ impl DecodedSelection {
         records: &mut Vec<Record>,
         matches: &mut DecodedMatches,
     ) -> Result<(), RegistryFailure> {
-        let decoder = schemas.registry.decoder(&schemas.context, SchemaSide::BOTH, records).await?;
+        let decoder = schemas.registry.decoder(&schemas.context, schemas.formats, records).await?;
         let thread = PoolThread::acquire().await;
         let (selection, mut rest, mut found) = (self.clone(), std::mem::take(records), std::mem::take(matches));
         let select = move || {
@@ -65,11 +83,12 @@ impl DecodedSelection {
     }
 
     fn select(&self, decoder: &SchemaDecoder, records: &mut Vec<Record>, matches: &mut DecodedMatches) {
-        let decoded = decoder.decode(records);
+        let decoded = decoder.decode(records, true);
         for (record, decoded) in records.drain(..decoded.len()).zip(decoded) {
             if let Some(filter) = &self.filter {
                 matches.failure = matches.failure.take().or_else(|| decoded.failure());
-                if !filter.matches(self.partition, &decoded.applied_to(&record)) {
+                let standard = decoded.applied_to(&record, ValueNotation::Standard);
+                if !filter.matches_decoded(self.partition, &standard, decoded.readable()) {
                     continue;
                 }
             }

@@ -7,7 +7,7 @@
 //! - `shown`: a record as JSON.
 //! - `fetched`: the records in the bytes of a fetch, decoded in bounded memory.
 //! - `source`: offsets and fetches from the leaders of a topic.
-//! - `decoding`: keys and values that name a schema, as JSON.
+//! - `decoding`: keys and values as JSON, by their schemas or formats.
 //! - `matcher`: applies the filter. Slow filters and decoding run on a thread of the `pool`.
 //! - `cursor`: where a search continues.
 //! - `scan`: the search of one partition, forwards or backwards.
@@ -72,18 +72,20 @@ async fn find(
 async fn read(
     caller: ApiCaller,
     Path((name, partition, offset)): Path<(String, i32, i64)>,
-    Query(RecordReading { decode }): Query<RecordReading>,
+    Query(reading): Query<RecordReading>,
 ) -> Result<Json<ShownRecord>, ApiError> {
+    let formats = reading.formats().map_err(ApiError::invalid)?;
     let work = async move |context: WorkContext| {
         let _turn = context.shard.part::<ReaderQueue>().turn().await;
         let source = TopicReader::open(&context.client, &name, Isolation::ReadUncommitted).await?;
         let mut records = source.records_at(&[(partition, offset)]).await?;
         let record = records.remove(&(partition, offset)).expect("all wanted records are returned");
-        Ok(match decode {
-            true => {
-                decoding::whole(&decoding::TopicSchemas::open(&context.client, &name).await?, partition, record).await?
+        Ok(match formats {
+            Some(formats) => {
+                let schemas = decoding::TopicSchemas::open(&context.client, &name, formats).await?;
+                decoding::whole(&schemas, partition, record).await?
             }
-            false => rt::run_blocking(move || ShownRecord::new(partition, &record, ShownExtent::Whole)).await,
+            None => rt::run_blocking(move || ShownRecord::new(partition, &record, ShownExtent::Whole)).await,
         })
     };
     caller.run(work).await.map(Json)

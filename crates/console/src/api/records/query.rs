@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use ailurus_client::Isolation;
 use ailurus_filter::Filter;
+use ailurus_registry_client::FieldFormat;
 use serde::{Deserialize, Serialize};
 
 use super::cursor::SearchCursor;
+use super::decoding::formats_of;
 use super::shown::{ShownExtent, ShownRecord};
 
 const LIMIT_DEFAULT: usize = 50;
@@ -44,6 +46,10 @@ pub(super) struct RecordSearch {
     /// Whether keys and values that name a schema are decoded. The filter then sees their JSON.
     #[serde(default)]
     decode: bool,
+    /// Decodes all keys in a format of `ailurus consume --key-as`, such as `long` or `msgpack`.
+    key_as: Option<String>,
+    /// The same for values.
+    value_as: Option<String>,
     /// Makes the search follow new records, and wait this long for a match. Not with `newest`.
     #[cfg_attr(test, schema(minimum = 0, maximum = 10000))]
     wait_ms: Option<u64>,
@@ -57,7 +63,18 @@ pub(super) struct RecordSearch {
 pub(super) struct RecordReading {
     /// Whether a key or a value that names a schema is decoded.
     #[serde(default)]
-    pub(super) decode: bool,
+    decode: bool,
+    /// Decodes the key in a format of `ailurus consume --key-as`, such as `long` or `msgpack`.
+    key_as: Option<String>,
+    /// The same for the value.
+    value_as: Option<String>,
+}
+
+impl RecordReading {
+    /// Returns the formats of the key and the value, or a sentence that says what is wrong.
+    pub(super) fn formats(&self) -> Result<Option<[FieldFormat; 2]>, String> {
+        formats_of(self.decode, [self.key_as.as_deref(), self.value_as.as_deref()])
+    }
 }
 
 /// Where a search starts. From `newest` it reads backwards; from all others it reads forwards.
@@ -140,7 +157,8 @@ pub(super) struct SearchQuery {
     pub(super) limit: usize,
     pub(super) isolation: Isolation,
     pub(super) extent: ShownExtent,
-    pub(super) decodes: bool,
+    /// The formats of keys and of values, if they are decoded.
+    pub(super) formats: Option<[FieldFormat; 2]>,
     pub(super) wait: Option<Duration>,
     pub(super) cursor: Option<SearchCursor>,
 }
@@ -172,9 +190,10 @@ impl RecordSearch {
             SearchIsolation::ReadUncommitted => Isolation::ReadUncommitted,
         };
         let extent = if self.whole { ShownExtent::Whole } else { ShownExtent::Listed };
-        let (wait, decodes) = (self.wait_ms.map(Duration::from_millis), self.decode);
+        let wait = self.wait_ms.map(Duration::from_millis);
+        let formats = formats_of(self.decode, [self.key_as.as_deref(), self.value_as.as_deref()])?;
         let filter = filter.map(Arc::new);
-        Ok(SearchQuery { start, partitions, filter, limit, isolation, extent, decodes, wait, cursor })
+        Ok(SearchQuery { start, partitions, filter, limit, isolation, extent, formats, wait, cursor })
     }
 
     fn checked_start(&self) -> Result<StartPoint, &'static str> {

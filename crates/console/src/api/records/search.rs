@@ -46,8 +46,8 @@ const NOTES_MAX: usize = 3;
 pub(super) async fn run(context: &WorkContext, topic: &str, query: &SearchQuery) -> Result<RecordSearchPage, ApiError> {
     let began = rt::now();
     let mut search = TopicSearch::new(TopicReader::open(&context.client, topic, query.isolation).await?, query)?;
-    if query.decodes {
-        search.schemas = Some(TopicSchemas::open(&context.client, topic).await?);
+    if let Some(formats) = query.formats {
+        search.schemas = Some(TopicSchemas::open(&context.client, topic, formats).await?);
     }
     loop {
         search.locate().await?;

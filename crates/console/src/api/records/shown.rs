@@ -41,10 +41,10 @@ pub(super) struct ShownRecord {
     /// Null for a tombstone.
     value: Option<RecordField>,
     headers: Vec<RecordHeader>,
-    /// Present if decoding was asked for, and the key names a schema.
+    /// Present if decoding was asked for, and the key names a schema or has a format.
     #[serde(skip_serializing_if = "Option::is_none")]
     decoded_key: Option<Box<ShownDecoding>>,
-    /// Present if decoding was asked for, and the value names a schema.
+    /// Present if decoding was asked for, and the value names a schema or has a format.
     #[serde(skip_serializing_if = "Option::is_none")]
     decoded_value: Option<Box<ShownDecoding>>,
 }
@@ -53,9 +53,12 @@ pub(super) struct ShownRecord {
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ShownDecoding {
-    /// The id of the schema; null if a header names it by its GUID.
+    /// The id of the schema; null if a header names it by its GUID, or if there is none.
     schema_id: Option<i32>,
     json: Option<RecordField>,
+    /// The JSON with decimals, dates and times as people write them. Present if it differs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    readable: Option<RecordField>,
     /// Why it cannot be decoded.
     error: Option<String>,
 }
@@ -113,10 +116,11 @@ impl ShownRecord {
     /// Adds the JSON that the schemas have made of the key and the value.
     pub(super) fn with(mut self, decoded: DecodedRecord, extent: ShownExtent) -> ShownRecord {
         let bytes_max = if extent == ShownExtent::Listed { LISTED_FIELD_BYTES_MAX } else { usize::MAX };
-        let shown = |DecodedField { schema, json }| {
-            let schema_id = if let SchemaKey::Id(id) = schema { Some(id) } else { None };
+        let shown = |DecodedField { schema, json, readable }| {
+            let schema_id = if let Some(SchemaKey::Id(id)) = schema { Some(id) } else { None };
             let field = json.as_ref().ok().map(|json| RecordField::new(json.as_bytes(), bytes_max));
-            Box::new(ShownDecoding { schema_id, json: field, error: json.err() })
+            let readable = readable.map(|json| RecordField::new(json.as_bytes(), bytes_max));
+            Box::new(ShownDecoding { schema_id, json: field, readable, error: json.err() })
         };
         (self.decoded_key, self.decoded_value) = (decoded.key.map(shown), decoded.value.map(shown));
         self.truncated = self.truncated || self.fields().any(|field| field.truncated);
@@ -131,7 +135,8 @@ impl ShownRecord {
 
     fn fields(&self) -> impl Iterator<Item = &RecordField> {
         let of_headers = self.headers.iter().flat_map(|header| [&header.key].into_iter().chain(&header.value));
-        let decoded = self.decoded_key.iter().chain(&self.decoded_value).flat_map(|decoded| &decoded.json);
+        let decoded =
+            self.decoded_key.iter().chain(&self.decoded_value).flat_map(|it| it.json.iter().chain(&it.readable));
         self.key.iter().chain(&self.value).chain(of_headers).chain(decoded)
     }
 }

@@ -9,6 +9,7 @@ use ailurus_model::Acks;
 use ailurus_record::{BatchBuilder, Codec};
 use ailurus_registry_client::{Registry, SchemaChoice, SchemaSide};
 use ailurus_rt as rt;
+use ailurus_schema::ValueNotation;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
@@ -57,6 +58,9 @@ pub(super) struct WritingSchema {
     version: Option<i32>,
     /// The name of a Protobuf message. By default, the first of the schema.
     message: Option<String>,
+    /// Whether a string such as "12" is an amount. By default, it is refused if it could be bytes.
+    #[serde(default)]
+    readable: bool,
 }
 
 /// A header of a record to write.
@@ -162,11 +166,14 @@ impl Draft {
         schemas: [Option<WritingSchema>; 2],
     ) -> Result<(), ApiError> {
         for ((side, field), schema) in SchemaSide::BOTH.iter().zip([&mut self.key, &mut self.value]).zip(schemas) {
-            let Some((json, WritingSchema { subject, version, message })) = field.clone().zip(schema) else { continue };
+            let Some((json, WritingSchema { subject, version, message, readable })) = field.clone().zip(schema) else {
+                continue;
+            };
             if subject.is_empty() {
                 return Err(ApiError::invalid(format!("Name the subject of the {}.", side.name())));
             }
             let encoder = registry.encoder(&SchemaChoice::Version(subject, version), message.as_deref()).await?;
+            let encoder = encoder.reading(readable.then_some(ValueNotation::Readable));
             let misfit = |why| ApiError::invalid(format!("The {} does not fit its schema: {why}.", side.name()));
             *field = Some(rt::run_blocking(move || encoder.encode(&json)).await.map_err(misfit)?);
         }

@@ -14,12 +14,13 @@
 //! is a tombstone. [`consumer`] has the records of consumer groups. Keys of unknown versions are
 //! skipped.
 //!
-//! Share groups have records in a format of their own; see [`share`].
+//! Share groups have records in a format of their own; see [`share`]. [`json`] shows all records.
 //!
 //! Any client with write access to the topic can write such records. So records that this broker
 //! could not store or write again are errors.
 
 pub mod consumer;
+pub mod json;
 pub mod share;
 
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Turns fetched batches into the text of one response.
 
 use ailurus_registry_client::SchemaSide;
-use ailurus_schema::SchemaKey;
+use ailurus_schema::{JsonStyle, SchemaKey, ValueNotation};
 
 use super::decode::{PageRoom, PartitionBatches, PartitionRecords};
 use super::fetch::FETCH_BYTES_MAX;
@@ -24,6 +24,7 @@ const SCHEMAS_MAX: usize = 16;
 pub(in crate::proxy) struct PageOptions {
     /// The formats of keys and of values.
     pub(in crate::proxy) formats: [EmbeddedFormat; 2],
+    pub(in crate::proxy) json_style: JsonStyle,
     pub(in crate::proxy) records_max: usize,
     /// Bytes of keys and values, after which no further record is added.
     pub(in crate::proxy) bytes_max: usize,
@@ -31,7 +32,7 @@ pub(in crate::proxy) struct PageOptions {
 }
 
 impl PageOptions {
-    /// Reads `format`, `key_format`, `max_records` and `max_bytes`.
+    /// Reads `format`, `key_format`, `values`, `max_records` and `max_bytes`.
     pub(in crate::proxy) fn parse(
         context: &ProxyContext,
         query: UrlQuery<'_>,
@@ -46,7 +47,15 @@ impl PageOptions {
         let bytes_max = query.get::<i64>("max_bytes")?.and_then(|bytes| usize::try_from(bytes).ok());
         let formats = [query.get("key_format")?.unwrap_or(format), format];
         let text_bytes_max = if context.shared.responses.is_scarce() { SCARCE_TEXT_BYTES_MAX } else { TEXT_BYTES_MAX };
-        Ok(PageOptions { formats, records_max, bytes_max: bytes_max.unwrap_or(usize::MAX).max(1), text_bytes_max })
+        let json_style =
+            if query.notation()? == Some(ValueNotation::Readable) { JsonStyle::Readable } else { JsonStyle::Tagged };
+        Ok(PageOptions {
+            formats,
+            json_style,
+            records_max,
+            bytes_max: bytes_max.unwrap_or(usize::MAX).max(1),
+            text_bytes_max,
+        })
     }
 
     /// Takes the memory for a page whose batches are not fetched yet.
@@ -83,7 +92,7 @@ pub(in crate::proxy) async fn page(
 ) -> Result<RecordPage, RestError> {
     batches.retain(|partition| !partition.batches.is_empty());
     if batches.is_empty() {
-        return PageWriter::new(options.formats, style, PageSchemas::new(), 0).write(Vec::new());
+        return PageWriter::new(options.formats, options.json_style, style, PageSchemas::new(), 0).write(Vec::new());
     }
     let decoded = context.compute(Box::new(move || {
         let mut room =
@@ -99,7 +108,9 @@ pub(in crate::proxy) async fn page(
             loaded => schemas.push(((topic, key), loaded.map_err(schema_error))),
         }
     }
-    let write = move || PageWriter::new(options.formats, style, schemas, options.text_bytes_max).write(partitions);
+    let write = move || {
+        PageWriter::new(options.formats, options.json_style, style, schemas, options.text_bytes_max).write(partitions)
+    };
     let page = context.compute(Box::new(write)).await?;
     // The last record of a page can be far larger than the estimate.
     context.shared.responses.try_grow(grant, page.text.len()).map(|()| page)

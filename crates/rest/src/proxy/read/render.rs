@@ -57,6 +57,7 @@ enum RenderRefusal {
 /// Writes one page.
 pub(super) struct PageWriter {
     formats: [EmbeddedFormat; 2],
+    json_style: JsonStyle,
     style: PageStyle,
     schemas: PageSchemas,
     text: Vec<u8>,
@@ -68,6 +69,7 @@ pub(super) struct PageWriter {
 impl PageWriter {
     pub(super) fn new(
         formats: [EmbeddedFormat; 2],
+        json_style: JsonStyle,
         style: PageStyle,
         schemas: PageSchemas,
         text_bytes_max: usize,
@@ -77,7 +79,7 @@ impl PageWriter {
             PageStyle::Detailed => r#"{"records":["#,
             PageStyle::Events(_) => "",
         };
-        PageWriter { formats, style, schemas, text: text.into(), text_bytes_max, count: 0 }
+        PageWriter { formats, json_style, style, schemas, text: text.into(), text_bytes_max, count: 0 }
     }
 
     /// # Errors
@@ -185,7 +187,7 @@ impl PageWriter {
                 let found = self.schemas.iter().find(|(known, _)| known.1 == key && known.0 == topic);
                 let (_, schema) = found.ok_or(RenderRefusal::Later)?;
                 let schema = schema.as_ref().map_err(|error| RenderRefusal::Unfit(error.clone()))?;
-                self.put_json(&schema.decode(&payload, JsonStyle::Tagged).map_err(|error| unfit(&error))?);
+                self.put_json(&schema.decode(&payload, self.json_style).map_err(|error| unfit(&error))?);
             }
         }
         Ok(())
@@ -264,7 +266,8 @@ mod tests {
             failure: None,
             unreadable: vec![],
         };
-        let page = PageWriter::new([EmbeddedFormat::Json; 2], style, Vec::new(), 1000).write(vec![records]);
+        let page =
+            PageWriter::new([EmbeddedFormat::Json; 2], JsonStyle::Tagged, style, Vec::new(), 1000).write(vec![records]);
         let page = page.map_err(|error| error.code)?;
         Ok((String::from_utf8(page.text).unwrap(), page.progress.values().next().unwrap().1))
     }

@@ -1,11 +1,12 @@
 //! Turns the JSON of a key or a value into its bytes.
 
-use ailurus_schema::{Schema, framing};
+use ailurus_schema::{Schema, ValueNotation, framing};
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 
 use crate::error::RestError;
+use crate::proxy::context::ProxyContext;
 use crate::proxy::format::EmbeddedFormat;
 
 /// Base64, with or without padding.
@@ -20,8 +21,8 @@ pub(super) enum PostedEncoding {
     Binary,
     Json,
     Text,
-    /// A schema with its id.
-    Schema(i32, Schema),
+    /// A schema with its id, and the notation of its logical types if only one is meant.
+    Schema(i32, Schema, Option<ValueNotation>),
 }
 
 impl PostedEncoding {
@@ -36,8 +37,13 @@ impl PostedEncoding {
     }
 
     /// Returns the encoding with a schema, which must be of the format that the request names.
-    pub(super) fn with_schema(id: i32, schema: Schema, named: Option<EmbeddedFormat>) -> Result<Self, RestError> {
-        let encoding = PostedEncoding::Schema(id, schema);
+    pub(super) fn with_schema(
+        context: &ProxyContext,
+        id: i32,
+        schema: Schema,
+        named: Option<EmbeddedFormat>,
+    ) -> Result<Self, RestError> {
+        let encoding = PostedEncoding::Schema(id, schema, context.notation);
         match named.is_none_or(|named| named == encoding.format()) {
             true => Ok(encoding),
             false => {
@@ -51,12 +57,12 @@ impl PostedEncoding {
             PostedEncoding::Binary => EmbeddedFormat::Binary,
             PostedEncoding::Json => EmbeddedFormat::Json,
             PostedEncoding::Text => EmbeddedFormat::Text,
-            PostedEncoding::Schema(_, schema) => EmbeddedFormat::of_language(schema.format()),
+            PostedEncoding::Schema(_, schema, _) => EmbeddedFormat::of_language(schema.format()),
         }
     }
 
     pub(super) fn schema_id(&self) -> Option<i32> {
-        if let PostedEncoding::Schema(id, _) = self { Some(*id) } else { None }
+        if let PostedEncoding::Schema(id, ..) = self { Some(*id) } else { None }
     }
 
     /// Returns the bytes for `json`, which must be a valid JSON text. They may be in `scratch`.
@@ -68,9 +74,10 @@ impl PostedEncoding {
             PostedEncoding::Json => return Ok(json),
             PostedEncoding::Text => *scratch = string(json)?.into_bytes(),
             PostedEncoding::Binary => decode_base64(json, scratch)?,
-            PostedEncoding::Schema(id, schema) => {
+            PostedEncoding::Schema(id, schema, notation) => {
                 let json = str::from_utf8(json).map_err(|error| error.to_string())?;
-                *scratch = framing::join(*id, &schema.encode(json, None).map_err(|error| error.to_string())?);
+                *scratch =
+                    framing::join(*id, &schema.encode_from(json, None, *notation).map_err(|error| error.to_string())?);
             }
         }
         Ok(scratch)

@@ -134,7 +134,7 @@ async fn encoding(
         (None, None) => return Ok(None),
     };
     let schema = schemas.schema_in(context_of(subject), SchemaKey::Id(id)).await.map_err(schema_error)?;
-    PostedEncoding::with_schema(id, schema, Some(format)).map(Some)
+    PostedEncoding::with_schema(context, id, schema, Some(format)).map(Some)
 }
 
 fn collect(

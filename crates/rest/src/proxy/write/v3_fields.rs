@@ -118,7 +118,7 @@ impl FieldSpec {
                     (id, schema, subject)
                 }
             };
-        Ok((PostedEncoding::with_schema(id, schema, self.format)?, Some(subject)))
+        Ok((PostedEncoding::with_schema(context, id, schema, self.format)?, Some(subject)))
     }
 
     fn subject(&self, topic: &str, side: SchemaSide, schema: Option<&Schema>) -> Result<String, RestError> {

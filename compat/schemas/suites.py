@@ -1,4 +1,4 @@
-"""The schema registry with four clients, with faults, and beside Apache Avro."""
+"""The schema registry with four clients, with faults, and beside the tools that define its formats."""
 
 import concurrent.futures
 import sys
@@ -18,6 +18,7 @@ CONFLUENT_MODULE = tools.CACHE / "schemas-confluent"
 FRANZ = tools.CACHE / "franz-schemas"
 #: The extra `avro` would add two packages that the serializers do not import.
 PACKAGES = ["confluent-kafka[json,protobuf]==2.16.1", "fastavro<2"]
+ORACLES_VENV, ORACLES_PACKAGES = tools.CACHE / "schema-oracles-venv", ["grpcio-tools==1.86.*"]
 ROUNDS, ROUNDS_FULL = 2, 100
 SECONDS, SECONDS_PER_ROUND = 240, 30
 #: The longest wait for anything that must happen.
@@ -61,3 +62,15 @@ def schemas(options: Options, out: typing.TextIO) -> None:
 @suite("schemas-avro", "the registry and Apache Avro's Java library agree on the compatibility of random schemas")
 def schemas_avro(options: Options, out: typing.TextIO) -> None:
     options.call(out, "schemas.avro.verdicts:main", timeout=600 + SECONDS)
+
+
+def prepare_oracles(out: typing.TextIO) -> None:
+    jars = tools.CACHE / "schema-oracles"
+    tools.once(out, ORACLES_VENV, "\n".join(ORACLES_PACKAGES), lambda: tools.make_light_venv(out, ORACLES_VENV, ORACLES_PACKAGES))
+    tools.maven(out, SOURCES / "oracles", jars)
+    tools.javac(out, [SOURCES / "oracles" / "Judge.java"], jars, tools.CACHE / "schema-oracles-classes")
+
+
+@suite("schemas-oracles", "the registry accepts the random schemas that Avro's Java parser, everit and protoc accept", prepare_oracles)
+def schemas_oracles(options: Options, out: typing.TextIO) -> None:
+    options.call(out, "schemas.oracles.compare:main", python=ORACLES_VENV / "bin" / "python", timeout=3600 if options.full else 600 + SECONDS)

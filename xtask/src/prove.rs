@@ -263,6 +263,13 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "schemas-oracles",
+        about: "3,000 random schemas of each format, compared with Avro's Java parser, protoc and everit-json-schema",
+        command: "compat/run --full schemas-oracles",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
         name: "sim-tiers",
         about: "1,000 seeds of simulated clusters with tiered topics; no property is violated",
         command: "cargo xtask sim --tiered --first 0 --count 1000",

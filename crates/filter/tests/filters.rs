@@ -46,6 +46,34 @@ fn whole_parts_and_coordinates() {
 }
 
 #[test]
+fn plain_words_are_searched_in_any_spelling() {
+    let value = r#"{"city":"Z\u00fcrich \ud83d\ude00","url":"a\/b","why":"key not found","doc":"{\"n\":\"\\u00e9\"}"}"#;
+    let cases = r#"
+        + Zürich ; - Zurich ; + "Zürich 😀" ; + value contains "Zürich" ; + value matches "Z.rich" ; + a/b ; + "u00fc"
+        + é ; + value.doc contains "é" ; + key ; - header ; + not Bern ; + (Bern or Zürich) and offset = 0
+        + Zürich 😀 ; - Zürich Bern ; + k-1 and trace.id ; - not found
+    "#;
+    check(&record(Some(b"k-1"), Some(value.as_bytes())), cases);
+}
+
+#[test]
+fn logical_types_are_compared_in_either_notation() {
+    let standard = r#"{"sum":"OK","at":1500,"day":1,"id":"ABCD","for":"90s","n":7,"s":"1970-01-02"}"#;
+    let readable = r#"{"sum":202.99,"at":"1970-01-01T00:00:01.500Z","day":"1970-01-02","id":"4a-4b","for":"90s","n":7,"s":"1970-01-02"}"#;
+    let cases = r#"
+        + value.sum > 100 ; + value.sum = "202.990" ; + value.sum = "OK" ; - value.sum != "OK" ; - value.sum != 202.99
+        - value.sum < 100 ; + value.at = 1500 ; + value.at = "1970-01-01 01:00:01.5+01:00" ; - value.at > "1970-01-02"
+        + value.day >= "1970-01-02" ; - value.day != 1 ; + value.id = "4A-4B" ; + value.for = "1m30s" ; - value.for > "100s"
+        - value.n = "7" ; - value.s = "1970-01-02T00:00Z" ; - value.none != 1 ; + 202.99 ; + key = "k" ; + key = '"k"'
+    "#;
+    let record = record(Some(br#""k""#), Some(standard.as_bytes()));
+    for case in cases.trim().lines().flat_map(|line| line.split(" ; ")).map(str::trim) {
+        let is_match = Filter::parse(&case[1..]).unwrap().matches_decoded(0, &record, [Some(r#""k""#), Some(readable)]);
+        assert_eq!(is_match, case.starts_with('+'), "{case}");
+    }
+}
+
+#[test]
 fn json_fields() {
     let value = r#" {"user": {"id": 7, "name": "Zo\u00eb"}, "items": [{"sku": "a-1"}, 5], "a.b": null, "ok": true,
         "big": 18446744073709551615, "price": 1.50, "twice": {"x": 1}, "twice": {"y": 2}, "\u006e": "7"} "#;
@@ -81,7 +109,9 @@ fn a_deep_document_needs_no_deep_stack() {
 fn errors_name_the_position_and_what_was_expected() {
     for (filter, position, reason) in [
         ("", 1, "or a text in quotes, found the end"),
-        ("hello", 1, "or a text in quotes, found `hello`"),
+        ("user.id = 7", 1, "or a text in quotes, found `user.id`"),
+        ("name contains x", 1, "or a text in quotes, found `name`"),
+        ("value.user", 11, "contains, starts with"),
         ("'é' 'b'", 5, "expected `and`, `or` or the end, found `'b'`"),
         ("key = abc", 7, "expected a number, a text in quotes, true, false or null"),
         ("key < null", 7, "expected a number or a text in quotes"),
@@ -97,7 +127,7 @@ fn errors_name_the_position_and_what_was_expected() {
         ("timestamp > 'noon'", 13, "milliseconds since 1970"),
         ("key matches '('", 13, "a regular expression"),
         ("key matches '(a{99}){99}'", 13, "size limit"),
-        ("\u{1b}[2J", 1, "found `\\u{1b}[2J`"),
+        ("\u{1b}[2J=", 1, "found `\\u{1b}[2J=`"),
     ] {
         let error = Filter::parse(filter).unwrap_err();
         assert!(error.position == position && error.reason.contains(reason), "{filter}: {error}");

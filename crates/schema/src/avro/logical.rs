@@ -92,6 +92,7 @@ impl LogicalBytes {
             (_, JsonTree::Text(text), Ok(_)) if self.is_decimal() && Decimal::parse(text).is_some() => {
                 self.readable(value)
             }
+            (_, JsonTree::Text(text), Ok(_)) if self.is_decimal() && is_like_amount(text) => self.readable(value),
             (_, _, Ok(bytes)) => Ok(self.readable(value).unwrap_or(bytes)),
         }
     }
@@ -154,6 +155,14 @@ impl LogicalBytes {
 /// Returns whether `value` is a string that people would not type, for the choice of a message.
 fn is_like_bytes(value: &JsonTree) -> bool {
     value.as_str().is_some_and(|text| !text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()))
+}
+
+/// Returns whether `text` is an amount in a form that is not supported, such as `12,34` or `$9.99`.
+pub(super) fn is_like_amount(text: &str) -> bool {
+    let digits = text.bytes().filter(u8::is_ascii_digit).count();
+    text.len() >= EVIDENT_AMOUNT_BYTES
+        && 2 * digits > text.len()
+        && text.bytes().all(|it| it == b' ' || it.is_ascii_graphic())
 }
 
 /// Returns the bytes of a string in Avro's JSON encoding.

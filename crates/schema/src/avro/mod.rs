@@ -36,7 +36,7 @@ pub(crate) struct AvroSchema {
 
 impl AvroSchema {
     pub(crate) fn parse(text: &str, references: &[ReferencedText]) -> Checked<Self> {
-        let (mut parser, mut values) = (AvroParser::new(!references.is_empty()), InputBudget::of_values());
+        let (mut parser, mut values) = (AvroParser::new(), InputBudget::of_values());
         let mut read =
             |text: &str| parser.schema(&JsonTree::parse(&without_comments(text, CommentSyntax::Json)?, &mut values)?);
         // Two references can name two types of the same schema.

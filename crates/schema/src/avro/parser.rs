@@ -1,8 +1,8 @@
 //! Reads the JSON of Avro schemas into a table of types, and builds their canonical form.
 //!
 //! The canonical form has its attributes in the order of Java's `Schema.toString`. A name may be
-//! used before its definition, and a text may repeat a definition of an earlier text. An invalid
-//! default is accepted, because registries hold many, but it does not count in a comparison.
+//! used before its definition, and a definition may be repeated. An invalid default is accepted,
+//! because registries hold many, but it does not count in a comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,20 +32,18 @@ pub(super) struct AvroParser {
     named: BTreeMap<String, usize>,
     /// The types that are used but not defined yet. Their entries have only a name.
     undefined: BTreeSet<usize>,
-    /// The essence of each type that an earlier text has defined, and the current one has not.
-    earlier: BTreeMap<usize, JsonTree>,
-    /// The same for the current text, if `keeps_essences`.
-    current: BTreeMap<usize, JsonTree>,
-    keeps_essences: bool,
+    /// The essence of each type whose definition is complete.
+    essences: BTreeMap<usize, JsonTree>,
+    /// The types whose definitions the current text has completed.
+    current: BTreeSet<usize>,
     names: InputBudget,
 }
 
 impl AvroParser {
-    pub(super) fn new(has_references: bool) -> Self {
+    pub(super) fn new() -> Self {
         let types = PRIMITIVES.into_iter().map(|(name, kind)| AvroType::new(name, kind)).collect();
         let (named, undefined, names) = (BTreeMap::new(), BTreeSet::new(), InputBudget::of_names());
-        let (earlier, current) = (BTreeMap::new(), BTreeMap::new());
-        Self { types, named, undefined, earlier, current, keeps_essences: has_references, names }
+        Self { types, named, undefined, essences: BTreeMap::new(), current: BTreeSet::new(), names }
     }
 
     /// Reads one schema, and returns the position of its type and its canonical form.
@@ -54,7 +52,7 @@ impl AvroParser {
         if let Some(id) = self.undefined.first() {
             refuse!("the type `{}` is not defined in the schema or in a reference", excerpt(&self.types[*id].name));
         }
-        self.earlier.extend(std::mem::take(&mut self.current));
+        self.current.clear();
         Ok(result)
     }
 
@@ -157,19 +155,19 @@ impl AvroParser {
         attributes.extend(self.aliases(json, id, namespace)?);
         self.types[id].logical = logical_type(json, &self.types[id].kind);
         let canonical = JsonTree::Object(attributes);
-        if self.keeps_essences {
-            let essence = essence(&canonical, namespace)?;
-            if repeated.is_some_and(|earlier| earlier != essence) {
-                refuse!("the type `{}` is defined twice, in different ways", excerpt(&full_name));
-            }
-            self.current.insert(id, essence);
+        let essence = essence(&canonical, namespace)?;
+        if repeated.is_some_and(|earlier| earlier != essence) {
+            refuse!("the type `{}` is defined twice, in different ways", excerpt(&full_name));
         }
-        Ok((id, canonical))
+        self.essences.insert(id, essence);
+        // Most libraries refuse a text that has a definition twice.
+        Ok((id, if self.current.insert(id) { canonical } else { JsonTree::Text(relative(&full_name, outer)) }))
     }
 
     /// Stores the aliases of the type `id`, and returns their attribute.
     fn aliases(&mut self, json: &JsonTree, id: usize, namespace: &str) -> Checked<Option<(String, JsonTree)>> {
         let mut written = Vec::new();
+        self.types[id].aliases.clear();
         for alias in aliases_of(json)? {
             let alias = qualified(&alias, namespace)?;
             self.names.spend(alias.len())?;
@@ -208,15 +206,15 @@ impl AvroParser {
         Ok((field, JsonTree::Object(attributes)))
     }
 
-    /// Starts the definition of `full_name`, and returns its position. If an earlier text has
-    /// defined the type, it also returns the essence of that definition.
+    /// Starts the definition of `full_name`, and returns its position. If the type has been
+    /// defined before, it also returns the essence of that definition.
     fn declare(&mut self, full_name: &str) -> Checked<(usize, Option<JsonTree>)> {
         check_simple(split(full_name).1)?;
         if self.types[..PRIMITIVES.len()].iter().any(|primitive| primitive.name == full_name) {
             refuse!("`{full_name}` is the name of a primitive type, and cannot be defined");
         }
         let id = self.position_of(full_name)?;
-        let repeated = self.earlier.remove(&id);
+        let repeated = self.essences.remove(&id);
         if !self.undefined.remove(&id) && repeated.is_none() {
             refuse!("the type `{}` is defined twice", excerpt(full_name));
         }

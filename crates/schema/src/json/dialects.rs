@@ -31,18 +31,25 @@ const JAVA_CLASSES: [(&str, &str); 27] = [
     ("InCJKUnifiedIdeographs", "\u{4e00}-\u{9fff}"),
 ];
 
-/// Java's escapes for classes of white space, and for two control characters.
-const JAVA_ESCAPES: [(char, &str); 4] =
-    [('h', "\\t\\p{Zs}\u{180e}"), ('v', "\\n-\\r\\x85\u{2028}\u{2029}"), ('e', r"\x1B"), ('a', r"\x07")];
+/// Java's escapes for classes, which cover only ASCII unless they list more, and for two characters.
+const JAVA_ESCAPES: [(char, &str); 7] = [
+    ('d', "0-9"),
+    ('w', "0-9a-zA-Z_"),
+    ('s', r"\x20\t-\r"),
+    ('h', "\\t\\p{Zs}\u{180e}"),
+    ('v', "\\n-\\r\\x85\u{2028}\u{2029}"),
+    ('e', r"\x1B"),
+    ('a', r"\x07"),
+];
 
-/// Rewrites the forms of Java's `Pattern` that ECMAScript lacks. Atomic groups and possessive
-/// quantifiers become ordinary ones, which match at least the same texts.
+/// Rewrites the forms of Java's `Pattern` that fancy-regex reads otherwise. Atomic groups and
+/// possessive quantifiers become ordinary ones, which match at least the same texts.
 pub(super) fn from_java(pattern: &str) -> String {
     let (mut out, mut rest, mut classes) = (String::new(), pattern, 0_usize);
     let mut follows_quantifier = false;
     while let Some(first) = rest.chars().next() {
         let (token, length) = match first {
-            '\\' => java_escape(rest, classes > 0),
+            '\\' => java_escape(rest),
             '(' if classes == 0 && rest.starts_with("(?>") => ("(?:".to_owned(), 3),
             '+' if follows_quantifier => (String::new(), 1),
             _ => (first.to_string(), first.len_utf8()),
@@ -56,13 +63,10 @@ pub(super) fn from_java(pattern: &str) -> String {
 }
 
 /// Returns the translation of the escape with which `text` begins, and its length in `text`.
-fn java_escape(text: &str, is_in_class: bool) -> (String, usize) {
+fn java_escape(text: &str) -> (String, usize) {
     let Some(mark) = text.chars().nth(1) else { return (text.to_owned(), text.len()) };
     let (after, length) = (&text[1 + mark.len_utf8()..], 1 + mark.len_utf8());
-    let class = |ranges: &str| match (mark.is_ascii_uppercase(), is_in_class) {
-        (false, true) => ranges.to_owned(),
-        (is_negated, _) => format!("[{}{ranges}]", if is_negated { "^" } else { "" }),
-    };
+    let class = |ranges: &str| format!("[{}{ranges}]", if mark.is_ascii_uppercase() { "^" } else { "" });
     let braced =
         after.strip_prefix('{').and_then(|it| it.split_once('}')).map(|(name, _)| (name, length + name.len() + 2));
     match (mark, braced) {

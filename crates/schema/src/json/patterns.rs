@@ -20,10 +20,16 @@ use crate::limits::{
 pub(super) struct CompiledPatterns(BTreeMap<String, CompiledPattern>);
 
 pub(super) struct CompiledPattern {
-    /// A schema with only this pattern. The library translates ECMAScript's syntax.
-    validator: Validator,
+    engine: PatternEngine,
     text_bytes: usize,
     backtracks: bool,
+}
+
+enum PatternEngine {
+    /// A schema with only this pattern. The library translates ECMAScript's syntax.
+    EcmaScript(Box<Validator>),
+    /// The library's own engine, for a pattern that only Java accepts.
+    Java(Box<fancy_regex::Regex>),
 }
 
 impl CompiledPatterns {
@@ -58,14 +64,20 @@ impl CompiledPattern {
         } else {
             options.with_pattern_options(PatternOptions::regex().size_limit(bytes_max).dfa_size_limit(bytes_max))
         };
-        let build = |text: &str| options.build(&json!({"pattern": text})).ok();
-        let translated = |it: String| build(&Some(it).filter(|it| it != text && depth(it) <= PATTERN_DEPTH_MAX)?);
-        let Some(validator) =
-            build(text).or_else(|| translated(strict(text))).or_else(|| translated(strict(&from_java(text))))
-        else {
+        let build =
+            |text: &str| options.build(&json!({"pattern": text})).ok().map(|it| PatternEngine::EcmaScript(it.into()));
+        let build_java = |text: &str| {
+            let mut builder = fancy_regex::RegexBuilder::new(text);
+            builder.backtrack_limit(BACKTRACKS_MAX).delegate_size_limit(bytes_max).delegate_dfa_size_limit(bytes_max);
+            builder.build().ok().map(|it| PatternEngine::Java(it.into()))
+        };
+        let is_shallow = |it: &String| depth(it) <= PATTERN_DEPTH_MAX;
+        let in_strict_syntax = || build(&Some(strict(text)).filter(|it| it != text).filter(is_shallow)?);
+        let in_java = || build_java(&Some(strict(&from_java(text))).filter(is_shallow)?);
+        let Some(engine) = build(text).or_else(in_strict_syntax).or_else(in_java) else {
             refuse!("the pattern `{}` is invalid, or exceeds the limit of {bytes_max} compiled bytes", excerpt(text));
         };
-        Ok(Self { validator, text_bytes: text.len(), backtracks })
+        Ok(Self { engine, text_bytes: text.len(), backtracks })
     }
 
     /// Returns the steps as which a match counts. A lookaround can read the rest of the text at
@@ -77,16 +89,17 @@ impl CompiledPattern {
 
     /// Returns whether the string `text` matches.
     pub(super) fn matches(&self, text: &Value) -> Checked<bool> {
-        if !self.backtracks {
-            return Ok(self.validator.is_valid(text));
-        }
-        match self.validator.validate(text) {
-            Ok(()) => Ok(true),
-            Err(error) if matches!(error.kind(), ValidationErrorKind::Pattern { .. }) => Ok(false),
-            Err(_) => {
-                Err(InputFault::new(format!("a pattern exceeds the limit of {BACKTRACKS_MAX} backtracking steps")))
-            }
-        }
+        let verdict = match &self.engine {
+            PatternEngine::Java(regex) => regex.is_match(text.as_str().unwrap_or_default()).ok(),
+            PatternEngine::EcmaScript(validator) if !self.backtracks => Some(validator.is_valid(text)),
+            PatternEngine::EcmaScript(validator) => match validator.validate(text) {
+                Ok(()) => Some(true),
+                Err(error) => matches!(error.kind(), ValidationErrorKind::Pattern { .. }).then_some(false),
+            },
+        };
+        verdict.ok_or_else(|| {
+            InputFault::new(format!("a pattern exceeds the limit of {BACKTRACKS_MAX} backtracking steps"))
+        })
     }
 }
 

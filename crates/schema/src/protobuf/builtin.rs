@@ -5,6 +5,7 @@
 
 use prost_reflect::DescriptorPool;
 use prost_reflect::prost_types::FileDescriptorProto;
+use prost_reflect::prost_types::descriptor_proto::ExtensionRange;
 
 /// The file that declares the options. The libraries rely on its content.
 pub(super) const DESCRIPTOR_FILE: &str = "google/protobuf/descriptor.proto";
@@ -84,7 +85,12 @@ const CONFLUENT_DECIMAL: &str = "message Decimal { bytes value = 1; uint32 preci
 /// Returns the descriptor of a file in `google/protobuf`.
 pub(super) fn descriptor(path: &str) -> Option<FileDescriptorProto> {
     let file = DescriptorPool::global().get_file_by_name(path)?;
-    Some(FileDescriptorProto { source_code_info: None, ..file.file_descriptor_proto().clone() })
+    let mut file = FileDescriptorProto { source_code_info: None, ..file.file_descriptor_proto().clone() };
+    // The library's version has no numbers for the features of Go and of later languages.
+    if let Some(features) = file.message_type.iter_mut().find(|message| message.name() == "FeatureSet") {
+        features.extension_range = vec![ExtensionRange { start: Some(1000), end: Some(10_001), options: None }];
+    }
+    Some(file)
 }
 
 /// Returns the text of another built-in file.

@@ -2,10 +2,19 @@
 
 use std::fmt::Write;
 
-use prost_reflect::{DynamicMessage, Kind, MapKey, Value};
+use prost_reflect::prost::Message;
+use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage, Value};
 
 use super::names::ProtoNames;
+use super::wire;
 use crate::error::{Checked, refuse};
+
+/// The features of edition 2024, which the library's `descriptor.proto` lacks: their numbers, their
+/// names, and their values from 1 on.
+const LATER_FEATURES: [(u32, &str, &[&str]); 2] = [
+    (7, "enforce_naming_style", &["STYLE2024", "STYLE_LEGACY", "STYLE2026"]),
+    (8, "default_symbol_visibility", &["EXPORT_ALL", "EXPORT_TOP_LEVEL", "LOCAL_ALL", "STRICT"]),
+];
 
 /// Returns each option of a declaration as `name = value`. See [`ProtoNames::of_symbol`] for `scopes`.
 pub(super) fn assignments(options: &DynamicMessage, scopes: [&str; 2], names: &ProtoNames) -> Checked<Vec<String>> {
@@ -30,6 +39,14 @@ fn entries(message: &DynamicMessage, extension_name: &dyn Fn(&str) -> String) ->
     for (extension, value) in message.extensions() {
         add(extension_name(extension.full_name()), value, extension.kind())?;
     }
+    if message.descriptor().full_name() == "google.protobuf.FeatureSet" {
+        let encoded = message.encode_to_vec();
+        for (number, name, values) in LATER_FEATURES {
+            let value = wire::varint_field(&encoded, number)
+                .and_then(|it| values.get(usize::try_from(it).ok()?.checked_sub(1)?));
+            entries.extend(value.map(|value| (name.to_owned(), (*value).to_owned())));
+        }
+    }
     Ok(entries)
 }
 
@@ -52,7 +69,8 @@ pub(super) fn constants(value: &Value, kind: &Kind) -> Checked<Vec<String>> {
         }
         (Value::EnumNumber(number), Kind::Enum(declared)) => match declared.get_value(*number) {
             Some(value) => value.name().to_owned(),
-            None => refuse!("an option has the number {number}, which is not a value of its enum"),
+            // Like an unknown field, it has no name. A newer `descriptor.proto` has such values.
+            None => return Ok(Vec::new()),
         },
         (Value::Bool(value), _) => value.to_string(),
         (Value::I32(number), _) => number.to_string(),

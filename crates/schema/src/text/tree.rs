@@ -26,7 +26,7 @@ pub(crate) enum JsonTree {
     /// A number with exactly these digits. Only data has this variant.
     Digits(String),
     Text(String),
-    /// A string of data that looks like a number, and was written with escapes.
+    /// A string of data in which each character is ASCII, and is written as `\u00XX`.
     Escaped(String),
     Array(Vec<JsonTree>),
     Object(Vec<(String, JsonTree)>),
@@ -253,9 +253,8 @@ impl<'de> Visitor<'de> for JsonTreeReader<'_, '_> {
     }
 
     fn visit_str<E>(self, value: &str) -> Result<JsonTree, E> {
-        let has_escapes = self.0.next().is_some_and(|spelling| spelling.contains('\\'));
-        let is_like_number = || value.bytes().all(|byte| byte.is_ascii_digit() || b"+-.eE".contains(&byte));
-        Ok(if has_escapes && is_like_number() { JsonTree::Escaped(value.to_owned()) } else { value.into() })
+        let is_escaped = self.0.next().is_some_and(|spelling| spelling.len() == 2 + 6 * value.len());
+        Ok(if is_escaped && !value.is_empty() { JsonTree::Escaped(value.to_owned()) } else { value.into() })
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut access: A) -> Result<JsonTree, A::Error> {

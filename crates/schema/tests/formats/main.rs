@@ -3,8 +3,10 @@
 
 mod avro;
 mod calls;
+mod foreign;
 mod framing;
 mod hostile;
 mod json;
+mod logical;
 mod properties;
 mod protobuf;

@@ -21,6 +21,9 @@ const LARGE_RESPONSE_BYTES: usize = 32 << 10;
 const SUBJECTS_MAX: usize = 10_000_000;
 /// The number of subjects that one request asks for.
 const PAGE_SUBJECTS: usize = 4000;
+/// The number of schemas that one request asks for, and the code if they are too large for that.
+const PAGE_SCHEMAS: usize = 512;
+const TOO_LARGE: i32 = 42209;
 /// Registries that cut a page of subjects return at least this many.
 const CUT_LIST_SUBJECTS_MIN: usize = 100;
 
@@ -115,6 +118,33 @@ impl RegistryClient {
             if all.len() - before < CUT_LIST_SUBJECTS_MIN {
                 all.retain(|subject| subject.starts_with(prefix));
                 return Ok(all);
+            }
+        }
+    }
+
+    /// Returns the aliases of the subjects in `context`. Only the list of schemas names them.
+    pub async fn aliases(&self, context: &str) -> Result<BTreeSet<String>, RegistryFailure> {
+        let (mut seen, mut aliases, mut limit) = (BTreeSet::new(), BTreeSet::new(), PAGE_SCHEMAS);
+        loop {
+            let (before, prefix) = (seen.len(), escaped(context));
+            let target =
+                format!("/schemas?aliases=true&latestOnly=true&subjectPrefix={prefix}&offset={before}&limit={limit}");
+            let json = match if_found(self.get(target).await) {
+                Err(failure) if failure.code() == TOO_LARGE && limit > 1 => {
+                    limit /= 2;
+                    continue;
+                }
+                // Registries without this list have no aliases.
+                page => page?.unwrap_or_default(),
+            };
+            for schema in json.as_array().into_iter().flatten() {
+                seen.insert(documents::text(schema, "subject")?);
+                aliases.extend(
+                    schema["aliases"].as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned),
+                );
+            }
+            if seen.len() == before || seen.len() > SUBJECTS_MAX {
+                return Ok(aliases);
             }
         }
     }

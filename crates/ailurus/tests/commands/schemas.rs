@@ -53,12 +53,17 @@ fn url_of(broker: &Broker) -> &str {
     broker.banner["registry"].as_str().unwrap()
 }
 
-fn guid_of(broker: &Broker, subject: &str) -> [u8; 16] {
+/// Sends a request to the registry, and returns the body of its response.
+fn ask(broker: &Broker, request: &str, body: &str) -> Value {
     let (mut socket, mut reply) = (TcpStream::connect(url_of(broker)).unwrap(), String::new());
-    write!(socket, "GET /subjects/{subject}/versions/1 HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
-        .unwrap();
+    let headers = format!("host: localhost\r\nconnection: close\r\ncontent-length: {}", body.len());
+    write!(socket, "{request} HTTP/1.1\r\n{headers}\r\ncontent-type: application/json\r\n\r\n{body}").unwrap();
     socket.read_to_string(&mut reply).unwrap();
-    let version: Value = serde_json::from_str(reply.split_once("\r\n\r\n").unwrap().1).unwrap();
+    serde_json::from_str(reply.split_once("\r\n\r\n").unwrap().1).unwrap()
+}
+
+fn guid_of(broker: &Broker, subject: &str) -> [u8; 16] {
+    let version = ask(broker, &format!("GET /subjects/{subject}/versions/1"), "");
     u128::from_str_radix(&version["guid"].as_str().unwrap().replace('-', ""), 16).unwrap().to_be_bytes()
 }
 
@@ -286,4 +291,60 @@ fn the_context_of_a_topic_applies_to_users_who_may_not_read_its_settings() {
     broker.feed(&words("produce t --encode"), "{\"count\":7}\n");
     home.says(&format!("consume t -e --decode {ann}"), 0, "{\"count\":7}");
     home.says(&format!("config get topic t {ann}"), 1, "TOPIC_AUTHORIZATION_FAILED");
+}
+
+#[test]
+fn amounts_and_dates_are_written_read_and_filtered_as_people_write_them() {
+    let broker = start("schemas-logical");
+    let sum = r#"{"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}"#;
+    let day = r#"{"name":"day","type":{"type":"int","logicalType":"date"}}"#;
+    for topic in ["bills", "copy"] {
+        register(&broker, &format!("{topic}-value - --type avro"), &order(&[sum, day]));
+    }
+    let input = "{\"sum\":\"12.34\",\"day\":\"1970-01-03\"}\n{\"sum\":125.94,\"day\":3}\n";
+    broker.feed(&words("produce bills --encode"), input);
+    says(&broker, "produce bills --encode", r#"{"sum":"12","day":0}"#, 2, "--values readable");
+    says(&broker, "produce bills --encode", r#"{"sum":0.001,"day":0}"#, 2, "at sum: 0.001 has more decimal places");
+
+    let standard = broker.out(&words("consume bills -e --decode"));
+    assert_eq!(standard, "{\"sum\":\"\\u0004Ò\",\"day\":2}\n{\"sum\":\"\\u0031\\u0032\",\"day\":3}\n");
+    broker.feed(&words("produce copy --encode"), &standard);
+    let readable = "{\"sum\":12.34,\"day\":\"1970-01-03\"}\n{\"sum\":125.94,\"day\":\"1970-01-04\"}\n";
+    assert_eq!(broker.out(&words("consume copy -e --decode --values readable")), readable);
+    for filter in ["value.sum > 100", "value.day = 3", "value.day > '1970-01-03'", "125.94"] {
+        let found = broker.out(&["consume", "bills", "-e", "--decode", "-f", "%o", "--filter", filter]);
+        assert_eq!(found, "1", "{filter}");
+    }
+}
+
+#[test]
+fn formats_without_a_schema_are_decoded() {
+    let broker = Broker::start(&fresh("schemas-plain"), &[]);
+    broker.feed(&["produce", "counts", "-f", "%k{hex} %s{hex}\\n"], "000000000000002a 81a16e07\n");
+    let line = "consume counts -e --key-as long --value-as msgpack -f %k=%s --filter key=42";
+    assert_eq!(broker.out(&words(line)), r#"42={"n":7}"#);
+    says(&broker, "consume counts -e --key-as int -f %o", "", 1, "expected 4 bytes, but found 8");
+    broker.out(&words("group reset readers --topic counts --to-latest"));
+    let commit = broker.out(&words("consume __consumer_offsets -e --decode --filter key.topic='counts'"));
+    assert_eq!(serde_json::from_str::<Value>(&commit).unwrap()["offset"], 1);
+}
+
+#[test]
+fn an_import_carries_aliases_policies_and_schemas_that_cannot_be_parsed() {
+    let (source, target) = (start("schemas-odd-source"), start("schemas-odd-target"));
+    register(&source, "plain - --type avro", "\"long\"");
+    assert_eq!(listed(&source, "schema alias", "other --set plain")["subject"], "plain");
+    says(&source, "schema alias typo --set plian", "", 1, "not found");
+    source.out(&words("schema compatibility plain --policy lenient"));
+    source.out(&words("schema mode --set import --force"));
+    assert_eq!(ask(&source, "POST /subjects/odd/versions", r#"{"schema":"{ odd","id":9}"#)["id"], 9);
+
+    let import = format!("schema import --from {} --yes", url_of(&source));
+    says(&target, &import, "", 0, "warning: version 1 of subject odd cannot be parsed");
+    says(&target, &import, "", 0, "0 new versions, 2 present");
+    assert_eq!(ask(&target, "GET /schemas/ids/9", "")["schema"], "{ odd");
+    says(&target, "schema show odd", "", 0, "{ odd");
+    says(&target, "schema show other", "", 0, "long");
+    assert_eq!(ask(&target, "GET /config/plain", "")["compatibilityPolicy"], "LENIENT");
+    says(&target, "schema alias other --unset", "", 0, "other is no alias");
 }

@@ -68,6 +68,8 @@ pub(super) struct ShownSchema<'a> {
     deleted: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) max_id: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) aliases: Option<&'a Vec<String>>,
 }
 
 impl<'a> ShownSchema<'a> {
@@ -86,6 +88,7 @@ impl<'a> ShownSchema<'a> {
             schema: &schema.text,
             deleted: false,
             max_id: None,
+            aliases: None,
         }
     }
 

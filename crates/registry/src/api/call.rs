@@ -68,6 +68,7 @@ pub(crate) enum TextForm {
 /// an answer and are not supported are refused. Unknown ones are ignored.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct RegistryQuery {
+    pub(crate) aliases: bool,
     pub(crate) deleted: bool,
     pub(crate) deleted_only: bool,
     pub(crate) default_to_global: bool,
@@ -110,7 +111,7 @@ impl RegistryQuery {
                 "verbose" => query.verbose = is_set,
                 "format" => query.form = text_form(&value)?,
                 "referenceFormat" if value.eq_ignore_ascii_case("qualified") => query.qualifies_references = true,
-                "aliases" if is_set => return Err(unsupported(name, &value)),
+                "aliases" => query.aliases = is_set,
                 "referenceFormat" | "findTags" | "ruleType" if !value.is_empty() => {
                     return Err(unsupported(name, &value));
                 }

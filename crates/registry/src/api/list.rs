@@ -1,7 +1,7 @@
 //! Handles the requests that list all subjects. They read the state in steps, between which other
 //! tasks run, and write their JSON on the thread pool.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::rc::Rc;
 
@@ -122,8 +122,20 @@ pub(super) async fn schemas(session: &RegistrySession, query: &RegistryQuery) ->
     };
     scan(session, query.subject_prefix.as_deref().unwrap_or_default(), Operation::Read, &mut visit).await?;
     let versions = page.into_items()?;
+    let mut aliases = BTreeMap::<String, Vec<String>>::new();
+    if query.aliases {
+        session.look(|state| {
+            let visible = state.aliases().filter(|(_, alias)| session.allows(Operation::Describe, alias));
+            visible.for_each(|(subject, alias)| aliases.entry(subject).or_default().push(alias.to_owned()));
+        })?;
+    }
     let show = move || {
-        to_json(&Vec::from_iter(versions.iter().map(|(name, number, it)| ShownSchema::of_version(name, *number, it))))
+        let shown = versions.iter().map(|(name, number, it)| {
+            let mut shown = ShownSchema::of_version(name, *number, it);
+            shown.aliases = aliases.get(name);
+            shown
+        });
+        to_json(&Vec::from_iter(shown))
     };
     Ok(session.worker.run(show).await)
 }

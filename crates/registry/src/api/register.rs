@@ -1,9 +1,10 @@
 //! Handles the requests that bring a schema: to register it, to look it up, and to compare it.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use ailurus_rt::log_excerpt;
-use ailurus_schema::{CompatibilityPolicy, Schema, SchemaError, SchemaFormat};
+use ailurus_schema::{CompatibilityPolicy, Schema, SchemaFormat};
 use bytes::Bytes;
 use serde_json::json;
 
@@ -241,9 +242,14 @@ async fn problems(
     })?;
     for (number, schema) in earlier.into_iter().take(level.versions_compared()) {
         let new = new.clone();
-        let problems = session
-            .with_parsed(context_of(subject), schema, move |old, _| between(&new, old, number, level, policy))
-            .await?;
+        let compare = move |old: Result<Schema, _>, _: &StoredSchema| match old {
+            Ok(old) => between(&new, &old, number, level, policy),
+            Err(error) => incomparable(number, &error),
+        };
+        let problems = match session.with_parsed(context_of(subject), schema, compare).await {
+            Err(RegistryError::Refused(refusal)) => incomparable(number, &refusal.message),
+            outcome => outcome?,
+        };
         if !problems.is_empty() {
             return Ok(problems);
         }
@@ -251,23 +257,21 @@ async fn problems(
     Ok(Vec::new())
 }
 
+fn incomparable(number: i32, why: &dyn Display) -> Vec<String> {
+    vec![format!(
+        "Version {number} cannot be compared, because it is invalid: {why}. The level NONE skips the comparison."
+    )]
+}
+
 /// Returns why `new` does not fit `old`, which is the version `number`.
 fn between(
     new: &Schema,
-    old: Result<Schema, SchemaError>,
+    old: &Schema,
     number: i32,
     level: CompatibilityLevel,
     policy: CompatibilityPolicy,
 ) -> Vec<String> {
-    let old = match old {
-        Ok(old) => old,
-        Err(error) => {
-            return vec![format!(
-                "Version {number} cannot be compared, because it is invalid: {error}. The level NONE skips the comparison."
-            )];
-        }
-    };
-    let backward = level.is_backward().then(|| new.problems_reading_by(&old, policy)).into_iter().flatten();
+    let backward = level.is_backward().then(|| new.problems_reading_by(old, policy)).into_iter().flatten();
     let forward = level.is_forward().then(|| old.problems_reading_by(new, policy)).into_iter().flatten();
     let backward = backward.map(|reason| format!("The new schema cannot read the data of version {number}: {reason}"));
     backward

@@ -304,6 +304,12 @@ impl RegistryState {
         Some(qualified(context_of(subject), alias))
     }
 
+    /// Iterates over the aliases, each after the subject for which it stands.
+    pub(crate) fn aliases(&self) -> impl Iterator<Item = (String, &str)> {
+        let aliases = self.configs.iter().filter(|(_, config)| config.alias().is_some());
+        aliases.filter_map(|(name, _)| Some((self.alias_target(name)?, name.as_str())))
+    }
+
     /// Returns the mode that is set for exactly this subject.
     pub(crate) fn own_mode(&self, subject: &str) -> Option<RegistryMode> {
         self.modes.get(subject).copied()

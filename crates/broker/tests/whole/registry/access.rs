@@ -67,6 +67,20 @@ fn each_route_needs_one_of_its_rights() {
 }
 
 #[test]
+fn an_alias_gives_no_right_on_its_subject() {
+    with_settings(SECURED, async |broker| {
+        let user = User::with(broker, "u", &[(All, ResourceType::Subject, "own")]).await;
+        register(&client_of("localhost"), "secret", &record("a")).await;
+        assert_eq!(call_as(&user, "PUT /config/own", &json!({ "alias": "secret" })).await.0, 200);
+        for request in ["GET /subjects/own/versions/1", "POST /subjects/own/versions", "DELETE /subjects/own"] {
+            assert_eq!(call_as(&user, request, &json!({ "schema": record("b") })).await.0, 403, "{request}");
+        }
+        user.grant(Read, ResourceType::Subject, "secret").await;
+        assert_eq!(call_as(&user, "GET /subjects/own/versions/1", &Value::Null).await.1["subject"], "secret");
+    });
+}
+
+#[test]
 fn lists_and_references_show_only_what_a_user_may_see() {
     with_settings(SECURED, async |broker| {
         let user = User::with(broker, "u", &[(Write, ResourceType::Subject, "own")]).await;

@@ -69,6 +69,11 @@ fn modes_and_contexts_separate_imports() {
 }
 
 #[test]
+fn the_habits_of_another_registry_work() {
+    converse(include_str!("foreign.txt"));
+}
+
+#[test]
 fn limits_refuse_and_change_nothing() {
     with_settings(&[ON, ("registry.memory.bytes", "65536")], async |_| {
         let client = client_of("localhost");

@@ -38,6 +38,8 @@ pub(crate) enum SchemaCommand {
     Delete(change::DeleteSchemaArgs),
     /// Show or change which new versions are accepted.
     Compatibility(settings::CompatibilityArgs),
+    /// Show or change the subject for which a name stands.
+    Alias(settings::SubjectAliasArgs),
     /// Show or change whether schemas can be registered.
     Mode(settings::RegistryModeArgs),
     /// Copy another registry, with its ids and versions.
@@ -57,6 +59,7 @@ impl SchemaCommand {
             SchemaCommand::Diff(diff) => diff.run(session).await,
             SchemaCommand::Delete(delete) => delete.run(session).await,
             SchemaCommand::Compatibility(level) => level.run(session).await,
+            SchemaCommand::Alias(alias) => alias.run(session).await,
             SchemaCommand::Mode(mode) => mode.run(session).await,
             SchemaCommand::Import(import) => Box::pin(import.run(session)).await,
             SchemaCommand::TakeOver(take_over) => take_over.run(session).await,

@@ -1,7 +1,7 @@
-//! `ailurus schema compatibility`, `mode` and `take-over`.
+//! `ailurus schema compatibility`, `alias`, `mode` and `take-over`.
 
 use ailurus_client::admin::{ConfigUpdate, Resource};
-use ailurus_registry_client::RegistrySetting;
+use ailurus_registry_client::{RegistrySetting, SoftDeleted, context_of, qualified};
 use clap::Args;
 use serde_json::json;
 
@@ -9,11 +9,12 @@ use crate::args::registry::RegistryFlags;
 use crate::args::subjects::parse_subject;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
-use crate::output::report::Section;
+use crate::output::report::{Section, tell};
 use crate::session::Session;
 
 const LEVELS: [&str; 7] =
     ["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"];
+const POLICIES: [&str; 2] = ["STRICT", "LENIENT"];
 const MODES: [&str; 3] = ["READWRITE", "READONLY", "IMPORT"];
 
 /// The topic in which a registry keeps its state.
@@ -33,8 +34,29 @@ pub(crate) struct CompatibilityArgs {
     /// The new level: none, backward, forward or full; the last three also with -transitive.
     #[arg(long, value_name = "LEVEL", value_parser = |text: &str| one_of(&LEVELS, text))]
     set: Option<String>,
+    /// The new policy for JSON Schema: strict, or lenient, which lets open objects gain properties.
+    #[arg(long, value_name = "POLICY", value_parser = |text: &str| one_of(&POLICIES, text))]
+    policy: Option<String>,
     /// Let the subject follow the registry again.
-    #[arg(long, requires = "subject", conflicts_with = "set")]
+    #[arg(long, requires = "subject", conflicts_with_all = ["set", "policy"])]
+    unset: bool,
+    #[command(flatten)]
+    registry: RegistryFlags,
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = "Examples:\n  \
+    ailurus schema alias orders-eu-value --set orders-value\n  \
+    ailurus schema alias orders-eu-value --unset")]
+pub(crate) struct SubjectAliasArgs {
+    /// The name that stands for another subject.
+    #[arg(value_parser = parse_subject)]
+    name: String,
+    /// The subject for which it stands.
+    #[arg(long, value_name = "SUBJECT", value_parser = parse_subject)]
+    set: Option<String>,
+    /// Make the name an ordinary subject again.
+    #[arg(long, conflicts_with = "set")]
     unset: bool,
     #[command(flatten)]
     registry: RegistryFlags,
@@ -96,9 +118,34 @@ struct SettingRequest {
 
 impl CompatibilityArgs {
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
-        let CompatibilityArgs { subject, set, unset, registry } = self;
+        let CompatibilityArgs { subject, set, policy, unset, registry } = self;
+        if let Some(policy) = policy {
+            registry.open(session)?.set(RegistrySetting::Policy, subject.as_deref(), &policy, false).await?;
+            tell(&format!("the policy for JSON Schema is {policy}"));
+        }
         let setting = RegistrySetting::Compatibility;
         SettingRequest { setting, subject, set, is_forced: false, unset }.run(session, &registry).await
+    }
+}
+
+impl SubjectAliasArgs {
+    pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        let (registry, name) = (self.registry.open(session)?, &self.name);
+        if let Some(subject) = &self.set {
+            registry.stored(&qualified(context_of(name), subject), None).await?;
+            if registry.subjects(name, SoftDeleted::Hidden).await?.contains(name) {
+                tell(&format!("warning: the versions of subject {name} are hidden until `--unset`"));
+            }
+        }
+        let before = registry.own(RegistrySetting::Alias, name).await?.filter(|subject| !subject.is_empty());
+        let subject = if self.unset { None } else { self.set.or(before.clone()) };
+        if subject != before {
+            registry.set(RegistrySetting::Alias, Some(name), subject.as_deref().unwrap_or_default(), false).await?;
+        }
+        let line = subject
+            .as_ref()
+            .map_or(format!("{name} is no alias"), |subject| format!("{name} stands for subject {subject}"));
+        session.output.show(&json!({ "alias": name, "subject": subject }), &[Section::line(line)])
     }
 }
 

@@ -67,9 +67,16 @@ impl ImportRegistryArgs {
         let contents = RegistryContents::read(&source, Vec::new(), bar).await.map_err(|it| it.about("the origin"))?;
         let import = RegistryImport { source, target, contents, output };
         let mut plan = import.plan().await?;
-        if !self.registry.is_given() {
-            import.check_texts(&mut plan).await?;
+        let mut unparsed = std::mem::take(&mut plan.broken);
+        if self.registry.is_given() {
+            plan.conflicts.append(&mut unparsed);
+        } else {
+            unparsed.extend(import.unparsed(&plan).await?);
         }
+        let unparsed = Vec::from_iter(
+            unparsed.iter().map(|it| format!("{it}; it is served as it is, but decodes no record here")),
+        );
+        plan.warnings.extend(unparsed.iter().cloned());
         if !plan.conflicts.is_empty() {
             show(output, &plan, &plan.warnings, "has not begun", self.consent.dry_run)?;
             return Err(refusal(&plan));
@@ -91,7 +98,7 @@ impl ImportRegistryArgs {
         {
             return Err(CommandError::refused(format!("after the import, the target still differs: {difference}")));
         }
-        show(output, &plan, &rest.warnings, "is complete and verified", false)
+        show(output, &plan, &[rest.warnings, unparsed].concat(), "is complete and verified", false)
     }
 }
 
@@ -99,7 +106,9 @@ impl RegistryImport {
     /// Reads the target, and returns what it lacks.
     async fn plan(&self) -> Result<ImportPlan, CommandError> {
         let bar = self.output.progress(ProgressUnit::Steps { total: None, unit: "versions read from the target" });
-        let there = RegistryContents::read(&self.target, self.contents.levels.keys().collect(), bar).await?;
+        let there =
+            RegistryContents::read(&self.target, self.contents.settings.keys().flat_map(|it| &it.0).collect(), bar)
+                .await?;
         let mut plan = ImportPlan::new(&self.contents, &there);
         for (own, other) in with_same_id(&self.contents, &there) {
             if !self.is_same_schema(own, other).await? {
@@ -111,18 +120,21 @@ impl RegistryImport {
         Ok(plan)
     }
 
-    /// Adds the schemas that the brokers' registry would refuse to the conflicts.
-    async fn check_texts(&self, plan: &mut ImportPlan) -> Result<(), RegistryFailure> {
+    /// Returns a sentence for each new version that the brokers cannot parse.
+    async fn unparsed(&self, plan: &ImportPlan) -> Result<Vec<String>, RegistryFailure> {
+        let mut sentences = Vec::new();
         for step in &plan.steps {
-            let ImportStep::Add(name) = step else { continue };
-            match self.source.parse(context_of(&name.0), &self.contents.versions[name].stored.source).await {
-                Err(RegistryFailure::Unusable(why)) => plan.conflicts.push(format!("cannot {}: {why}", step.shown())),
+            let ImportStep::Add(name @ (subject, version)) = step else { continue };
+            match self.source.parse(context_of(subject), &self.contents.versions[name].stored.source).await {
+                Err(RegistryFailure::Unusable(why)) => {
+                    sentences.push(format!("version {version} of subject {subject} cannot be parsed: {why}"));
+                }
                 Err(failure) if !failure.is_of_one_schema() => return Err(failure),
                 // A reference that the source lacks may be in the target.
                 _ => {}
             }
         }
-        Ok(())
+        Ok(sentences)
     }
 
     /// Registries print a schema in different ways, so texts that differ are parsed.
@@ -138,10 +150,11 @@ impl RegistryImport {
         }
         let mut texts = Vec::new();
         for version in [own, other] {
-            let parsed = self.source.parse(context_of(&own.subject), &version.source).await;
-            texts.push(
-                parsed.map_err(|it| it.about(&format!("comparing the schemas with the id {}", own.id)))?.identity(),
-            );
+            match self.source.parse(context_of(&own.subject), &version.source).await {
+                Ok(parsed) => texts.push(parsed.identity()),
+                Err(RegistryFailure::Unusable(_)) => return Ok(false),
+                Err(failure) => return Err(failure.about(&format!("comparing the schemas with the id {}", own.id))),
+            }
         }
         Ok(texts[0] == texts[1])
     }
@@ -196,8 +209,8 @@ impl RegistryImport {
                 }
             }
             ImportStep::Delete((subject, version)) => self.target.delete(subject, Some(*version), false).await,
-            ImportStep::SetLevel(subject, level) => {
-                self.target.set(RegistrySetting::Compatibility, subject.as_deref(), level, false).await
+            ImportStep::Set(subject, setting, value) => {
+                self.target.set(*setting, subject.as_deref(), value, false).await
             }
             ImportStep::Reserve(context, id) => {
                 let subject = placeholder(context, *id);
@@ -243,6 +256,8 @@ struct SubjectChanges<'a> {
     added: Vec<i32>,
     deleted: Vec<i32>,
     level: Option<&'a str>,
+    policy: Option<&'a str>,
+    alias: Option<&'a str>,
 }
 
 fn by_subject(plan: &ImportPlan) -> BTreeMap<Option<&str>, SubjectChanges<'_>> {
@@ -252,7 +267,9 @@ fn by_subject(plan: &ImportPlan) -> BTreeMap<Option<&str>, SubjectChanges<'_>> {
         match step {
             ImportStep::Add((_, version)) => changes.added.push(*version),
             ImportStep::Delete((_, version)) => changes.deleted.push(*version),
-            ImportStep::SetLevel(_, level) => changes.level = Some(level),
+            ImportStep::Set(_, RegistrySetting::Policy, policy) => changes.policy = Some(policy),
+            ImportStep::Set(_, RegistrySetting::Alias, alias) => changes.alias = Some(alias),
+            ImportStep::Set(_, _, level) => changes.level = Some(level),
             ImportStep::Reserve(..) => {}
         }
     }
@@ -262,9 +279,12 @@ fn by_subject(plan: &ImportPlan) -> BTreeMap<Option<&str>, SubjectChanges<'_>> {
 fn table(plan: &ImportPlan) -> Section {
     let row = |(subject, changes): (Option<&str>, SubjectChanges)| {
         let (added, deleted) = (changes.added.len().to_string(), changes.deleted.len().to_string());
-        vec![subject.unwrap_or("(the registry)").to_owned(), added, deleted, changes.level.unwrap_or("-").to_owned()]
+        let alias = changes.alias.map(|alias| format!("alias of {alias}"));
+        let settings = Vec::from_iter([changes.level, changes.policy, alias.as_deref()].into_iter().flatten());
+        let settings = if settings.is_empty() { "-".to_owned() } else { settings.join(", ") };
+        vec![subject.unwrap_or("(the registry)").to_owned(), added, deleted, settings]
     };
-    let headings = vec!["SUBJECT", "#NEW VERSIONS", "#SOFT DELETIONS", "NEW LEVEL"];
+    let headings = vec!["SUBJECT", "#NEW VERSIONS", "#SOFT DELETIONS", "NEW SETTINGS"];
     Section::Table { headings, rows: by_subject(plan).into_iter().map(row).collect() }
 }
 
@@ -276,7 +296,12 @@ fn show(
     state: &str,
     dry_run: bool,
 ) -> Result<(), CommandError> {
-    let change = |(subject, it): (Option<&str>, SubjectChanges)| json!({ "subject": subject, "added": it.added, "deleted": it.deleted, "compatibility": it.level });
+    let change = |(subject, it): (Option<&str>, SubjectChanges)| {
+        json!({
+            "subject": subject, "added": it.added, "deleted": it.deleted, "compatibility": it.level,
+            "policy": it.policy, "alias": it.alias,
+        })
+    };
     let json = json!({
         "changes": Vec::from_iter(by_subject(plan).into_iter().map(change)), "present": plan.present,
         "conflicts": plan.conflicts, "warnings": warnings, "dry_run": dry_run,

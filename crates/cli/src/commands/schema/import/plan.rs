@@ -1,16 +1,16 @@
 //! Decides what an import changes, from the contents of both registries.
 //!
-//! Invariant: no step replaces a version, an id or a level that the target has. The plan for a
+//! Invariant: no step replaces a version, an id or a setting that the target has. The plan for a
 //! target that has received some of the steps consists of the others, so an import can be repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ailurus_registry_client::{RegisteredVersion, context_of, qualified};
+use ailurus_registry_client::{RegisteredVersion, RegistrySetting, context_of, qualified};
 
 use super::contents::{ListedVersion, RegistryContents, VersionPlace};
 
-/// The level of a registry in which none was set.
-const LEVEL_DEFAULT: &str = "BACKWARD";
+/// The level and the policy of a registry in which none was set.
+const DEFAULTS: [&str; 2] = ["BACKWARD", "STRICT"];
 
 /// One change of the target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,8 +18,8 @@ pub(super) enum ImportStep {
     Add(VersionPlace),
     /// A soft deletion.
     Delete(VersionPlace),
-    /// The level of a subject, a context, or with `None` of the whole registry.
-    SetLevel(Option<String>, String),
+    /// A setting of a subject, a context, or with `None` of the whole registry.
+    Set(Option<String>, RegistrySetting, String),
     /// Uses up an id that a context of the source has deleted, because old records may have it.
     Reserve(String, i32),
 }
@@ -33,6 +33,8 @@ pub(super) struct ImportPlan {
     pub(super) present: usize,
     /// The reasons why the import is impossible.
     pub(super) conflicts: Vec<String>,
+    /// The versions whose references cannot be followed. Only the brokers' registry stores those.
+    pub(super) broken: Vec<String>,
     /// The differences that remain after the import.
     pub(super) warnings: Vec<String>,
 }
@@ -63,12 +65,18 @@ pub(super) fn referenced(version: &RegisteredVersion) -> impl Iterator<Item = Ve
 impl ImportPlan {
     /// Compares the contents. The caller compares the schemas of [`with_same_id`].
     pub(super) fn new(source: &RegistryContents, target: &RegistryContents) -> ImportPlan {
-        let mut plan = ImportPlan::default();
+        let mut plan = ImportPlan { warnings: source.left_out.clone(), ..ImportPlan::default() };
         let needed = BTreeSet::from_iter(source.versions.values().flat_map(|listed| referenced(&listed.stored)));
         let mut last_deletions = Vec::new();
         for name in plan.in_order(source, target) {
             let (listed, there) = (&source.versions[name], target.versions.get(name));
             match there {
+                None if let Some(other) = target.alias_target(&name.0) => {
+                    plan.conflicts.push(format!(
+                        "{} has no place: in the target, the subject is an alias of {other}",
+                        shown(name)
+                    ));
+                }
                 None => plan.steps.push(ImportStep::Add(name.clone())),
                 Some(there) => plan.compare(listed, there),
             }
@@ -79,7 +87,7 @@ impl ImportPlan {
             }
         }
         plan.steps.extend(last_deletions.into_iter().rev());
-        plan.add_levels(source, target);
+        plan.add_settings(source, target);
         let listed = source.highest_listed_ids();
         for (context, id) in &source.highest_ids {
             let is_free = *id > listed[&**context] && target.highest_ids.get(context).is_none_or(|there| there < id);
@@ -99,7 +107,7 @@ impl ImportPlan {
                 match names.binary_search(&&other) {
                     Ok(found) => before.push(found),
                     Err(_) if target.versions.contains_key(&other) => {}
-                    Err(_) => self.conflicts.push(format!("{} refers to the missing {}", shown(name), shown(&other))),
+                    Err(_) => self.broken.push(format!("{} refers to the missing {}", shown(name), shown(&other))),
                 }
             }
             waits[index] = before.len();
@@ -114,8 +122,10 @@ impl ImportPlan {
                 ready.extend((waits[*follower] == 0).then_some(*follower));
             }
         }
-        let stuck = waits.iter().position(|count| *count > 0);
-        self.conflicts.extend(stuck.map(|index| format!("the references of {} lead in a circle", shown(names[index]))));
+        let stuck = (0..names.len()).filter(|index| waits[*index] > 0).map(|index| names[index]);
+        self.broken
+            .extend(stuck.clone().next().map(|name| format!("the references of {} lead in a circle", shown(name))));
+        order.extend(stuck);
         order
     }
 
@@ -134,24 +144,32 @@ impl ImportPlan {
         }
     }
 
-    fn add_levels(&mut self, source: &RegistryContents, target: &RegistryContents) {
-        let mut keep = |owner: String, kept: &str, level: &str| {
-            self.warnings.push(format!("{owner} keeps its level {kept}, although the origin has {level}"));
-        };
-        for (name, level) in &source.levels {
-            match target.levels.get(name) {
-                None => self.steps.push(ImportStep::SetLevel(Some(name.clone()), level.clone())),
-                Some(kept) if kept != level => keep(format!("subject {name}"), kept, level),
-                Some(_) => {}
+    fn add_settings(&mut self, source: &RegistryContents, target: &RegistryContents) {
+        // A setting of the registry also applies to the target's own subjects.
+        let has_no_others = target.versions.keys().all(|it| source.versions.contains_key(it));
+        for (key @ (owner, setting), value) in &source.settings {
+            let kept = target.settings.get(key).map(String::as_str);
+            let is_free = match owner {
+                None => has_no_others && kept.is_none_or(|kept| DEFAULTS.contains(&kept)),
+                Some(name) if *setting == RegistrySetting::Alias => {
+                    kept.is_none() && target.versions.range((name.clone(), 0)..).next().is_none_or(|it| it.0.0 != *name)
+                }
+                Some(_) => kept.is_none(),
+            };
+            if kept == Some(value) || (kept.is_none() && owner.is_none() && DEFAULTS.contains(&value.as_str())) {
+                continue;
             }
-        }
-        // The level of the registry also applies to the target's own subjects.
-        let is_unused =
-            target.level == LEVEL_DEFAULT && target.versions.keys().all(|it| source.versions.contains_key(it));
-        match target.level == source.level {
-            true => {}
-            false if is_unused => self.steps.push(ImportStep::SetLevel(None, source.level.clone())),
-            false => keep("the target".to_owned(), &target.level, &source.level),
+            let (name, kept) = (setting_name(*setting), kept.map_or(String::new(), |kept| format!(" {kept}")));
+            match (is_free, owner) {
+                (true, _) => self.steps.push(ImportStep::Set(owner.clone(), *setting, value.clone())),
+                (false, None) => {
+                    self.warnings.push(format!("the target keeps its {name}{kept}, although the origin has {value}"))
+                }
+                (false, Some(subject)) => {
+                    self.warnings
+                        .push(format!("subject {subject} keeps its {name}{kept}, although the origin has {value}"));
+                }
+            }
         }
     }
 }
@@ -161,7 +179,7 @@ impl ImportStep {
     pub(super) fn subject(&self) -> Option<&str> {
         match self {
             ImportStep::Add((subject, _)) | ImportStep::Delete((subject, _)) => Some(subject),
-            ImportStep::SetLevel(subject, _) => subject.as_deref(),
+            ImportStep::Set(subject, ..) => subject.as_deref(),
             ImportStep::Reserve(context, _) => Some(&**context).filter(|context| !context.is_empty()),
         }
     }
@@ -172,10 +190,23 @@ impl ImportStep {
             ImportStep::Add(name) => format!("add {}", shown(name)),
             ImportStep::Delete(name) => format!("delete {}", shown(name)),
             ImportStep::Reserve(context, id) => format!("reserve the id {context}{id}"),
-            ImportStep::SetLevel(subject, level) => {
-                format!("set the level of {} to {level}", subject.as_deref().unwrap_or("the registry"))
+            ImportStep::Set(subject, setting, value) => {
+                format!(
+                    "set the {} of {} to {value}",
+                    setting_name(*setting),
+                    subject.as_deref().unwrap_or("the registry")
+                )
             }
         }
+    }
+}
+
+fn setting_name(setting: RegistrySetting) -> &'static str {
+    match setting {
+        RegistrySetting::Compatibility => "level",
+        RegistrySetting::Mode => "mode",
+        RegistrySetting::Policy => "policy",
+        RegistrySetting::Alias => "alias",
     }
 }
 
@@ -210,8 +241,11 @@ mod tests {
 
     fn planned(source: &str, target: &str) -> String {
         let plan = ImportPlan::new(&contents(source), &contents(target));
-        let lines =
-            if plan.conflicts.is_empty() { plan.steps.iter().map(ImportStep::shown).collect() } else { plan.conflicts };
+        let lines = if plan.conflicts.is_empty() {
+            plan.steps.iter().map(ImportStep::shown).chain(plan.broken).collect()
+        } else {
+            plan.conflicts
+        };
         lines.join(", ").replace("version ", "").replace(" of subject ", "")
     }
 
@@ -235,8 +269,8 @@ mod tests {
             ("-a1=1", "-a1=1", ""),
             ("a1=1", "-a1=1", "1a is deleted only in the target"),
             ("a1=1", "a1=2", "1a has the id 1, but 2 in the target"),
-            ("a1=1>b1", "", "1a refers to the missing 1b"),
-            ("a1=1>b1 b1=2>a1", "", "the references of 1a lead in a circle"),
+            ("a1=1>b1", "", "add 1a, 1a refers to the missing 1b"),
+            ("a1=1>b1 b1=2>a1", "", "add 1a, add 1b, the references of 1a lead in a circle"),
         ] {
             assert_eq!(planned(source, target), expected, "{source} into {target}");
         }

@@ -121,3 +121,31 @@ fn a_record_that_is_too_large_leaves_the_rest_of_its_batch_readable() {
     let accepted = [1, 3, 4, 5].map(|offset| json!({ "topic": "t", "partition": 0, "offset": offset }));
     proxy.post("/share-groups/q/members/a/acknowledge", &json!({ "records": accepted })).ok();
 }
+
+#[test]
+fn logical_types_are_written_and_read_in_both_notations() {
+    let (_broker, mut proxy) = start("notations", "");
+    let decimal = json!({ "type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2 });
+    let day = json!({ "type": "int", "logicalType": "date" });
+    let fields = json!([{ "name": "total", "type": decimal }, { "name": "day", "type": day }]);
+    let schema = json!({ "type": "record", "name": "Order", "fields": fields }).to_string();
+    let mut post = |path: &str, total: Value, day: Value| {
+        let records = json!([{ "value": { "total": total, "day": day } }]);
+        proxy.produce(path, "avro", &json!({ "value_schema": schema, "records": records }))
+    };
+    post("t", json!("202.99"), json!("1970-01-02")).ok();
+    post("t", json!("OK"), json!(1)).ok();
+    post("t?values=readable", json!("12"), json!(1)).ok();
+    assert_eq!(post("t", json!("12"), json!(1)).error().0, 422);
+    assert_eq!(post("t", json!(1.234), json!(1)).error().0, 422);
+    assert_eq!(post("t", json!(1), json!("2026-02-30")).error().0, 422);
+    assert_eq!(post("t?values=nice", json!(1), json!(1)).error().0, 400);
+
+    let mut read = |query: &str| {
+        let page = proxy.get(&format!("/topics/t/partitions/0/records?offset=0&format=avro{query}")).ok();
+        column(page["records"].as_array().unwrap(), "value")
+    };
+    let orders = |totals: [Value; 3], day: Value| json!(totals.map(|total| json!({ "total": total, "day": day })));
+    assert_eq!(read(""), orders([json!("OK"), json!("OK"), json!("\u{4}\u{b0}")], json!(1)));
+    assert_eq!(read("&values=readable"), orders([json!(202.99), json!(202.99), json!(12.0)], json!("1970-01-02")));
+}

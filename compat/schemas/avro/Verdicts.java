@@ -1,8 +1,12 @@
+import com.fasterxml.jackson.databind.JsonNode;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.PrintWriter;
+import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.Set;
 import org.apache.avro.Schema;
 import org.apache.avro.SchemaCompatibility;
 
@@ -13,13 +17,15 @@ import org.apache.avro.SchemaCompatibility;
  * read the writer's data, and the writer's schema as Avro prints it. Tabs separate the columns.
  */
 public final class Verdicts {
-    public static void main(String[] arguments) throws IOException {
+    public static void main(String[] arguments) throws IOException, ReflectiveOperationException {
         try (BufferedReader input = Files.newBufferedReader(Path.of(arguments[0]));
                 PrintWriter output = new PrintWriter(Files.newBufferedWriter(Path.of(arguments[1])))) {
             for (String line = input.readLine(); line != null; line = input.readLine()) {
                 String[] texts = line.split("\t");
+                Schema reader = parse(texts[0]);
                 Schema writer = parse(texts[1]);
-                output.println(canRead(parse(texts[0]), writer) + "\t" + writer);
+                dropInvalidDefaults(reader, new HashSet<>());
+                output.println(canRead(reader, writer) + "\t" + writer);
             }
         }
     }
@@ -27,6 +33,46 @@ public final class Verdicts {
     /** Defaults are not checked, as in Confluent's registry. */
     private static Schema parse(String text) {
         return new Schema.Parser().setValidateDefaults(false).parse(text);
+    }
+
+    /** Avro's verdict would rely on these defaults, but its readers fail on them. */
+    private static void dropInvalidDefaults(Schema schema, Set<String> seen) throws ReflectiveOperationException {
+        switch (schema.getType()) {
+            case ARRAY -> dropInvalidDefaults(schema.getElementType(), seen);
+            case MAP -> dropInvalidDefaults(schema.getValueType(), seen);
+            case UNION -> {
+                for (Schema branch : schema.getTypes()) {
+                    dropInvalidDefaults(branch, seen);
+                }
+            }
+            case RECORD -> {
+                if (!seen.add(schema.getFullName())) {
+                    return;
+                }
+                Field stored = Schema.Field.class.getDeclaredField("defaultValue");
+                stored.setAccessible(true);
+                for (Schema.Field field : schema.getFields()) {
+                    dropInvalidDefaults(field.schema(), seen);
+                    if (!isValid(field.schema(), (JsonNode) stored.get(field))) {
+                        stored.set(field, null);
+                    }
+                }
+            }
+            default -> { }
+        }
+    }
+
+    /** Avro's check passes any text for an enum, and does not end for a default that contains itself. */
+    private static boolean isValid(Schema schema, JsonNode value) {
+        try {
+            return value != null && switch (schema.getType()) {
+                case ENUM -> value.isTextual() && schema.hasEnumSymbol(value.textValue());
+                case UNION -> schema.getTypes().stream().anyMatch(branch -> isValid(branch, value));
+                default -> schema.isValidDefault(value);
+            };
+        } catch (StackOverflowError endless) {
+            return false;
+        }
     }
 
     /** Returns "true", "false", or "none" if Avro gives no verdict. */

@@ -1,14 +1,19 @@
 //! The command line as clap parses it. Each family of commands has its own module.
 
+use std::ffi::OsString;
+
 use ailurus_base::text::{escaped, needs_escape};
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use crate::args::flags::Global;
 use crate::commands::cluster::balance;
+use crate::commands::start::redpanda::RedpandaStart;
 use crate::commands::{
     acl, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, mirror, pages, partition, probe,
     produce, profile, quota, role, schema, security, start, storage, topic, transaction, user,
 };
+use crate::habits;
+use crate::output::report::tell;
 use crate::version::RELEASE;
 
 /// An event-streaming broker that Kafka clients can use, and a command line for any Kafka broker.
@@ -35,17 +40,54 @@ pub(crate) struct Cli {
 impl Cli {
     /// Parses the arguments of the process, or ends it with the help or an error.
     pub(crate) fn from_arguments() -> Cli {
-        Cli::try_parse().unwrap_or_else(|error| {
-            let words: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
-            if !error.use_stderr() || !words.iter().any(|word| word.contains(needs_escape)) {
-                error.exit();
-            }
-            // clap quotes arguments as they are, so its message is made from escaped arguments.
-            let again = Cli::try_parse_from(words.iter().map(|word| escaped(word).into_owned())).err();
-            let brief = || clap::Error::raw(error.kind(), "an argument contains a control character\n");
-            again.filter(|again| again.kind() == error.kind()).unwrap_or_else(brief).exit()
-        })
+        let mut words: Vec<OsString> = std::env::args_os().collect();
+        let texts: Option<Vec<String>> = words.iter().skip(1).map(|word| Some(word.to_str()?.to_owned())).collect();
+        let redpanda = RedpandaStart::translate(&texts.unwrap_or_default()).unwrap_or_else(|error| {
+            tell(&error);
+            std::process::exit(error.reason() as i32)
+        });
+        if let Some(start) = &redpanda {
+            words.splice(1.., start.words.iter().map(OsString::from));
+        }
+        let mut cli = Cli::from_words(&words).unwrap_or_else(|error| refuse(&words, &error));
+        if let (CliCommand::Start(start), Some(redpanda)) = (&mut cli.command, redpanda) {
+            start.take_over_from(&redpanda);
+        }
+        cli
     }
+
+    fn from_words(words: &[OsString]) -> Result<Cli, clap::Error> {
+        let matches = Cli::command().try_get_matches_from(words)?;
+        let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut Cli::command()))?;
+        cli.global.note_timeout(&matches);
+        Ok(cli)
+    }
+}
+
+/// Ends the process with the help, or with the reason why `words` are no command.
+fn refuse(words: &[OsString], error: &clap::Error) -> ! {
+    if !error.use_stderr() {
+        error.exit();
+    }
+    let words: Vec<String> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
+    if words.iter().any(|word| word.contains(needs_escape)) {
+        // clap quotes arguments as they are, so its message is made from escaped arguments.
+        let again = Cli::try_parse_from(words.iter().map(|word| escaped(word).into_owned())).err();
+        let brief = || clap::Error::raw(error.kind(), "an argument contains a control character\n");
+        again.filter(|again| again.kind() == error.kind()).unwrap_or_else(brief).exit()
+    }
+    let Some(lines) = with_tips(words.get(1..).unwrap_or_default(), error) else { error.exit() };
+    lines.iter().for_each(tell);
+    std::process::exit(error.exit_code())
+}
+
+/// Returns the lines of an error for arguments that follow another tool's habit. They lack clap's
+/// own tip, which names a flag that only looks similar.
+fn with_tips(arguments: &[String], error: &clap::Error) -> Option<Vec<String>> {
+    let (tips, message) = (habits::tips(&Cli::command(), arguments, error), error.to_string());
+    let reason = message.lines().take_while(|line| !line.is_empty()).filter(|_| message.starts_with("error:"));
+    let lines = reason.map(str::to_owned).chain(tips.iter().map(|tip| format!("  tip: {tip}")));
+    (!tips.is_empty()).then(|| lines.collect())
 }
 
 /// The commands.
@@ -125,8 +167,6 @@ pub(crate) enum CliCommand {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
     use crate::output::report::OutputFormat;
 
@@ -209,6 +249,38 @@ mod tests {
         for command in commands {
             let parsed = Cli::try_parse_from(words(command));
             assert!(parsed.is_ok(), "{command}: {}", parsed.err().map(|error| error.to_string()).unwrap_or_default());
+        }
+    }
+
+    #[test]
+    fn habits_of_other_tools_get_a_tip() {
+        let cases = include_str!("habits/cases.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+        let mut wrong = Vec::new();
+        for (line, expected) in cases.map(|case| case.split_once(" =>").unwrap()) {
+            let typed = words(&format!("ailurus {line}"));
+            let said = match Cli::try_parse_from(&typed) {
+                Ok(_) => "works".to_owned(),
+                Err(error) => with_tips(&typed[1..], &error).map_or("no tip".to_owned(), |lines| lines.join("\n")),
+            };
+            let is_right = match expected.trim().strip_prefix("ailurus ") {
+                Some(_) => said.ends_with(&format!("try:{expected}")),
+                None => said.contains(expected.trim()) && !said.contains("try:"),
+            };
+            wrong.extend((!is_right || said.contains("hunter2")).then(|| format!("{line}\n{said}")));
+        }
+        assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+    }
+
+    #[test]
+    fn only_a_timeout_that_is_given_limits_a_whole_wait() {
+        for (line, seconds) in [
+            ("cluster decommission 1", None),
+            ("cluster decommission 1 --timeout 30s", Some(30)),
+            ("--timeout 5 cluster decommission 1", Some(5)),
+            ("probe ready --timeout 5", Some(5)),
+        ] {
+            let typed: Vec<OsString> = words(&format!("ailurus {line}")).iter().map(OsString::from).collect();
+            assert_eq!(Cli::from_words(&typed).unwrap().global.wait_limit.map(|it| it.as_secs()), seconds, "{line}");
         }
     }
 

@@ -10,11 +10,12 @@
 //!
 //! Reading order: `cli` parses the command line, with the shared arguments of `args`.
 //! `session` connects a command to a cluster, `commands` carries it out, and `output` shows
-//! the result. `logging` owns the log.
+//! the result. `habits` has tips for the command lines of other tools. `logging` owns the log.
 
 mod args;
 mod cli;
 mod commands;
+mod habits;
 #[cfg(test)]
 mod interface;
 mod logging;
@@ -58,8 +59,8 @@ pub fn run() -> ExitCode {
         CliCommand::User(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Security(verb) => session::finish(verb.run(report::Output::new(global.format))),
         CliCommand::Profile(verb) => session::finish(verb.run(&global)),
-        CliCommand::Bundle(bundle) => session::finish(session::on_one_shard(async move || bundle.run(&global).await)),
-        CliCommand::Probe(probe) => session::finish(session::on_one_shard(async move || probe.run(&global).await)),
+        CliCommand::Bundle(bundle) => session::run_alone(global, async move |global| bundle.run(global).await),
+        CliCommand::Probe(probe) => session::run_alone(global, async move |global| probe.run(global).await),
         CliCommand::Kubernetes(verb) => {
             session::finish(session::on_one_shard(async move || verb.run(report::Output::new(global.format)).await))
         }

@@ -1,6 +1,7 @@
 //! Runs a command that talks to a broker, with a client and an output for its report.
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use ailurus_client::{Client, ClientConfig, ConnectionChange};
 use ailurus_rt as rt;
@@ -9,17 +10,23 @@ use serde_json::{Value, json};
 use crate::args::connection::{BrokerAccess, ConnectionSources};
 use crate::args::flags::Global;
 use crate::args::names;
-use crate::output::consent;
-use crate::output::error::{CommandError, NO_MAJORITY};
+use crate::args::units::show_span;
+use crate::output::error::{Class, CommandError, NO_MAJORITY};
 use crate::output::report::{Output, Section, tell};
+use crate::output::{activity, consent};
 
 /// Memory limit in bytes for responses in progress.
 const MEMORY_BYTES: u64 = 256 << 20;
+
+/// More outcomes than this are counted in a summary.
+const SUMMARIZED_ABOVE: usize = 3;
 
 /// The client and the output of a command.
 pub(crate) struct Session {
     pub(crate) client: Client,
     pub(crate) output: Output,
+    /// The time limit of a long task, if `--timeout` is given.
+    pub(crate) wait_limit: Option<Duration>,
 }
 
 /// Returns the configuration of a command's client.
@@ -51,21 +58,33 @@ fn run_boxed(global: Global, verb: BoxedVerb) -> ExitCode {
     finish(on_one_shard(async move || {
         let access = ConnectionSources::read(&global)?.for_brokers()?;
         access.profile.iter().for_each(|name| consent::name_profile(name));
-        let session =
-            Session { client: Client::new(client_config(&global, &access)?), output: Output::new(global.format) };
+        let session = Session::new(&global, &access)?;
         let client = session.client.clone();
         client.observe_connection(|change| {
             if let ConnectionChange::NoMajority(why) = change {
                 warn_of_minority(why, "waiting for it until --timeout");
             }
         });
-        let outcome = verb(session).await;
+        let outcome = watched(&global, verb(session)).await;
         tell_gaps(&client, &outcome);
         match outcome {
             Ok(()) => Ok(()),
             Err(fault) => Err(names::suggest(&client, fault).await),
         }
     }))
+}
+
+/// Runs a command that makes its own connections, and returns its exit code.
+pub(crate) fn run_alone<F>(global: Global, verb: F) -> ExitCode
+where
+    F: AsyncFnOnce(&Global) -> Result<(), CommandError> + Send + 'static,
+{
+    finish(on_one_shard(async move || watched(&global, verb(&global)).await))
+}
+
+/// Runs `work`, and shows its progress unless a log shares the terminal.
+async fn watched<T>(global: &Global, work: impl Future<Output = T>) -> T {
+    activity::watch(Output::new(global.format).is_watched() && global.verbose == 0, work).await
 }
 
 /// Tells what the output of a command lacks because brokers are missing.
@@ -112,6 +131,26 @@ pub(crate) fn finish(outcome: Result<(), CommandError>) -> ExitCode {
 }
 
 impl Session {
+    pub(crate) fn new(global: &Global, access: &BrokerAccess) -> Result<Session, CommandError> {
+        let client = Client::new(client_config(global, access)?);
+        Ok(Session { client, output: Output::new(global.format), wait_limit: global.wait_limit })
+    }
+
+    /// Waits for a long `task`. Returns `None` if `--timeout` is given and passes first.
+    pub(crate) async fn wait_for<T>(&self, task: impl Future<Output = T>) -> Option<T> {
+        match self.wait_limit {
+            Some(limit) => rt::timeout(limit, task).await.ok(),
+            None => Some(task.await),
+        }
+    }
+
+    /// Returns the failure of a [`Session::wait_for`] that has left things in this `state`.
+    pub(crate) fn gave_up(&self, state: &str) -> CommandError {
+        let limit = show_span(self.client.config().timeout.as_millis() as i64);
+        CommandError::new(Class::Timeout, format!("--timeout has passed after {limit}: {state}"))
+            .hint("without --timeout, the command waits until the end")
+    }
+
     /// Reports what a command would do, and then fails as the command would for the `others`.
     pub(crate) async fn show_preview(
         &self,
@@ -150,6 +189,9 @@ impl Session {
         }
         if !lines.is_empty() || self.output.is_json() {
             self.output.show(&Value::Array(values), &lines)?;
+        }
+        if lines.len() + faults.len() > SUMMARIZED_ABOVE {
+            self.output.conclude(&format!("{} succeeded, {} failed", lines.len(), faults.len()));
         }
         // The caller prints the last fault when the program ends.
         let last = faults.pop();

@@ -165,8 +165,9 @@ fn exit_codes_and_routes_are_listed() {
 
     let index = broker.get("/");
     let links = index.split("href=\"").skip(1).map(|link| link.split_once('"').unwrap().0);
-    for path in links.chain(["/", "/no-such-path"]) {
-        let response = broker.get(path);
+    for link in links.chain(["/", "/no-such-path"]) {
+        let path = format!("/{}", link.trim_start_matches('/'));
+        let response = broker.get(&path);
         let content_type = response.lines().find_map(|line| line.strip_prefix("content-type: ")).unwrap();
         entries.insert(format!("route GET {path} {} {content_type}", words(&response)[1]));
         if content_type == "application/json" {

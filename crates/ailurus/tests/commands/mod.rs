@@ -2,6 +2,7 @@
 
 mod bundle;
 mod filters;
+mod habits;
 mod input;
 mod interface;
 mod lists;
@@ -10,6 +11,8 @@ mod profiles;
 mod schemas;
 mod scripts;
 mod secured;
+mod slips;
+mod waits;
 
 use crate::support::{Broker, fresh};
 

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args};
 
 use crate::args::client_options::{SECURITY, SecurityFlags};
 use crate::args::units;
-use crate::output::report::OutputFormat;
+use crate::output::report::{OutputFormat, tell};
 
 /// The flags of every command that talks to a broker.
 #[derive(Clone, Debug, Args)]
@@ -30,6 +31,7 @@ pub(crate) struct Global {
     #[arg(long, value_name = "NAME", global = true, help_heading = CONNECTION)]
     pub(crate) profile: Option<String>,
     /// Time limit for one operation, with all attempts: 500ms, 30s, 2m; a plain number is seconds.
+    /// If it is given, it also ends the wait for a long task, such as a decommission.
     #[arg(
         long,
         default_value = "30s",
@@ -39,6 +41,9 @@ pub(crate) struct Global {
         help_heading = CONNECTION
     )]
     pub(crate) timeout: Duration,
+    /// The value of `--timeout`, if the command line has one.
+    #[arg(skip)]
+    pub(crate) wait_limit: Option<Duration>,
     #[command(flatten)]
     pub(crate) security: SecurityFlags,
     /// Output format.
@@ -54,6 +59,18 @@ pub(crate) struct Global {
 const CONNECTION: &str = "Connection";
 
 impl Global {
+    /// Sets `wait_limit`, and warns of a `--timeout` that looks like Kafka's milliseconds.
+    pub(crate) fn note_timeout(&mut self, matches: &ArgMatches) {
+        self.wait_limit = (matches.value_source("timeout") == Some(ValueSource::CommandLine)).then_some(self.timeout);
+        let plain = matches.get_raw("timeout").and_then(|mut values| values.next()?.to_str()?.parse::<i64>().ok());
+        if let Some(number) = plain.filter(|number| *number >= 1000 && number % 1000 == 0) {
+            let span = units::show_span(number.saturating_mul(1000));
+            tell(&format!(
+                "warning: --timeout {number} is {span}, because a plain number is seconds; write {number}ms"
+            ));
+        }
+    }
+
     /// Returns the bootstrap addresses. `variable` is the value of AILURUS_BOOTSTRAP, or else of
     /// the property `bootstrap.servers`.
     pub(crate) fn bootstrap(&self, variable: Option<String>) -> Vec<String> {

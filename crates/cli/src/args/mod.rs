@@ -5,8 +5,10 @@
 //! [`units`] parses times and durations, and [`position`] places in a partition, which [`resolve`]
 //! turns into offsets. [`names`] finds the topics and groups that a name or a pattern means.
 //! [`registry`] selects a schema registry, and [`subjects`] parses the names in it.
+//! [`amounts`] doubts the unit of a plain number.
 
 pub(crate) mod admin_port;
+pub(crate) mod amounts;
 pub(crate) mod client_options;
 pub(crate) mod connection;
 pub(crate) mod flags;

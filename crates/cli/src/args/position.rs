@@ -2,7 +2,8 @@
 //!
 //! The forms are `earliest`, `latest`, `committed`, `42`, `-10` (ten before the end) and `@TIME`. A
 //! range is `FROM:UNTIL`, where the end is not included. The equivalent names of rpk (`start`,
-//! `end`) and kcat (`beginning`, `stored`, `s@`, `e@`) are accepted as well.
+//! `end`) and kcat (`beginning`, `stored`, `s@`, `e@`) are accepted as well. A time that is
+//! no plain number needs no `@`.
 
 use crate::args::units::parse_time;
 
@@ -48,11 +49,18 @@ impl Position {
         match number {
             Some(count) if is_before_end => Ok(Position::BeforeEnd(count)),
             Some(offset) => Ok(Position::Offset(offset)),
-            None => Err(format!(
-                "`{text}` is not a position: write earliest, latest, an offset like 42, -10 for the last ten, or a time \
-                 like @2026-01-31T12:00:00Z or @-15m"
-            )),
+            None if text.ends_with(|c: char| !c.is_ascii_digit()) || digits.contains('-') => {
+                parse_time(text, now).map(Position::Time).map_err(|_| Position::refusal(text))
+            }
+            None => Err(Position::refusal(text)),
         }
+    }
+
+    fn refusal(text: &str) -> String {
+        format!(
+            "`{text}` is not a position: write earliest, latest, an offset like 42, -10 for the last ten, or a time \
+                 like @2026-01-31T12:00:00Z or @-15m"
+        )
     }
 }
 
@@ -110,6 +118,8 @@ mod tests {
             ("-10", Position::BeforeEnd(10)),
             ("@1700000000000", Position::Time(1_700_000_000_000)),
             ("@-100s", Position::Time(1_700_000_000_000)),
+            ("-100s", Position::Time(1_700_000_000_000)),
+            ("2023-11-14T22:13:20", Position::Time(1_700_000_000_000)),
             ("s@1700000000000", Position::Time(1_700_000_000_000)),
         ];
         for (text, position) in cases {

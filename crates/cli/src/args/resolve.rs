@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ailurus_client::{Client, ClientError, Isolation, TopicPartition, When, no_partition};
 
 use crate::args::position::Position;
+use crate::args::units::as_unix_time;
 use crate::output::report::tell;
 
 /// An offset for each of several partitions.
@@ -15,6 +16,27 @@ pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 pub(crate) struct Bounds {
     pub(crate) start: Offsets,
     pub(crate) end: Offsets,
+}
+
+impl Bounds {
+    /// Returns whether `offset` is after the end of all partitions.
+    pub(crate) fn end_before(&self, offset: i64) -> bool {
+        self.end.values().all(|end| *end < offset)
+    }
+
+    /// Returns the number of offsets that exist before those in `offsets`.
+    pub(crate) fn records_before(&self, offsets: &Offsets) -> i64 {
+        offsets.iter().map(|(place, offset)| (offset.min(&self.end[place]) - self.start[place]).max(0)).sum()
+    }
+
+    /// Returns the time that a plain number means if it is a Unix time, as in rpk, and no partition
+    /// has such an offset. Other positions are returned as they are.
+    pub(crate) fn as_meant(&self, position: Position, now: i64) -> Position {
+        let Position::Offset(number) = position else { return position };
+        let Some(time) = as_unix_time(number, now).filter(|_| self.end_before(number)) else { return position };
+        tell(&format!("note: no partition has the offset {number}, so it is read as Unix time"));
+        Position::Time(time)
+    }
 }
 
 /// Requests the first offsets and the end offsets from the partition leaders.

@@ -40,7 +40,7 @@ pub(crate) fn parse_timeout(text: &str) -> Result<Duration, String> {
 ///
 /// Accepts RFC 3339 (`2026-01-31T12:00:00Z`, `2026-01-31 12:00+01:00`), a date with or without a
 /// time in UTC (`2026-01-31T12:00`, `2026-01-31`), `-15m` for 15 minutes before `now`, and the Unix
-/// time in seconds (up to 10 digits) or milliseconds.
+/// time in seconds (up to 10 digits), milliseconds, microseconds (16) or nanoseconds (19).
 pub(crate) fn parse_time(text: &str, now: i64) -> Result<i64, String> {
     if let Some(ago) = text.strip_prefix('-') {
         if ago.ends_with('M') {
@@ -65,12 +65,29 @@ fn parse_unix_time(digits: &str) -> Result<i64, String> {
     let is_like_date = matches!(digits.len(), 4 | 6 | 8 | 12) && ["19", "20"].contains(&&digits[..2]);
     match digits.parse::<i64>().ok().filter(|_| !is_like_date) {
         Some(seconds) if digits.len() <= 10 => Ok(seconds * 1000),
-        // Microseconds would be a time after all records.
         Some(milliseconds) if digits.len() <= 13 => Ok(milliseconds),
+        Some(microseconds) if digits.len() == 16 => Ok(microseconds / 1000),
+        Some(nanoseconds) if digits.len() == 19 => Ok(nanoseconds / 1_000_000),
         _ => Err(format!(
             "`{digits}` is not a time: Unix time has 10 digits in seconds or 13 in milliseconds; write a date as 2026-01-31"
         )),
     }
+}
+
+/// Returns the time in milliseconds that `number` is as Unix time in any unit, if that is between
+/// September 2001 and a year after `now`.
+pub(crate) fn as_unix_time(number: i64, now: i64) -> Option<i64> {
+    let usual = 1_000_000_000_001..now.saturating_add(366 * 86_400_000);
+    parse_unix_time(&number.to_string()).ok().filter(|time| usual.contains(time))
+}
+
+/// Returns whether a number looks like a date without separators, or like a Unix time of these
+/// months that has lost or gained digits.
+pub(crate) fn is_garbled_time(number: i64, now: i64) -> bool {
+    let digits = number.to_string();
+    let is_date = matches!(digits.len(), 8 | 12 | 14) && digits.starts_with("20");
+    (is_date && digits[..8].parse::<jiff::civil::Date>().is_ok())
+        || (digits.len() >= 9 && now.to_string().starts_with(&digits[..2]))
 }
 
 /// Parses a date, or a date and a time, without a zone.
@@ -95,18 +112,26 @@ pub(crate) fn show_time(unix_ms: i64) -> String {
 /// wrong time zone obvious.
 pub(crate) fn show_time_beside(unix_ms: i64, now: i64) -> String {
     let time = jiff::Timestamp::from_millisecond(unix_ms).map_or_else(|_| unix_ms.to_string(), |time| time.to_string());
-    let distance = now.abs_diff(unix_ms);
-    let (count, unit) = match distance / 1000 {
-        seconds @ 0..120 => (seconds, "second"),
-        seconds @ 120..7200 => (seconds / 60, "minute"),
-        seconds @ 7200..172_800 => (seconds / 3600, "hour"),
-        seconds => (seconds / 86_400, "day"),
-    };
-    let distance = counted(count as i64, unit);
+    let distance = show_seconds(now.abs_diff(unix_ms) / 1000);
     match unix_ms > now {
         true => format!("{time} (UTC, in {distance})"),
         false => format!("{time} (UTC, {distance} ago)"),
     }
+}
+
+/// Formats a length of time in milliseconds, rounded down: `7 ms`, `86 seconds`, `7 days`.
+pub(crate) fn show_span(ms: i64) -> String {
+    if ms < 1000 { format!("{ms} ms") } else { show_seconds(ms.unsigned_abs() / 1000) }
+}
+
+fn show_seconds(seconds: u64) -> String {
+    let (count, unit) = match seconds {
+        0..120 => (seconds, "second"),
+        120..7200 => (seconds / 60, "minute"),
+        7200..172_800 => (seconds / 3600, "hour"),
+        _ => (seconds / 86_400, "day"),
+    };
+    counted(count as i64, unit)
 }
 
 /// Formats a count: `1 record`, `2 records`.
@@ -159,6 +184,8 @@ mod tests {
         let cases = [
             ("1700000000000", 1_700_000_000_000),
             ("1700000000", 1_700_000_000_000),
+            ("1700000000000999", 1_700_000_000_000),
+            ("1700000000000999999", 1_700_000_000_000),
             ("2023-11-14T22:13:20Z", 1_700_000_000_000),
             ("2023-11-14 22:13:20.5Z", 1_700_000_000_500),
             ("2023-11-14T23:13:20+01:00", 1_700_000_000_000),
@@ -182,6 +209,29 @@ mod tests {
     }
 
     #[test]
+    fn numbers_that_are_times_are_recognized() {
+        for (number, is_time, is_garbled) in [
+            (1_600_000_000, true, false),
+            (1_600_000_000_000, true, false),
+            (1_600_000_000_000_000, true, false),
+            (1_600_000_000_000_000_000, true, false),
+            (170_000_000, false, true),
+            (17_000_000_000, false, true),
+            (20_231_114, false, true),
+            (20_231_114_221_320, false, true),
+            (20_000_000, false, false),
+            (1_000_000_000, false, false),
+            (2_147_483_647, false, false),
+            (999_999_999_999, false, false),
+            (i64::MAX, false, false),
+            (0, false, false),
+        ] {
+            assert_eq!(as_unix_time(number, NOW), is_time.then_some(1_600_000_000_000), "{number}");
+            assert_eq!(is_garbled_time(number, NOW), is_garbled, "{number}");
+        }
+    }
+
+    #[test]
     fn ambiguous_times_are_refused() {
         let cases = [
             ("yesterday", "is not a time"),
@@ -196,7 +246,7 @@ mod tests {
             ("2023-11", "is not a time"),
             ("14.11.2023", "is not a time"),
             ("-15M", "minutes or months"),
-            ("1700000000000000", "13 in milliseconds"),
+            ("17000000000000000", "13 in milliseconds"),
         ];
         for (text, part) in cases {
             let why = parse_time(text, NOW).unwrap_err();

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::args::names::remarks;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
-use crate::output::report::Section;
+use crate::output::report::{Section, tell};
 use crate::session::Session;
 
 /// Commands for ACLs.
@@ -221,6 +221,12 @@ impl Add {
             self.rules.resources.all().into_iter().filter_map(|(kind, name)| remarks::on_resource(kind, name)),
         );
         session.client.create_acls(&acls).await?;
+        if self.consumer && self.rules.resources.group.is_empty() && !self.rules.allow.is_empty() {
+            tell(&"note: a member of a consumer group also needs the right to read that group; --group gives it");
+        }
+        for operation in self.rules.operation.iter().filter(|it| acls.iter().all(|acl| acl.operation != **it)) {
+            tell(&format!("warning: {operation} is left out, because none of the resources has this operation"));
+        }
         session.output.show(&to_json(&acls), &[table(&acls)])
     }
 

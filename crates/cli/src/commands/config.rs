@@ -2,13 +2,18 @@
 
 use ailurus_client::ClientError;
 use ailurus_client::admin::{ConfigUpdate, DescribedConfig, DescribedSource, Resource};
-use ailurus_settings::{NoEffect, Setting, registry};
+use ailurus_settings::{ConfigType, NoEffect, Setting, registry};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
 use crate::args::flags::{hidden_connection, parse_pair};
+use crate::args::units::counted;
+use crate::args::{amounts, names};
+use crate::commands::retention;
 use crate::commands::start::check::CheckArgs;
-use crate::output::error::CommandError;
+use crate::output::activity;
+use crate::output::consent::Consent;
+use crate::output::error::{CommandError, Missing};
 use crate::output::report::{Section, print, tell};
 use crate::session::Session;
 
@@ -97,7 +102,7 @@ pub(crate) struct ConfigEdits {
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = parse_pair)]
     set: Vec<(String, String)>,
     /// Remove a value that was set, so that the default applies again.
-    #[arg(short, long, visible_alias = "unset", value_name = "NAME")]
+    #[arg(short, long, visible_alias = "unset", value_name = "NAME", value_delimiter = ',')]
     delete: Vec<String>,
     /// Add an element to a list.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
@@ -105,9 +110,8 @@ pub(crate) struct ConfigEdits {
     /// Remove an element from a list.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
     subtract: Vec<(String, String)>,
-    /// Only check whether the settings could be changed.
-    #[arg(long)]
-    dry_run: bool,
+    #[command(flatten)]
+    consent: Consent,
 }
 
 impl ConfigEdits {
@@ -115,7 +119,7 @@ impl ConfigEdits {
         let pairs = |pairs: &[(String, String)], make: fn(String, String) -> ConfigUpdate| {
             pairs.iter().map(|(name, value)| make(name.clone(), value.clone())).collect::<Vec<_>>()
         };
-        let mut changes = pairs(&in_units(lookup, &self.set)?, ConfigUpdate::Set);
+        let mut changes = pairs(&in_units(lookup, &split_lists(lookup, &self.set))?, ConfigUpdate::Set);
         changes.extend(self.delete.iter().cloned().map(ConfigUpdate::Delete));
         changes.extend(pairs(&self.append, ConfigUpdate::Append));
         changes.extend(pairs(&self.subtract, ConfigUpdate::Subtract));
@@ -125,6 +129,37 @@ impl ConfigEdits {
 
 /// A function that finds a setting by its name.
 type Lookup = fn(&str) -> Option<&'static Setting>;
+
+/// Reads values as `kafka-configs --add-config` does: `a=1,b=[x,y]` is two settings. A comma
+/// separates only if the name of a setting follows, and never within a secret.
+pub(crate) fn split_lists(lookup: Lookup, pairs: &[(String, String)]) -> Vec<(String, String)> {
+    let mut all: Vec<(String, String)> = Vec::new();
+    for (name, value) in pairs {
+        let mut pieces = value.split(',');
+        let mut pair = (name.clone(), pieces.next().unwrap_or_default().to_owned());
+        for piece in pieces {
+            let may_end = lookup(&pair.0).is_some_and(|setting| !setting.is_sensitive());
+            match parse_pair(piece).ok().filter(|(next, _)| may_end && lookup(next).is_some()) {
+                Some(next) => all.push(std::mem::replace(&mut pair, next)),
+                None => pair.1 += &format!(",{piece}"),
+            }
+        }
+        all.push(pair);
+    }
+    for (_, list) in all.iter_mut().filter(|(name, _)| lookup(name).is_some_and(|it| it.kind == ConfigType::List)) {
+        if let Some(bare) =
+            list.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).filter(|it| !it.contains(':'))
+        {
+            *list = bare.to_owned();
+        }
+    }
+    all
+}
+
+/// Warns of plain numbers that were probably meant in another unit.
+pub(crate) fn warn_of_units(lookup: Lookup, pairs: &[(String, String)]) {
+    names::remarks::warn(pairs.iter().filter_map(|(name, value)| amounts::on_setting(lookup(name)?, value)));
+}
 
 /// Converts times and sizes to the plain numbers that brokers accept. All other checks are left to
 /// the broker, which may be another version or Apache Kafka.
@@ -176,19 +211,30 @@ fn resource(kind: ConfigResourceKind, name: &str) -> Result<Resource, CommandErr
     })
 }
 
-/// Changes the settings of each resource. If one change fails, the others are still made.
+/// Changes the settings of resources of one type. If one change fails, the others are still made.
 pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &ConfigEdits) -> Result<(), CommandError> {
-    let verb = if change.dry_run { "could change" } else { "changed" };
+    let lookup = match of.first() {
+        Some(Resource::Topic(_)) => registry::topic,
+        Some(Resource::Broker(_) | Resource::Brokers) => registry::broker,
+        Some(Resource::Group(_)) => registry::group,
+        Some(Resource::Loggers(_)) | None => |_: &str| None,
+    };
+    let (changes, dry_run) = (change.changes(lookup)?, change.consent.dry_run);
+    warn_of_units(lookup, &split_lists(lookup, &change.set));
+    let mut losers = Vec::new();
+    for resource in &of {
+        warn_of_misses(session, resource, &change.delete).await;
+        losers.extend(retention::warn_of_losses(&session.client, resource, &changes).await);
+    }
+    if !losers.is_empty() && !dry_run {
+        let action = format!("let the brokers delete records of {}", counted(losers.len() as i64, "topic"));
+        change.consent.for_explicit_names().ask(&action, &[]).await?;
+    }
+    let verb = if dry_run { "could change" } else { "changed" };
     let (mut outcomes, mut warnings) = (Vec::new(), Vec::new());
     for resource in of {
-        let lookup = match &resource {
-            Resource::Topic(_) => registry::topic,
-            Resource::Broker(_) | Resource::Brokers => registry::broker,
-            Resource::Group(_) => registry::group,
-            Resource::Loggers(_) => |_: &str| None,
-        };
-        let changes = change.changes(lookup)?;
-        let outcome = session.client.alter_configs(&resource, &changes, change.dry_run).await;
+        activity::set(format!("changing {resource}"));
+        let outcome = session.client.alter_configs(&resource, &changes, dry_run).await;
         if outcome.is_ok() {
             warnings =
                 change.set.iter().chain(&change.append).filter_map(|(name, _)| no_effect(&resource, name)).collect();
@@ -200,6 +246,33 @@ pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &ConfigE
     }
     warn(warnings);
     session.show_outcomes(outcomes).await
+}
+
+/// Warns of a change that brokers accept although it misses its goal: the settings of a group that
+/// does not exist, and the removal of a value that is not set. Without the right to look, the
+/// change is made as it was typed.
+async fn warn_of_misses(session: &Session, resource: &Resource, deleted: &[String]) {
+    let client = &session.client;
+    if let Resource::Group(name) = resource
+        && client.list_groups().await.is_ok_and(|groups| groups.iter().all(|group| group.id != *name))
+    {
+        let near = names::instead_of(client, Missing::Group(name.clone())).await;
+        tell(&format!("note: group `{name}` does not exist yet, and gets these settings when it does{near}"));
+    }
+    let own = match resource {
+        _ if deleted.is_empty() => return,
+        Resource::Topic(_) => DescribedSource::Topic,
+        Resource::Group(_) => DescribedSource::Group,
+        Resource::Broker(_) => DescribedSource::DynamicBroker,
+        Resource::Brokers => DescribedSource::DynamicDefault,
+        Resource::Loggers(_) => return,
+    };
+    let Ok(entries) = client.describe_configs(resource, false).await else { return };
+    let set = || entries.iter().filter(|entry| entry.source == own).map(|entry| &entry.name[..]);
+    for name in deleted.iter().filter(|name| set().all(|known| known != *name)) {
+        let near = names::nearest(name, set()).map_or(String::new(), |near| format!("; did you mean {near}?"));
+        tell(&format!("warning: {name} is not set for {resource}, so its removal changes nothing{near}"));
+    }
 }
 
 /// Writes the warnings about settings without effect to standard error.
@@ -381,6 +454,23 @@ ssl.key         (hidden)  default              at once
             missing_name(ConfigResourceKind::Topic).sentence(),
             "missing name: `ailurus config describe topic NAME`"
         );
+    }
+
+    #[test]
+    fn lists_of_settings_are_split() {
+        for (typed, expected) in [
+            ("retention.ms=1,segment.ms=2", "retention.ms=1 segment.ms=2"),
+            ("cleanup.policy=[compact,delete],retention.ms=1", "cleanup.policy=compact,delete retention.ms=1"),
+            ("cleanup.policy=compact,delete", "cleanup.policy=compact,delete"),
+            ("preferred.leader.racks=a,b=c", "preferred.leader.racks=a,b=c"),
+            ("not.of.ours=1,segment.ms=2", "not.of.ours=1,segment.ms=2"),
+        ] {
+            let pairs = split_lists(registry::topic, &[parse_pair(typed).unwrap()]);
+            assert_eq!(
+                pairs.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "),
+                expected
+            );
+        }
     }
 
     #[test]

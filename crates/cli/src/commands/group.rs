@@ -9,11 +9,13 @@ use ailurus_wire::ErrorCode;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use crate::args::names;
 use crate::args::position::Position;
 use crate::args::resolve::{Bounds, Offsets, bounds, parse_topic_partitions, partitions_of, resolve, tell_replaced};
-use crate::args::units::{counted, parse_time, show_time_beside};
+use crate::args::units::{as_unix_time, counted, is_garbled_time, parse_time, show_time_beside};
+use crate::output::activity;
 use crate::output::consent::Consent;
-use crate::output::error::CommandError;
+use crate::output::error::{CommandError, Missing};
 use crate::output::report::{Section, tell};
 use crate::output::unknown::{self, UNKNOWN};
 use crate::session::Session;
@@ -94,7 +96,8 @@ pub(crate) struct DescribeGroupArgs {
 pub(crate) struct Reset {
     /// Name of the group; it is created if it does not exist.
     group: String,
-    /// To a position: earliest, latest, an offset, -N for N records before the end, or @TIME.
+    /// To a position: earliest, latest, an offset, -N for N records before the end, or a time. A
+    /// Unix time that is no offset of the partitions counts as a time.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
     to: Option<String>,
     /// To the first record that still exists.
@@ -115,7 +118,7 @@ pub(crate) struct Reset {
     shift_by: Option<i64>,
     /// Only this topic, or some of its partitions: orders:0,2. Can be repeated [default: all topics
     /// with offsets].
-    #[arg(short, long = "topic", value_name = "TOPIC[:N,N]", value_parser = parse_topic_partitions)]
+    #[arg(short, long = "topic", alias = "topics", value_name = "TOPIC[:N,N]", value_parser = parse_topic_partitions)]
     topics: Vec<(String, Option<Vec<i32>>)>,
     #[command(flatten)]
     consent: Consent,
@@ -129,7 +132,7 @@ pub(crate) struct DeleteOffsets {
     /// Name of the group.
     group: String,
     /// A topic, or some of its partitions: orders:0,2. Can be repeated.
-    #[arg(short, long = "topic", value_name = "TOPIC[:N,N]", required = true, value_parser = parse_topic_partitions)]
+    #[arg(short, long = "topic", alias = "topics", value_name = "TOPIC[:N,N]", required = true, value_parser = parse_topic_partitions)]
     topics: Vec<(String, Option<Vec<i32>>)>,
     #[command(flatten)]
     consent: Consent,
@@ -380,6 +383,7 @@ impl GroupNamesArgs {
         // A group that is missing or active fails by itself, and the other groups are deleted.
         let (mut names, mut rows, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
         for name in &self.groups {
+            activity::set(format!("checking group {} of {}", outcomes.len() + names.len() + 1, self.groups.len()));
             let mut row = deletable(session, name).await?;
             if self.consent.dry_run && row.is_ok() {
                 row = crate::commands::dry_run::deletion_of_group(session, name).await.and(row);
@@ -445,11 +449,12 @@ fn check_inactive(members: usize, what: &str) -> Result<(), CommandError> {
 impl Reset {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
         let now = ailurus_rt::unix_ms();
-        let position = if self.shift_by.is_none() { Some(self.position(now)?) } else { None };
+        let typed = if self.shift_by.is_none() { Some(self.position(now)?) } else { None };
         let committed = self.committed(session).await?;
         let partitions = self.partitions(session, &committed).await?;
         let isolation = Isolation::ReadUncommitted;
         let bounds = bounds(&session.client, &partitions, isolation).await?;
+        let position = typed.map(|position| self.as_meant(position, &bounds, now)).transpose()?;
         let goals = match position {
             Some(position) => resolve(&session.client, &bounds, position, &committed, isolation).await?,
             None => self.shifted(&bounds, &committed)?,
@@ -458,7 +463,19 @@ impl Reset {
             tell(&format!("moving to the first record from {} on", show_time_beside(time, now)));
         }
         position.into_iter().for_each(|position| tell_replaced(position, &bounds, &goals));
-        let (json, preview) = reset_report(&self.group, &committed, &goals, true);
+        let effect = ResetEffect::of(&committed, &goals, &bounds);
+        let report = |dry_run| {
+            let (mut json, sections) = reset_report(&self.group, &committed, &goals, dry_run);
+            (json["skipped"], json["repeated"]) = (json!(effect.skipped), json!(effect.repeated));
+            (json, sections)
+        };
+        if committed.is_empty() {
+            let near = names::instead_of(&session.client, Missing::Group(self.group.clone())).await;
+            tell(&format!("warning: group `{}` has no offsets so far, so this reset creates it{near}", self.group));
+        }
+        let is_surprise = effect.skipped > 0 && position != Some(Position::Latest);
+        tell(&format!("{}: this reset {effect}", if is_surprise { "warning" } else { "note" }));
+        let (json, preview) = report(true);
         if self.consent.dry_run {
             crate::commands::dry_run::commit(session, &self.group, goals.keys()).await?;
             return session.output.show(&json, &preview);
@@ -470,9 +487,27 @@ impl Reset {
             }
             _ => error.into(),
         })?;
-        let (json, sections) = reset_report(&self.group, &committed, &goals, false);
+        let (json, sections) = report(false);
         // If the user was asked for confirmation, the table has already been shown.
         session.output.show(&json, &sections[..if self.consent.asks() { 1 } else { sections.len() }])
+    }
+
+    /// Returns the position that a number after the end of all partitions means. A time must not be
+    /// taken for an offset, which would be limited to the end and skip all unread records.
+    fn as_meant(&self, position: Position, bounds: &Bounds, now: i64) -> Result<Position, CommandError> {
+        match if self.to.is_some() { bounds.as_meant(position, now) } else { position } {
+            Position::Offset(number)
+                if bounds.end_before(number)
+                    && (as_unix_time(number, now).is_some() || is_garbled_time(number, now)) =>
+            {
+                let sentence = format!("no partition has the offset {number}, which looks like a time");
+                Err(CommandError::usage(sentence).hint(
+                    "nothing was changed; --to-timestamp takes Unix time or 2026-01-31T12:00:00Z, and --to-latest \
+                     skips all unread records",
+                ))
+            }
+            position => Ok(position),
+        }
     }
 
     /// Returns the committed offsets. Fails while the group has members, because they would
@@ -485,7 +520,7 @@ impl Reset {
             Err(error) => return Err(error.into()),
         };
         check_inactive(members, "resetting offsets")?;
-        let committed = session.client.committed(&self.group).await?;
+        let committed = consumer_offsets(session, &self.group).await?;
         Ok(committed.into_iter().map(|(place, committed)| (place, committed.offset)).collect())
     }
 
@@ -499,9 +534,11 @@ impl Reset {
             return Ok(committed.keys().cloned().collect());
         }
         let mut partitions = Vec::new();
-        for (topic, chosen) in &self.topics {
-            partitions.extend(partitions_of(&session.client, topic, chosen.as_deref(), false).await?);
+        for (topic, chosen) in each_topic(&self.topics) {
+            partitions.extend(partitions_of(&session.client, topic, chosen, false).await?);
         }
+        partitions.sort();
+        partitions.dedup();
         Ok(partitions)
     }
 
@@ -534,6 +571,57 @@ impl Reset {
     }
 }
 
+/// Returns the committed offsets of a group that is no share group.
+async fn consumer_offsets(session: &Session, group: &str) -> Result<BTreeMap<TopicPartition, Committed>, ClientError> {
+    let committed = session.client.committed(group).await?;
+    // Brokers answer for a share group as for a group without offsets.
+    match committed.is_empty() && session.client.describe_share_group(group).await.is_ok() {
+        true => Err(ClientError::refused(format!("group {group}"), ErrorCode::GroupIdNotFound, None)),
+        false => Ok(committed),
+    }
+}
+
+/// Returns the topics of `--topic`, each with its partitions. No name of a topic has a comma.
+fn each_topic(choices: &[(String, Option<Vec<i32>>)]) -> impl Iterator<Item = (&str, Option<&[i32]>)> {
+    choices.iter().flat_map(|(topics, numbers)| topics.split(',').map(|topic| (topic, numbers.as_deref())))
+}
+
+/// What a reset means for the consumers of a group, in records.
+#[derive(Clone, Copy, Debug, Default)]
+struct ResetEffect {
+    skipped: i64,
+    repeated: i64,
+    left: i64,
+}
+
+impl ResetEffect {
+    /// In a partition without a committed offset, all records count as unread.
+    fn of(before: &Offsets, after: &Offsets, bounds: &Bounds) -> ResetEffect {
+        let mut effect = ResetEffect::default();
+        for (place, goal) in after {
+            let (start, end) = (bounds.start[place], bounds.end[place]);
+            let from = before.get(place).map_or(start, |offset| start.max(end.min(*offset)));
+            effect.skipped += (goal - from).max(0);
+            effect.repeated += (from - goal).max(0);
+            effect.left += (end - goal).max(0);
+        }
+        effect
+    }
+}
+
+impl std::fmt::Display for ResetEffect {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (skipped, repeated) = (counted(self.skipped, "unread record"), counted(self.repeated, "record"));
+        match (self.skipped, self.repeated) {
+            (0, 0) => write!(f, "neither skips nor repeats a record"),
+            (_, 0) => write!(f, "skips {skipped}"),
+            (0, _) => write!(f, "lets the group read {repeated} again"),
+            _ => write!(f, "skips {skipped}, lets the group read {repeated} again"),
+        }?;
+        write!(f, ", and leaves {} to read", counted(self.left, "record"))
+    }
+}
+
 fn reset_report(group: &str, before: &Offsets, after: &Offsets, dry_run: bool) -> (Value, Vec<Section>) {
     let json = json!({
         "group": group, "dry_run": dry_run,
@@ -553,16 +641,18 @@ fn reset_report(group: &str, before: &Offsets, after: &Offsets, dry_run: bool) -
 
 impl DeleteOffsets {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
-        let committed = session.client.committed(&self.group).await?;
+        let committed = consumer_offsets(session, &self.group).await?;
         let chosen = |(topic, partition): &&TopicPartition| {
-            let of = |(name, numbers): &(String, Option<Vec<i32>>)| {
-                name == topic && numbers.as_ref().is_none_or(|numbers| numbers.contains(partition))
-            };
-            self.topics.iter().any(of)
+            each_topic(&self.topics)
+                .any(|(name, numbers)| name == topic && numbers.is_none_or(|numbers| numbers.contains(partition)))
         };
         let partitions: Vec<TopicPartition> = committed.keys().filter(chosen).cloned().collect();
         if partitions.is_empty() {
             return Err(CommandError::refused(format!("group `{}` has no committed offsets there", self.group)));
+        }
+        for (name, _) in each_topic(&self.topics).filter(|(name, _)| partitions.iter().all(|(topic, _)| topic != name))
+        {
+            tell(&format!("warning: group `{}` has no such offsets of topic `{name}`", self.group));
         }
         if self.consent.dry_run {
             let mut partitions = partitions;

@@ -28,6 +28,7 @@ pub(crate) mod probe;
 pub(crate) mod produce;
 pub(crate) mod profile;
 pub(crate) mod quota;
+mod retention;
 pub(crate) mod role;
 pub(crate) mod schema;
 pub(crate) mod security;

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 use crate::args::resolve::parse_topic_partitions;
 use crate::args::units::{counted, show_bytes, show_ids};
+use crate::output::activity;
 use crate::output::consent::Consent;
 use crate::output::error::{Class, CommandError};
 use crate::output::report::{Section, tell};
@@ -102,6 +103,9 @@ pub(crate) struct MovePartitionArgs {
     /// Return to the brokers that the partitions had before their present moves.
     #[arg(long, conflicts_with = "to")]
     cancel: bool,
+    /// Do not ask before the number of replicas is reduced.
+    #[arg(short, long)]
+    yes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -155,6 +159,7 @@ async fn until_leader(
     is_wanted: impl Fn(i32) -> bool,
 ) -> Result<(), CommandError> {
     let (choice, deadline) = ((topic.clone(), Some(vec![p.partition])), rt::now() + client.config().timeout);
+    activity::set(format!("waiting for the new leader of {topic}:{}", p.partition));
     while !chosen(client, Some(&choice), true).await?.iter().all(|(_, now)| is_wanted(now.leader)) {
         if rt::now() >= deadline {
             let sentence =
@@ -268,13 +273,20 @@ impl Transfer {
         for partition in &partitions {
             until_leader(client, partition, |leader| leader == to).await?;
         }
-        show_list(session, &chosen(client, Some(&self.choice), true).await?)
+        show_list(session, &chosen(client, Some(&self.choice), true).await?)?;
+        session.output.conclude(&format!("broker {to} leads {}", counted(partitions.len() as i64, "partition")));
+        Ok(())
     }
 }
 
 impl MovePartitionArgs {
     async fn run(self, session: &Session) -> Result<(), CommandError> {
-        for (topic, p) in chosen(&session.client, Some(&self.choice), true).await? {
+        let partitions = chosen(&session.client, Some(&self.choice), true).await?;
+        if let Some(to) = &self.to {
+            self.confirm_fewer_replicas(session, &partitions, to.len()).await?;
+        }
+        for (topic, p) in partitions {
+            activity::set(format!("beginning the move of {topic}:{}", p.partition));
             match session.client.reassign(&topic, p.partition, self.to.as_deref()).await {
                 Err(error) if error.code() == Some(ErrorCode::NoReassignmentInProgress) && self.choice.1.is_none() => {}
                 outcome => outcome?,
@@ -284,6 +296,23 @@ impl MovePartitionArgs {
             tell(&"the list has the old and the new replicas until `ailurus cluster moves` no longer shows the move");
         }
         show_list(session, &chosen(&session.client, Some(&self.choice), true).await?)
+    }
+
+    /// Warns if `--to` names fewer brokers than hold a replica, as when it names only the new one.
+    async fn confirm_fewer_replicas(&self, session: &Session, all: &[Named], count: usize) -> Result<(), CommandError> {
+        let mut shrunk: Vec<_> = all.iter().map(|(_, p)| p).filter(|p| p.replicas.len() > count).collect();
+        if !shrunk.is_empty() {
+            // A partition that moves has its old and its new replicas.
+            let moving = session.client.moving_partitions(&self.choice.0).await?;
+            shrunk.retain(|p| !moving.contains(&p.partition));
+        }
+        let Some(before) = shrunk.iter().map(|p| p.replicas.len()).max() else { return Ok(()) };
+        let (partitions, replicas) = (counted(shrunk.len() as i64, "partition"), counted(count as i64, "replica"));
+        tell(&format!(
+            "warning: --to names all brokers of a partition, so {partitions} will have {replicas}, not {before}"
+        ));
+        let consent = Consent::by_name(self.yes);
+        consent.ask(&format!("reduce {partitions} to {replicas}"), &[]).await
     }
 }
 

@@ -81,7 +81,11 @@ impl ProbeArgs {
         let port = admin_port(self.admin_addr.clone(), global)?;
         let (began, mut told, mut misses) = (rt::now(), String::new(), 0);
         let outcome = loop {
-            let refusal = match self.ask(&port).await {
+            let answer = rt::timeout(global.timeout, self.ask(&port)).await.unwrap_or_else(|_| {
+                let sentence = format!("cannot ask {}: no answer within --timeout", port.address);
+                Err(CommandError::new(Class::Unreachable, sentence))
+            });
+            let refusal = match answer {
                 Ok(outcome) => break outcome.to_owned(),
                 Err(refusal) => refusal,
             };

@@ -10,6 +10,7 @@ use ailurus_wire::describe_throttling::ThrottledClient;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use crate::args::amounts;
 use crate::args::names::remarks;
 use crate::args::units::{show_age, show_bytes};
 use crate::output::error::CommandError;
@@ -70,7 +71,7 @@ pub(crate) struct Set {
     entity: QuotaEntityArgs,
     /// Limits for each broker: producer_byte_rate, consumer_byte_rate, request_percentage,
     /// controller_mutation_rate or connection_creation_rate. Rates are per second.
-    #[arg(required = true, value_name = "KEY=VALUE", value_parser = parse_quota)]
+    #[arg(required = true, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = parse_quota)]
     quotas: Vec<(Key, f64)>,
 }
 
@@ -82,7 +83,7 @@ pub(crate) struct DeleteQuotaArgs {
     #[command(flatten)]
     entity: QuotaEntityArgs,
     /// The quotas to remove. Without any, all quotas of the entity are removed.
-    #[arg(value_name = "KEY", value_parser = parse_key)]
+    #[arg(value_name = "KEY", value_delimiter = ',', value_parser = parse_key)]
     keys: Vec<Key>,
 }
 
@@ -93,10 +94,22 @@ fn parse_key(text: &str) -> Result<Key, String> {
 fn parse_quota(text: &str) -> Result<(Key, f64), String> {
     let (name, value) = text.split_once('=').ok_or("write KEY=VALUE, for example producer_byte_rate=1MiB")?;
     let key = parse_key(name)?;
+    let value = value.trim_end_matches(if key == Key::RequestPercentage { "%" } else { "/s" });
     let unit = if is_in_bytes(name) { Unit::Bytes } else { Unit::None };
     let with_unit = unit.read(value).map_err(|why| format!("{name} {why}"))?;
     let number = with_unit.map(|bytes| bytes as f64).or(value.parse().ok());
     Ok((key, number.ok_or_else(|| format!("{name} must be a number, not `{value}`"))?))
+}
+
+/// Returns a remark on a limit that was probably meant in another unit.
+fn doubt(&(key, limit): &(Key, f64)) -> Option<String> {
+    match key {
+        Key::ProducerByteRate | Key::ConsumerByteRate => amounts::on_rate(key.name(), &limit.to_string()),
+        Key::RequestPercentage if limit > 0.0 && limit < 1.0 => {
+            Some(format!("{}={limit} is less than 1 % of a CPU; half of a CPU is 50", key.name()))
+        }
+        _ => None,
+    }
 }
 
 fn is_in_bytes(quota: &str) -> bool {
@@ -124,6 +137,7 @@ impl Quota {
                 remarks::warn(
                     names.into_iter().filter_map(|(flag, name)| remarks::on_quota_name(flag, name.as_ref()?)),
                 );
+                remarks::warn(quotas.iter().filter_map(doubt));
                 let entity = entity.components();
                 session.client.alter_quotas(&entity, &values).await?;
                 let set = [(entity, quotas.iter().map(|(key, value)| (key.name().to_owned(), *value)).collect())];
@@ -251,6 +265,8 @@ mod tests {
         assert_eq!(parse_quota("producer_byte_rate=2MiB"), Ok((Key::ProducerByteRate, 2_097_152.0)));
         assert_eq!(parse_quota("consumer_byte_rate=1000"), Ok((Key::ConsumerByteRate, 1000.0)));
         assert_eq!(parse_quota("request_percentage=0.5"), Ok((Key::RequestPercentage, 0.5)));
+        assert_eq!(parse_quota("producer_byte_rate=1KiB/s"), Ok((Key::ProducerByteRate, 1024.0)));
+        assert_eq!(parse_quota("request_percentage=50%"), Ok((Key::RequestPercentage, 50.0)));
         for text in ["request_percentage=1MiB", "producer_byte_rate=1MB", "producer_byte_rate", "bytes=1"] {
             assert!(parse_quota(text).is_err(), "{text}");
         }

@@ -3,11 +3,11 @@
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use crate::args::names::remarks;
+use crate::args::names::{nearest, remarks};
 use crate::commands::acl::parse_principal;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
-use crate::output::report::Section;
+use crate::output::report::{Section, tell};
 use crate::session::Session;
 
 /// Commands for roles.
@@ -50,7 +50,13 @@ impl RoleCommand {
         match self {
             RoleCommand::Add(Members { role, members }) => {
                 remarks::warn(members.iter().filter_map(|member| remarks::on_principal(member)));
+                let before = session.client.describe_roles(None).await?;
                 session.client.alter_role(&role, &members, true).await?;
+                if let Some(near) = nearest(&role, before.iter().map(|known| &*known.name))
+                    && before.iter().all(|known| *known.name != *role)
+                {
+                    tell(&format!("warning: role `{role}` is new; did you mean `{near}`?"));
+                }
                 list(session, Some(&role)).await
             }
             RoleCommand::Remove(Members { role, members }) => remove(session, &role, &members).await,

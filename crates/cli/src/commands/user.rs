@@ -13,6 +13,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::args::client_options::warn_of_spaces;
+use crate::output::activity;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, tell};
@@ -129,6 +130,8 @@ fn doubt(name: &str) -> Option<String> {
              User:{meant}, create the user {meant}",
             meant = meant.escape_debug()
         )),
+        _ if name.contains(',') && !name.contains('=') => Some("this is one user, whose name has a comma".to_owned()),
+        Some(_) if !name.contains('=') => Some("the colon is part of the name, and no password follows it".to_owned()),
         _ => (name.trim() != name).then(|| "the name begins or ends with a space, which is part of it".to_owned()),
     }
 }
@@ -178,7 +181,9 @@ async fn set_password(
     all: &[Parameters],
     source: PasswordSource,
 ) -> Result<(), CommandError> {
+    let pause = activity::pause();
     let password = rt::run_blocking(move || source.read()).await?;
+    drop(pause);
     for parameters in all {
         session.client.set_password(name, *parameters, &password).await?;
     }

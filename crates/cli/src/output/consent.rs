@@ -7,6 +7,7 @@ use ailurus_base::text::escaped;
 use ailurus_rt as rt;
 use clap::Args;
 
+use crate::output::activity;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, tell_report};
 
@@ -30,6 +31,11 @@ pub(crate) struct Consent {
 }
 
 impl Consent {
+    /// Returns the consent of a command without a dry run, which asks only on a terminal.
+    pub(crate) fn by_name(yes: bool) -> Consent {
+        Consent { yes, dry_run: false }.for_explicit_names()
+    }
+
     /// Returns whether [`Consent::ask`] will ask on the terminal.
     pub(crate) fn asks(self) -> bool {
         !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal()
@@ -55,6 +61,7 @@ impl Consent {
             let sentence = format!("not confirmed: add --yes to {action}");
             return Err(CommandError::usage(sentence).hint("--dry-run shows what would happen"));
         }
+        let _pause = activity::pause();
         // The question replaces the text lines of the preview, so only its tables are shown.
         let tables: Vec<Section> =
             preview.iter().filter(|section| !matches!(section, Section::Line(_))).cloned().collect();

@@ -97,6 +97,22 @@ pub(crate) async fn suggest(client: &Client, fault: CommandError) -> CommandErro
     }
 }
 
+/// Returns `; did you mean ...?` with the name of another existing topic or group, or nothing. It
+/// ends the notice that a command has created `new`.
+pub(crate) async fn instead_of(client: &Client, new: Missing) -> String {
+    let search = async {
+        let (name, others): (_, Vec<String>) = match &new {
+            Missing::Topic(name) => {
+                (name, client.metadata(None, false).await.ok()?.topics.into_iter().map(|it| it.name).collect())
+            }
+            Missing::Group(name) => (name, client.list_groups().await.ok()?.into_iter().map(|it| it.id).collect()),
+        };
+        let near = nearest(name, others.iter().map(String::as_str).filter(|other| other != name))?;
+        Some(format!("; did you mean `{near}`?"))
+    };
+    rt::timeout(SEARCH_TIME, search).await.ok().flatten().unwrap_or_default()
+}
+
 /// Returns the name that is most similar to `name`: one that differs by a few typos or has an
 /// additional ending.
 pub(crate) fn nearest<'a>(name: &str, among: impl Iterator<Item = &'a str>) -> Option<&'a str> {

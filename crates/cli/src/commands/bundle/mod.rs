@@ -15,8 +15,8 @@ mod metrics;
 mod redact;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
-use ailurus_client::Client;
 use ailurus_rt as rt;
 use clap::{Args, ValueHint::FilePath};
 use serde_json::json;
@@ -27,13 +27,20 @@ use crate::args::admin_port::parse_admin_address;
 use crate::args::connection::{BrokerAccess, ConnectionSources, variable};
 use crate::args::flags::Global;
 use crate::args::units::{counted, show_bytes, show_time};
+use crate::output::activity;
 use crate::output::error::CommandError;
-use crate::output::report::{Output, Section, tell};
-use crate::session::{Session, client_config};
+use crate::output::report::{Section, tell};
+use crate::session::Session;
 use crate::version::RELEASE;
 
 /// Maximum number of logs in one bundle, all of which are in memory together.
 const LOGS_MAX: usize = 16;
+
+/// The time after `--timeout` in which a request may still fail with its own reason.
+const REPORT_TIME: Duration = Duration::from_secs(1);
+
+/// The failure of the parts that `--timeout` has cut off.
+const TOO_LATE: &str = "the remaining parts are left out, because --timeout has passed";
 
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  \
@@ -67,8 +74,7 @@ impl BundleArgs {
 
         let sources = ConnectionSources::read(global)?;
         let access = sources.for_brokers()?;
-        let session =
-            Session { client: Client::new(client_config(global, &access)?), output: Output::new(global.format) };
+        let session = Session::new(global, &access)?;
         let mut contents = BundleContents::new(Redactor::new(known_secrets(&sources, &access)));
         self.collect(&session, &sources, &access, &mut contents).await;
         let about = json!({
@@ -98,13 +104,29 @@ impl BundleArgs {
         access: &BrokerAccess,
         contents: &mut BundleContents,
     ) {
-        let listeners = cluster::collect(session, contents).await;
+        activity::set("collecting the state of the cluster");
+        let listeners = match session.wait_limit {
+            Some(limit) => rt::timeout(limit + REPORT_TIME, cluster::collect(session, contents)).await.ok(),
+            None => Some(cluster::collect(session, contents).await),
+        };
+        if listeners.is_none() {
+            contents.fail("cluster/", TOO_LATE);
+        }
+        activity::set("collecting metrics");
         let from_environment = variable("AILURUS_ADMIN_LISTENER").filter(|it| !it.is_empty() && it != "off");
         let choices = [self.admin_addr.clone(), Vec::from_iter(from_environment), sources.admin_addresses()];
-        match choices.into_iter().find(|addresses| !addresses.is_empty()) {
-            Some(named) => metrics::collect(&named, |address| sources.for_admin(address), contents).await,
-            // The user has not chosen these addresses, and they may lack TLS.
-            None => metrics::collect(&listeners, |_| Ok(access.options.clone().without_credentials()), contents).await,
+        let metrics = async {
+            match choices.into_iter().find(|addresses| !addresses.is_empty()) {
+                Some(named) => metrics::collect(&named, |address| sources.for_admin(address), contents).await,
+                // The user has not chosen these addresses, and they may lack TLS.
+                None => {
+                    let options = |_: &str| Ok(access.options.clone().without_credentials());
+                    metrics::collect(&listeners.unwrap_or_default(), options, contents).await;
+                }
+            }
+        };
+        if session.wait_for(metrics).await.is_none() {
+            contents.fail("metrics/", TOO_LATE);
         }
         contents.add_json("machine.json", Ok(machine::facts().await));
         for (number, log) in (1..).zip(&self.logs) {

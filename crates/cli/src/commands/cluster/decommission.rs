@@ -7,10 +7,11 @@ use ailurus_wire::describe_balance::PartitionBalance;
 use clap::Args;
 use serde_json::json;
 
-use crate::args::units::{counted, show_ids};
+use crate::args::units::{counted, show_bytes, show_ids};
 use crate::commands::cluster::balance::{self, is_held_up};
 use crate::commands::cluster::maintenance::{OneBroker, poll};
 use crate::commands::dry_run;
+use crate::output::activity;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, tell};
@@ -80,11 +81,20 @@ impl Decommission {
         if self.no_wait {
             return show("being decommissioned");
         }
-        for broker in &brokers {
-            leaving(broker.broker_id).until_gone(session, broker.replicas).await?;
-        }
+        let all = async {
+            for broker in &brokers {
+                leaving(broker.broker_id).until_gone(session, broker.replicas).await?;
+            }
+            Ok::<(), CommandError>(())
+        };
+        session.wait_for(all).await.ok_or_else(|| unfinished(session, &named))??;
         show("left the cluster")
     }
+}
+
+fn unfinished(session: &Session, brokers: &str) -> CommandError {
+    let fault = session.gave_up(&format!("the decommission of {brokers} continues"));
+    fault.hint("`ailurus cluster moves` shows its progress, and `ailurus cluster resume` cancels it")
 }
 
 /// Fails if a topic of users has more replicas than there are `staying` brokers.
@@ -119,7 +129,8 @@ impl Leaving {
         if self.no_wait {
             return self.which.show(session, "is being decommissioned");
         }
-        self.until_gone(session, broker.replicas).await?;
+        let gone = session.wait_for(self.until_gone(session, broker.replicas)).await;
+        gone.ok_or_else(|| unfinished(session, &format!("broker {}", broker.broker_id)))??;
         self.which.show(session, "has left the cluster")
     }
 
@@ -167,6 +178,11 @@ impl Leaving {
                 tell(&format!("{} left", counted(left.into(), "replica")));
             }
             balance.partitions.retain(|partition| partition.origin.contains(&id) || partition.target.contains(&id));
+            let bytes = show_bytes(balance.partitions.iter().map(|it| it.bytes_left.max(0).unsigned_abs()).sum());
+            activity::set(format!(
+                "broker {id} has {} left; the moves have {bytes} to copy",
+                counted(left.into(), "replica")
+            ));
             if balance.partitions.is_empty() || !balance.partitions.iter().all(is_held_up) {
                 unblocked_at = rt::now();
             } else if unblocked_at.elapsed() > BLOCKED_AFTER {

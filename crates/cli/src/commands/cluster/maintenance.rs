@@ -10,6 +10,7 @@ use serde_json::json;
 
 use crate::args::units::counted;
 use crate::commands::cluster::balance::{broker_value, show_cpu};
+use crate::output::activity;
 use crate::output::error::{Class, CommandError};
 use crate::output::report::{Section, tell};
 use crate::session::Session;
@@ -50,7 +51,11 @@ enum ShardsChange {
 impl OneBroker {
     pub(crate) async fn drain(self, session: &Session) -> Result<(), CommandError> {
         self.send(session, "drain", 0).await?;
-        let drained = self.until(session, "still leads partitions", |it| it.leaders == it.sole_leaders).await?;
+        let left = |it: &BrokerBalance| {
+            let count = it.leaders - it.sole_leaders;
+            (count != 0).then(|| format!("still leads partitions ({count})"))
+        };
+        let drained = self.until(session, left).await?;
         let mut sections =
             vec![Section::line(format!("broker {0} is drained; `ailurus cluster resume {0}` ends this", self.broker))];
         if drained.leaders > 0 {
@@ -83,20 +88,24 @@ impl OneBroker {
         found.cloned().ok_or_else(|| CommandError::refused(format!("there is no broker {}", self.broker)))
     }
 
+    /// Waits until `left` no longer says what the broker has left to do.
     async fn until(
         &self,
         session: &Session,
-        otherwise: &str,
-        is_done: impl Fn(&BrokerBalance) -> bool,
+        left: impl Fn(&BrokerBalance) -> Option<String>,
     ) -> Result<BrokerBalance, CommandError> {
         let begun = rt::now();
-        while begun.elapsed() < session.client.config().timeout {
+        loop {
             let broker = self.find(&poll(session, begun).await?)?;
-            if is_done(&broker) {
-                return Ok(broker);
+            let Some(left) = left(&broker) else { return Ok(broker) };
+            let state = format!("broker {} {left}", self.broker);
+            if begun.elapsed() >= session.client.config().timeout {
+                return Err(CommandError::new(Class::Timeout, format!("the change is stored, but {state}")).hint(
+                    "the broker continues; `ailurus cluster moves` shows it, and --timeout sets a longer limit",
+                ));
             }
+            activity::set(state);
         }
-        Err(CommandError::new(Class::Timeout, format!("the change is stored, but broker {} {otherwise}", self.broker)))
     }
 }
 
@@ -118,10 +127,17 @@ impl Shards {
             }
             (Some(which), Some(ShardsChange::Set { count })) => {
                 which.send(session, "shards", count).await?;
-                let is_done = |it: &BrokerBalance| {
-                    it.active_shards == count && it.shards.iter().skip(count as usize).all(|spare| spare.replicas == 0)
+                let left = |it: &BrokerBalance| {
+                    let spare: i32 = it.shards.iter().skip(count as usize).map(|spare| spare.replicas).sum();
+                    (it.active_shards != count || spare > 0).then(|| format!("still relocates replicas ({spare})"))
                 };
-                vec![which.until(session, "still relocates replicas", is_done).await?]
+                let broker = which.until(session, left).await?;
+                session.output.conclude(&format!(
+                    "broker {} has {}",
+                    which.broker,
+                    counted(count.into(), "active shard")
+                ));
+                vec![broker]
             }
         };
         for silent in brokers.iter().filter(|broker| broker.shards.is_empty()) {

@@ -28,8 +28,9 @@ use indicatif::ProgressBar;
 use self::decoding::{DecodingFlags, RecordDecoding};
 use crate::args::names;
 use crate::args::position::{Position, Range};
-use crate::args::resolve::{Offsets, bounds, partitions_of, resolve, tell_replaced};
-use crate::args::units::show_time_beside;
+use crate::args::resolve::{Bounds, Offsets, bounds, partitions_of, resolve, tell_replaced};
+use crate::args::units::{as_unix_time, counted, show_time_beside};
+use crate::output::activity;
 use crate::output::error::CommandError;
 use crate::output::message::{ConsumedRecord, add_schemas, to_json};
 use crate::output::report::{Output, ProgressUnit, tell};
@@ -67,7 +68,7 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
     \\n line break, \\t tab, \\xHH any byte, %% per cent sign")]
 pub(crate) struct Consume {
     /// Topics to read. In a quoted pattern `*` matches any characters and `?` matches one.
-    #[arg(required = true, value_name = "TOPIC")]
+    #[arg(required = true, value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
     /// Only these partitions, separated by commas.
     #[arg(short, long = "partition", value_name = "N", value_delimiter = ',', conflicts_with = "group")]
@@ -134,8 +135,9 @@ impl Consume {
         let range = Range::parse(&self.offset, now).map_err(CommandError::usage)?;
         let filter = self.filter.as_deref().map(parse_filter).transpose()?;
         let decoding = self.decoding.open(session, filter.is_some())?;
-        self.tell_times(range, now);
         self.topics = names::expand(&session.client, &self.topics, false).await?;
+        let range = self.as_meant(session, range, now).await?;
+        self.tell_times(range, now);
         let printer = Printer::new(&self, session)?;
         let config = FetcherConfig {
             isolation: self.isolation.level(),
@@ -148,13 +150,39 @@ impl Consume {
         let mut reading =
             ConsumeState { session, fetcher, decoding, filter, printer, notices, left, printed, done, stops: None };
         if reading.left == Some(0) {
+            tell(&"note: --count 0 reads no record; without --count, there is no limit");
             return Ok(());
         }
         let outcome = match &self.group {
             None => self.alone(&mut reading, range).await,
             Some(group) => self.in_group(&mut reading, range, group).await,
         };
-        outcome.and(reading.printer.finish()).and(reading.decoding.as_ref().map_or(Ok(()), RecordDecoding::finish))
+        outcome
+            .and(reading.printer.finish(self.filter.is_some()))
+            .and(reading.decoding.as_ref().map_or(Ok(()), RecordDecoding::finish))
+    }
+
+    /// Reads plain numbers as times if they are Unix times, and no offsets of the partitions.
+    async fn as_meant(&self, session: &Session, range: Range, now: i64) -> Result<Range, CommandError> {
+        let is_time = |position| matches!(position, Position::Offset(number) if as_unix_time(number, now).is_some());
+        // A large number after an offset is rather meant as no limit.
+        if !(is_time(range.from) || range.from == Position::Earliest && range.until.is_some_and(is_time)) {
+            return Ok(range);
+        }
+        let bounds = bounds(&session.client, &self.chosen_partitions(session).await?, self.isolation.level()).await?;
+        Ok(Range {
+            from: bounds.as_meant(range.from, now),
+            until: range.until.map(|until| bounds.as_meant(until, now)),
+        })
+    }
+
+    async fn chosen_partitions(&self, session: &Session) -> Result<Vec<TopicPartition>, CommandError> {
+        let mut partitions = Vec::new();
+        for topic in &self.topics {
+            let chosen = Some(&self.partitions[..]).filter(|chosen| !chosen.is_empty());
+            partitions.extend(partitions_of(&session.client, topic, chosen, false).await?);
+        }
+        Ok(partitions)
     }
 
     /// Shows how times were interpreted, also in a script: a wrong zone may select no records.
@@ -174,11 +202,7 @@ impl Consume {
                 .hint("specify the group with --group"));
         }
         let client = &reading.session.client;
-        let mut partitions = Vec::new();
-        for topic in &self.topics {
-            let chosen = Some(&self.partitions[..]).filter(|chosen| !chosen.is_empty());
-            partitions.extend(partitions_of(client, topic, chosen, false).await?);
-        }
+        let partitions = self.chosen_partitions(reading.session).await?;
         let isolation = self.isolation.level();
         let bounds = bounds(client, &partitions, isolation).await?;
         let from = resolve(client, &bounds, range.from, &Offsets::new(), isolation).await?;
@@ -193,6 +217,7 @@ impl Consume {
             reading.printer.expect(total);
         }
         reading.begin(from, until);
+        let _pause = reading.printer.pause_activity();
         let mut stop = pin!(rt::interrupt_signal());
         while !reading.is_done() {
             match race(reading.step(), stop.as_mut()).await {
@@ -216,6 +241,7 @@ impl Consume {
         };
         let mut stop = pin!(rt::interrupt_signal());
         reading.notices.say("joining the group");
+        let _pause = reading.printer.pause_activity();
         let starting = Member::start(reading.session.client.clone(), config);
         let Some(member) = race(starting, stop.as_mut()).await else { return Ok(()) };
         let mut member = member?;
@@ -288,6 +314,9 @@ impl Consume {
         let bounds = bounds(client, &partitions, isolation).await?;
         let committed: Offsets = member.committed().await?.into_iter().map(|(place, c)| (place, c.offset)).collect();
         let mut from = resolve(client, &bounds, otherwise, &committed, isolation).await?;
+        if !std::mem::replace(&mut reading.notices.has_told_start, true) {
+            tell_start(otherwise, &bounds, &from, &committed);
+        }
         for (place, offset) in &mut from {
             if let Some(committed) = committed.get(place) {
                 *offset = *committed;
@@ -331,6 +360,19 @@ impl Consume {
             return Ok(Ok(()));
         }
         Ok(member.commit(&offsets).await)
+    }
+}
+
+/// Says where a member of a group does not start at `--offset`, which is `from` in its partitions.
+fn tell_start(position: Position, bounds: &Bounds, from: &Offsets, committed: &Offsets) {
+    let (kept, new): (Offsets, Offsets) =
+        from.clone().into_iter().partition(|(place, _)| committed.contains_key(place));
+    tell_replaced(position, bounds, &new);
+    if !kept.is_empty() && !matches!(position, Position::Earliest | Position::Latest | Position::Committed) {
+        let partitions = counted(kept.len() as i64, "partition");
+        tell(&format!(
+            "warning: --offset is ignored in {partitions} with a committed offset; `ailurus group reset` moves that"
+        ));
     }
 }
 
@@ -494,11 +536,13 @@ fn message(place: &TopicPartition, record: Record) -> ConsumedRecord {
 struct Notices {
     is_shown: bool,
     has_told_to_wait: bool,
+    /// Whether the start of a member was explained, which scripts get to know too.
+    has_told_start: bool,
 }
 
 impl Notices {
     fn new(session: &Session) -> Notices {
-        let is_shown = io::stderr().is_terminal() && !session.output.is_json();
+        let is_shown = session.output.is_watched();
         if is_shown {
             session.client.observe_connection(|change| match change {
                 ConnectionChange::Lost(why) => tell(&format!("connection lost ({why}); trying again")),
@@ -506,7 +550,7 @@ impl Notices {
                 ConnectionChange::NoMajority(_) => {}
             });
         }
-        Notices { is_shown, has_told_to_wait: false }
+        Notices { is_shown, has_told_to_wait: false, has_told_start: false }
     }
 
     fn say(&self, notice: &str) {
@@ -533,6 +577,11 @@ struct Printer {
     /// The value of `--count`, if it limits the records that are read.
     count: Option<u64>,
     bar: ProgressBar,
+    /// Whether the bar shares the terminal with the records.
+    is_beside_bar: bool,
+    /// The numbers of records that were printed, and that the filter has left out.
+    printed: i64,
+    skipped: i64,
     /// Set when standard output was closed by its reader, as with `| head`.
     unread: bool,
 }
@@ -561,14 +610,20 @@ impl Printer {
         };
         // With a filter, the progress counts the records that were searched.
         let count = args.count.filter(|_| args.filter.is_none());
-        // On a terminal, the records themselves show the progress.
-        let bar = match io::stdout().is_terminal() {
+        // On a terminal, the records themselves show the progress, unless a filter hides them.
+        let bar = match io::stdout().is_terminal() && args.filter.is_none() {
             true => ProgressBar::hidden(),
             false => session.output.progress(ProgressUnit::Steps { total: count, unit: "records" }),
         };
         let (null, out) = (args.null.clone(), BufWriter::new(io::stdout()));
         let output = session.output;
-        Ok(Printer { shape, null, out, line: Vec::new(), output, count, bar, unread: false })
+        let (line, is_beside_bar) = (Vec::new(), io::stdout().is_terminal() && !bar.is_hidden());
+        Ok(Printer { shape, null, out, line, output, count, bar, is_beside_bar, printed: 0, skipped: 0, unread: false })
+    }
+
+    /// Keeps the line of a slow command away from records, unless the bar is in its place.
+    fn pause_activity(&self) -> Option<activity::ActivityPause> {
+        self.bar.is_hidden().then(activity::pause)
     }
 
     /// Shows the progress towards this number of records, or towards `--count` if that is less.
@@ -581,7 +636,8 @@ impl Printer {
     }
 
     /// Counts records that the filter has left out.
-    fn skip(&self, records: u64) {
+    fn skip(&mut self, records: u64) {
+        self.skipped += records as i64;
         self.bar.inc(records);
     }
 
@@ -598,7 +654,11 @@ impl Printer {
             }
         }
         self.bar.inc(1);
-        let written = self.out.write_all(&self.line);
+        self.printed += 1;
+        let written = match self.is_beside_bar {
+            true => self.bar.suspend(|| self.out.write_all(&self.line).and_then(|()| self.out.flush())),
+            false => self.out.write_all(&self.line),
+        };
         self.check(written)
     }
 
@@ -618,9 +678,16 @@ impl Printer {
         Ok(())
     }
 
-    fn finish(&mut self) -> Result<(), CommandError> {
+    fn finish(&mut self, has_filter: bool) -> Result<(), CommandError> {
         self.bar.finish_and_clear();
-        self.flush()
+        self.flush()?;
+        let read = counted(self.printed + self.skipped, "record");
+        match has_filter {
+            _ if self.unread => {}
+            true => self.output.conclude(&format!("read {read}, of which {} matched", self.printed)),
+            false => self.output.conclude(&format!("read {read}")),
+        }
+        Ok(())
     }
 }
 

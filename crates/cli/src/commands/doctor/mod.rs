@@ -21,11 +21,12 @@ use serde_json::json;
 
 use crate::args::connection::ConnectionSources;
 use crate::args::flags::{Global, hidden_connection};
-use crate::args::units::{show_bytes, show_time};
+use crate::args::units::{counted, show_bytes, show_time};
 use crate::commands::start::sources::read_unchecked;
+use crate::output::activity;
 use crate::output::error::CommandError;
 use crate::output::report::{Output, ProgressUnit, Section};
-use crate::session::{client_config, finish, on_one_shard};
+use crate::session::{client_config, run_alone};
 use ailurus_broker::listen::is_nowhere;
 use ailurus_broker::memory;
 use ailurus_broker::no_write_access;
@@ -103,14 +104,13 @@ fn finding(name: &'static str, verdict: Verdict, seen: impl Into<String>) -> Doc
 
 pub(crate) fn run(global: &Global, doctor: Doctor) -> ExitCode {
     let output = Output::new(global.format);
-    let global = global.clone();
-    finish(on_one_shard(async move || {
+    run_alone(global.clone(), async move |global| {
         let timeout = global.timeout.min(Duration::from_secs(5));
         let listeners = doctor.advertise_kafka_addr.split(',').map(str::to_owned).collect();
-        let access = ConnectionSources::read(&global)?.with_brokers(listeners).for_brokers()?;
-        let findings = doctor.look(output, &ClientConfig { timeout, ..client_config(&global, &access)? }).await;
+        let access = ConnectionSources::read(global)?.with_brokers(listeners).for_brokers()?;
+        let findings = doctor.look(output, &ClientConfig { timeout, ..client_config(global, &access)? }).await;
         show(output, &findings)
-    }))
+    })
 }
 
 fn show(output: Output, findings: &[DoctorFinding]) -> Result<(), CommandError> {
@@ -121,7 +121,12 @@ fn show(output: Output, findings: &[DoctorFinding]) -> Result<(), CommandError> 
         Section::Table { headings: vec!["TEST", "RESULT", "DETAILS"], rows: findings.iter().map(row).collect() };
     output.show(&json, &[table])?;
     match findings.iter().filter(|finding| finding.verdict == Verdict::Bad).count() {
-        0 => Ok(()),
+        0 => {
+            let warnings = findings.iter().filter(|finding| finding.verdict == Verdict::Warn).count();
+            output
+                .conclude(&format!("this machine is ready for a broker, with {}", counted(warnings as i64, "warning")));
+            Ok(())
+        }
         1 => Err(CommandError::refused("this machine is not ready for a broker: one test failed")),
         bad => Err(CommandError::refused(format!("this machine is not ready for a broker: {bad} tests failed"))),
     }
@@ -133,11 +138,14 @@ impl Doctor {
         findings.extend(limits(&text("/proc/self/limits").await));
         findings.push(memory(memory::available(), &text("/proc/meminfo").await, cpus_usable()));
         if !self.no_disk {
+            activity::set("testing the disk");
             findings.extend(self.disk(output).await);
         }
         for listener in self.advertise_kafka_addr.split(',') {
+            activity::set(format!("connecting to {listener}"));
             findings.push(dial(listener.split_once("://").map_or(listener, |(_, address)| address), client).await);
         }
+        activity::set("testing the object store");
         findings.extend(self.object_store(client.timeout).await);
         findings
     }
@@ -502,6 +510,7 @@ fn cpus_usable() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::session::on_one_shard;
 
     #[test]
     fn limits_are_read_from_proc() {

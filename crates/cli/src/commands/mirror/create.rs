@@ -6,9 +6,12 @@ use clap::{ArgGroup, Args, ValueHint::FilePath};
 use serde_json::json;
 
 use super::report::{self, cell, known, words};
+use crate::args::amounts;
 use crate::args::client_options::ClientProperties;
-use crate::args::flags::split_addresses;
+use crate::args::flags::{parse_pair, split_addresses};
+use crate::args::names::remarks;
 use crate::args::units::{counted, show_bytes};
+use crate::commands::config::warn_of_units;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
 use crate::output::report::Section;
@@ -97,6 +100,7 @@ impl SourceFlags {
         if addresses.is_none() && (action == "create" || self.from_config.is_some()) {
             return Err(CommandError::usage("the source is missing").hint("name a broker of it with --from HOST:PORT"));
         }
+        remarks::warn(self.limit.and_then(|limit| amounts::on_rate("--limit", &limit.to_string())));
         Ok(AlterMirrorRequest {
             addresses,
             credentials: properties.for_mirror()?,
@@ -147,6 +151,8 @@ impl CreateMirrorArgs {
             let value = plain.map_err(|invalid| invalid.to_string())?.unwrap_or_else(|| value.to_owned());
             Ok::<_, String>(MirrorSetting { name: name.into(), value: value.into() })
         };
+        let pairs: Vec<_> = self.set.iter().filter_map(|pair| parse_pair(pair).ok()).collect();
+        warn_of_units(ailurus_settings::registry::topic, &pairs);
         Ok(AlterMirrorRequest {
             settings: self.set.iter().map(setting).collect::<Result<_, _>>().map_err(CommandError::usage)?,
             skips_groups: self.no_groups,

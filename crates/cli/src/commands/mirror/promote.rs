@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::report::{self, words};
 use crate::args::units::{counted, parse_duration, show_age};
+use crate::output::activity;
 use crate::output::consent::Consent;
 use crate::output::error::{Class, CommandError};
 use crate::output::report::{Section, tell};
@@ -18,6 +19,8 @@ use crate::session::Session;
 
 /// The pause between two attempts of a promotion.
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(200);
+/// The default of `--wait`.
+const WAIT_DEFAULT: Duration = Duration::from_secs(600);
 /// The interval at which a promotion says why it waits.
 const TELL_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -41,7 +44,8 @@ pub(crate) struct PromoteArgs {
     /// Time for which the source must get no record.
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = parse_duration)]
     quiet: Duration,
-    /// Time after which the command gives up, and the mirror keeps copying.
+    /// Time after which the command gives up, and the mirror keeps copying. --timeout replaces the
+    /// default.
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = parse_duration)]
     wait: Duration,
     #[command(flatten)]
@@ -116,27 +120,29 @@ impl PromoteArgs {
         request: &AlterMirrorRequest,
     ) -> Result<AlterMirrorResponse, CommandError> {
         let (began, timeout) = (rt::now(), session.client.config().timeout);
+        let wait = session.wait_limit.filter(|_| self.wait == WAIT_DEFAULT).unwrap_or(self.wait);
         let (mut answered_at, mut told_at) = (began, None::<rt::Instant>);
+        activity::set("waiting until the source is quiet, and everything is copied");
         loop {
+            // An attempt is never cut off, because the broker could still promote the topics.
             let obstacle = match session.client.alter_mirror(request).await {
                 Ok(AlterMirrorResponse { obstacle: Some(obstacle), .. }) if !request.validate_only => {
                     answered_at = rt::now();
                     obstacle.to_string()
                 }
                 Ok(response) => return Ok(response),
-                Err(error) if error.is_retriable() && answered_at.elapsed() < timeout.min(self.wait) => {
-                    error.to_string()
-                }
+                Err(error) if error.is_retriable() && answered_at.elapsed() < timeout.min(wait) => error.to_string(),
                 Err(error @ ClientError::Refused { code: ErrorCode::NetworkException, .. }) => {
                     return Err(report::explained(error, &self.name).hint("if the source is lost for good, add --now"));
                 }
                 Err(error) => return Err(report::explained(error, &self.name)),
             };
-            if began.elapsed() >= self.wait {
+            if began.elapsed() >= wait {
                 let waited = show_age(began.elapsed().as_millis() as i64);
                 return Err(CommandError::new(Class::Timeout, format!("not promoted after {waited}: {obstacle}"))
                     .hint("the mirror keeps copying; stop the producers on the source, and try again"));
             }
+            activity::set(format!("waiting: {obstacle}"));
             if told_at.is_none_or(|at| at.elapsed() >= TELL_INTERVAL) {
                 told_at = Some(rt::now());
                 tell(&format!("waiting: {obstacle}"));

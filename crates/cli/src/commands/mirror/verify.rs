@@ -41,7 +41,8 @@ impl VerifyMirrorArgs {
         let is_named =
             |topic: &&MirroredTopic| self.topics.is_empty() || self.topics.iter().any(|it| matches(it, &topic.name));
         let topics: Vec<_> = mirror.topics.iter().filter(is_named).collect();
-        let sums = compare(session, &topics).await?;
+        let sums = session.wait_for(compare(session, &topics)).await;
+        let sums = sums.ok_or_else(|| session.gave_up("the comparison is incomplete, and nothing was changed"))??;
         let of_mirror = mirror.notes.iter().filter(|note| note.is_problem && self.topics.is_empty());
         let mut problems: Vec<String> = sums.iter().flat_map(|sum| sum.differences.clone()).collect();
         problems.extend(of_mirror.map(|note| note.text.to_string()));

@@ -5,7 +5,7 @@ mod text;
 mod timestamps;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Read, Seek};
 use std::os::fd::AsFd;
@@ -23,8 +23,10 @@ use clap::Args;
 use indicatif::ProgressBar;
 use serde_json::json;
 
+use crate::args::names;
 use crate::args::units::counted;
-use crate::output::error::CommandError;
+use crate::output::activity;
+use crate::output::error::{CommandError, Missing};
 use crate::output::message::{Header, InputRecord, from_json};
 use crate::output::report::{Output, ProgressUnit, Section, print, tell};
 use crate::output::template::{InputTemplate, ReadError, parse_header, unescape};
@@ -58,8 +60,8 @@ const BUFFER_BYTES: usize = 256 << 10;
 pub(crate) struct Produce {
     /// The topic. Can be left out if the input names it (%t, or "topic" in JSON).
     topic: Option<String>,
-    /// Partition for all records [default: chosen by key, or in turn].
-    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    /// Partition for all records; -1 for the default [default: chosen by key, or in turn].
+    #[arg(short, long, value_name = "N", allow_negative_numbers = true, value_parser = clap::value_parser!(i32).range(-1..))]
     partition: Option<i32>,
     /// Key for all records.
     #[arg(short, long, value_name = "KEY")]
@@ -69,7 +71,7 @@ pub(crate) struct Produce {
     #[arg(short = 'K', long, value_name = "TEXT", conflicts_with_all = ["key", "input"])]
     key_delimiter: Option<String>,
     /// Header for all records; can be repeated.
-    #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = parse_header)]
+    #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = parse_header_flag)]
     headers: Vec<Header>,
     /// Format of the input: json, or a format as shown below.
     #[arg(short = 'f', long = "input", value_name = "FORMAT", default_value = "%s\\n")]
@@ -83,7 +85,8 @@ pub(crate) struct Produce {
     /// Choose partitions by key or in turn, even if the input names them.
     #[arg(long, conflicts_with = "partition")]
     ignore_partitions: bool,
-    /// The unit of the timestamps in the input [default: by their digits: 10 s, 16 us, 19 ns, else ms].
+    /// The unit of the timestamps in the input [default: by their digits: 10 s, 16 us, 19 ns, else
+    /// ms].
     #[arg(long, value_enum, value_name = "UNIT", hide_possible_values = true)]
     timestamp_unit: Option<TimestampUnit>,
     /// Write the whole input as one record, byte for byte.
@@ -107,6 +110,11 @@ pub(crate) struct Produce {
     report: bool,
     #[command(flatten)]
     encoding: EncodingFlags,
+}
+
+/// Parses `NAME=VALUE`, or rpk's `NAME:VALUE`.
+fn parse_header_flag(text: &str) -> Result<Header, String> {
+    parse_header(&if text.contains('=') { text.to_owned() } else { text.replacen(':', "=", 1) })
 }
 
 fn parse_codec(text: &str) -> Result<Codec, String> {
@@ -272,10 +280,13 @@ impl ProduceInput {
 }
 
 impl Produce {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
+    pub(crate) async fn run(mut self, session: &Session) -> Result<(), CommandError> {
+        self.partition.take_if(|partition| *partition < 0);
+        names::remarks::warn(self.doubts());
         let (cutter, input) = (self.cutter()?, self.open()?);
         let encoding = Box::pin(self.encoding.load(session, self.topic.as_deref(), self.is_typed())).await?;
         let size = file_size(&input);
+        let is_new = self.is_new_topic(session).await?;
         if size.is_some() && cutter.has_partitions() && self.partition.is_none() && !self.ignore_partitions {
             self.check_partitions(session, &input, cutter.clone()).await?;
         }
@@ -305,8 +316,15 @@ impl Produce {
             tell(&format!("type {unit}; Ctrl-D ends the input"));
         }
         let mut times = InputTimestamps::new(self.timestamp_unit);
+        let pause = self.is_typed().then(activity::pause);
         let sent = self.pump(source, &encoding, &mut times, producer).await;
         bar.finish_and_clear();
+        drop(pause);
+        let has_records = tally.borrow().records > 0;
+        if let Some(topic) = self.topic.as_ref().filter(|_| is_new && has_records) {
+            let near = names::instead_of(&session.client, Missing::Topic(topic.clone())).await;
+            tell(&format!("note: topic `{topic}` did not exist, and was created{near}"));
+        }
         if sent.is_ok() {
             Box::pin(times.warn_of_retention(&session.client)).await;
         }
@@ -317,6 +335,28 @@ impl Produce {
             false => tell(&line),
         }
         sent
+    }
+
+    /// Returns remarks on flags that are valid, but probably stand for others.
+    fn doubts(&self) -> Vec<String> {
+        let is_delimiter = |key: &&String| [":", ",", ";", "|", "=", " ", "\t", "\\t"].contains(&&key[..]);
+        let key = self.key.as_ref().filter(is_delimiter);
+        let key =
+            key.map(|key| format!("-k gives all records the key `{key}`; -K splits each line into key and value"));
+        let headers = self.headers.iter().filter_map(|(name, value)| {
+            let value = String::from_utf8_lossy(value.as_deref().unwrap_or_default());
+            let is_list = value.split(',').skip(1).any(|rest| rest.contains('='));
+            (is_list || name.contains(':'))
+                .then(|| format!("-H sets one header, with the name `{name}`; write -H NAME=VALUE for each"))
+        });
+        key.into_iter().chain(headers).collect()
+    }
+
+    /// Returns whether the first record will create the topic of the command line.
+    async fn is_new_topic(&self, session: &Session) -> Result<bool, CommandError> {
+        let Some(topic) = self.topic.as_ref().filter(|_| !self.no_create) else { return Ok(false) };
+        let metadata = session.client.metadata(Some(std::slice::from_ref(topic)), false).await?;
+        Ok(metadata.topics.iter().any(|topic| topic.error == ErrorCode::UnknownTopicOrPartition))
     }
 
     /// Returns whether the records are typed on a terminal.
@@ -339,7 +379,10 @@ impl Produce {
             })),
             (None, "json") => Cutter::Json,
             (None, format) => {
-                let bad = |why| CommandError::usage(format!("the input format is wrong: {why}"));
+                let bad = |why| {
+                    let fault = CommandError::usage(format!("the input format is wrong: {why}"));
+                    if format.contains('%') { fault } else { fault.hint("-f is the format, and --file names a file") }
+                };
                 Cutter::Template(InputTemplate::parse(format).map_err(bad)?)
             }
         })
@@ -398,7 +441,7 @@ impl Produce {
         times: &mut InputTimestamps,
         producer: &mut Producer,
     ) -> Result<(), CommandError> {
-        let mut has_warned = false;
+        let (mut has_warned, mut without_key) = (false, 0);
         loop {
             let first = source.records as usize + 1;
             let (back, haul) = rt::run_blocking(move || {
@@ -410,6 +453,10 @@ impl Produce {
             if source.reader.get_ref().has_kept_return() && !std::mem::replace(&mut has_warned, true) {
                 tell(&"warning: the input contains binary data, so its carriage returns are kept, as with --binary");
             }
+            if first == 1 && !self.whole && self.input != "json" && haul.drafts.first().is_some_and(is_printed_record) {
+                tell(&"warning: each line becomes one value; to copy the records of `consume -f json`, add -f json");
+            }
+            without_key += haul.drafts.iter().filter(|draft| draft.key.is_none()).count() as i64;
             let records = haul.drafts.into_iter().map(|draft| self.record(draft, times)).collect();
             for record in encoding.apply(records, first).await {
                 let (topic, record) = record?;
@@ -417,6 +464,10 @@ impl Produce {
                 rt::yield_if_needed().await;
             }
             if haul.end? {
+                if let Some(delimiter) = self.key_delimiter.as_ref().filter(|_| without_key > 0) {
+                    let lines = counted(without_key, "line");
+                    tell(&format!("warning: {lines} without the delimiter `{delimiter}` became records without a key"));
+                }
                 return Ok(());
             }
             producer.kick();
@@ -448,6 +499,12 @@ impl Produce {
     }
 }
 
+/// Returns whether a value is a whole record as `consume -f json` and rpk print it.
+fn is_printed_record(draft: &InputRecord) -> bool {
+    let json = serde_json::from_slice::<serde_json::Value>(draft.value.as_deref().unwrap_or_default());
+    json.is_ok_and(|json| ["topic", "partition", "offset"].iter().all(|field| json.get(field).is_some()))
+}
+
 fn missing_topic() -> CommandError {
     CommandError::usage("missing topic: `ailurus produce TOPIC`")
 }
@@ -464,6 +521,7 @@ fn file_size(file: &File) -> Option<u64> {
 struct DeliveryStats {
     records: u64,
     batches: u64,
+    topics: BTreeSet<String>,
     last: Option<(String, i32, Option<i64>)>,
 }
 
@@ -471,6 +529,7 @@ impl DeliveryStats {
     fn add(&mut self, delivered: &Delivered) {
         self.records += delivered.records as u64;
         self.batches += 1;
+        self.topics.insert(delivered.topic.clone());
         let offset = delivered.base.map(|base| base + delivered.records as i64 - 1);
         self.last = Some((delivered.topic.clone(), delivered.partition, offset));
     }
@@ -481,6 +540,9 @@ impl DeliveryStats {
         match &self.last {
             Some((topic, partition, Some(offset))) if self.records == 1 => {
                 format!("{verb} 1 record to {topic}, partition {partition}, offset {offset}")
+            }
+            Some(_) if self.topics.len() > 1 => {
+                format!("{verb} {} records to {} topics", self.records, self.topics.len())
             }
             Some((topic, _, _)) => format!("{verb} {} record{plural} to {topic}", self.records),
             None => format!("{verb} no records"),
@@ -555,5 +617,7 @@ mod tests {
         assert_eq!(tally.line(Acks::All), "produced 1 record to t, partition 2, offset 41");
         tally.add(&Delivered { topic: "t".into(), partition: 2, records: 9, base: None });
         assert_eq!(tally.line(Acks::None), "sent 10 records to t");
+        tally.add(&Delivered { topic: "u".into(), partition: 0, records: 1, base: None });
+        assert_eq!(tally.line(Acks::All), "produced 11 records to 2 topics");
     }
 }

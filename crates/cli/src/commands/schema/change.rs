@@ -1,10 +1,11 @@
 //! `ailurus schema register`, `check` and `delete`.
 
-use ailurus_registry_client::{Registry, RegistryFailure, RegistrySetting, context_of};
+use ailurus_registry_client::{Registry, RegistryFailure, RegistrySetting, SoftDeleted, context_of};
 use clap::{Args, ValueHint::FilePath};
 use serde_json::json;
 
 use super::file::{SchemaFileFlags, shown};
+use crate::args::names::nearest;
 use crate::args::registry::RegistryFlags;
 use crate::args::subjects::{parse_number, parse_subject};
 use crate::args::units::show_ids;
@@ -87,9 +88,33 @@ impl RegisterSchemaArgs {
                 None
             }
         };
+        if version == Some(1) {
+            self.warn_of_new_subject(session, &registry).await;
+        }
         let as_version = version.map_or(String::new(), |version| format!(" as version {version}"));
         let line = Section::line(format!("subject {subject} has the schema{as_version}, with the id {id}"));
         session.output.show(&json!({ "subject": subject, "version": version, "id": id }), &[line])
+    }
+
+    /// Warns if a subject with one version is probably a slip: no serializer will look at it, and
+    /// its schema was compared with no other. The schema is stored, so a failure is not reported.
+    async fn warn_of_new_subject(&self, session: &Session, registry: &Registry) {
+        let subject = &self.subject;
+        let stem = |name: &str| name.trim_end_matches("-key").trim_end_matches("-value").to_owned();
+        if stem(subject) == *subject && !self.registry.is_given() {
+            let topics = session.client.metadata(Some(std::slice::from_ref(subject)), false).await;
+            if topics.is_ok_and(|metadata| metadata.topics.iter().any(|topic| topic.error.is_none())) {
+                return tell(&format!("warning: serializers of topic {subject} use the subject {subject}-value"));
+            }
+        }
+        let Ok(subjects) = registry.subjects("", SoftDeleted::Hidden).await else { return };
+        let is_sibling = |other: &str| other == subject || (stem(subject) != *subject && stem(other) == stem(subject));
+        let others = subjects.iter().map(String::as_str).filter(|other| !is_sibling(other));
+        if let Some(near) = nearest(subject, others)
+            .filter(|near| strsim::damerau_levenshtein(subject, near) <= 2 || stem(near) == *subject)
+        {
+            tell(&format!("note: this is the first version of subject {subject}; did you mean {near}?"));
+        }
     }
 }
 

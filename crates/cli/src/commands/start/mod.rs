@@ -5,6 +5,7 @@
 //! - `sources`, `file`, `data_dir`: where the settings come from; `check`: checks them and ends.
 //! - `banner`, `secrets`: what a start prints, and what it protects.
 //! - `dev_cluster`, `dev_ports`, `ephemeral`: brokers for trials and tests.
+//! - `redpanda`: the start command of Redpanda's Compose files.
 //! - `rescue`, `rejoin`: starts that change the membership.
 
 mod banner;
@@ -14,6 +15,7 @@ mod dev_cluster;
 mod dev_ports;
 mod ephemeral;
 mod file;
+pub(crate) mod redpanda;
 mod rejoin;
 mod rescue;
 mod secrets;
@@ -31,6 +33,7 @@ use ailurus_rt as rt;
 use clap::Args;
 
 use self::banner::Banner;
+use self::redpanda::RedpandaStart;
 use self::sources::{CLUSTER, CONTAINERS, LoadedSettings, SettingFlags};
 use crate::args::flags::{Global, hidden_connection};
 use crate::output::consent::Consent;
@@ -122,6 +125,9 @@ pub(crate) fn run(global: &Global, start: &Start) -> ExitCode {
     {
         tracing::warn!(%error, "signals cannot be handled, so the broker will not stop in an orderly way");
     }
+    if start.parent.is_none() {
+        warn_of_client_flags(global);
+    }
     let outcome = start.options().and_then(|(options, temporary)| start.perform(options, temporary, output));
     match outcome {
         Ok(code) => code,
@@ -132,7 +138,28 @@ pub(crate) fn run(global: &Global, start: &Start) -> ExitCode {
     }
 }
 
+/// Warns of the flags of clients, which all commands accept. They could pass for the broker's own.
+fn warn_of_client_flags(global: &Global) {
+    if !global.flagged_brokers().is_empty() {
+        tracing::warn!(
+            "--bootstrap has no effect on a broker; --kafka-addr is its address, and --seeds names a cluster"
+        );
+    }
+    for flag in global.security.named().keys() {
+        tracing::warn!(
+            "--{flag} is for clients, and does not protect a broker; see docs/operations/securing-a-cluster.md"
+        );
+    }
+}
+
 impl Start {
+    /// Adopts Redpanda's defaults for a command line that was translated, and says what has
+    /// changed.
+    pub(crate) fn take_over_from(&mut self, redpanda: &RedpandaStart) {
+        self.flags.has_plain_listeners = true;
+        redpanda.notes.iter().filter(|_| self.parent.is_none()).for_each(|note| tell(&format!("note: {note}")));
+    }
+
     fn perform(
         &self,
         options: BrokerOptions,

@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 
 use ailurus_broker::{Mode, StartError};
 use ailurus_client::error::plain;
+use ailurus_security::SecurityProtocol;
 use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile};
 use clap::{Args, ValueEnum};
 
 use super::{data_dir, dev_ports, file};
-use crate::args::client_options;
+use crate::args::{amounts, client_options};
 use crate::commands::user;
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
@@ -101,6 +102,9 @@ pub(crate) struct SettingFlags {
     #[arg(long, value_name = "DIR,...", value_delimiter = ',', env = "AILURUS_DATA_DIR_CHOICES")]
     #[arg(help_heading = CONTAINERS, hide_env_values = true)]
     data_dir_choices: Vec<String>,
+    /// Whether the listeners of `--kafka-addr` need no protocol, as in Redpanda.
+    #[arg(skip)]
+    pub(super) has_plain_listeners: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -147,6 +151,7 @@ impl SettingFlags {
         let strangers = settings.load_environment(variables.clone(), &others).map_err(StartError::settings)?;
         let mut warnings: Vec<String> = strangers.iter().map(|stranger| format!("{stranger} (ignored)")).collect();
         self.apply_flags(&mut settings)?;
+        warnings.extend(self.sets.iter().filter_map(|pair| doubt(pair)));
         if self.kafka_environment == KafkaEnvironmentArg::Read {
             settings.load_kafka_environment(&variables, &read_named).map_err(StartError::settings)?;
         }
@@ -166,7 +171,24 @@ impl SettingFlags {
             let set = settings.set_from(Layer::Flags, name, &value, flag);
             set.map_err(|error| StartError::settings(format!("{flag}: {error}")))?;
         }
+        if self.has_plain_listeners {
+            self.map_listeners(settings)?;
+        }
         apply_sets(settings, &self.sets)
+    }
+
+    /// Gives the named listeners the protocol PLAINTEXT. This is only a default, so that a file or
+    /// a variable that protects them takes precedence.
+    fn map_listeners(&self, settings: &mut BrokerSettings) -> Result<(), StartError> {
+        let endpoints =
+            Endpoint::parse_all(self.kafka_addr.as_deref().unwrap_or_default()).map_err(StartError::settings)?;
+        let names = endpoints.iter().map(|it| &it.listener).filter(|name| SecurityProtocol::named(name).is_none());
+        let map: Vec<String> = names.map(|name| format!("{name}:PLAINTEXT")).collect();
+        if map.is_empty() {
+            return Ok(());
+        }
+        let set = settings.set_from(Layer::Profile, "listener.security.protocol.map", &map.join(","), "--kafka-addr");
+        set.map_err(StartError::settings)
     }
 
     /// Checks the addresses as they were given as flags, so that errors quote that form.
@@ -226,6 +248,12 @@ pub(crate) fn read_unchecked(
         settings.load_kafka_environment(&variables, &read_named).map_err(StartError::settings)?;
     }
     Ok(settings)
+}
+
+/// Returns a remark on a `--set` that limits the retention of all topics in a doubtful unit.
+fn doubt(pair: &str) -> Option<String> {
+    let (name, value) = pair.split_once('=').filter(|(name, _)| amounts::is_retention(name))?;
+    amounts::on_setting(ailurus_settings::registry::broker(name)?, value)
 }
 
 fn apply_sets(settings: &mut BrokerSettings, sets: &[String]) -> Result<(), StartError> {

@@ -6,7 +6,10 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::status::fault;
-use crate::args::units::{counted, parse_time, show_age, show_bytes, show_time};
+use crate::args::flags::parse_pair;
+use crate::args::units::{counted, parse_time, show_age, show_bytes, show_time, show_time_beside};
+use crate::commands::config::warn_of_units;
+use crate::output::activity;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, tell};
@@ -30,7 +33,7 @@ const READ_ONLY: &str = "read-only";
     ailurus storage restore --finish")]
 pub(crate) struct RestoreArgs {
     /// Only these topics with their committed offsets, without users, ACLs and other settings.
-    #[arg(value_name = "TOPIC")]
+    #[arg(value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
     /// End each partition before its first record after this time.
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
@@ -68,6 +71,11 @@ impl RestoreArgs {
             discards_unfinished: self.discard_unfinished,
             ..Default::default()
         };
+        if request.until_ms >= 0 {
+            tell(&format!("the last record to restore is from {}", show_time_beside(request.until_ms, rt::unix_ms())));
+        }
+        let settings: Vec<_> = self.settings.iter().filter_map(|pair| parse_pair(pair).ok()).collect();
+        warn_of_units(ailurus_settings::registry::topic, &settings);
         let plan = step(session, &request, "plan").await?;
         if plan.kind.is_empty() && (!self.settings.is_empty() || self.new_name.is_some() || self.discard_unfinished) {
             return Err(CommandError::refused("the broker is too old for --set, --as and --discard-unfinished"));
@@ -119,6 +127,7 @@ impl RestoreArgs {
         done.warnings.iter().filter(|it| !plan.warnings.contains(it)).for_each(|it| tell(&format!("warning: {it}")));
         let mut problems = texts(&done);
         for offsets in done.offsets.chunk_by(|one, next| one.group_id == next.group_id) {
+            activity::set(format!("restoring the offsets of group {}", offsets[0].group_id));
             problems.extend(
                 session.client.restore_offsets(&offsets[0].group_id, offsets).await.err().map(|it| it.to_string()),
             );
@@ -224,7 +233,20 @@ async fn step(
     request: &RestoreStoreRequest,
     step: &str,
 ) -> Result<RestoreStoreResponse, CommandError> {
-    session.client.restore_store(&RestoreStoreRequest { step: step.into(), ..request.clone() }).await.map_err(fault)
+    let doing = match step {
+        "plan" => "reading the object store",
+        "topics" => "restoring the topics",
+        "rules" => "restoring users, ACLs and settings",
+        _ => "finishing the restore",
+    };
+    activity::set(doing);
+    let request = RestoreStoreRequest { step: step.into(), ..request.clone() };
+    let response = session.wait_for(session.client.restore_store(&request)).await.ok_or_else(|| {
+        session
+            .gave_up(&format!("the broker is still {doing}"))
+            .hint("repeat the command without --timeout to continue")
+    });
+    response?.map_err(fault)
 }
 
 fn texts(report: &RestoreStoreResponse) -> Vec<String> {

@@ -15,7 +15,7 @@ use crate::session::Session;
 #[command(after_help = "Examples:\n  ailurus storage status\n  ailurus storage status 'orders-*'")]
 pub(crate) struct StorageStatusArgs {
     /// Only these topics. In a quoted pattern `*` matches any characters and `?` matches one.
-    #[arg(value_name = "TOPIC")]
+    #[arg(value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
 }
 

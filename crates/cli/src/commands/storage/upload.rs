@@ -16,6 +16,8 @@ use crate::session::Session;
 
 /// The time between two lines of progress, where there is no terminal for a bar.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
+/// The time after `--timeout` in which the upload may still report its obstacles.
+const REPORT_TIME: Duration = Duration::from_secs(2);
 /// Problems that the text names. The JSON report has all.
 const SHOWN_MAX: usize = 50;
 
@@ -27,7 +29,7 @@ const SHOWN_MAX: usize = 50;
 pub(crate) struct UploadArgs {
     /// Only the records of these topics. In a quoted pattern `*` matches any characters and `?`
     /// matches one.
-    #[arg(value_name = "TOPIC")]
+    #[arg(value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
 }
 
@@ -43,8 +45,17 @@ impl UploadArgs {
                 tell(&format!("uploaded {} of {}", show_bytes(done), show_bytes(total)));
             }
         };
-        let outcome = session.client.upload_store((!self.topics.is_empty()).then_some(&names), &on_progress).await;
+        let upload = session.client.upload_store((!self.topics.is_empty()).then_some(&names), &on_progress);
+        // The upload gives up by itself after --timeout if the store fails, and then says why.
+        let outcome = match session.wait_limit {
+            Some(limit) => rt::timeout(limit + REPORT_TIME, upload).await.ok(),
+            None => Some(upload.await),
+        };
         bar.finish_and_clear();
+        let outcome = outcome.ok_or_else(|| {
+            let (done, total) = (show_bytes(bar.position()), show_bytes(bar.length().unwrap_or(0)));
+            session.gave_up(&format!("{done} of {total} are uploaded, and the brokers continue"))
+        })?;
         show(session, &outcome.map_err(fault)?)
     }
 }

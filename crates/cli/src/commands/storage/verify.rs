@@ -6,8 +6,9 @@ use serde_json::json;
 
 use super::status::{fault, tiered_topics};
 use crate::args::units::{counted, show_bytes};
+use crate::output::activity;
 use crate::output::error::CommandError;
-use crate::output::report::{ProgressUnit, Section};
+use crate::output::report::{ProgressUnit, Section, tell};
 use crate::session::Session;
 
 /// Unneeded objects that the JSON report names. Further ones are only counted.
@@ -19,7 +20,7 @@ const NAMED_MAX: usize = 1000;
 pub(crate) struct VerifyStorageArgs {
     /// Only the objects of these topics, without the search for objects that no topic needs. In a
     /// quoted pattern `*` matches any characters and `?` matches one.
-    #[arg(value_name = "TOPIC")]
+    #[arg(value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
 }
 
@@ -37,7 +38,20 @@ struct StoreFindings {
 
 impl VerifyStorageArgs {
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
-        let (tiers, mut found) = (tiered_topics(session, &self.topics).await?, StoreFindings::default());
+        let mut found = StoreFindings::default();
+        let Some(outcome) = session.wait_for(self.examine(session, &mut found)).await else {
+            found.problems.iter().for_each(|problem| tell(&format!("problem: {problem}")));
+            let (read, problems) =
+                (show_bytes(found.bytes.unsigned_abs()), counted(found.problems.len() as i64, "problem"));
+            return Err(
+                session.gave_up(&format!("the verification is incomplete; it has read {read}, and found {problems}"))
+            );
+        };
+        outcome.and_then(|()| found.show(session, self.topics.is_empty()))
+    }
+
+    async fn examine(&self, session: &Session, found: &mut StoreFindings) -> Result<(), CommandError> {
+        let tiers = tiered_topics(session, &self.topics).await?;
         let total = Some(tiers.iter().map(|tier| tier.remote_bytes.unsigned_abs()).sum());
         let progress = session.output.progress(ProgressUnit::Bytes { total });
         for tier in &tiers {
@@ -56,11 +70,12 @@ impl VerifyStorageArgs {
         progress.finish_and_clear();
         let mut next = self.topics.is_empty().then(VerifyStoreRequest::default);
         while let Some(request) = next {
+            activity::set(format!("listing the store: {}", counted(found.listed, "object")));
             let part = session.client.verify_store(&request).await.map_err(fault)?;
             found.add_listed(&part);
             next = part.next_page.map(|page| VerifyStoreRequest { page: Some(page), ..request });
         }
-        found.show(session, self.topics.is_empty())
+        Ok(())
     }
 }
 

@@ -16,15 +16,19 @@ use self::damage::SkipDamage;
 use crate::args::flags::parse_pair;
 use crate::args::names;
 use crate::args::position::Position;
-use crate::args::resolve::{Bounds, bounds, partitions_of, resolve};
-use crate::args::units::{counted, show_bytes, show_time_beside};
-use crate::commands::config::{ConfigEdits, alter, in_units, source};
+use crate::args::resolve::{Bounds, Offsets, bounds, partitions_of, resolve};
+use crate::args::units::{as_unix_time, counted, show_bytes, show_time_beside};
+use crate::commands::config::{ConfigEdits, alter, in_units, source, split_lists, warn_of_units};
 use crate::commands::storage;
+use crate::output::activity;
 use crate::output::consent::Consent;
 use crate::output::error::CommandError;
 use crate::output::report::{Section, tell};
 use crate::output::unknown::{self, UNKNOWN};
 use crate::session::Session;
+
+/// A time that is further ahead than this cannot be explained by clocks that differ.
+const CLOCK_SKEW_MS: i64 = 60_000;
 
 /// Commands for topics.
 #[derive(Debug, Subcommand)]
@@ -57,7 +61,7 @@ pub(crate) enum TopicCommand {
     ailurus topic create orders -p 12 -c retention.ms=7d")]
 pub(crate) struct CreateTopicArgs {
     /// Names of the topics.
-    #[arg(required = true, value_name = "TOPIC")]
+    #[arg(required = true, value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
     /// Number of partitions of each topic [default: the broker's num.partitions].
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
@@ -80,7 +84,7 @@ pub(crate) struct CreateTopicArgs {
 #[command(after_help = "Examples:\n  ailurus topic list\n  ailurus topic list 'orders-*'")]
 pub(crate) struct ListTopicsArgs {
     /// Only these topics. In a quoted pattern `*` matches any characters and `?` matches one.
-    #[arg(value_name = "TOPIC")]
+    #[arg(value_name = "TOPIC", value_delimiter = ',')]
     patterns: Vec<String>,
     /// Also list internal topics like __consumer_offsets.
     #[arg(short, long)]
@@ -94,7 +98,7 @@ pub(crate) struct ListTopicsArgs {
 #[command(after_help = "Examples:\n  ailurus topic describe orders\n  ailurus topic describe 'orders-*' --all")]
 pub(crate) struct DescribeTopicArgs {
     /// Topics to show. In a quoted pattern `*` matches any characters and `?` matches one.
-    #[arg(required = true, value_name = "TOPIC")]
+    #[arg(required = true, value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
     /// Show all settings, not only those that are set on the topic.
     #[arg(short, long)]
@@ -108,7 +112,7 @@ pub(crate) struct DescribeTopicArgs {
     ailurus topic alter orders --delete retention.ms")]
 pub(crate) struct AlterTopicArgs {
     /// Names of the topics.
-    #[arg(required = true, value_name = "TOPIC")]
+    #[arg(required = true, value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
     #[command(flatten)]
     change: ConfigEdits,
@@ -121,7 +125,7 @@ pub(crate) struct AlterTopicArgs {
     ailurus topic delete 'test-*' --yes")]
 pub(crate) struct DeleteTopicArgs {
     /// Topics to delete. In a quoted pattern `*` matches any characters and `?` matches one.
-    #[arg(required = true, value_name = "TOPIC")]
+    #[arg(required = true, value_name = "TOPIC", value_delimiter = ',')]
     topics: Vec<String>,
     /// Do not fail if a topic does not exist.
     #[arg(long)]
@@ -186,6 +190,20 @@ impl TopicCommand {
 }
 
 impl CreateTopicArgs {
+    /// Looks for values that lack their flag, and so count as further topics.
+    fn check_names(&self) -> Result<(), CommandError> {
+        let is_setting = |name: &&str| ailurus_settings::registry::topic(name).is_some();
+        if let Some(name) = self.topics.iter().find_map(|word| Some(word.split_once('=')?.0).filter(is_setting)) {
+            let fault = CommandError::refused(format!("{name} is a setting, not a topic"));
+            return Err(fault.hint(format!("nothing was created; write --config {name}=VALUE")));
+        }
+        let is_number = |name: &&String| name.parse::<u32>().is_ok();
+        if let Some(number) = self.topics.iter().find(is_number).filter(|_| !is_number(&&self.topics[0])) {
+            tell(&format!("warning: `{number}` is the name of a further topic; --partitions {number} sets a number"));
+        }
+        Ok(())
+    }
+
     /// Keeps the last value of each setting, so that a script can override its own defaults.
     fn drop_overridden(&mut self) {
         for (name, value) in std::mem::take(&mut self.configs) {
@@ -198,8 +216,12 @@ impl CreateTopicArgs {
     }
 
     async fn run(mut self, session: &Session) -> Result<(), CommandError> {
+        self.check_names()?;
+        self.configs = split_lists(ailurus_settings::registry::topic, &self.configs);
         self.drop_overridden();
         let configs = in_units(ailurus_settings::registry::topic, &self.configs)?;
+        warn_of_units(ailurus_settings::registry::topic, &self.configs);
+        activity::set(format!("creating {}", counted(self.topics.len() as i64, "topic")));
         let new = |name: &String| TopicSpec {
             name: name.clone(),
             partitions: self.partitions.unwrap_or(-1),
@@ -305,6 +327,7 @@ impl DescribeTopicArgs {
         let mut sections = Vec::new();
         let mut fault = None;
         for topic in &metadata.topics {
+            activity::set(format!("describing topic {} of {}", values.len() + 1, metadata.topics.len()));
             if let Err(error) = existing(topic) {
                 fault = Some(CommandError::from(error));
                 continue;
@@ -426,6 +449,7 @@ impl DeleteTopicArgs {
         if !found.is_empty() {
             self.confirm(session, &found).await?;
             let names: Vec<String> = found.into_iter().map(|topic| topic.name).collect();
+            activity::set(format!("deleting {}", counted(names.len() as i64, "topic")));
             results.extend(session.client.delete_topics(&names).await?);
         }
         results.sort_by_cached_key(|(name, _)| wanted.iter().position(|wanted| wanted == name));
@@ -466,6 +490,7 @@ impl DeleteTopicArgs {
     ) -> Result<(Vec<Value>, Vec<Section>), CommandError> {
         let mut counts = Vec::new();
         for topic in topics {
+            activity::set(format!("counting the records of topic {} of {}", counts.len() + 1, topics.len()));
             let bounds = bounds(&session.client, &led_partitions(topic), Isolation::ReadUncommitted).await?;
             let records: i64 = bounds.end.iter().map(|(place, end)| end - bounds.start[place]).sum();
             counts.push((topic.name.clone(), topic.partitions.len(), records));
@@ -491,11 +516,19 @@ impl AddPartitions {
         let total = self.partitions.unwrap_or_else(|| now.saturating_add(self.add.unwrap_or(0)));
         if total <= now {
             let sentence = format!("topic `{}` already has {}", self.topic, counted(now.into(), "partition"));
-            let fault = CommandError::refused(sentence).hint("the number of partitions can only grow");
+            let fault = CommandError::refused(sentence).hint(format!(
+                "the number of partitions can only grow; --partitions is the total, and --add {total} adds {total}"
+            ));
             let value = json!({ "topic": self.topic, "before": now, "partitions": total });
             return session.show_outcomes(vec![(value, Err(fault))]).await;
         }
         let outcomes = session.client.create_partitions(&[(self.topic.clone(), total)], self.dry_run).await?;
+        if outcomes.iter().any(|(_, outcome)| outcome.is_ok()) {
+            let added = counted((total - now).into(), "partition");
+            tell(&format!(
+                "note: this adds {added} for good, and producers then choose other partitions for most keys"
+            ));
+        }
         let verb = if self.dry_run { "could have" } else { "now has" };
         let outcomes = outcomes.into_iter().map(|(name, outcome)| {
             let line = format!("topic {name} {verb} {total} partitions instead of {now}");
@@ -528,6 +561,7 @@ impl Trim {
         if let Position::Time(time) = position {
             tell(&format!("the first record to keep is from {} or later", show_time_beside(time, now)));
         }
+        let hint = check_goal(position, &bounds, &goals, now)?;
         let outcomes = match self.consent.dry_run {
             true => {
                 crate::commands::dry_run::trim(session, &self.topic).await?;
@@ -547,13 +581,44 @@ impl Trim {
                 outcomes
             }
         };
+        self.tell_total(&bounds, &outcomes);
         let outcomes = outcomes.into_iter().map(|((topic, partition), outcome)| {
             let verb = if self.consent.dry_run { "would begin" } else { "now begins" };
             let line = |start: &i64| format!("partition {partition} of topic {topic} {verb} at offset {start}");
             let value = json!({ "topic": topic, "partition": partition, "start": outcome.as_ref().ok() });
             (value, outcome.as_ref().map(line).map_err(|error| CommandError::from(error.clone())))
         });
-        session.show_outcomes(outcomes.collect()).await
+        session
+            .show_outcomes(outcomes.collect())
+            .await
+            .map_err(|fault| hint.into_iter().fold(fault, CommandError::hint))
+    }
+
+    /// Says how many records go, given the new first offset of each partition.
+    fn tell_total(&self, bounds: &Bounds, outcomes: &BTreeMap<TopicPartition, Result<i64, ClientError>>) {
+        let starts: Offsets =
+            outcomes.iter().filter_map(|(place, it)| Some((place.clone(), *it.as_ref().ok()?))).collect();
+        if !starts.is_empty() {
+            let verb = if self.consent.dry_run { "would delete" } else { "deleted" };
+            let (gone, all) = (bounds.records_before(&starts), counted(bounds.records_before(&bounds.end), "record"));
+            let partitions = counted(bounds.end.len() as i64, "partition");
+            tell(&format!("{verb} {gone} of the {all} in {partitions} of topic {}", self.topic));
+        }
+    }
+}
+
+/// Refuses a time in the future that would delete all records. For an offset that the partitions
+/// will refuse, returns a hint if it looks like a time.
+fn check_goal(position: Position, bounds: &Bounds, goals: &Offsets, now: i64) -> Result<Option<String>, CommandError> {
+    match position {
+        Position::Time(time) if time > now + CLOCK_SKEW_MS && *goals == bounds.end => Err(CommandError::usage(
+            "that time is in the future, so all records would be deleted",
+        )
+        .hint("nothing was changed; a time without a zone is in UTC, @-7d is a week ago, and `latest` deletes all")),
+        Position::Offset(number) if bounds.end_before(number) => {
+            Ok(as_unix_time(number, now).map(|_| format!("nothing was changed; for a Unix time, write -o @{number}")))
+        }
+        _ => Ok(None),
     }
 }
 

@@ -18,6 +18,7 @@ use comfy_table::{CellAlignment, Table as Drawn, presets};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::Value;
 
+use crate::output::activity;
 use crate::output::error::CommandError;
 
 /// The output format, chosen with `--format`.
@@ -75,10 +76,22 @@ impl Output {
         print(text.as_bytes())
     }
 
+    /// Returns whether a person watches standard error.
+    pub(crate) fn is_watched(self) -> bool {
+        !self.is_json() && io::stderr().is_terminal()
+    }
+
+    /// Ends the progress on a terminal with a summary, for a command whose report has none.
+    pub(crate) fn conclude(self, summary: &str) {
+        if self.is_watched() {
+            tell(&summary);
+        }
+    }
+
     /// Returns a progress bar on standard error. It is hidden unless standard error is a terminal
     /// and the output is for people.
     pub(crate) fn progress(self, progress: ProgressUnit) -> ProgressBar {
-        if self.is_json() || !io::stderr().is_terminal() {
+        if !self.is_watched() {
             return ProgressBar::hidden();
         }
         let (bar, template) = match progress {
@@ -93,6 +106,7 @@ impl Output {
         };
         let style = ProgressStyle::with_template(template).expect("the templates are constants");
         let unit = if let ProgressUnit::Steps { unit, .. } = progress { unit } else { "" };
+        activity::yield_to(&bar);
         bar.with_style(style).with_message(unit)
     }
 }
@@ -109,6 +123,7 @@ pub(crate) enum ProgressUnit {
 /// Writes to standard output. A closed pipe (`| head`) is not an error: the command still completes
 /// its work and reports its own failures.
 pub(crate) fn print(bytes: &[u8]) -> Result<(), CommandError> {
+    activity::erase();
     let mut out = io::stdout().lock();
     match out.write_all(bytes).and_then(|()| out.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
@@ -139,11 +154,13 @@ impl StderrMessage for CommandError {
 /// report it.
 pub(crate) fn tell<N: StderrMessage>(notice: &N) {
     let kept: &[char] = if N::HAS_LINES { &['\n'] } else { &[] };
+    activity::erase();
     let _ = writeln!(io::stderr(), "{}", escaped_except(&notice.to_string(), kept));
 }
 
 /// Writes a report and an empty line to standard error, like [`tell`].
 pub(crate) fn tell_report(sections: &[Section]) {
+    activity::erase();
     let _ = writeln!(io::stderr(), "{}", render(sections));
 }
 

@@ -19,6 +19,9 @@ use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::init_producer_id::InitProducerIdRequest;
 use ailurus_wire::list_groups::ListGroupsRequest;
 use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use ailurus_wire::offset_fetch::{
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
+};
 use ailurus_wire::share_fetch::{AcknowledgementBatch, ForgottenTopic, ShareFetchRequest};
 use ailurus_wire::share_group_describe::ShareGroupDescribeRequest;
 
@@ -396,5 +399,34 @@ fn a_member_has_one_session_with_each_shard_that_is_a_node() {
         drop(second);
         assert_eq!(first.poll(2, SECOND).await, "0:1-1#2");
         assert_eq!(first.acknowledge(&[(0, 1, ACCEPT)]).await, OK);
+    });
+}
+
+#[test]
+fn offset_fetch_finds_no_offsets_and_no_error_in_a_share_group() {
+    on_shards_with(2, SMALL, async |broker| {
+        let topic_id = begin(broker, 1).await.topic;
+        for (version, is_named) in (1..=10).flat_map(|version| [(version, true), (version, false)]) {
+            let expected = Vec::from_iter(is_named.then_some((-1, OK)));
+            if version >= 8 {
+                let topic = OffsetFetchRequestTopics { name: "t".into(), topic_id, partition_indexes: vec![0] };
+                let (topics, member_epoch) = (is_named.then(|| vec![topic]), if version == 9 { 1 } else { -1 });
+                let group =
+                    OffsetFetchRequestGroup { group_id: "g".into(), topics, member_epoch, ..Default::default() };
+                let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
+                let told = broker.call(version, &request).await.groups.remove(0);
+                let found =
+                    told.topics.iter().flat_map(|it| &it.partitions).map(|it| (it.committed_offset, it.error_code));
+                assert_eq!((told.error_code, found.collect()), (OK, expected), "version {version}");
+            } else if version >= 2 || is_named {
+                let topics =
+                    is_named.then(|| vec![OffsetFetchRequestTopic { name: "t".into(), partition_indexes: vec![0] }]);
+                let request = OffsetFetchRequest { group_id: "g".into(), topics, ..Default::default() };
+                let told = broker.call(version, &request).await;
+                let found =
+                    told.topics.iter().flat_map(|it| &it.partitions).map(|it| (it.committed_offset, it.error_code));
+                assert_eq!((told.error_code, found.collect()), (OK, expected), "version {version}");
+            }
+        }
     });
 }

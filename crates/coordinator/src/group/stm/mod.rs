@@ -317,7 +317,7 @@ impl GroupStm {
     }
 
     /// Handles OffsetFetch. An unknown group has no offsets. This is an error only for members that
-    /// use the new consumer protocol.
+    /// use the new consumer protocol. A share group has none either, whatever the member's epoch.
     ///
     /// Offsets count only if `there` returns true for their topic. Its arguments are the topic's
     /// name and the id that the topic had at the commit ([`TopicId::NONE`] if unknown). So the
@@ -329,7 +329,7 @@ impl GroupStm {
     ) -> Result<FetchedTopics, CoordinatorError> {
         let fetched = match self.groups.get(request.group_id.as_str()) {
             Some(slot) => slot.group.check_fetch(request).map(|()| slot.group.offsets().fetch(request, there))?,
-            None if request.member_epoch >= 0 || self.shares.contains(&request.group_id) => {
+            None if request.member_epoch >= 0 && !self.shares.contains(&request.group_id) => {
                 return Err(CoordinatorError::GroupIdNotFound);
             }
             None => Group::new(Rc::from("")).offsets().fetch(request, there),

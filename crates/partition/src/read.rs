@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use ailurus_model::{Offset, Term};
-use ailurus_record::is_filler;
+use ailurus_record::{HEADER_LEN, clear_codec_if_empty, is_filler};
 use ailurus_replica::ReplicaRole;
 use ailurus_settings::IsolationLevel;
 use ailurus_storage::{self as storage, AbortIndex, DamagedRange, SegmentError};
@@ -40,7 +40,7 @@ pub(crate) enum ReadSource {
 #[derive(Debug)]
 pub struct BatchesRead {
     /// Whole batches as they are stored, including markers and the batches of aborted transactions.
-    /// The first one contains the requested offset.
+    /// The first one contains the requested offset. A batch without records has no codec.
     pub batches: Vec<Bytes>,
     /// Total size of the batches in bytes.
     pub bytes: usize,
@@ -122,10 +122,12 @@ impl<T> ReadOutcome<T> {
 }
 
 impl BatchesRead {
-    /// Removes the fillers of a mirrored log, except for one that alone advances the reader to
-    /// `below`. Returns whether a batch is left.
+    /// Prepares the batches without records for readers. They lose their codec. The fillers of a
+    /// mirrored log are removed, except for one that alone advances the reader to `below`. Returns
+    /// whether a batch is left.
     #[cold]
-    fn remove_fillers(&mut self, below: Offset) -> bool {
+    fn prepare_empty_batches(&mut self, below: Offset) -> bool {
+        self.batches.iter_mut().for_each(clear_codec_if_empty);
         let last = self.batches.last().cloned();
         self.batches.retain(|batch| !is_filler(batch));
         if self.batches.is_empty() && self.next >= below {
@@ -338,7 +340,7 @@ impl Partition {
             let found = self.replica().log().reader().read(read.next, below, max_bytes, at_least_one).await;
             let found = found.map_err(|error| self.read_error(&error))?;
             (read.batches, read.next) = (found.batches, found.next);
-            if !read.batches.iter().any(|batch| is_filler(batch)) || read.remove_fillers(below) {
+            if !read.batches.iter().any(|batch| batch.len() == HEADER_LEN) || read.prepare_empty_batches(below) {
                 break;
             }
         }

@@ -64,7 +64,7 @@ pub use record::{
     OversizedRecord, Record, RecordHeaders, RecordIter, RecordTime, RecordView, WholeRecords, find_by_time,
     find_max_timestamp, read_fitting_records, read_records, records,
 };
-pub use retain::{Judge, Retained, retain};
+pub use retain::{Judge, Retained, clear_codec_if_empty, retain};
 pub use stamp::{BatchTime, stamp};
 pub use stream::{RecordFacts, RecordStream};
 pub use verify::{VerifiedBatch, verify, verify_and_show, verify_in};

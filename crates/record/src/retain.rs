@@ -17,7 +17,7 @@ use crate::builder::with_header;
 use crate::codec::{Compression, Compressor, with_growing_buffer};
 use crate::header::{DELETE_HORIZON_BIT, HEADER_LEN, NO_TIMESTAMP};
 use crate::stream::{RecordBytes, StreamError};
-use crate::{BatchHeader, Codec, Limits, RecordError, RecordFacts, RecordStream, Workspace, varint};
+use crate::{BatchHeader, Codec, Limits, RecordError, RecordFacts, RecordStream, Workspace, crc_ok, varint};
 
 /// The result of [`retain`].
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -99,6 +99,27 @@ pub async fn retain(
         header.base_timestamp = horizon;
     }
     Ok(Retained::Rewritten(with_header(header, header.codec()?, body)))
+}
+
+/// Gives a batch without records the form of [`Retained::Emptied`]. Release `0e9bfa30` has stored
+/// such batches with their codec, and librdkafka cannot read past them. The size does not change,
+/// and a damaged batch gets no new checksum.
+#[inline]
+pub fn clear_codec_if_empty(batch: &mut Bytes) {
+    if batch.len() == HEADER_LEN {
+        clear_codec(batch);
+    }
+}
+
+#[cold]
+fn clear_codec(batch: &mut Bytes) {
+    if let Ok(header) = BatchHeader::parse(batch)
+        && header.records_count == 0
+        && header.codec() != Ok(Codec::None)
+        && crc_ok(batch)
+    {
+        *batch = with_header(header, Codec::None, vec![0; HEADER_LEN]);
+    }
 }
 
 /// The decisions about the records of a batch.

@@ -2,7 +2,9 @@
 
 use ailurus_model::Offset;
 use ailurus_record::header::MAGIC;
-use ailurus_record::{BatchHeader, HEADER_LEN, MarkerRecord, TransactionOutcome, crc_ok, is_filler};
+use ailurus_record::{
+    BatchHeader, HEADER_LEN, MarkerRecord, TransactionOutcome, clear_codec_if_empty, crc_ok, is_filler,
+};
 use bytes::Bytes;
 
 use crate::messages::{CopyFault, FaultKind};
@@ -20,6 +22,13 @@ pub(crate) struct SourceBatch {
 }
 
 impl SourceBatch {
+    /// Returns a valid batch in the form in which reads of the copy return it, so that the two
+    /// sides compare as equal.
+    fn new(mut bytes: Bytes) -> Self {
+        clear_codec_if_empty(&mut bytes);
+        SourceBatch { header: BatchHeader::parse(&bytes).expect("the batch is valid"), bytes }
+    }
+
     /// Returns whether the source has removed whole batches between the offset `end` and this one.
     pub(crate) fn follows_gap(&self, end: Offset) -> bool {
         self.header.base_offset > end.0 || is_filler(&self.bytes)
@@ -58,7 +67,7 @@ pub(crate) fn split(records: &Bytes, from: Offset, end: Offset) -> (Vec<SourceBa
             batches.pop_if(|_| overlaps);
             return (batches, damaged(&format!("claims offset {}", header.base_offset)));
         }
-        batches.push(SourceBatch { header, bytes: records.slice(at..at + header.size_in_bytes()) });
+        batches.push(SourceBatch::new(records.slice(at..at + header.size_in_bytes())));
         at += header.size_in_bytes();
     }
     // No later batch has confirmed the gap before the last one. The next response begins with it.

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_model::Offset;
+use ailurus_record::clear_codec_if_empty;
 use ailurus_rt as rt;
 use ailurus_settings::IsolationLevel;
 use ailurus_tier::{RemoteBatch, TierError, TierRoot, TierTree};
@@ -40,7 +41,8 @@ impl RemoteRead {
         header.is_transactional() && !header.is_control() && !is_aborted && self.aborting.contains(&header.producer_id)
     }
 
-    fn push(&mut self, RemoteBatch { header, bytes, is_aborted }: RemoteBatch) {
+    fn push(&mut self, RemoteBatch { header, mut bytes, is_aborted }: RemoteBatch) {
+        clear_codec_if_empty(&mut bytes);
         if header.is_control() {
             self.aborting.remove(&header.producer_id);
         } else if is_aborted && self.aborting.insert(header.producer_id) {

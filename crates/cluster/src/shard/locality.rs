@@ -15,6 +15,8 @@ pub enum Locality {
     Here,
     /// The consumer is in the rack of these other brokers.
     Near(Box<[NodeId]>),
+    /// The consumer is a tool that compares replicas, and reads the one on this broker.
+    ThisReplica,
 }
 
 impl Locality {
@@ -47,8 +49,12 @@ impl Locality {
 
     /// Returns whether `follower` serves the consumer.
     pub fn may_read_from(&self, cluster: &ClusterShard, follower: &Partition) -> bool {
-        matches!(self, Locality::Here)
-            && follower.replica().hears_leader()
-            && cluster.status(follower.id()).is_some_and(|status| status.in_sync().contains(&cluster.node()))
+        let is_in_sync = || cluster.status(follower.id()).is_some_and(|it| it.in_sync().contains(&cluster.node()));
+        match self {
+            Locality::Anywhere | Locality::Near(_) => false,
+            Locality::Here => follower.replica().hears_leader() && is_in_sync(),
+            // The tool reports how far a replica is behind.
+            Locality::ThisReplica => follower.replica().hears_leader(),
+        }
     }
 }

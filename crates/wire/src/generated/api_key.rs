@@ -285,7 +285,7 @@ impl ApiKey {
         #[rustfmt::skip]
         pub(crate) const FACTS: &[Facts; 80] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9), is_private: false },
-Facts { name: "Fetch", versions: (4, 18), advertised: (4, 17), flexible: Some(12), is_private: false },
+Facts { name: "Fetch", versions: (4, 18), advertised: (4, 18), flexible: Some(12), is_private: false },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6), is_private: false },
 Facts { name: "Metadata", versions: (0, 13), advertised: (0, 13), flexible: Some(9), is_private: false },
 Facts { name: "OffsetCommit", versions: (2, 10), advertised: (2, 10), flexible: Some(8), is_private: false },

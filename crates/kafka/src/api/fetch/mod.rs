@@ -62,6 +62,10 @@ use watchlist::WatchlistUpdate;
 /// The value of `isolation_level` for `read_committed`.
 pub const READ_COMMITTED: i8 = 1;
 
+/// The replica id with which `kafka-replica-verification` reads leaders and followers. As in Kafka,
+/// it needs the rights of a consumer.
+const DEBUGGING_CONSUMER_ID: i32 = -2;
+
 /// The first version whose responses name leaders with their addresses (KIP-951).
 const HINTS_VERSION_MIN: i16 = 16;
 
@@ -78,7 +82,7 @@ const STAY_WITHOUT_MEMORY: Duration = Duration::from_secs(5);
 pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> Option<FetchResponse> {
     let shard = request.shard().clone();
     let limits = FetchLimits::of(&body, shard.settings().fetch_max_bytes as usize);
-    let locality = Locality::of(shard.cluster(), &body.rack_id, &request.listener().name);
+    let locality = locality_of(request, &body);
     let is_replica = body.replica_id >= 0 || body.replica_state.replica_id >= 0;
     let mut fetchable = match begin(request, body) {
         Ok(fetchable) => fetchable,
@@ -135,6 +139,13 @@ pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> O
         request.hold(held);
         return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), limits.read_committed));
     }
+}
+
+fn locality_of(request: &RequestContext, body: &FetchRequest) -> Locality {
+    if body.replica_id == DEBUGGING_CONSUMER_ID || body.replica_state.replica_id == DEBUGGING_CONSUMER_ID {
+        return Locality::ThisReplica;
+    }
+    Locality::of(request.cluster(), &body.rack_id, &request.listener().name)
 }
 
 /// Returns the empty response of a fetch that is throttled, or whose SASL session has expired. As

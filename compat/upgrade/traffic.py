@@ -19,8 +19,8 @@ from workers import JOBS, PARTITIONS, Workers
 
 from .fleet import Fleet
 
-#: All copiers use franz-go. In librdkafka, `send_offsets_to_transaction` can block for ever when
-#: the group's coordinator restarts (its issue 5511).
+#: The jobs for a cluster with brokers of the previous release. There, a copier of librdkafka can
+#: block for ever when its group's coordinator restarts (docs/operations/clients.md).
 COMPATIBLE_JOBS = [dataclasses.replace(job, client="franz") if job.role == "copier" else job for job in JOBS]
 #: Time limits within which no restart disturbs a client. Nothing delays requests here, so
 #: producers need no new epoch after a slow one.
@@ -29,6 +29,8 @@ PATIENT_JOBS = [
     dataclasses.replace(job, keeps_epoch=True, request_ms=8000, session_ms=SESSION_MS, transaction_ms=15_000)
     for job in COMPATIBLE_JOBS
 ]
+#: The copier that joins once all brokers run the tested program.
+LATE_JOB = dataclasses.replace(next(job for job in PATIENT_JOBS if job.group == "classic"), client="librdkafka", protocol=1)
 #: Matches the lines in which a worker reports an error of its client. The others are the clients'
 #: own logs.
 WORKER_ERROR = re.compile(r"^\S+#\d+ \d{4}/\d\d/\d\d .*", re.MULTILINE)
@@ -164,6 +166,12 @@ class Traffic:
         clients.enter_context(self._probe)
         clients.enter_context(self._member)
 
+    def add_librdkafka_copier(self) -> None:
+        """Starts a copier of librdkafka, and waits until it has committed."""
+        self._workers.start(LATE_JOB)
+        self._rounds.producers.append(LATE_JOB)
+        self._rounds.until_progress()
+
     @contextlib.contextmanager
     def measure(self, interruptions: list[float]) -> Iterator[None]:
         """Appends the longest wait of a partition during the `with` block, in seconds."""
@@ -192,7 +200,7 @@ class Traffic:
         """Returns the errors that clients have reported to their applications."""
         self._workers.tend()
         logged = [line for line in self._worker_errors() if not LOSS_REPORT.search(line)]
-        first_names = {f"{job.name}#{number}" for number, job in enumerate(PATIENT_JOBS)}
+        first_names = {f"{job.name}#{number}" for number, job in enumerate([*PATIENT_JOBS, LATE_JOB])}
         restarted = [f"{name} replaces a worker that ended" for name in self._workers.names.values() if name not in first_names]
         return [*logged, *restarted, *self._probe.errors, *self._member.errors]
 

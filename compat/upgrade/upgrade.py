@@ -55,6 +55,7 @@ class Pass:
         self._roll("go back", self._shuffled(), old)
         self._roll("upgrade all", self._shuffled(), new)
         self._finalize()
+        self._restart_under_librdkafka()
         self._try_old_program()
 
     def _roll(self, step: str, ids: list[int], program: Program, adds_broker: bool = False) -> None:
@@ -117,6 +118,14 @@ class Pass:
         fleet.ask(*levels.FINALIZE)  # it can be repeated
         self._changes.make()
         self._end_step(fleet.new)
+
+    def _restart_under_librdkafka(self) -> None:
+        """Restarts each broker, and so the coordinator of each group, under a copier of librdkafka."""
+        say("STEP restart all with a copier of librdkafka")
+        self._traffic.add_librdkafka_copier()
+        for id in self._shuffled():
+            self._restart(id, self._fleet.new)
+        self._end_step(self._fleet.new)
 
     def _try_old_program(self) -> None:
         """The old program is refused after finalizing, unless both programs have the same level."""

@@ -6,7 +6,7 @@ use ailurus_client::{Client, ClientConfig, Target};
 use ailurus_coordinator::transaction::ProducerIdAndEpoch;
 use ailurus_record::BatchBuilder;
 use ailurus_rt as rt;
-use ailurus_rt::sim::{NetworkFaults, SimConfig};
+use ailurus_rt::sim::{NetworkFaults, SimConfig, World};
 use ailurus_wire::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use ailurus_wire::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
 use ailurus_wire::api_versions::ApiVersionsRequest;
@@ -27,8 +27,9 @@ use ailurus_wire::txn_offset_commit::{
 use ailurus_wire::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
 use ailurus_wire::{ErrorCode, Request};
 
+use super::fetch::fetch;
 use super::trio::{on_three, try_call};
-use super::{Broker, for_seeds, on_shards_with};
+use super::{Broker, PORT, for_seeds, on_shards_with};
 
 const SETTINGS: &[(&str, &str)] =
     &[("transaction.state.log.num.partitions", "2"), ("offsets.topic.num.partitions", "2")];
@@ -370,4 +371,75 @@ fn a_transaction_outlives_its_coordinators() {
             assert!(to.last_stable().await >= 2);
         });
     }
+}
+
+/// The connection of a producer to the coordinator of "x".
+struct ProducerConnection(Client);
+
+impl ProducerConnection {
+    /// Connects to `host`, and names the client's software.
+    async fn open(host: &str, software: &str) -> ProducerConnection {
+        let client = Client::new(ClientConfig { bootstrap: vec![format!("{host}:{PORT}")], ..ClientConfig::default() });
+        let (client_software_name, client_software_version) = (software.into(), "2.12.1".into());
+        let names = ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
+        assert_eq!(client.call_in(Target::Any, 3..=3, &names).await.unwrap().error_code, OK);
+        ProducerConnection(client)
+    }
+
+    async fn add_offsets(&self, ProducerIdAndEpoch { id, epoch }: ProducerIdAndEpoch, group: &str) {
+        let (transactional_id, group_id) = ("x".into(), group.into());
+        let add = AddOffsetsToTxnRequest { transactional_id, producer_id: id, producer_epoch: epoch, group_id };
+        assert_eq!(self.0.call_in(Target::Any, 0..=0, &add).await.unwrap().error_code, OK);
+    }
+
+    /// Returns the time after which the broker closes the connection, if it does within 8 seconds.
+    async fn closed_after(&self) -> Option<Duration> {
+        let (begun, mut wait) = (rt::now(), fetch(&[], 1));
+        wait.max_wait_ms = 8000;
+        self.0.call_in(Target::Any, 12..=12, &wait).await.is_err().then(|| begun.elapsed())
+    }
+}
+
+#[test]
+fn a_producer_of_librdkafka_whose_offsets_do_not_arrive_loses_its_connection() {
+    on_one(async |_, to, producer| {
+        for software in ["librdkafka", "confluent-kafka-go", "apache-kafka-java", "kgo"] {
+            let connection = ProducerConnection::open("localhost", software).await;
+            connection.add_offsets(producer, "g").await;
+            assert_eq!(to.send_offset(3, producer, 1).await, OK);
+            assert_eq!(connection.closed_after().await, None, "a slow transaction is not disturbed");
+            connection.0.call_in(Target::Any, 1..=1, &end(producer, true)).await.unwrap();
+            connection.add_offsets(producer, "g").await;
+            connection.0.call_in(Target::Any, 1..=1, &end(producer, false)).await.unwrap();
+            assert_eq!(connection.closed_after().await, None, "the producer has given its offsets up");
+            connection.add_offsets(producer, "g").await;
+            let seconds = connection.closed_after().await.map(|after| after.as_secs());
+            assert_eq!(seconds, matches!(software, "librdkafka" | "confluent-kafka-go").then_some(1), "{software}");
+            let again = ProducerConnection::open("localhost", software).await;
+            assert_eq!(again.0.call_in(Target::Any, 1..=1, &end(producer, false)).await.unwrap().error_code, OK);
+        }
+    });
+}
+
+#[test]
+fn a_stalled_producer_keeps_its_connection_until_the_group_has_another_coordinator() {
+    on_three(&[("transaction.state.log.num.partitions", "1"), ("offsets.topic.num.partitions", "3")], async |trio| {
+        let (to, producer) = (To::Three, To::Three.start().await);
+        let find = async |group: &str| {
+            to.call(3, &FindCoordinatorRequest { key: group.into(), ..Default::default() }, |it| it.error_code).await
+        };
+        rt::sleep(Duration::from_secs(3)).await;
+        let own = to.coordinator(1).await;
+        let group = if find("g").await.node_id == own { "h" } else { "g" };
+        let (lost, connection) =
+            (find(group).await.node_id, ProducerConnection::open(&format!("b{own}"), "librdkafka").await);
+        assert_ne!(lost, own);
+        // Nothing tells the other brokers at once that the machine has gone.
+        trio.on_machine(lost, World::crash);
+        connection.add_offsets(producer, group).await;
+        assert!(connection.closed_after().await.is_some());
+        let request = FindCoordinatorRequest { key: group.into(), ..Default::default() };
+        let found = try_call(own, 3, &request).await.unwrap();
+        assert!(found.error_code == OK && found.node_id != lost, "{found:?}");
+    });
 }

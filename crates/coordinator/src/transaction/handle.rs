@@ -137,6 +137,16 @@ impl Transactions {
             .await
     }
 
+    /// Returns when the group that a producer of protocol version 1 has added last got its first
+    /// offsets of that transaction. Returns `None` if this broker does not know that it got any.
+    pub async fn offsets_arrived_at(&self, id: String) -> Option<Instant> {
+        let partition = self.partition_of(&id);
+        let look = async move |part: Rc<TransactionService>| {
+            Ok(part.shard.runtime_of(&id)?.look(|stm| stm.offsets_arrived_at(&id))?)
+        };
+        self.on_owner(partition, look).await.ok()?
+    }
+
     /// Handles WriteTxnMarkers for partitions of this broker, with which an operator ends a
     /// transaction that no coordinator knows. The results are in the order of the partitions.
     pub async fn write_markers(

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::{ClusterShard, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
-use ailurus_rt::Instant;
+use ailurus_rt::{self as rt, Instant};
 use ailurus_stm::{Now, Runtimes, until_space};
 
 use super::driver::{self, TransactionRuntime};
@@ -91,7 +91,9 @@ impl TransactionShard {
     ) -> Result<Offset, TransactionError> {
         let runtime = self.runtime_of(&request.id)?;
         let add_partitions = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut TransactionEffects| {
-            stm.add_partitions(now, request, connected_at, effects).map(|()| runtime.log().end())
+            stm.add_partitions(now, request, connected_at, effects)?;
+            stm.note_offsets(request, rt::now());
+            Ok(runtime.log().end())
         };
         self.decide(&request.id, add_partitions).await
     }

@@ -16,11 +16,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
 use std::rc::Rc;
 
+use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_rt::{Instant, Limit};
 use ailurus_stm::{Now, Tick};
 
 use super::format::TransactionRecord;
-use super::request::{AddPartitionsToTxn, TransactionError};
+use super::request::{AddMode, AddPartitionsToTxn, TransactionError};
 use super::rules::{EndTxn, InitProducerId, new_producer};
 use super::state::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionVersion};
 use crate::codec::string_fits;
@@ -115,6 +116,9 @@ struct TransactionSlot {
     deadline: Option<Tick>,
     /// The time at which the newest connection that has added partitions was accepted.
     connected_at: Instant,
+    /// When the coordinator of the group that was added last has verified the transaction, which it
+    /// does for the first offsets that it gets. `None` if it has not, or if this is not known.
+    offsets_arrived_at: Option<Instant>,
 }
 
 impl TransactionStm {
@@ -194,8 +198,26 @@ impl TransactionStm {
             slot.connected_at = Instant::ZERO;
         }
         slot.connected_at = slot.connected_at.max(connected_at.unwrap_or_default());
+        if next.is_some() && request.partitions.contains_key(OFFSETS_TOPIC) {
+            slot.offsets_arrived_at = None;
+        }
         effects.store(&request.id, next);
         Ok(())
+    }
+
+    /// Notes the arrival of offsets if the accepted `request` comes from a group's coordinator.
+    pub(super) fn note_offsets(&mut self, request: &AddPartitionsToTxn, now: Instant) {
+        if request.how == AddMode::Verify
+            && request.partitions.contains_key(OFFSETS_TOPIC)
+            && let Some(slot) = self.slots.get_mut(request.id.as_str())
+        {
+            slot.offsets_arrived_at = Some(now);
+        }
+    }
+
+    /// Returns when the group that was added last to a transaction of `id` got its first offsets.
+    pub(super) fn offsets_arrived_at(&self, id: &str) -> Option<Instant> {
+        self.slots.get(id)?.offsets_arrived_at
     }
 
     /// Handles EndTxn. Returns the id and epoch for the producer's next transaction.
@@ -280,8 +302,9 @@ impl TransactionStm {
             effects.ending.push(id.clone());
         }
         self.held.add(&id, &transaction);
-        let connected_at = before.map_or(self.config.old_before, |slot| slot.connected_at);
-        self.slots.insert(id, TransactionSlot { transaction, deadline, connected_at });
+        let (connected_at, offsets_arrived_at) =
+            before.map_or((self.config.old_before, None), |slot| (slot.connected_at, slot.offsets_arrived_at));
+        self.slots.insert(id, TransactionSlot { transaction, deadline, connected_at, offsets_arrived_at });
     }
 
     fn remove(&mut self, id: &Rc<str>) -> Option<TransactionSlot> {

@@ -125,7 +125,11 @@ pub(crate) async fn add_offsets_to_txn(
             let producer = ProducerIdAndEpoch { id: body.producer_id, epoch: body.producer_epoch };
             let partitions =
                 TransactionPartitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([id.partition.0]))]);
-            add(request, &body.transactional_id, producer, partitions).await
+            let error_code = add(request, &body.transactional_id, producer, partitions).await;
+            if error_code.is_none() {
+                request.expect_offsets(&body.transactional_id, id);
+            }
+            error_code
         }
         None => ErrorCode::CoordinatorNotAvailable,
     };
@@ -148,6 +152,7 @@ async fn add(
 }
 
 pub(crate) async fn end_txn(request: &mut RequestContext, body: EndTxnRequest) -> EndTxnResponse {
+    request.expect_no_offsets();
     if let Err(error_code) = request.check_transactional_id(Operation::Write, &body.transactional_id) {
         return EndTxnResponse { error_code, ..Default::default() };
     }

@@ -12,6 +12,7 @@ use ailurus_wire::ApiKey;
 
 use crate::audit::pending::PendingAudits;
 use crate::connection::affinity::Affinity;
+use crate::connection::awaited_offsets::{AwaitedOffsets, is_librdkafka};
 use crate::listener::{ClientListener, HttpListener};
 use crate::throttling::throttle::Throttle;
 
@@ -45,6 +46,7 @@ pub struct ClientContext {
     /// The id of the session of the latest fetch, or 0.
     fetch_session: Cell<i32>,
     affinity: RefCell<Affinity>,
+    awaited_offsets: RefCell<Option<Box<AwaitedOffsets>>>,
     throttle: Throttle,
     pending_audits: PendingAudits,
 }
@@ -63,6 +65,7 @@ impl ClientContext {
             share_tag: Cell::new(None),
             fetch_session: Cell::new(0),
             affinity: RefCell::default(),
+            awaited_offsets: RefCell::default(),
             throttle: Throttle::default(),
             pending_audits: PendingAudits::default(),
         }
@@ -169,6 +172,17 @@ impl ClientContext {
     /// until the client has named them.
     pub(crate) fn software(&self) -> (String, String) {
         self.software.borrow().clone().unwrap_or_else(|| ("unknown".to_owned(), "unknown".to_owned()))
+    }
+
+    /// Returns whether the client has named librdkafka as its software.
+    pub(crate) fn is_librdkafka(&self) -> bool {
+        self.software.borrow().as_ref().is_some_and(|(name, version)| is_librdkafka(name, version))
+    }
+
+    /// Borrows the offsets that the client has announced. The borrow must not be held across an
+    /// await.
+    pub(crate) fn awaited_offsets(&self) -> RefMut<'_, Option<Box<AwaitedOffsets>>> {
+        self.awaited_offsets.borrow_mut()
     }
 
     /// Returns the number by which share sessions know the connection, if it has opened one.

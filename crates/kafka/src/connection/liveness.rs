@@ -193,6 +193,11 @@ impl Liveness {
         sent
     }
 
+    /// Returns the client, once it is authenticated.
+    pub(crate) fn client(&self) -> Option<&ClientContext> {
+        self.client.as_deref()
+    }
+
     /// Returns the handle that counts the connection's bytes and can close it.
     pub(crate) fn closer(&self) -> &Closer {
         &self.closer

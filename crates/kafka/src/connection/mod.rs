@@ -23,10 +23,12 @@
 //! - `handshake`: TLS and SASL; `client_context`: the client; `frame_reader`: its frames.
 //! - `connections`, `addresses`: count the connections; `refusals`: logs refused clients.
 //! - `liveness`, `sweeper`: close connections that are idle or too slow.
+//! - `awaited_offsets`: why the sweeper closes the connection of a stalled producer.
 //! - `affinity`, `moves`: when a connection moves to another shard.
 
 pub(crate) mod addresses;
 pub(crate) mod affinity;
+pub(crate) mod awaited_offsets;
 pub(crate) mod client_context;
 pub(crate) mod connections;
 pub(crate) mod frame_reader;

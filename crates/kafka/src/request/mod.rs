@@ -27,6 +27,7 @@ use ailurus_cluster::metadata::features::Feature;
 use ailurus_cluster::shard::order_through;
 use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::{TransactionError, Transactions};
+use ailurus_model::TopicIdPartition;
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_security as security;
 use ailurus_wire::{ErrorCode, Message, Reader, RequestHeader, Response, WireError, encode_response};
@@ -35,6 +36,7 @@ use bytes::Bytes;
 use crate::api::fetch::lasting::LastingWaits;
 use crate::audit::handle::AuditHandle;
 use crate::audit::recorder::Recorder;
+use crate::connection::awaited_offsets::AwaitedOffsets;
 use crate::connection::client_context::ClientContext;
 use crate::errors::Explained;
 use crate::listener::ClientListener;
@@ -293,6 +295,20 @@ impl RequestContext {
             }
             _ => {}
         }
+    }
+
+    /// Notes that the producer is about to send offsets to the leader of `partition`. A producer of
+    /// librdkafka that does not send them loses its connection, which makes it look for the leader.
+    pub fn expect_offsets(&self, transactional_id: &str, partition: TopicIdPartition) {
+        if self.client.is_librdkafka() {
+            let awaited = AwaitedOffsets::new(transactional_id, partition, self.cluster().leader(partition), rt::now());
+            *self.client.awaited_offsets() = Some(Box::new(awaited));
+        }
+    }
+
+    /// Ends the wait of [`RequestContext::expect_offsets`], because the producer has moved on.
+    pub fn expect_no_offsets(&self) {
+        *self.client.awaited_offsets() = None;
     }
 
     /// Checks that the requests of `feature` are served. As in Kafka, this comes before the rights.

@@ -234,11 +234,14 @@ fn exactly_the_advertised_node_ids_name_the_broker() {
             assert_eq!(reassign(broker, "t", wrong).await, ErrorCode::InvalidReplicaAssignment, "{wrong:?}");
         }
         assert_eq!(add(broker, "t", 4, &[1000]).await, ErrorCode::None);
-        // The partition can only be reassigned to its own node. A move that is not done must not be
-        // reported as done.
         let here = owners(broker, "t")[0];
         assert_eq!(reassign(broker, "t", &[here]).await, ErrorCode::None);
-        assert_eq!(reassign(broker, "t", &[2001 - here]).await, ErrorCode::InvalidReplicaAssignment);
+        assert_eq!(reassign(broker, "t", &[2001 - here]).await, ErrorCode::None);
+        let deadline = rt::now() + Duration::from_secs(10);
+        while owners(broker, "t")[0] == here {
+            assert!(rt::now() < deadline, "the partition changes its shard in time");
+            rt::sleep(Duration::from_millis(50)).await;
+        }
         let first = broker.cluster.local().state().topic("t").expect("created").partition(PartitionId(0));
         assert_eq!(broker.cluster.local().state().partition(first).map(|state| state.replicas.len()), Some(1));
     });

@@ -10,8 +10,8 @@ use ailurus_settings::BrokerSettings;
 
 use super::measuring::{self, INTERVAL};
 use super::relocation::{Stayed, relocate};
-use crate::planner::load::LoadReport;
-use crate::planner::shards::{self, ReplicaFacts};
+use crate::planner::load::{LoadReport, ReplicaLoad};
+use crate::planner::shards::{self, RelocationCause, ReplicaFacts};
 use crate::shard::ClusterShard;
 use crate::shard::status::Presence;
 
@@ -66,6 +66,10 @@ async fn spread(cluster: &ClusterShard, failed: &mut HashMap<TopicIdPartition, r
     cluster.view().set_open_shards(plan.open);
     let (mut has_progress, begun) = (false, rt::now());
     for (replica, relocation) in report.replicas.iter().zip(plan.relocations) {
+        let relocation = match pinned_shard(cluster, replica) {
+            Some(pinned) => (pinned != replica.shard).then_some((pinned.0.into(), RelocationCause::ByHand)),
+            None => relocation,
+        };
         let Some((to, cause)) = relocation.filter(|_| !failed.contains_key(&replica.partition)) else { continue };
         if begun.elapsed() > INTERVAL || cluster.view().own_presence() != Presence::Serving {
             break;
@@ -94,18 +98,33 @@ async fn is_complete(cluster: &ClusterShard, report: &LoadReport) -> bool {
     counts.into_iter().sum::<Option<usize>>() == Some(report.replicas.len())
 }
 
+/// Returns the shard on which a replica must be because an operator has chosen one. During a move,
+/// this is its present shard, so that a cancellation returns to the nodes from before the move.
+fn pinned_shard(cluster: &ClusterShard, replica: &ReplicaLoad) -> Option<ShardId> {
+    let state = cluster.state();
+    let pinned = cluster.view().own_shard_among(state.pinned_shards().get(&replica.partition)?)?;
+    let stays = state.plan().moves.contains_key(&replica.partition) && replica.shard.0 < rt::active_shards();
+    Some(if stays { replica.shard } else { pinned })
+}
+
 fn facts(cluster: &ClusterShard, report: &LoadReport) -> Vec<ReplicaFacts> {
     let settings = cluster.settings();
     let rest = Duration::from_millis(settings.balance_rest_ms as u64);
     let state = cluster.state();
     let topics = report.replicas.chunk_by(|one, next| one.partition.topic == next.partition.topic).enumerate();
     let replicas = topics.flat_map(|(topic, replicas)| replicas.iter().map(move |replica| (topic, replica)));
-    let facts = replicas.map(|(topic, replica)| ReplicaFacts {
-        topic,
-        is_internal: state.topic_by_id(replica.partition.topic).is_some_and(|topic| topic.is_internal()),
-        shard: replica.shard.0.into(),
-        load: replica.load(settings.balance_shard_bytes_per_second as u64),
-        resting: replica.relocated.filter(|(_, age)| *age < rest).map(|(cause, _)| cause),
+    let facts = replicas.map(|(topic, replica)| {
+        let pinned = pinned_shard(cluster, replica);
+        let resting = replica.relocated.filter(|(_, age)| *age < rest).map(|(cause, _)| cause);
+        // A released replica does not rest.
+        let resting = resting.filter(|cause| *cause != RelocationCause::ByHand);
+        ReplicaFacts {
+            topic,
+            is_internal: state.topic_by_id(replica.partition.topic).is_some_and(|topic| topic.is_internal()),
+            shard: pinned.unwrap_or(replica.shard).0.into(),
+            load: replica.load(settings.balance_shard_bytes_per_second as u64),
+            resting: pinned.map_or(resting, |_| Some(RelocationCause::ByHand)),
+        }
     });
     facts.collect()
 }

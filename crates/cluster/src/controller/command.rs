@@ -87,7 +87,6 @@ impl Command {
             | Command::CreateTopics(_)
             | Command::DeleteTopics(_)
             | Command::CreatePartitions(_)
-            | Command::Orders(..)
             | Command::AlterConfigs(_)
             | Command::ReserveProducerIds(_)
             | Command::Admit(_)
@@ -99,6 +98,7 @@ impl Command {
             Command::Found(..) | Command::UpdateFeatures(_) | Command::TakeStore { .. } | Command::Mirror(_) => {
                 FormatLevel::SECOND
             }
+            Command::Orders(orders, _) => orders.iter().map(Order::level).fold(FormatLevel::FIRST, Ord::max),
             Command::Restore(order) => order.level().0,
             Command::RenounceStore(_) | Command::DeletedTopics(_) => FormatLevel::THIRD,
         }

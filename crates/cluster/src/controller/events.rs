@@ -156,6 +156,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::Security(_)
             | Change::StoreOwnerSet(_)
             | Change::DeletedTopic(_)
+            | Change::ShardsPinned(..)
             | Change::Restore(RestoreChange::Partition(..))
             | Change::BrokerRemoved(_)
             | Change::Snapshot(_) => {}

@@ -1,13 +1,13 @@
 //! Orders change the plan. They come from the planner, from operators, and from the leaders that
 //! complete moves. Pure functions that take the state and return the changes or a refusal.
 
-use ailurus_model::{NodeId, Revision, TopicIdPartition};
+use ailurus_model::{FormatLevel, NodeId, Revision, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::membership;
 use crate::controller::topics::{self, Defaults, TopicRefusal};
 use crate::metadata::change::Change;
-use crate::metadata::moves::{BrokerMode, Move, MoveReason, PastMove, PlanChange};
+use crate::metadata::moves::{BrokerMode, Move, MoveReason, PastMove, PinnedShards, PlanChange};
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::state::{ClusterState, PartitionState};
 use crate::planner::PlannedMove;
@@ -34,6 +34,15 @@ pub enum Order {
     Remove(NodeId),
     /// Let this revision of a partition continue with its replica on one broker.
     Recover(TopicIdPartition, Revision, NodeId),
+    /// Like [`Order::Place`], and pin the replicas to these shards.
+    PlaceOnShards(TopicIdPartition, Vec<NodeId>, PinnedShards),
+}
+
+impl Order {
+    /// Returns the format level from which brokers can decode the order.
+    pub(crate) fn level(&self) -> FormatLevel {
+        if matches!(self, Order::PlaceOnShards(..)) { FormatLevel::THIRD } else { FormatLevel::FIRST }
+    }
 }
 
 /// Returns the changes for one order at the time `now_ms`.
@@ -51,14 +60,20 @@ pub(crate) fn decide(
             begin(state, partition, target, (reason, now_ms), ids)
         }
         Order::Place(partition, target) => {
-            check_memory(state, partition, &target, defaults)?;
-            let changes = begin(state, partition, target, (MoveReason::ByHand, now_ms), ids)?;
-            Ok([changes, vec![Change::Plan(PlanChange::Pinned(partition, true))]].concat())
+            place(state, partition, (target, PinnedShards::new()), now_ms, ids, defaults)
+        }
+        Order::PlaceOnShards(partition, target, shards) => {
+            state
+                .format_level()
+                .allows(FormatLevel::THIRD, "choosing a shard")
+                .map_err(TopicRefusal::InvalidAssignment)?;
+            place(state, partition, (target, shards), now_ms, ids, defaults)
         }
         Order::Cancel(partition) => {
             let cancelled = under_way(partition)?;
             let changes = begin(state, partition, cancelled.origin.clone(), (MoveReason::Cancelled, now_ms), ids)?;
-            Ok(changes.into_iter().chain(release(state, partition).filter(|_| !cancelled.was_pinned)).collect())
+            let released = release(state, partition).filter(|_| !cancelled.was_pinned);
+            Ok(changes.into_iter().chain(pin_shards(state, partition, PinnedShards::new())).chain(released).collect())
         }
         Order::Release(partition) => Ok(release(state, partition).into_iter().collect()),
         Order::End(partition, revision) => {
@@ -88,6 +103,28 @@ pub(crate) fn is_vacated(state: &ClusterState, broker: NodeId) -> bool {
 /// Returns the change that releases a partition, if it is pinned.
 pub(crate) fn release(state: &ClusterState, partition: TopicIdPartition) -> Option<Change> {
     state.plan().pinned.contains(&partition).then_some(Change::Plan(PlanChange::Pinned(partition, false)))
+}
+
+/// Returns the changes that move a partition to the brokers `target`, and pin it there.
+fn place(
+    state: &ClusterState,
+    partition: TopicIdPartition,
+    (target, shards): (Vec<NodeId>, PinnedShards),
+    now_ms: i64,
+    ids: &mut ReplicaIds,
+    defaults: &Defaults<'_>,
+) -> Result<Vec<Change>, TopicRefusal> {
+    check_memory(state, partition, &target, defaults)?;
+    let mut changes = begin(state, partition, target, (MoveReason::ByHand, now_ms), ids)?;
+    changes.push(Change::Plan(PlanChange::Pinned(partition, true)));
+    changes.extend(pin_shards(state, partition, shards));
+    Ok(changes)
+}
+
+/// Returns the change that replaces the pinned shards of a partition, if they differ.
+fn pin_shards(state: &ClusterState, partition: TopicIdPartition, shards: PinnedShards) -> Option<Change> {
+    let is_same = state.pinned_shards().get(&partition).map_or(shards.is_empty(), |pinned| *pinned == shards);
+    (!is_same).then_some(Change::ShardsPinned(partition, shards))
 }
 
 fn check_memory(

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use ailurus_model::{DirectoryId, NodeId, TopicId, TopicIdPartition};
+use ailurus_model::{DirectoryId, NodeId, ShardId, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
 /// The stored state of balancing.
@@ -28,6 +28,9 @@ pub struct Plan {
     /// The data directories of decommissioned brokers. They never return.
     pub removed: BTreeMap<DirectoryId, NodeId>,
 }
+
+/// The shards that an operator has chosen for the replicas of one partition, by their brokers.
+pub type PinnedShards = BTreeMap<NodeId, ShardId>;
 
 /// A change of the brokers that hold the replicas of one partition.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -28,7 +28,7 @@ use crate::metadata::change::{
 use crate::metadata::deleted::{DeletedTopic, may_have_objects};
 use crate::metadata::features::FeatureLevels;
 use crate::metadata::mirrors::{MirrorChange, MirrorId, MirrorLink, MirrorState};
-use crate::metadata::moves::Plan;
+use crate::metadata::moves::{PinnedShards, Plan, PlanChange};
 use crate::metadata::resource_configs::{NamedConfig, NamedConfigs, NamedKind};
 use crate::metadata::restore::{Restore, RestoreChange, RestorePoint};
 
@@ -119,6 +119,8 @@ pub struct ClusterState {
     /// Number of preferred leaders on each broker that has any.
     leader_counts: BTreeMap<NodeId, usize>,
     plan: Plan,
+    /// Only pinned partitions have an entry, and no entry is empty.
+    pinned_shards: BTreeMap<TopicIdPartition, PinnedShards>,
     broker_configs: BTreeMap<(Option<NodeId>, String), String>,
     /// Indexed by [`NamedKind`].
     named_configs: [NamedConfigs; 2],
@@ -246,6 +248,12 @@ impl ClusterState {
     /// Returns the moves that are under way, and what operators have asked for.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    /// Returns the shards that operators have chosen. An entry may name a broker that has lost its
+    /// replica since, or a shard that is not active.
+    pub fn pinned_shards(&self) -> &BTreeMap<TopicIdPartition, PinnedShards> {
+        &self.pinned_shards
     }
 
     /// Returns the replicas that a partition has once its move, if any, has ended.
@@ -489,6 +497,7 @@ impl ClusterState {
             restore: self.restore.clone(),
             mirrors: self.mirrors.snapshot().into_iter().chain(links).collect(),
             deleted_topics: self.deleted_topics.clone(),
+            pinned_shards: self.pinned_shards.clone(),
         }
     }
 
@@ -503,6 +512,7 @@ impl ClusterState {
             last_replica: ReplicaId(snapshot.last_replica_id),
             next_producer_id: snapshot.next_producer_id,
             plan: snapshot.plan.clone(),
+            pinned_shards: snapshot.pinned_shards.clone(),
             store_owner: snapshot.store_owner,
             restore: snapshot.restore.clone(),
             deleted_topics: snapshot.deleted_topics.clone(),
@@ -553,6 +563,7 @@ impl ClusterState {
             restore: None,
             mirrors: MirrorState::default(),
             deleted_topics: BTreeMap::new(),
+            pinned_shards: BTreeMap::new(),
             ..*self
         }
     }
@@ -609,7 +620,9 @@ impl ClusterState {
             Change::Mirror(change) => self.apply_mirror(change),
             Change::DeletedTopic(change) => change.apply(&mut self.deleted_topics),
             Change::ProducerIdsReserved { upto } => self.next_producer_id = self.next_producer_id.max(*upto),
-            Change::Plan(change) => self.plan.apply(change),
+            Change::Plan(change) => self.apply_plan(change),
+            Change::ShardsPinned(partition, shards) if shards.is_empty() => _ = self.pinned_shards.remove(partition),
+            Change::ShardsPinned(partition, shards) => _ = self.pinned_shards.insert(*partition, shards.clone()),
             Change::BrokerRemoved(broker) => self.remove_broker(*broker),
             Change::Snapshot(_) => unreachable!("a snapshot stands alone in its delta, and is no decision"),
         }
@@ -621,6 +634,7 @@ impl ClusterState {
         self.partitions_count -= topic.partitions.len();
         for (partition, placed) in topic.iter() {
             self.plan.forget_partition(partition);
+            self.pinned_shards.remove(&partition);
             self.restore.iter_mut().for_each(|restore| restore.forget(partition, placed.refoundings));
             self.count_replicas(&placed.replicas, &[]);
         }
@@ -638,6 +652,13 @@ impl ClusterState {
             };
             self.deleted_topics.insert(id, deleted);
         }
+    }
+
+    fn apply_plan(&mut self, change: &PlanChange) {
+        if let PlanChange::Pinned(released, false) = change {
+            self.pinned_shards.remove(released);
+        }
+        self.plan.apply(change);
     }
 
     fn apply_mirror(&mut self, change: &MirrorChange) {

@@ -23,7 +23,8 @@ pub struct ReplicaFacts {
     pub shard: usize,
     /// The replica's load; see [`FULL_LOAD`].
     pub load: u64,
-    /// The cause of the last relocation, while the replica rests after it.
+    /// The cause of the last relocation, while the replica rests after it. A replica rests for as
+    /// long as it is pinned to its shard.
     pub resting: Option<RelocationCause>,
 }
 
@@ -35,6 +36,7 @@ pub enum RelocationCause {
     HotNeighbour,
     Load,
     Count,
+    ByHand,
 }
 
 /// The result of planning.
@@ -63,7 +65,7 @@ pub fn propose(replicas: &[ReplicaFacts], active: usize, is_off: bool) -> ShardP
             (item.bin, item.bytes) = (plan.open.iter().copied().min_by_key(burden).expect("a shard is open"), 0);
             plan.relocations[partition] =
                 Some((item.bin, if shard < active { RelocationCause::HotNeighbour } else { RelocationCause::Spare }));
-        } else if is_off || matches!(resting, Some(RelocationCause::Load | RelocationCause::HotNeighbour)) {
+        } else if is_off || resting.is_some_and(RelocationCause::fixes_replica) {
             item.freedom = Freedom::Fixed;
         } else if resting.is_some() {
             item.freedom = Freedom::ForCount;
@@ -123,6 +125,13 @@ impl LevelingRules for WithinBroker<'_> {
     }
 }
 
+impl RelocationCause {
+    /// Returns whether a replica that rests after such a relocation stays despite uneven counts.
+    fn fixes_replica(self) -> bool {
+        matches!(self, RelocationCause::Load | RelocationCause::HotNeighbour | RelocationCause::ByHand)
+    }
+}
+
 impl fmt::Display for RelocationCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -130,6 +139,7 @@ impl fmt::Display for RelocationCause {
             RelocationCause::HotNeighbour => "a hot partition needed its shard",
             RelocationCause::Load => "its shard had more than its share of the load",
             RelocationCause::Count => "its shard had more than its share of the replicas",
+            RelocationCause::ByHand => "an operator has chosen its shard",
         })
     }
 }

@@ -15,6 +15,7 @@ use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, GroupConfig, TelemetrySubscription, TopicConfig};
 
 use crate::metadata::change::{Change, Delta, StoredReplica};
+use crate::metadata::moves::PinnedShards;
 use crate::metadata::state::{ClusterState, Topic};
 use crate::shard::configs::Configs;
 use crate::shard::shard_assignment::Placement;
@@ -104,7 +105,22 @@ impl View {
         let rank = |(partition, replicas): (_, &[StoredReplica])| {
             Some((partition, replicas.iter().position(|replica| replica.broker == self.node.0)?))
         };
-        self.placement.borrow_mut().place_all(placed_by(delta).into_iter().filter_map(rank).collect())
+        let mut placement = self.placement.borrow_mut();
+        for change in &delta.changes {
+            // A replica that exists reaches its shard by a relocation.
+            if let Change::ShardsPinned(partition, shards) = change
+                && let Some(shard) = self.own_shard_among(shards).filter(|_| placement.shard_of(*partition).is_none())
+            {
+                placement.put(*partition, shard);
+            }
+        }
+        placement.place_all(placed_by(delta).into_iter().filter_map(rank).collect())
+    }
+
+    /// Returns the shard that an operator has chosen on this broker, unless the choice has no
+    /// effect: the shard is not active, or clients no longer see shards.
+    pub(crate) fn own_shard_among(&self, pinned: &PinnedShards) -> Option<ShardId> {
+        pinned.get(&self.node).copied().filter(|shard| shard.0 < rt::active_shards() && self.settings().shard_direct)
     }
 
     /// Sets the shards among which [`View::place`] chooses.

@@ -21,6 +21,7 @@ const GAINS: &[LevelGain] = &[
     (FormatLevel::THIRD, "small batches of a busy shard stay in the journal file in which they were flushed"),
     (FormatLevel::THIRD, "thousands of slow partitions share files for their recent records"),
     (FormatLevel::THIRD, "a commit with large batches waits for one flush instead of two"),
+    (FormatLevel::THIRD, "with shard.direct, a reassignment can choose the shards of a partition"),
 ];
 
 /// The state of an upgrade.

@@ -411,9 +411,9 @@ pub(crate) async fn describe_cluster(
     let is_listed = |broker: &DescribeClusterBroker| !broker.is_fenced || body.include_fenced_brokers;
     let broker = |node: Node| DescribeClusterBroker {
         broker_id: node.id,
+        rack: failure_domain(request, &node),
         host: node.host,
         port: node.port,
-        rack: node.rack,
         is_fenced: !brokers.is_alive(node.broker),
     };
     DescribeClusterResponse {
@@ -423,4 +423,14 @@ pub(crate) async fn describe_cluster(
         cluster_authorized_operations: cluster_operations(request, body.include_cluster_authorized_operations),
         ..Default::default()
     }
+}
+
+/// Returns the rack of a node for tools that place replicas. The shards of a live broker without a
+/// rack get one in common, because `kafka-reassign-partitions --generate` would otherwise put
+/// several replicas of a partition on one broker.
+fn failure_domain(request: &RequestContext, node: &Node) -> Option<Str> {
+    let (brokers, has_peers) = (request.brokers(), request.cluster().state().nodes().len() > 1);
+    let needs_rack =
+        || has_peers && brokers.is_alive(node.broker) && brokers.shard_behind(node.broker, node.id).is_some();
+    node.rack.clone().or_else(|| needs_rack().then(|| format!("broker-{}", node.broker).into()))
 }

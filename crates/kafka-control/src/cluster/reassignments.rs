@@ -2,6 +2,9 @@
 //!
 //! Leaders return to their preferred replicas by themselves, so an election only waits for that. A
 //! reassignment begins a move and pins the partition. The list also has the moves of the planner.
+//!
+//! In shard-direct mode, a reassignment also pins each replica to the shard that its node id names.
+//! It is listed until the replicas have arrived there.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,9 +13,9 @@ use ailurus_cluster::ClusterShard;
 use ailurus_cluster::balancing::report::{self, Loads};
 use ailurus_cluster::controller::orders::Order;
 use ailurus_cluster::controller::topics::check_replicas;
-use ailurus_cluster::metadata::moves::{Move, MoveReason};
+use ailurus_cluster::metadata::moves::{Move, MoveReason, PinnedShards};
 use ailurus_cluster::shard::status::Presence;
-use ailurus_model::{NodeId, TopicIdPartition};
+use ailurus_model::{FormatLevel, NodeId, ShardId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
 use ailurus_wire::alter_partition_reassignments::{
@@ -220,26 +223,84 @@ fn reassign(
         Ok(target) => target,
         Err(error) => return Err((error, Some(error.message().into()))),
     };
-    let Some(replicas) = &partition.replicas else { return Ok(Order::Cancel(target)) };
+    let Some(replicas) = &partition.replicas else { return Ok(cancellation(shard, target)) };
     let invalid = |why| (ErrorCode::InvalidReplicaAssignment, Some(why));
     let brokers: Vec<NodeId> = shard.brokers().behind(replicas).map_err(invalid)?.into_iter().map(NodeId).collect();
     let state = cluster.state();
     let placed = state.partition(target).ok_or((ErrorCode::UnknownTopicOrPartition, None))?;
     let ids: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
+    check_distinct(replicas, &brokers).map_err(invalid)?;
     check_replicas(&state, &ids, &Vec::from_iter(placed.brokers())).map_err(invalid)?;
     let factor = state.target(target, placed).len();
     if !change_factor && brokers.len() != factor {
         let text = format!("the replication factor is {factor} and may not change to {}", brokers.len());
         return Err((ErrorCode::InvalidReplicationFactor, Some(text)));
     }
-    let shown = shard.brokers().replicas(target, placed).all;
-    if replicas.iter().zip(&brokers).any(|(node, broker)| placed.replica_on(*broker).is_some() && !shown.contains(node))
-    {
-        return Err(invalid(format!("the partition is on node {shown:?}, and each broker chooses the shard itself")));
-    }
     let mut added = brokers.iter().filter(|broker| placed.replica_on(**broker).is_none());
     added.try_for_each(|broker| check_disk(loads, target, *broker)).map_err(invalid)?;
-    Ok(Order::Place(target, brokers))
+    let mut shards = PinnedShards::new();
+    for (&node, &broker) in replicas.iter().zip(&brokers) {
+        let Some(chosen) = shard.brokers().shard_behind(broker, node) else { continue };
+        let present = placed.replica_on(broker).map(|_| shard.brokers().node_of(broker, target));
+        if present.is_some_and(|present| present != node) {
+            state.format_level().allows(FormatLevel::THIRD, "a move to another shard of a broker").map_err(invalid)?;
+        }
+        if state.format_level() >= FormatLevel::THIRD {
+            if present != Some(node) && loads.get(&broker).is_some_and(|it| chosen.0 >= it.broker.active_shards) {
+                return Err(invalid(format!("node {node} is a spare shard of broker {broker}, and takes no replicas")));
+            }
+            shards.insert(broker, chosen);
+        }
+    }
+    Ok(if shards.is_empty() { Order::Place(target, brokers) } else { Order::PlaceOnShards(target, brokers, shards) })
+}
+
+/// Refuses two different nodes of one broker. `brokers` has the broker of each of the `nodes`.
+fn check_distinct(nodes: &[i32], brokers: &[NodeId]) -> Result<(), String> {
+    let mut seen = BTreeMap::new();
+    for (node, broker) in nodes.iter().zip(brokers) {
+        if let Some(other) = seen.insert(broker, node).filter(|other| *other != node) {
+            return Err(format!(
+                "the nodes {other} and {node} are shards of broker {broker}, which can hold only one replica of a \
+                 partition; with --generate, name one node of each broker in --broker-list"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the order that cancels a reassignment. If only relocations are left of it, the replicas
+/// stay where they are.
+fn cancellation(shard: &KafkaShard, id: TopicIdPartition) -> Order {
+    let (state, relocations) = (shard.cluster().state(), relocations(shard, id));
+    match state.partition(id).zip(state.pinned_shards().get(&id)) {
+        Some((placed, pinned)) if !relocations.is_empty() && !state.plan().moves.contains_key(&id) => {
+            let mut shards = pinned.clone();
+            shards.extend(relocations.iter().map(|it| (it.broker, it.from)));
+            shards.retain(|broker, _| placed.replica_on(*broker).is_some());
+            Order::PlaceOnShards(id, placed.brokers().collect(), shards)
+        }
+        _ => Order::Cancel(id),
+    }
+}
+
+/// A replica that is not yet on the shard to which it is pinned.
+struct PendingRelocation {
+    broker: NodeId,
+    from: ShardId,
+    to: ShardId,
+}
+
+/// Returns the open replicas of a partition that their brokers are about to relocate.
+fn relocations(shard: &KafkaShard, id: TopicIdPartition) -> Vec<PendingRelocation> {
+    let (cluster, brokers, state) = (shard.cluster(), shard.brokers(), shard.cluster().state());
+    let pending = |(&broker, &to): (&NodeId, &ShardId)| {
+        let from = cluster.status(id)?.shard_on(broker)?;
+        let is_active = state.plan().shards.get(&broker).is_none_or(|active| to.0 < *active);
+        let is_node = brokers.shard_behind(broker, brokers.node_on(broker, to)) == Some(to);
+        (from != to && is_active && is_node).then_some(PendingRelocation { broker, from, to })
+    };
+    state.pinned_shards().get(&id).into_iter().flatten().filter_map(pending).collect()
 }
 
 /// Refuses a replica that would fill a disk, and so stop the producers of other partitions.
@@ -268,9 +329,14 @@ pub(crate) async fn list_partition_reassignments(
         .flat_map(|topic| topic.partition_indexes.iter().map(|index| (&topic.name, *index)));
     let named: BTreeSet<_> = named.filter_map(|(topic, index)| partitions::find(cluster, topic, index).ok()).collect();
     let mut topics: BTreeMap<Str, Vec<_>> = BTreeMap::new();
-    for (id, under_way) in state.plan().moves.iter().filter(|(id, _)| body.topics.is_none() || named.contains(id)) {
-        if let Some(topic) = state.topic_by_id(id.topic).filter(|_| under_way.reason != MoveReason::Cancelled) {
-            topics.entry((&*topic.name).into()).or_default().push(ongoing(request, *id, under_way));
+    let candidates = BTreeSet::from_iter(state.plan().moves.keys().chain(state.pinned_shards().keys()));
+    for id in candidates.into_iter().filter(|id| body.topics.is_none() || named.contains(id)) {
+        let listed = match state.plan().moves.get(id) {
+            Some(under_way) => (under_way.reason != MoveReason::Cancelled).then(|| ongoing(request, *id, under_way)),
+            None => relocating(request, *id),
+        };
+        if let Some((topic, listed)) = state.topic_by_id(id.topic).zip(listed) {
+            topics.entry((&*topic.name).into()).or_default().push(listed);
         }
     }
     let topics = topics.into_iter().map(|(name, partitions)| OngoingTopicReassignment { name, partitions }).collect();
@@ -287,4 +353,21 @@ fn ongoing(request: &RequestContext, id: TopicIdPartition, under_way: &Move) -> 
         adding_replicas: BTreeSet::from_iter(under_way.added()).into_iter().map(node).collect(),
         removing_replicas: removed.into_iter().map(node).collect(),
     }
+}
+
+/// Describes a partition that has its brokers, if some replicas are not yet on their shards.
+fn relocating(request: &RequestContext, id: TopicIdPartition) -> Option<OngoingPartitionReassignment> {
+    let (brokers, pending) = (request.brokers(), Some(relocations(request.shard(), id)).filter(|it| !it.is_empty())?);
+    let target = |broker| match pending.iter().find(|it| it.broker == broker) {
+        Some(relocation) => brokers.node_on(broker, relocation.to),
+        None => brokers.node_of(broker, id),
+    };
+    let removing_replicas: Vec<i32> = pending.iter().map(|it| brokers.node_on(it.broker, it.from)).collect();
+    let state = request.cluster().state();
+    Some(OngoingPartitionReassignment {
+        partition_index: id.partition.0,
+        replicas: state.partition(id)?.brokers().map(target).chain(removing_replicas.iter().copied()).collect(),
+        adding_replicas: pending.iter().map(|it| target(it.broker)).collect(),
+        removing_replicas,
+    })
 }

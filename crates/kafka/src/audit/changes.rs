@@ -145,7 +145,9 @@ fn ordered(order: &Order, state: &ClusterState) -> AuditedChange {
     let of_broker = |operation, broker: &NodeId| change(operation, "Broker", broker, Value::Null);
     match order {
         Order::Begin(step) => of_partition("Move", step.partition, &step.target, state),
-        Order::Place(partition, brokers) => of_partition("Move", *partition, brokers, state),
+        Order::Place(partition, brokers) | Order::PlaceOnShards(partition, brokers, _) => {
+            of_partition("Move", *partition, brokers, state)
+        }
         Order::Cancel(partition) => of_partition("CancelMove", *partition, &[], state),
         Order::Release(partition) => of_partition("Release", *partition, &[], state),
         Order::End(partition, _) => of_partition("EndMove", *partition, &[], state),

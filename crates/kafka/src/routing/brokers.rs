@@ -167,7 +167,7 @@ impl<'a> BrokerDirectory<'a> {
     }
 
     /// Returns the node to which a shard of `broker` belongs.
-    fn node_on(self, broker: NodeId, shard: ShardId) -> i32 {
+    pub fn node_on(self, broker: NodeId, shard: ShardId) -> i32 {
         if broker == self.cluster.node() {
             return self.own.id(shard);
         }
@@ -175,6 +175,20 @@ impl<'a> BrokerDirectory<'a> {
         let endpoints = state.broker(broker).map_or(&[][..], |broker| &broker.endpoints);
         let of_shard = endpoints.iter().find(|endpoint| endpoint.listener.shard() == Some(shard.0));
         of_shard.or(endpoints.first()).map_or(broker.0, |endpoint| node_id(broker, &endpoint.listener))
+    }
+
+    /// Returns the shard that the node `id` of `broker` is. Returns `None` without
+    /// `shard.direct`.
+    pub fn shard_behind(self, broker: NodeId, id: i32) -> Option<ShardId> {
+        if broker == self.cluster.node() {
+            return (0..)
+                .zip(self.own.ids())
+                .find(|(_, own)| self.own.is_direct() && *own == id)
+                .map(|it| ShardId(it.0));
+        }
+        let state = self.cluster.state();
+        let endpoint = state.broker(broker)?.endpoints.iter().find(|it| node_id(broker, &it.listener) == id)?;
+        endpoint.listener.shard().map(ShardId)
     }
 
     /// Returns the brokers to which a set of node ids from a client belongs.

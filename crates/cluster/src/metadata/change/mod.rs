@@ -69,6 +69,8 @@ fn version_needed(change: &Change) -> u8 {
         broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
     };
     match change {
+        Change::ShardsPinned(..) => 11,
+        Change::Snapshot(snapshot) if !snapshot.pinned_shards.is_empty() => 11,
         Change::DeletedTopic(_) => 10,
         Change::Snapshot(snapshot) if !snapshot.deleted_topics.is_empty() => 10,
         Change::Mirror(_) => 9,
@@ -101,9 +103,9 @@ fn version_needed(change: &Change) -> u8 {
 }
 
 /// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
-/// 4, 5, 6, 9 and 10 have each added one list, and versions 7 and 8 an option.
+/// 4, 5, 6 and 9 to 11 have each added one list, and versions 7 and 8 an option.
 fn lists_lacking(version: u8) -> &'static [u8] {
-    &[0; 7][..usize::from(FORMAT_VERSION - version)]
+    &[0; 8][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -183,6 +185,7 @@ mod tests {
             restore: None,
             mirrors: Vec::new(),
             deleted_topics: Default::default(),
+            pinned_shards: Default::default(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -352,6 +355,22 @@ mod tests {
         }
     }
 
+    #[test]
+    fn pinned_shards_need_version_11() {
+        let shards =
+            crate::metadata::moves::PinnedShards::from([(ailurus_model::NodeId(3), ailurus_model::ShardId(5))]);
+        let snapshot = Snapshot { pinned_shards: [(CONTROLLER, shards.clone())].into(), ..Snapshot::default() };
+        let entry = [1, 0, 1, 6, 5];
+        for (change, bytes) in [
+            (Change::ShardsPinned(CONTROLLER, shards), [&[11, 1, 19][..], &entry].concat()),
+            (Change::Snapshot(Box::new(snapshot)), [&[11, 1, 7][..], &[0; 20], &[1], &entry].concat()),
+        ] {
+            let delta = Delta { changes: vec![change] };
+            assert_eq!(delta.encode(), bytes);
+            assert_eq!(Delta::decode(&bytes), Ok(delta));
+        }
+    }
+
     /// Version 1 stored these bytes.
     #[test]
     fn a_snapshot_of_version_1_is_converted() {
@@ -370,7 +389,7 @@ mod tests {
 
     #[test]
     fn the_error_names_an_unknown_version() {
-        assert_eq!(Delta::decode(&[11, 0]), Err(DecodeError::Version(11)));
+        assert_eq!(Delta::decode(&[12, 0]), Err(DecodeError::Version(12)));
         assert_eq!(Delta::decode(&[]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[1, 77]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[2, 77]), Err(DecodeError::Malformed));

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_model::{DirectoryId, NodeId, ReplicaId, TopicId};
+use ailurus_model::{DirectoryId, NodeId, ReplicaId, TopicId, TopicIdPartition};
 use ailurus_security as security;
 use serde::{Deserialize, Serialize};
 
 use crate::metadata::brokers::{Address, BrokerRegistration, KnownBroker, RegisteredEndpoint};
 use crate::metadata::deleted::{DeletedTopic, DeletedTopicChange};
 use crate::metadata::mirrors::MirrorChange;
-use crate::metadata::moves::{Plan, PlanChange};
+use crate::metadata::moves::{PinnedShards, Plan, PlanChange};
 use crate::metadata::resource_configs::NamedConfig;
 use crate::metadata::restore::{Restore, RestoreChange};
 
@@ -121,6 +121,9 @@ pub enum Change {
     Mirror(MirrorChange),
     /// A deleted topic has expired, or has left the store.
     DeletedTopic(DeletedTopicChange),
+    /// The replicas of a pinned partition belong on these shards. An empty map lets the brokers
+    /// choose, and so does the release of the partition.
+    ShardsPinned(TopicIdPartition, PinnedShards),
 }
 
 /// The name under which a cluster owns its place in an object store.
@@ -212,6 +215,8 @@ pub struct Snapshot {
     pub mirrors: Vec<MirrorChange>,
     /// The deleted topics whose objects may still be in the store.
     pub deleted_topics: BTreeMap<TopicId, DeletedTopic>,
+    /// The shards that operators have chosen.
+    pub pinned_shards: BTreeMap<TopicIdPartition, PinnedShards>,
 }
 
 /// A topic in a [`Snapshot`].

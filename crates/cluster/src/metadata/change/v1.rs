@@ -104,6 +104,7 @@ impl From<SnapshotV1> for Snapshot {
             restore: None,
             mirrors: Vec::new(),
             deleted_topics: Default::default(),
+            pinned_shards: Default::default(),
         }
     }
 }

@@ -419,3 +419,15 @@ fn a_copy_that_differs_keeps_learning_the_offsets_that_its_source_gives_out() {
         }
     });
 }
+
+#[test]
+fn an_emptied_batch_of_the_source_loses_its_codec_and_is_no_difference() {
+    with_scripted_source(1, async |old, new| {
+        old.push(0, crate::empty_batches::emptied(&batch_at(3, &["d"]), ailurus_record::Codec::Lz4));
+        old.push(0, batch_at(4, &["e"]));
+        new.until_range("t", 0, 0..5).await;
+        let copied = new.batches("t", 0).await;
+        assert!(copied.iter().all(|(header, _)| header.codec() == Ok(ailurus_record::Codec::None)), "{copied:?}");
+        assert_eq!(new.differences("t", 0).await, [""; 0]);
+    });
+}

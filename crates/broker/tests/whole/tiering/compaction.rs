@@ -336,3 +336,12 @@ fn another_leader_begins_the_first_upload_of_a_compacted_topic_again() {
         until_only(&client, &expected).await;
     });
 }
+
+#[test]
+fn an_object_with_emptied_batches_is_served_without_their_codec() {
+    with_broker(async |broker| {
+        crate::empty_batches::create_with_batches(broker, TIERED).await;
+        until_only_remote(broker, 6).await;
+        crate::empty_batches::check_batches(fetch_one(broker, &fetch(&[(0, 0)], 1)).await.records);
+    });
+}

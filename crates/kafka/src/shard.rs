@@ -322,6 +322,11 @@ impl KafkaShard {
         Box::pin(async move { self.groups.lag_here(readable).await })
     }
 
+    /// Returns the groups of this shard whose members read or wait for topics, with these topics.
+    pub fn group_topics(&self) -> rt::BorrowingFuture<'_, Vec<(String, std::collections::BTreeSet<String>)>> {
+        Box::pin(self.groups.member_topics_here())
+    }
+
     /// Returns the free bytes of this shard's memory for requests, by what they are reserved for.
     pub fn request_memory_free(&self) -> [(&'static str, u64); 7] {
         self.admission.free()

@@ -258,15 +258,25 @@ impl Groups {
 
     /// Returns the lag of the groups of this shard.
     pub async fn lag_here(&self, readable: &Readable) -> Vec<GroupLag> {
-        let mut lags = Vec::new();
+        self.of_each_group(|stm, group| stm.lag(group, readable)).await
+    }
+
+    /// Returns the groups of this shard whose members read or wait for topics, with these topics.
+    pub async fn member_topics_here(&self) -> Vec<(String, BTreeSet<String>)> {
+        let topics = |stm: &GroupStm, group: &str| stm.member_topics(group).filter(|topics| !topics.is_empty());
+        self.of_each_group(|stm, group| topics(stm, group).map(|topics| (group.to_owned(), topics))).await
+    }
+
+    async fn of_each_group<T>(&self, read: impl Fn(&GroupStm, &str) -> Option<T>) -> Vec<T> {
+        let mut all = Vec::new();
         for runtime in self.parts.local().runtimes() {
             // Partitions that are loading, or that another broker leads, are omitted.
             for group in runtime.look(GroupStm::group_ids).unwrap_or_default() {
-                lags.extend(runtime.look(|stm| stm.lag(&group, readable)).ok().flatten());
+                all.extend(runtime.look(|stm| read(stm, &group)).ok().flatten());
                 ailurus_rt::yield_if_needed().await;
             }
         }
-        lags
+        all
     }
 
     /// Returns the group's partition, with the shard that owns it.

@@ -4,6 +4,7 @@
 //! what its next member needs. A group with members can change as well; see `consumer::migration`.
 //! The offsets stay in both cases.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use ailurus_stm::Tick;
@@ -264,6 +265,11 @@ impl Group {
     /// Compares the committed offsets with the offsets that consumers can read.
     pub(crate) fn lag(&self, readable: &Readable) -> GroupLag {
         GroupLag { group: self.id.to_string(), members: self.members_count(), topics: self.offsets.lag(readable) }
+    }
+
+    /// Returns the topics that the members read or wait for.
+    pub(crate) fn member_topics(&self) -> BTreeSet<String> {
+        self.consumer.as_ref().map_or_else(|| self.classic.member_topics(), |consumer| consumer.member_topics())
     }
 
     /// Processes all deadlines that have passed.

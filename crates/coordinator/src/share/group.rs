@@ -214,6 +214,11 @@ impl ShareGroup {
         DescribedShareGroup { epoch: self.epoch, members: self.members.iter().map(describe).collect() }
     }
 
+    /// Returns the topics to which the members subscribe.
+    pub(super) fn member_topics(&self) -> BTreeSet<String> {
+        self.subscribers.keys().cloned().collect()
+    }
+
     /// Returns the lag for the metrics. The start offsets take the place of committed offsets.
     pub(super) fn lag(&self, group_id: &str, readable: &Readable) -> GroupLag {
         let mut topics = BTreeMap::new();

@@ -140,6 +140,11 @@ impl ShareGroups {
         self.group(group_id).ok().map(|group| group.lag(group_id, readable))
     }
 
+    /// Returns the topics to which a group's members subscribe, or `None` if it does not exist.
+    pub(crate) fn member_topics(&self, group_id: &str) -> Option<BTreeSet<String>> {
+        self.group(group_id).ok().map(ShareGroup::member_topics)
+    }
+
     /// Returns the progress in the partitions that the group has read or subscribes to.
     pub(crate) fn progress(&self, group_id: &str, catalog: &dyn Catalog) -> GroupProgress {
         let Ok(group) = self.group(group_id) else { return GroupProgress::new() };

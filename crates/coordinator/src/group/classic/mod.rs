@@ -236,6 +236,14 @@ impl ClassicGroup {
         self.members.iter().map(|member| member.rebalance_timeout_ms.max(1) as u64).max().unwrap_or(1)
     }
 
+    /// Returns the topics that the members subscribe to or are assigned, as far as their metadata
+    /// can be read. Unlike the subscriptions of a generation, they are known during a rebalance.
+    pub(crate) fn member_topics(&self) -> BTreeSet<String> {
+        let consumers = self.members.iter().filter(|_| self.protocol_type() == subscription::CONSUMER);
+        let offers = consumers.filter_map(|member| Some((&member.protocols.first()?.metadata, &member.assignment)));
+        offers.flat_map(|(metadata, assignment)| subscription::named_topics(metadata, assignment)).collect()
+    }
+
     /// Returns the topics to which the members have subscribed. Returns `None` if the members are
     /// not consumers, or if the metadata of one of them cannot be parsed.
     fn subscribed_topics(&self) -> Option<BTreeSet<String>> {

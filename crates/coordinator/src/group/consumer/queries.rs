@@ -1,6 +1,8 @@
 //! Read-only queries of a consumer group: checks of commits and fetches, the offsets in use, and
 //! the description.
 
+use std::collections::BTreeSet;
+
 use ailurus_model::{PartitionId, TopicIdPartition};
 
 use crate::error::CoordinatorError;
@@ -55,10 +57,15 @@ impl ConsumerGroup {
             // The last assignment was computed when the last member left.
             InUse::Nothing { since: Some(stored.target_epoch().timestamp) }
         } else if stored.has_all_matches() {
-            InUse::Topics(stored.subscriptions().flat_map(|it| stored.topics_of(it)).cloned().collect())
+            InUse::Topics(self.member_topics())
         } else {
             InUse::Everything
         }
+    }
+
+    /// Returns the topics to which the members subscribe, with the known matches of expressions.
+    pub(crate) fn member_topics(&self) -> BTreeSet<String> {
+        self.stored.subscriptions().flat_map(|it| self.stored.topics_of(it)).cloned().collect()
     }
 
     /// Returns whether the target assignment has partitions of a topic that `catalog` lacks.

@@ -391,6 +391,11 @@ impl GroupStm {
         self.groups.get(group_id).map(|slot| slot.group.lag(readable)).or_else(|| self.shares.lag(group_id, readable))
     }
 
+    /// Returns the topics that a group's members read or wait for, or `None` if it does not exist.
+    pub fn member_topics(&self, group_id: &str) -> Option<BTreeSet<String>> {
+        self.groups.get(group_id).map(|slot| slot.group.member_topics()).or_else(|| self.shares.member_topics(group_id))
+    }
+
     /// Handles ListGroups. The groups are ordered by id.
     pub fn list(&self, filter: &ListFilter) -> Vec<GroupOverview> {
         let wanted = |names: &[String], name: &str| {

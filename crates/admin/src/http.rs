@@ -82,10 +82,10 @@ const HTML: &str = "text/html; charset=utf-8";
 const JSON: &str = "application/json";
 
 const INDEX: &str = "<!doctype html><title>Ailurus</title><h1>Ailurus</h1>\
-<ul><li><a href=\"/console/\">/console/</a>\
-<li><a href=\"/metrics\">/metrics</a> for Prometheus<li><a href=\"/healthz\">/healthz</a>\
-<li><a href=\"/readyz\">/readyz</a><li><a href=\"/livez\">/livez</a>\
-<li><a href=\"/safe-to-restart\">/safe-to-restart</a></ul>\n";
+<ul><li><a href=\"console/\">/console/</a>\
+<li><a href=\"metrics\">/metrics</a> for Prometheus<li><a href=\"healthz\">/healthz</a>\
+<li><a href=\"readyz\">/readyz</a><li><a href=\"livez\">/livez</a>\
+<li><a href=\"safe-to-restart\">/safe-to-restart</a></ul>\n";
 
 const PATHS: [&str; 6] = ["/", "/metrics", "/healthz", "/readyz", "/livez", "/safe-to-restart"];
 

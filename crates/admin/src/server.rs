@@ -10,19 +10,20 @@ use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ailurus_http::{
     AcceptedStream, Anonymous, Application, Bound, Converse, FAILURE_DELAY, HttpGate, HttpPeer, HttpPort, HttpThread,
-    PresentedIdentity, open_stream,
+    PresentedIdentity, linger, open_stream,
 };
 use ailurus_security::http::{Credentials, Visit};
 use ailurus_security::tls::Tls;
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::body::Incoming;
-use hyper::header::{ACCEPT, CONTENT_TYPE, WWW_AUTHENTICATE};
+use hyper::body::{Body, Incoming};
+use hyper::header::{ACCEPT, ALLOW, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -45,6 +46,9 @@ const CHECKS_MAX: usize = 8;
 /// Maximum time from accepting a connection to sending the last byte of the response. It is longer
 /// than [`GATHER_TIMEOUT`], to allow for slow networks.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Time after which a request gets the status 503. It leaves time to send this answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(18);
 
 /// Buffer size of a connection, which also limits the length of a request head.
 const BUFFER_BYTES: usize = 16 << 10;
@@ -184,11 +188,30 @@ async fn converse(stream: TcpStream, mut peer: HttpPeer, shared: Arc<HttpServerS
 
 /// Answers one request and closes the connection. A connection that stayed open would take the
 /// place of another client.
-async fn answer_one(stream: Box<dyn AcceptedStream>, peer: &HttpPeer, shared: &HttpServerState) -> io::Result<()> {
-    let service = service_fn(|request| async move { Ok::<_, Infallible>(route(shared, peer, request).await) });
+async fn answer_one(mut stream: Box<dyn AcceptedStream>, peer: &HttpPeer, shared: &HttpServerState) -> io::Result<()> {
+    let may_send_more = AtomicBool::new(true);
+    let service = service_fn(|request: hyper::Request<Incoming>| {
+        may_send_more.store(!request.body().is_end_stream(), Ordering::Relaxed);
+        async move { Ok::<_, Infallible>(respond(shared, peer, request).await) }
+    });
     let mut server = http1::Builder::new();
     server.keep_alive(false).max_buf_size(BUFFER_BYTES);
-    server.serve_connection(TokioIo::new(stream), service).await.map_err(io::Error::other)
+    let ended = server.serve_connection(TokioIo::new(&mut stream), service).await;
+    if may_send_more.load(Ordering::Relaxed) {
+        linger(&mut stream).await;
+    }
+    ended.map_err(io::Error::other)
+}
+
+/// Routes a request, and answers with 503 if its time is up or its connection must make room.
+async fn respond(
+    shared: &HttpServerState,
+    peer: &HttpPeer,
+    request: hyper::Request<Incoming>,
+) -> hyper::Response<Full<Bytes>> {
+    let response = peer.place.answer(tokio::time::timeout(ANSWER_TIMEOUT, route(shared, peer, request))).await;
+    let busy = "The broker has too many requests, or this one takes too long. A change may be partly made.\n";
+    response.and_then(Result::ok).unwrap_or_else(|| into_http(unavailable(PLAIN, busy.into())))
 }
 
 async fn route(
@@ -302,6 +325,12 @@ fn into_http(response: HttpResponse) -> hyper::Response<Full<Bytes>> {
         head = head.header(WWW_AUTHENTICATE, r#"Basic realm="Ailurus", charset="UTF-8""#);
         head = head.header(WWW_AUTHENTICATE, r#"Bearer realm="Ailurus""#);
     }
+    if response.status == 405 {
+        head = head.header(ALLOW, "GET, HEAD");
+    }
+    if response.status == 503 {
+        head = head.header(RETRY_AFTER, "1");
+    }
     head.body(Full::new(Bytes::from(response.body))).expect("status and headers are constants")
 }
 
@@ -309,7 +338,7 @@ fn into_http(response: HttpResponse) -> hyper::Response<Full<Bytes>> {
 mod tests {
     use std::io::{Read, Write};
     use std::net::TcpStream;
-    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::sync::atomic::AtomicUsize;
 
     use super::*;
 
@@ -441,6 +470,34 @@ mod tests {
         let mut long = half(4 * BUFFER_BYTES);
         let _end_or_reset = long.read_to_end(&mut rest);
         assert!(rest.is_empty() || rest.starts_with(b"HTTP/1.1 431"), "{}", String::from_utf8_lossy(&rest));
+        admin.stop();
+    }
+
+    #[test]
+    fn each_request_of_a_burst_is_answered() {
+        let admin = start(Box::new(|| {
+            Box::pin(async {
+                // The other requests arrive during this pause.
+                tokio::time::sleep(Duration::from_millis(30)).await;
+                Ok(2)
+            })
+        }));
+        let burst: Vec<TcpStream> = (0..8 * CONNECTIONS_MAX).map(|_| ask(admin.local_addr(), "/healthz")).collect();
+        for socket in burst {
+            assert!(reply(socket).starts_with("HTTP/1.1 200"));
+        }
+        admin.stop();
+    }
+
+    #[test]
+    fn requests_that_hang_make_room_with_an_answer() {
+        let admin = start(Box::new(|| Box::pin(std::future::pending())));
+        let addr = admin.local_addr();
+        let mut hanging: Vec<TcpStream> = (0..2 * CONNECTIONS_MAX).map(|_| ask(addr, "/healthz")).collect();
+        assert!(get(addr, "/livez").starts_with("HTTP/1.1 200"));
+        let oldest = reply(hanging.remove(0));
+        assert!(oldest.starts_with("HTTP/1.1 503") && oldest.contains("too many requests"), "{oldest}");
+        drop(hanging);
         admin.stop();
     }
 

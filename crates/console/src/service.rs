@@ -9,7 +9,7 @@ use ailurus_kafka::relay::{Relay, RelayedUser};
 use ailurus_rt::{Lane, Sharded};
 use axum::body::{Body, HttpBody};
 use axum::extract::Request;
-use axum::http::{HeaderValue, Response as HttpResponse};
+use axum::http::{HeaderMap, HeaderValue, Response as HttpResponse};
 use axum::response::{IntoResponse, Response};
 use axum::{BoxError, Router};
 use bytes::Bytes;
@@ -37,6 +37,8 @@ const SMALL_RESPONSE_BYTES: usize = 256 << 10;
 /// The number of credentials that are checked at the same time. Strangers fill no other places.
 const CHECKS_MAX: usize = 8;
 
+const OPENER_POLICY: &str = "cross-origin-opener-policy";
+
 /// The headers of every response.
 const HEADERS: [(&str, &str); 7] = [
     (
@@ -48,7 +50,7 @@ const HEADERS: [(&str, &str); 7] = [
     ("x-frame-options", "DENY"),
     ("x-content-type-options", "nosniff"),
     ("cross-origin-resource-policy", "same-origin"),
-    ("cross-origin-opener-policy", "same-origin"),
+    (OPENER_POLICY, "same-origin"),
     ("referrer-policy", "same-origin"),
     ("cache-control", "no-store"),
 ];
@@ -118,7 +120,15 @@ struct Front {
 
 impl Front {
     fn answer(self: Arc<Self>, request: Request, peer: HttpPeer) -> Responding {
-        Box::pin(async move { self.finish(self.respond(request, peer).await).await })
+        let is_untrusted = is_untrusted_page(request.headers());
+        Box::pin(async move {
+            let mut response = self.finish(self.respond(request, peer).await).await;
+            if is_untrusted {
+                // The browser would ignore this policy, and log an error.
+                response.headers_mut().remove(OPENER_POLICY);
+            }
+            response
+        })
     }
 
     async fn respond(&self, mut request: Request, peer: HttpPeer) -> Response {
@@ -177,6 +187,12 @@ impl AsRef<[u8]> for CountedBody {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
+}
+
+/// Returns whether a browser opens the page over plain HTTP at another than the loopback address.
+/// Only there does it leave out `Sec-Fetch-Site`.
+fn is_untrusted_page(headers: &HeaderMap) -> bool {
+    headers.contains_key("upgrade-insecure-requests") && !headers.contains_key("sec-fetch-site")
 }
 
 async fn whole(response: Response) -> HttpResponse<Bytes> {

@@ -1,12 +1,32 @@
 //! The open connections of an HTTP port, and the choice of one that must make room.
+//!
+//! At a full port, a new connection waits for a place, and later ones wait in the kernel's queue.
+//! A burst of complete requests is therefore answered in its order. So that slow clients cannot
+//! block others, a connection is dismissed once it has kept the server waiting for [`PATIENCE`].
+//! If the queue is stuck, [`STUCK_PATIENCE`] applies, and also to requests in progress.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use ailurus_security::http::Credentials;
 use tokio::sync::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, timeout};
+
+use crate::place::{ConnectionActivity, ConnectionPlace};
+
+/// The time that a client has for its next step at a full port. The queue is stuck if no connection
+/// ends by itself for this long.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The same time while the queue is stuck. With 32 places, 640 connections leave it in a second.
+const STUCK_PATIENCE: Duration = Duration::from_millis(50);
+/// The queue is also stuck if it has not been empty for this long.
+const QUEUE_TIME_MAX: Duration = Duration::from_secs(5);
+/// The pause between two searches for a connection that must make room.
+const SEARCH_PAUSE: Duration = Duration::from_millis(10);
 
 /// The other end of a connection.
 #[derive(Clone)]
@@ -15,6 +35,8 @@ pub struct HttpPeer {
     pub address: IpAddr,
     /// Held while credentials are checked. All connections from the address share it.
     pub turn: Arc<Mutex<()>>,
+    /// The connection's place at its port.
+    pub place: ConnectionPlace,
     /// The broker's address to which the client has connected.
     pub(crate) reached: IpAddr,
     /// The client's certificate, once the TLS handshake has verified it.
@@ -24,41 +46,87 @@ pub struct HttpPeer {
 impl HttpPeer {
     /// Creates a client at `address` without a certificate, which shares its turn with no other.
     pub fn new(address: IpAddr, reached: IpAddr) -> Self {
-        HttpPeer { address, turn: Arc::default(), reached, certificate: Credentials::None }
+        let place = ConnectionPlace::new(Arc::default());
+        HttpPeer { address, turn: Arc::default(), place, reached, certificate: Credentials::None }
     }
 }
 
-/// The tasks of the open connections. Beyond the limit, a new connection replaces the oldest one of
-/// the address that has the most, so that clients that never finish cannot block others.
+/// The tasks of the open connections.
 pub(crate) struct HttpConnections {
     connections_max: usize,
     tasks: JoinSet<()>,
-    /// The oldest is first.
-    open: Vec<(IpAddr, AbortHandle)>,
+    open: Vec<(IpAddr, ConnectionPlace, AbortHandle)>,
     /// The turns that a connection or a check still uses. A check may outlive its connection.
     turns: BTreeMap<IpAddr, Weak<Mutex<()>>>,
+    /// Set from the first wait for a place until the kernel's queue is empty.
+    queue: Option<QueueProgress>,
+    /// Whether a new connection waits for a place.
+    is_place_wanted: Arc<AtomicBool>,
+}
+
+/// The progress of the connections that wait for a place.
+#[derive(Clone, Copy)]
+struct QueueProgress {
+    began_at: Instant,
+    /// The latest time at which a connection has ended by itself, or else `began_at`.
+    moved_at: Instant,
 }
 
 impl HttpConnections {
     pub(crate) fn new(connections_max: usize) -> Self {
-        HttpConnections { connections_max, tasks: JoinSet::new(), open: Vec::new(), turns: BTreeMap::new() }
+        let (tasks, open, turns, is_place_wanted) = Default::default();
+        HttpConnections { connections_max, tasks, open, turns, queue: None, is_place_wanted }
     }
 
-    /// Runs `serve` for a new connection from `address` to `reached`.
-    pub(crate) fn add<F: Future<Output = ()> + Send + 'static>(
+    /// Waits for a place, and starts `serve` for a new connection from `address` to `reached`.
+    pub(crate) async fn add<F: Future<Output = ()> + Send + 'static>(
         &mut self,
         address: IpAddr,
         reached: IpAddr,
         serve: impl FnOnce(HttpPeer) -> F,
     ) {
-        while self.tasks.try_join_next().is_some() {}
-        self.open.retain(|(_, task)| !task.is_finished());
-        let peer = HttpPeer { turn: self.turn_of(address), ..HttpPeer::new(address, reached) };
-        if self.open.len() >= self.connections_max {
-            let addresses: Vec<IpAddr> = self.open.iter().map(|(address, _)| *address).collect();
-            self.open.remove(to_replace(&addresses)).1.abort();
+        self.make_room().await;
+        let (turn, place) = (self.turn_of(address), ConnectionPlace::new(self.is_place_wanted.clone()));
+        let peer = HttpPeer { address, turn, place: place.clone(), reached, certificate: Credentials::None };
+        let task = self.tasks.spawn(place.clone().hold(serve(peer)));
+        self.open.push((address, place, task));
+    }
+
+    /// Notes that no connection waits in the kernel's queue.
+    pub(crate) fn on_empty_queue(&mut self) {
+        self.queue = None;
+    }
+
+    async fn make_room(&mut self) {
+        loop {
+            // The pause lets the connections read all that has arrived until `now`.
+            let now = Instant::now();
+            if self.open.len() >= self.connections_max {
+                tokio::task::yield_now().await;
+            }
+            self.forget_ended(now);
+            if self.open.len() < self.connections_max {
+                break;
+            }
+            self.is_place_wanted.store(true, Ordering::Relaxed);
+            let queue = *self.queue.get_or_insert(QueueProgress { began_at: now, moved_at: now });
+            let is_stuck = now - queue.moved_at >= PATIENCE || now - queue.began_at >= QUEUE_TIME_MAX;
+            let open: Vec<_> = self.open.iter().map(|(address, place, _)| (*address, place.activity())).collect();
+            match to_dismiss(&open, is_stuck, now) {
+                Some(index) => self.open.remove(index).1.dismiss(),
+                None => drop(timeout(SEARCH_PAUSE, self.tasks.join_next()).await),
+            }
         }
-        self.open.push((address, self.tasks.spawn(serve(peer))));
+        self.is_place_wanted.store(false, Ordering::Relaxed);
+    }
+
+    fn forget_ended(&mut self, now: Instant) {
+        while self.tasks.try_join_next().is_some() {}
+        let count = self.open.len();
+        self.open.retain(|(.., task)| !task.is_finished());
+        if let Some(queue) = self.queue.as_mut().filter(|_| self.open.len() < count) {
+            queue.moved_at = now;
+        }
     }
 
     fn turn_of(&mut self, address: IpAddr) -> Arc<Mutex<()>> {
@@ -74,11 +142,15 @@ impl HttpConnections {
     }
 }
 
-/// Returns the first place of the most frequent address.
-fn to_replace(addresses: &[IpAddr]) -> usize {
+/// Returns the index of the connection that must make room, if its time is up. It is the oldest of
+/// the address that has the most. Busy ones are spared unless they hold most of a stuck port.
+fn to_dismiss(open: &[(IpAddr, ConnectionActivity)], is_stuck: bool, now: Instant) -> Option<usize> {
+    let spares_busy = !is_stuck || 2 * open.iter().filter(|(_, it)| it.is_busy).count() <= open.len();
+    let candidates = || open.iter().enumerate().filter(|(_, (_, it))| !(spares_busy && it.is_busy));
     let mut counts = BTreeMap::<IpAddr, usize>::new();
-    addresses.iter().for_each(|address| *counts.entry(*address).or_default() += 1);
-    (0..addresses.len()).rev().max_by_key(|place| counts[&addresses[*place]]).expect("the server is full")
+    candidates().for_each(|(_, (address, _))| *counts.entry(*address).or_default() += 1);
+    let (index, (_, chosen)) = candidates().rev().max_by_key(|(_, (address, it))| (counts[address], now - it.since))?;
+    (now - chosen.since >= if is_stuck { STUCK_PATIENCE } else { PATIENCE }).then_some(index)
 }
 
 #[cfg(test)]
@@ -96,10 +168,32 @@ mod tests {
         assert_eq!(connections.turns.len(), 1);
     }
 
+    /// Each connection has the last byte of its address, whether it is busy, and its age in ms.
+    fn dismissed(connections: &[(u8, bool, u64)], is_stuck: bool) -> Option<usize> {
+        let now = Instant::now() + Duration::from_secs(60);
+        let open = connections.iter().map(|&(last, is_busy, age_ms)| {
+            (IpAddr::from([10, 0, 0, last]), ConnectionActivity { is_busy, since: now - Duration::from_millis(age_ms) })
+        });
+        to_dismiss(&open.collect::<Vec<_>>(), is_stuck, now)
+    }
+
     #[test]
     fn the_address_with_the_most_connections_loses_its_oldest() {
-        let addresses = |last: &[u8]| last.iter().map(|last| IpAddr::from([10, 0, 0, *last])).collect::<Vec<_>>();
-        assert_eq!(to_replace(&addresses(&[1, 2, 3, 2])), 1);
-        assert_eq!(to_replace(&addresses(&[1, 2, 3])), 0);
+        assert_eq!(dismissed(&[1, 2, 3, 2].map(|last| (last, false, 1000)), false), Some(1));
+        assert_eq!(dismissed(&[1, 2, 3].map(|last| (last, false, 1000)), false), Some(0));
+        assert_eq!(dismissed(&[(1, false, 1000), (1, false, 2000)], false), Some(1));
+    }
+
+    #[test]
+    fn a_client_has_less_time_while_the_queue_is_stuck() {
+        assert_eq!([false, true].map(|is_stuck| dismissed(&[(1, false, 999)], is_stuck)), [None, Some(0)]);
+        assert_eq!(dismissed(&[(1, false, 49)], true), None);
+    }
+
+    #[test]
+    fn a_request_in_progress_is_dismissed_only_if_such_requests_block_the_port() {
+        let (busy, new) = ((1, true, 9000), (1, false, 0));
+        assert_eq!([false, true].map(|is_stuck| dismissed(&[busy, busy, new], is_stuck)), [None, Some(0)]);
+        assert_eq!(dismissed(&[busy, new], true), None);
     }
 }

@@ -13,6 +13,8 @@
 //! |---|---|
 //! | `thread` | the thread that accepts connections, and their TLS |
 //! | `connections` | the limit of connections, and the client of each |
+//! | `place` | the activity of one connection, and the request that it make room |
+//! | `forwarded` | the URL that a client has used in front of a reverse proxy |
 //! | `gate` | the decision about a caller |
 //! | `calls` | work on the first shard, and the check of credentials there |
 //! | `application` | a server that answers at the port of another |
@@ -20,11 +22,15 @@
 mod application;
 mod calls;
 mod connections;
+mod forwarded;
 mod gate;
+mod place;
 mod thread;
 
 pub use application::{Application, Responding};
 pub use calls::{CallFailure, CallTarget, FAILURE_DELAY, ShardCalls};
 pub use connections::HttpPeer;
+pub use forwarded::outer_url;
 pub use gate::{Anonymous, HttpGate, HttpRefusal, PresentedIdentity};
-pub use thread::{AcceptedStream, Bound, Converse, HttpPort, HttpThread, ThreadStop, open_stream};
+pub use place::ConnectionPlace;
+pub use thread::{AcceptedStream, Bound, Converse, HttpPort, HttpThread, ThreadStop, linger, open_stream};

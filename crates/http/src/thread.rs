@@ -4,14 +4,15 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
 use std::pin::Pin;
 use std::time::Duration;
 
 use ailurus_base::sync::race;
 use ailurus_security::http::Credentials;
 use ailurus_security::tls::Tls;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 
@@ -22,6 +23,14 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Time that open connections have to finish when the thread stops. After it they are dropped.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The connections that wait in the kernel for a place. Beyond it, clients repeat their attempt.
+const QUEUED_CONNECTIONS_MAX: u32 = 1024;
+
+/// The time for which [`linger`] discards bytes.
+const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
+/// The bytes that [`linger`] reads at once.
+const LINGER_BUFFER_BYTES: usize = 16 << 10;
 
 /// A bound listening socket. Connections wait until an [`HttpThread`] serves them.
 pub struct Bound {
@@ -61,13 +70,14 @@ impl ThreadStop {
 }
 
 /// A function that serves one connection until it ends.
-pub type Converse = Box<dyn Fn(TcpStream, HttpPeer, ThreadStop) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send>;
+pub type Converse =
+    Box<dyn Fn(TcpStream, HttpPeer, ThreadStop) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 /// A port of an [`HttpThread`].
 pub struct HttpPort {
     /// The socket.
     pub bound: Bound,
-    /// The number of connections beyond which a new one replaces an old one.
+    /// The number of connections beyond which a new one waits for a place.
     pub connections_max: usize,
     /// Serves each connection.
     pub converse: Converse,
@@ -90,7 +100,9 @@ impl HttpThread {
         let mut accepting = Vec::new();
         for HttpPort { bound, connections_max, converse } in ports {
             let _in_runtime = runtime.enter();
-            let (listener, stop) = (TcpListener::from_std(bound.listener)?, ThreadStop(stopped.clone()));
+            // The standard library chooses a short queue. Listening again changes its length.
+            let socket = TcpSocket::from_std_stream(OwnedFd::from(bound.listener).into());
+            let (listener, stop) = (socket.listen(QUEUED_CONNECTIONS_MAX)?, ThreadStop(stopped.clone()));
             accepting.push(tokio::spawn(accept(listener, HttpConnections::new(connections_max), converse, stop)));
         }
         let run = async {
@@ -112,9 +124,12 @@ impl HttpThread {
 }
 
 async fn accept(listener: TcpListener, mut connections: HttpConnections, converse: Converse, mut stop: ThreadStop) {
-    while let Some(accepted) = race(listener.accept(), stop.wait()).await {
+    while let Some(accepted) = race(next_connection(&listener, &mut connections), stop.wait()).await {
         match accepted.and_then(|(stream, from)| Ok((from.ip(), stream.local_addr()?.ip(), stream))) {
-            Ok((from, reached, stream)) => connections.add(from, reached, |peer| converse(stream, peer, stop.clone())),
+            Ok((from, reached, stream)) => {
+                let (converse, its_stop) = (&converse, stop.clone());
+                race(connections.add(from, reached, move |peer| converse(stream, peer, its_stop)), stop.wait()).await;
+            }
             Err(error) => {
                 tracing::debug!(%error, "cannot accept an HTTP connection; trying again");
                 tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -124,6 +139,37 @@ async fn accept(listener: TcpListener, mut connections: HttpConnections, convers
     drop(listener);
     // Connections that take longer than this are dropped with the thread.
     let _ = tokio::time::timeout(STOP_TIMEOUT, connections.ended()).await;
+}
+
+async fn next_connection(
+    listener: &TcpListener,
+    connections: &mut HttpConnections,
+) -> io::Result<(TcpStream, SocketAddr)> {
+    std::future::poll_fn(|context| {
+        let polled = listener.poll_accept(context);
+        if polled.is_pending() {
+            connections.on_empty_queue();
+        }
+        polled
+    })
+    .await
+}
+
+/// Discards what a client sends after the last response, until it closes or a short time is up. A
+/// client that still sends the body of a refused request would otherwise get a reset in place of
+/// the refusal.
+pub async fn linger(stream: &mut (impl AsyncRead + Unpin)) {
+    let discard = async {
+        let mut buffer = vec![0; LINGER_BUFFER_BYTES];
+        loop {
+            let mut unfilled = ReadBuf::new(&mut buffer);
+            let read = std::future::poll_fn(|context| Pin::new(&mut *stream).poll_read(context, &mut unfilled));
+            if read.await.is_err() || unfilled.filled().is_empty() {
+                return;
+            }
+        }
+    };
+    race(discard, tokio::time::sleep(LINGER_TIME_MAX)).await;
 }
 
 /// The bytes of a connection, with or without TLS.

@@ -89,7 +89,7 @@ impl From<CallFailure> for RestError {
 impl From<HttpRefusal> for RestError {
     fn from(refusal: HttpRefusal) -> Self {
         match refusal {
-            HttpRefusal::OtherSite => RestError::new(40301, refusal),
+            HttpRefusal::OtherSite | HttpRefusal::ForeignPage => RestError::new(40301, refusal),
             HttpRefusal::NoKeys => RestError::unavailable(refusal),
             _ => RestError::new(40101, refusal),
         }

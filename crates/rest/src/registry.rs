@@ -26,6 +26,20 @@ pub(crate) struct RegistryFront {
 }
 
 impl RestApi for RegistryFront {
+    /// The registry has found the path, so its shape is enough to tell its methods.
+    fn methods(&self, path: &str) -> Vec<&'static str> {
+        let segments: Vec<&str> = path.trim_matches('/').split('/').collect();
+        let in_context = if let ["contexts", _, _, ..] = segments[..] { &segments[2..] } else { &segments[..] };
+        match in_context {
+            [""] | ["subjects", _, "versions"] => vec!["GET", "HEAD", "POST"],
+            ["subjects", _] => vec!["POST", "DELETE"],
+            ["subjects", _, "versions", _] => vec!["GET", "HEAD", "DELETE"],
+            ["compatibility", ..] => vec!["POST"],
+            ["config" | "mode", ..] => vec!["GET", "HEAD", "PUT", "DELETE"],
+            _ => vec!["GET", "HEAD"],
+        }
+    }
+
     fn serve(self: Arc<Self>, request: AdmittedRequest) -> ResponseFuture {
         Box::pin(async move {
             let AdmittedRequest { head, body, user, media_type, .. } = request;

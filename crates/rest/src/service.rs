@@ -61,18 +61,19 @@ impl RestServer {
             let shards = Sharded::start(move |_| RestShard::new(kafka.local(), relays.local())).await;
             for listener in &self.listeners {
                 let [_, responses] = self.limits.budgets(listener.kind);
+                let url = advertised_url(&kafka.local(), listener.kind);
                 let api: Arc<dyn RestApi> = match listener.kind {
                     HttpListener::Proxy => {
                         let proxy = ProxyShard::start(shards, responses, self.limits.instances_max).await;
                         self.proxy = Some(proxy);
-                        Arc::new(ProxyFront::new(ShardCalls::new(shards, PROXY_CALLS_MAX), proxy))
+                        Arc::new(ProxyFront::new(ShardCalls::new(shards, PROXY_CALLS_MAX), proxy, url.clone()))
                     }
                     HttpListener::Registry => {
                         Arc::new(RegistryFront { calls: ShardCalls::new(shards, REGISTRY_CALLS_MAX), responses })
                     }
                     HttpListener::Admin => unreachable!("the admin listener has its own server"),
                 };
-                listener.attach(Gatekeeper::new(listener.kind, listener.addr.ip(), shards), api);
+                listener.attach(Gatekeeper::new(listener.kind, listener.addr.ip(), url.as_deref(), shards), api);
             }
             self.shards = Some(shards);
         })
@@ -106,4 +107,12 @@ impl RestServer {
             shards.stop().await;
         })
     }
+}
+
+/// Returns the URL at which a reverse proxy offers a listener, without a slash at its end.
+fn advertised_url(kafka: &KafkaShard, kind: HttpListener) -> Option<String> {
+    let settings = kafka.cluster().settings();
+    let url =
+        if kind == HttpListener::Proxy { &settings.proxy_advertised_url } else { &settings.registry_advertised_url };
+    url.as_deref().filter(|url| !url.is_empty()).map(|url| url.trim_end_matches('/').to_owned())
 }

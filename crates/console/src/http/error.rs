@@ -116,6 +116,7 @@ impl From<RegistryFailure> for ApiError {
             (_, failure) if failure.is_off() => ApiError::conflict(message),
             (401 | 403, _) => ApiError::forbidden(message),
             (404, _) => ApiError::not_found(message),
+            (409, _) => ApiError::conflict(message),
             (..500, _) => ApiError::invalid(message),
             _ => ApiError::unavailable(message),
         }
@@ -144,6 +145,11 @@ impl From<HttpRefusal> for ApiError {
         use HttpRefusal::*;
         match refusal {
             OtherSite => ApiError::new(StatusCode::FORBIDDEN, "cross_site", refusal.to_string()),
+            // The page may read, so a sign-in form would return it to the same refusal.
+            ForeignPage => {
+                let advice = "sign in, or add this page's host name to console.allowed.hosts";
+                ApiError::new(StatusCode::FORBIDDEN, "cross_site", advice)
+            }
             NoKeys => ApiError::unavailable(refusal.to_string()),
             Password | WrongCredentials => ApiError::unauthenticated(refusal.to_string()),
             ClusterClosed => ApiError::unauthenticated("sign in with a user of this cluster"),

@@ -30,6 +30,7 @@ export const TOKEN_KEY = "ailurus.session";
 const TIMEOUT_MS = 20_000;
 /** A proxy answers with these statuses if it cannot reach the broker. */
 const GATEWAY_STATUSES = [502, 503, 504];
+const TOO_LARGE = "A proxy in front of the broker refuses a request of this size. In nginx, see client_max_body_size.";
 /** A POST to these paths changes nothing. */
 const READING_PATH = /\/(search|preview)$/;
 
@@ -81,7 +82,8 @@ export async function request(method, path, options = {}) {
   setReachable(true);
   if (response.ok) return text === "" ? null : JSON.parse(text);
   if (response.status === 401 && path !== "/session") connection.dispatchEvent(new Event("unauthenticated"));
-  throw refusal ?? new ApiError(response.status, "unexpected", `The broker answered with status ${response.status}.`);
+  const unexpected = response.status === 413 ? TOO_LARGE : `The broker answered with status ${response.status}.`;
+  throw refusal ?? new ApiError(response.status, "unexpected", unexpected);
 }
 
 /**
@@ -115,7 +117,8 @@ export function messageOf(error) {
  */
 async function exchange(method, path, { query, body, signal, authorization }) {
   const token = storedToken();
-  const headers = new Headers({ Accept: "application/json" });
+  // The second header proves the page's origin behind a reverse proxy that replaces `Host`.
+  const headers = new Headers({ Accept: "application/json", "X-Requested-With": "ailurus-console" });
   if (authorization ?? token) headers.set("Authorization", authorization ?? `Session ${token}`);
   const json = body === undefined || body === null ? null : JSON.stringify(body);
   if (json !== null) headers.set("Content-Type", "application/json");

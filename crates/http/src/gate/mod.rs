@@ -10,6 +10,8 @@
 //! | no credentials: address | by the setting | by the setting | any |
 //! | loopback with a proxy's header | local | remote | irrelevant |
 //! | no credentials: `Host` is checked | with `loopback` | always | on the loopback address |
+//! | with `Host`: `Origin` over plain HTTP | ignored | checked | checked |
+//! | with `Host`: a proxy's outer host | ignored | checked | ignored |
 //! | `Host` that is not ASCII | checked as text | counts as missing | foreign |
 //!
 //! The gate sees no secrets of the cluster. [`crate::ShardCalls::verify`] checks what it returns.
@@ -25,8 +27,9 @@ use ailurus_security::sasl::Failure;
 use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HOST};
 
-use self::browsers::{is_browser, is_local, is_same_origin, without_port};
+use self::browsers::{host_of_origin, is_browser, is_local, is_same_origin, may_be_rebound, without_port};
 use crate::connections::HttpPeer;
+use crate::forwarded::forwarded_host;
 
 /// The headers by which a proxy shows that the connection's address is not the user's.
 const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
@@ -49,6 +52,10 @@ pub struct HttpGate {
     host_check: HostCheck,
     /// The names that pass the check of `Host` although they are not local.
     allowed_hosts: Vec<String>,
+    /// Whether the check of `Host` also covers the host that a reverse proxy names.
+    checks_forwarded_host: bool,
+    /// The origin at which a reverse proxy offers the server.
+    own_origin: Option<String>,
     non_ascii_host: NonAsciiHost,
 }
 
@@ -113,6 +120,9 @@ pub enum HttpRefusal {
     /// The request has no credentials, and names a host that a stranger may control.
     #[error("send credentials, or name this host as localhost or by its address")]
     ForeignHost,
+    /// The request has no credentials, and comes from a page at a host that a stranger may control.
+    #[error("a page at this host needs credentials, unless the listener's advertised URL names the host")]
+    ForeignPage,
     /// The credentials are wrong.
     #[error("the user, the password or the token is wrong")]
     WrongCredentials,
@@ -145,6 +155,8 @@ impl HttpGate {
             remote_headers: &[],
             host_check: if anonymous == Anonymous::All { HostCheck::Never } else { HostCheck::Always },
             allowed_hosts: Vec::new(),
+            checks_forwarded_host: false,
+            own_origin: None,
             non_ascii_host: NonAsciiHost::Text,
         }
     }
@@ -168,6 +180,8 @@ impl HttpGate {
             remote_headers: &PROXY_HEADERS,
             host_check: HostCheck::Always,
             allowed_hosts,
+            checks_forwarded_host: true,
+            own_origin: None,
             non_ascii_host: NonAsciiHost::Missing,
         }
     }
@@ -185,8 +199,20 @@ impl HttpGate {
             remote_headers: &[],
             host_check: if is_loopback(listener) { HostCheck::Always } else { HostCheck::LocalBrowsers },
             allowed_hosts: Vec::new(),
+            checks_forwarded_host: false,
+            own_origin: None,
             non_ascii_host: NonAsciiHost::Foreign,
         }
+    }
+
+    /// Returns the rules for a server that a reverse proxy offers at `url`.
+    #[must_use]
+    pub fn advertised_at(mut self, url: &str) -> HttpGate {
+        let (scheme, rest) = url.split_once("://").expect("the setting is checked to be a URL");
+        let host = rest.split('/').next().unwrap_or_default();
+        let host = host.strip_suffix(if scheme == "https" { ":443" } else { ":80" }).unwrap_or(host);
+        self.allowed_hosts.push(without_port(host).to_owned());
+        HttpGate { own_origin: Some(format!("{scheme}://{host}")), ..self }
     }
 
     /// Returns the identity that a request presents. The header `Authorization` takes precedence
@@ -195,7 +221,7 @@ impl HttpGate {
     /// # Errors
     /// The rules refuse the request, whatever its credentials would prove.
     pub fn decide(&self, peer: &HttpPeer, headers: &HeaderMap) -> Result<PresentedIdentity, HttpRefusal> {
-        if !self.serves_other_sites && !is_same_origin(headers) {
+        if !self.serves_other_sites && !is_same_origin(headers, self.own_origin.as_deref()) {
             return Err(HttpRefusal::OtherSite);
         }
         let header = headers.get(AUTHORIZATION).map(|value| value.as_bytes());
@@ -231,8 +257,26 @@ impl HttpGate {
             Anonymous::None => Err(HttpRefusal::AnonymousOff),
             Anonymous::Loopback if !is_near => Err(HttpRefusal::Remote),
             _ if checks_host && !self.knows_host(headers) => Err(HttpRefusal::ForeignHost),
+            _ if checks_host && !self.serves_other_sites && may_be_rebound(headers) => self.check_outer_hosts(headers),
             _ => Ok(()),
         }
+    }
+
+    /// Checks the names by which a browser has reached a reverse proxy that replaces `Host`.
+    fn check_outer_hosts(&self, headers: &HeaderMap) -> Result<(), HttpRefusal> {
+        let forwarded = forwarded_host(headers).filter(|_| self.checks_forwarded_host);
+        if forwarded.is_some_and(|host| !self.is_known(host.as_str())) {
+            return Err(HttpRefusal::ForeignHost);
+        }
+        if host_of_origin(headers).is_none_or(|host| self.is_known(host)) {
+            Ok(())
+        } else {
+            Err(HttpRefusal::ForeignPage)
+        }
+    }
+
+    fn is_known(&self, host: &str) -> bool {
+        is_local(host) || self.allowed_hosts.iter().any(|allowed| allowed.eq_ignore_ascii_case(without_port(host)))
     }
 
     /// Returns whether a client that has `reached` this address of the broker could also reach an
@@ -247,12 +291,9 @@ impl HttpGate {
     /// Returns whether a stranger cannot have pointed the request's host name at this broker.
     fn knows_host(&self, headers: &HeaderMap) -> bool {
         let Some(header) = headers.get(HOST) else { return true };
-        let is_known = |host: &str| {
-            is_local(host) || self.allowed_hosts.iter().any(|allowed| allowed.eq_ignore_ascii_case(without_port(host)))
-        };
         match (header.to_str(), self.non_ascii_host) {
-            (Ok(host), _) => is_known(host),
-            (Err(_), NonAsciiHost::Text) => is_known(&String::from_utf8_lossy(header.as_bytes())),
+            (Ok(host), _) => self.is_known(host),
+            (Err(_), NonAsciiHost::Text) => self.is_known(&String::from_utf8_lossy(header.as_bytes())),
             (Err(_), NonAsciiHost::Missing) => true,
             (Err(_), NonAsciiHost::Foreign) => false,
         }

@@ -54,6 +54,23 @@ const ANSWERS: &str = "
     sec-fetch-site=cross-site authorization=Bearer+t   | token        OtherSite     OtherSite
     sec-fetch-site=cross-site authorization=Session+t  | unusable     OtherSite     OtherSite
 
+    host=b:1 origin=http://p:2 x-requested-with=ailurus-console           | anonymous anonymous   anonymous
+    host=b:1 origin=http://p:2 x-requested-with=com.example.webview       | anonymous OtherSite   OtherSite
+    host=b:1 origin=null x-requested-with=ailurus-console                 | anonymous OtherSite   OtherSite
+    sec-fetch-site=cross-site x-requested-with=ailurus-console            | anonymous OtherSite   OtherSite
+    host=b:1 origin=http://a.b x-requested-with=ailurus-console           | anonymous ForeignPage ForeignPage
+    host=b:1 origin=http://kafka.example x-requested-with=ailurus-console | anonymous anonymous   ForeignPage
+    host=b:1 origin=http://a.b x-requested-with=ailurus-console authorization=Bearer+t | token token token
+    host=b:1 origin=http://p:2 x-forwarded-host=p x-forwarded-port=2      | anonymous anonymous   anonymous
+    host=b:1 origin=http://p:3 x-forwarded-host=p:2                       | anonymous OtherSite   OtherSite
+    host=b:1 origin=http://a.b x-forwarded-host=a.b                       | anonymous ForeignHost ForeignPage
+    host=b:1 x-forwarded-host=a.b user-agent=Mozilla/5.0                  | anonymous ForeignHost anonymous
+    host=b:1 x-forwarded-host=a.b                                         | anonymous anonymous   anonymous
+    host=a.b x-forwarded-host=localhost                                   | ForeignHost ForeignHost ForeignHost
+    host=a.b url=https://a.b/events                                       | ForeignHost ForeignHost anonymous
+    host=b:1 origin=http://a.b url=http://a.b:80/events                   | anonymous OtherSite   anonymous
+    host=b:1 origin=http://a.b:2 url=http://a.b                           | anonymous OtherSite   OtherSite
+
     authorization=Basic+YTpi                           | password     password      password
     authorization=Basic+YTpi passwords=false           | password     Password      Password
     authorization=Bearer+t passwords=false             | token        token         token
@@ -72,11 +89,13 @@ fn answers(situation: &str) -> [String; 3] {
     let mut bound = IpAddr::from([127, 0, 0, 1]);
     let (mut peer, mut headers) = (HttpPeer::new(bound, bound), HeaderMap::new());
     let (mut anonymous, mut open, mut passwords) = (Anonymous::default(), vec![EVERYWHERE], true);
+    let mut url = None;
     for word in situation.split_whitespace() {
         match word.split_once('=').unwrap() {
             ("from", address) => peer.address = address.parse().unwrap(),
             ("at", address) => peer.reached = address.parse().unwrap(),
             ("bound", address) => bound = address.parse().unwrap(),
+            ("url", text) => url = Some(text),
             ("open", "nowhere") => open.clear(),
             ("open", address) => open = vec![address.parse().unwrap()],
             ("anonymous", name) => anonymous = Anonymous::named(name),
@@ -90,7 +109,8 @@ fn answers(situation: &str) -> [String; 3] {
         }
     }
     let console = HttpGate::console(anonymous, vec!["kafka.example".into()], !open.is_empty(), passwords);
-    [HttpGate::admin(anonymous), console, HttpGate::rest(bound, open, passwords)].map(|gate| {
+    let rest = url.into_iter().fold(HttpGate::rest(bound, open, passwords), HttpGate::advertised_at);
+    [HttpGate::admin(anonymous), console, rest].map(|gate| {
         let presented = match gate.decide(&peer, &headers) {
             Err(refusal) => return format!("{refusal:?}"),
             Ok(PresentedIdentity::Anonymous) => "anonymous",

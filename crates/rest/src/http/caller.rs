@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ailurus_http::{HttpGate, HttpPeer, HttpRefusal, PresentedIdentity, ShardCalls};
+use ailurus_http::{ConnectionPlace, HttpGate, HttpPeer, HttpRefusal, PresentedIdentity, ShardCalls};
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_kafka::sasl::http::{Proven, accepts_passwords, authenticate, open_addresses};
@@ -63,11 +63,17 @@ pub(crate) struct RestCaller {
 
 impl Gatekeeper {
     /// Must be called on a shard.
-    pub(crate) fn new(listener: HttpListener, bound: IpAddr, shards: Sharded<RestShard>) -> Self {
+    pub(crate) fn new(
+        listener: HttpListener,
+        bound: IpAddr,
+        advertised_url: Option<&str>,
+        shards: Sharded<RestShard>,
+    ) -> Self {
         let kafka = shards.local().kafka.clone();
+        let gate = HttpGate::rest(bound, open_addresses(&kafka), accepts_passwords(&kafka));
         Gatekeeper {
             listener,
-            gate: HttpGate::rest(bound, open_addresses(&kafka), accepts_passwords(&kafka)),
+            gate: advertised_url.into_iter().fold(gate, HttpGate::advertised_at),
             checks: ShardCalls::new(shards, CHECKS_MAX),
             rechecks: ShardCalls::new(shards, CHECKS_MAX),
         }
@@ -77,6 +83,10 @@ impl Gatekeeper {
 impl ConnectedPeer {
     pub(super) fn new(peer: HttpPeer) -> Self {
         ConnectedPeer { peer, proof: Mutex::default() }
+    }
+
+    pub(super) fn place(&self) -> &ConnectionPlace {
+        &self.peer.place
     }
 }
 

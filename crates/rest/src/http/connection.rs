@@ -8,18 +8,18 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use ailurus_base::sync::race;
-use ailurus_http::{Converse, HttpPeer, ThreadStop, open_stream};
+use ailurus_http::{Converse, HttpPeer, ThreadStop, linger, open_stream};
 use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::relay::RelayedUser;
 use ailurus_rt as rt;
 use ailurus_security::tls::Tls;
 use hyper::body::Incoming;
+use hyper::header::{ALLOW, CONNECTION, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -39,9 +39,6 @@ const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
 /// The time in which the head of the next request must arrive. It is longer than the minute for
 /// which load balancers commonly keep an idle connection.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(75);
-/// The time for which bytes are discarded after the last response. A client that still sends the
-/// body of a refused request would otherwise get a reset in place of the refusal.
-const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// A request whose caller is known, and whose body is unread.
 pub(crate) struct AdmittedRequest {
@@ -57,6 +54,9 @@ pub(crate) struct AdmittedRequest {
 /// The API behind a listener.
 pub(crate) trait RestApi: Send + Sync {
     fn serve(self: Arc<Self>, request: AdmittedRequest) -> ResponseFuture;
+
+    /// Returns the methods of a path for which a request has got the status 405.
+    fn methods(&self, path: &str) -> Vec<&'static str>;
 }
 
 /// The state that the connections of one listener share.
@@ -110,7 +110,7 @@ impl ListenerState {
             ended
         };
         if !ended.as_ref().is_err_and(hyper::Error::is_timeout) {
-            race(timeout(LINGER_TIME_MAX, discard(&mut stream)), stop.wait()).await;
+            race(linger(&mut stream), stop.wait()).await;
         }
         ended.map_err(io::Error::other)
     }
@@ -125,8 +125,22 @@ impl ListenerState {
             HttpListener::Registry => media::of_registry_response(request.headers()),
             _ => media::of_proxy_response(request.uri().path(), request.headers()),
         };
-        let response = self.admit_and_serve(peer, request, media_type).await;
-        let response = response.unwrap_or_else(|error| whole(error.status, media_type, error.body()));
+        let (place, uri) = (peer.place().clone(), request.uri().clone());
+        let dismissed =
+            || RestError::uncertain("the broker has too many connections; the request may be partly carried out");
+        let response = place.answer(self.admit_and_serve(peer, request, media_type)).await;
+        let response = response.unwrap_or_else(|| Err(dismissed()));
+        let mut response = response.unwrap_or_else(|error| whole(error.status, media_type, error.body()));
+        if let Some((_, api)) = self.attached.get().filter(|_| response.status() == 405) {
+            let methods = api.methods(uri.path()).join(", ");
+            response.headers_mut().insert(ALLOW, methods.parse().expect("the names of methods are plain words"));
+        }
+        if response.body().later.is_some() {
+            place.on_stream();
+        }
+        if place.is_wanted() {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
         self.counts.on_response(response.status().as_u16(), began.elapsed());
         Ok(response)
     }
@@ -142,17 +156,5 @@ impl ListenerState {
         let caller = RestCaller::new(gatekeeper.clone(), peer, &head.headers)?;
         let (user, body) = (caller.user().await?, BodyReader::new(body, self.bodies.clone()));
         api.clone().serve(AdmittedRequest { head, body, caller, user, media_type, has_tls: self.tls.is_some() }).await
-    }
-}
-
-/// Reads and drops bytes until the stream ends or fails.
-async fn discard(stream: &mut DeadlineStream) {
-    let mut buffer = vec![0; BUFFER_BYTES];
-    loop {
-        let mut unfilled = ReadBuf::new(&mut buffer);
-        let read = std::future::poll_fn(|context| std::pin::Pin::new(&mut *stream).poll_read(context, &mut unfilled));
-        if read.await.is_err() || unfilled.filled().is_empty() {
-            return;
-        }
     }
 }

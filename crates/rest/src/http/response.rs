@@ -6,7 +6,9 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use hyper::body::{Body, Frame, SizeHint};
-use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
+use hyper::header::{
+    CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+};
 use hyper::{Response, StatusCode};
 
 use crate::error::RestError;
@@ -53,6 +55,7 @@ pub(crate) fn whole(status: u16, media_type: &'static str, body: Bytes) -> Respo
 }
 
 pub(crate) fn streamed(status: u16, media_type: &'static str, parts: ResponseParts) -> Response<ResponseParts> {
+    let is_stream = parts.later.is_some();
     let mut response = Response::new(parts);
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut add = |name, value| response.headers_mut().append(name, HeaderValue::from_static(value));
@@ -60,6 +63,10 @@ pub(crate) fn streamed(status: u16, media_type: &'static str, parts: ResponsePar
     // Responses contain the text of users, which no browser may run and no cache may share.
     add(X_CONTENT_TYPE_OPTIONS, "nosniff");
     add(CACHE_CONTROL, "no-store");
+    if is_stream {
+        // nginx would otherwise hold the parts back until its buffer is full.
+        add(HeaderName::from_static("x-accel-buffering"), "no");
+    }
     if status == 401 {
         add(WWW_AUTHENTICATE, r#"Basic realm="Ailurus", charset="UTF-8""#);
         add(WWW_AUTHENTICATE, r#"Bearer realm="Ailurus""#);

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use ailurus_http::ShardCalls;
+use ailurus_http::{ShardCalls, outer_url};
 use ailurus_rt::Sharded;
 use bytes::Bytes;
 use hyper::HeaderMap;
-use hyper::header::HOST;
 
 use super::dispatch::ProxyShard;
 use super::format::EmbeddedFormat;
@@ -26,15 +25,25 @@ const CONTROL_BYTES_MAX: usize = 128 << 10;
 pub(crate) struct ProxyFront {
     calls: ShardCalls<RestShard>,
     proxy: Sharded<ProxyShard>,
+    /// The beginning of all URLs in responses, if the settings name it.
+    advertised_url: Option<String>,
 }
 
 impl ProxyFront {
-    pub(crate) fn new(calls: ShardCalls<RestShard>, proxy: Sharded<ProxyShard>) -> Self {
-        ProxyFront { calls, proxy }
+    pub(crate) fn new(
+        calls: ShardCalls<RestShard>,
+        proxy: Sharded<ProxyShard>,
+        advertised_url: Option<String>,
+    ) -> Self {
+        ProxyFront { calls, proxy, advertised_url }
     }
 }
 
 impl RestApi for ProxyFront {
+    fn methods(&self, path: &str) -> Vec<&'static str> {
+        ProxyRoute::methods(path)
+    }
+
     fn serve(self: Arc<Self>, request: AdmittedRequest) -> ResponseFuture {
         Box::pin(async move {
             let AdmittedRequest { head, body, caller, user, mut media_type, has_tls } = request;
@@ -56,7 +65,8 @@ impl RestApi for ProxyFront {
                 ProxyRoute::Follow(_) => cursor = text(headers, "last-event-id").filter(|id| !id.is_empty()),
                 _ => {}
             }
-            let (query, base_url) = (head.uri.query().unwrap_or_default().to_owned(), base_url(headers, has_tls));
+            let query = head.uri.query().unwrap_or_default().to_owned();
+            let base_url = self.advertised_url.clone().unwrap_or_else(|| outer_url(headers, has_tls));
             let request = ProxyRequest { user, route, query, format, base_url, cursor, body: Bytes::new() };
             let mut exchange = ProxyExchange { calls: self.calls.clone(), proxy: self.proxy, caller, request };
             match exchange.request.route {
@@ -70,13 +80,6 @@ impl RestApi for ProxyFront {
             }
         })
     }
-}
-
-/// Returns the beginning of the URLs for this client, which may be behind a load balancer.
-fn base_url(headers: &HeaderMap, has_tls: bool) -> String {
-    let has_tls = text(headers, "x-forwarded-proto").map_or(has_tls, |scheme| scheme == "https");
-    let host = text(headers, HOST.as_str());
-    host.map(|host| format!("{}://{host}", if has_tls { "https" } else { "http" })).unwrap_or_default()
 }
 
 fn text(headers: &HeaderMap, name: &str) -> Option<String> {

@@ -13,8 +13,9 @@ use serde_json::value::RawValue;
 
 use crate::error::RestError;
 
-/// The longest time for which a request waits for records. A longer timeout is shortened.
-const WAIT_MAX: Duration = Duration::from_secs(60);
+/// The longest time for which a request waits for records. A longer timeout is shortened, because
+/// reverse proxies commonly give up after a minute without an answer.
+const WAIT_MAX: Duration = Duration::from_secs(55);
 
 /// The digits of a Unix time in seconds from 2001 to 2286.
 const SECONDS_DIGITS: usize = 10;

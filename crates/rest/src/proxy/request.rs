@@ -17,7 +17,7 @@ pub(super) struct ProxyRequest {
     pub(super) query: String,
     /// The format of the records in the body, or else the one that the client accepts.
     pub(super) format: Option<EmbeddedFormat>,
-    /// The scheme and the host by which the client has reached the proxy.
+    /// The URL of the proxy's root as the client sees it, without a slash at its end.
     pub(super) base_url: String,
     /// The positions at which a read continues.
     pub(super) cursor: Option<String>,

@@ -10,7 +10,7 @@ use crate::error::RestError;
 /// Bytes of the name of a topic, a group or an instance.
 pub(super) const NAME_BYTES_MAX: usize = 255;
 /// The methods that some route has.
-const METHODS: [&str; 3] = ["GET", "POST", "DELETE"];
+const METHODS: [&str; 4] = ["GET", "HEAD", "POST", "DELETE"];
 
 /// A route of the proxy's API, with the names from the request's path.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,6 +72,11 @@ impl ProxyRoute {
         })
     }
 
+    /// Returns the methods that a path has.
+    pub(super) fn methods(path: &str) -> Vec<&'static str> {
+        METHODS.into_iter().filter(|method| ProxyRoute::parse(method, path).is_ok()).collect()
+    }
+
     /// Returns whether the request asks for records, and may be repeated until there are some.
     pub(super) fn waits(&self) -> bool {
         use InstanceAction::{Poll, Take};
@@ -84,7 +89,9 @@ fn find(method: &str, parts: &[&str]) -> Option<ProxyRoute> {
     let instance = |group: &str, name: &str, action| Instance { group: group.into(), name: name.into(), action };
     Some(match (method, parts) {
         _ if parts.contains(&"") => return None,
-        ("GET" | "HEAD", &[]) => Root,
+        // A poll moves the consumer's position, so its records would be lost.
+        ("HEAD", _) => find("GET", parts).filter(|it| !matches!(it, Instance { action: InstanceAction::Poll, .. }))?,
+        ("GET", &[]) => Root,
         ("GET", &["brokers"]) => Brokers,
         ("GET", &["topics"]) => Topics,
         ("GET", &["topics", topic]) => Topic(topic.into()),
@@ -161,6 +168,8 @@ mod tests {
             ("POST", "/topics/t/partitions/x", Err(404)),
             ("GET", "/topics//partitions", Err(404)),
             ("PUT", "/topics/t", Err(405)),
+            ("HEAD", "/topics", Ok(ProxyRoute::Topics)),
+            ("HEAD", "/consumers/g/instances/i/records", Err(405)),
             ("GET", "/topics/%ff", Err(400)),
             ("GET", &long, Err(400)),
         ];

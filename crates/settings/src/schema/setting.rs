@@ -368,6 +368,8 @@ pub enum Valid {
     OffsetReset,
     /// The id of a cluster.
     ClusterId,
+    /// A URL of HTTP or HTTPS without credentials, a query and a fragment.
+    HttpUrl,
 }
 
 impl Valid {
@@ -408,6 +410,9 @@ impl Valid {
             Valid::ClusterId if !text.is_empty() && !ailurus_model::is_cluster_id(text) => {
                 Err(format!("must be {self}"))
             }
+            Valid::HttpUrl if !text.is_empty() && !is_http_url(text) => {
+                Err("must be a URL like https://kafka.example.net:8443/path, without a query".into())
+            }
             Valid::NotEmpty if text.is_empty() => Err("must have a value".into()),
             Valid::AddressLimits if AddressLimit::parse_all(text).is_none() => {
                 Err("must be addresses with a count each, like 10.0.0.7:100,10.0.0.8:10".into())
@@ -431,9 +436,23 @@ impl fmt::Display for Valid {
             Valid::AddressLimits => f.write_str("ADDRESS:COUNT, ..."),
             Valid::Principals => f.write_str("User:NAME; ..."),
             Valid::ClusterId => f.write_str("22 letters, digits, - or _"),
+            Valid::HttpUrl => f.write_str("http[s]://host[:port][/path]"),
             Valid::NotEmpty => f.write_str("not empty"),
         }
     }
+}
+
+fn is_http_url(text: &str) -> bool {
+    let Some(rest) = text.strip_prefix("http://").or(text.strip_prefix("https://")) else { return false };
+    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let with_port = authority.rsplit_once(':').filter(|_| !authority.ends_with(']'));
+    let (host, port) = with_port.unwrap_or((authority, "80"));
+    let consists_of = |part: &str, marks: &str| part.chars().all(|c| c.is_ascii_alphanumeric() || marks.contains(c));
+    let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
+        None => !host.is_empty() && consists_of(host, "-._"),
+    };
+    is_host && port.parse::<u16>().is_ok() && consists_of(path, "/-._~%:@+")
 }
 
 /// Formats alternatives as `a`, `a or b`, or `a, b or c`.

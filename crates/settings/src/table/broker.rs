@@ -52,6 +52,8 @@ settings! {
     console_allowed_hosts: Vec<String> = "console.allowed.hosts" { default: Some(""), example: "kafka.example.net" }
     "Address on which the broker serves the schema registry over HTTP. If unset, the broker creates no registry. `--mode dev` uses port 8081 on the host of the first of `listeners`."
     registry_listener: Option<String> = "registry.listener" { example: "0.0.0.0:8081" }
+    "The URL at which clients reach `registry.listener` through a reverse proxy. Its host may be used without credentials, and pages of its origin may send requests."
+    registry_advertised_url: Option<String> = "registry.advertised.url" { valid: HttpUrl, example: "https://kafka.example.net/registry" }
     "Whether `registry.listener` uses TLS, with the settings `ssl.*`. The prefix `listener.name.registry.` overrides them."
     registry_tls_enable: bool = "registry.tls.enable" { default: Some("false"), example: "true" }
     "Memory for the schemas and subjects of the registry. New ones are refused beyond it. A quarter as much is for the schemas with which records are checked. By default, at most a sixteenth of `memory.bytes`."
@@ -62,6 +64,8 @@ settings! {
     mirror_fetch_bytes: Option<i64> = "mirror.fetch.bytes" { unit: Bytes, valid: Between(1024, 1 << 30), example: "16777216" }
     "Address on which the broker lets programs write and read records over HTTP. If unset, it does not. `--mode dev` uses port 8082 on the host of the first of `listeners`."
     proxy_listener: Option<String> = "proxy.listener" { example: "0.0.0.0:8082" }
+    "The URL at which clients reach `proxy.listener` through a reverse proxy. It begins each `base_uri` and link, and its host may be used without credentials. If unset, the URL comes from the headers of each request."
+    proxy_advertised_url: Option<String> = "proxy.advertised.url" { valid: HttpUrl, example: "https://kafka.example.net/events" }
     "Whether `proxy.listener` uses TLS, with the settings `ssl.*`. The prefix `listener.name.proxy.` overrides them."
     proxy_tls_enable: bool = "proxy.tls.enable" { default: Some("false"), example: "true" }
     "Time without a request after which the HTTP proxy deletes a consumer instance or a member of a share group."

@@ -1,5 +1,6 @@
 //! The routes of the API, one module for each page of the console.
 
+mod brokers;
 mod cores;
 #[cfg(test)]
 mod document;
@@ -56,6 +57,7 @@ fn served_document() -> Value {
 fn routes() -> Vec<ApiRoute> {
     let parts = [
         session::routes(),
+        brokers::routes(),
         cores::routes(),
         groups::routes(),
         mirrors::routes(),

@@ -12,6 +12,8 @@ pub(crate) fn start(shard: &Rc<ConsoleShard>) {
         reports::row::<super::transactions::UnstablePartitions>(),
         reports::row::<super::offsets::logs::LogsQuestion>(),
         reports::row::<super::offsets::lags::CoordinatedLags>(),
+        reports::row::<super::offsets::readers::MemberTopics>(),
+        reports::row::<super::offsets::uploads::PendingUploads>(),
         reports::row::<super::groups::ages::RecordAges>(),
         reports::row::<super::groups::history::LagSamples>(),
         reports::row::<super::overview::sampler::LastHour>(),

@@ -15,6 +15,14 @@ export const AREAS = [
 ];
 
 /**
+ * Returns the area of an address, if there is one. The pages of brokers belong to the overview.
+ * @param {string[]} path
+ */
+export function areaOf(path) {
+  return AREAS.find(({ id }) => id === (path[0] === "brokers" ? "overview" : path[0]));
+}
+
+/**
  * Returns the folder of the page for an address whose area exists.
  * @param {string[]} path
  */

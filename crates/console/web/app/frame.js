@@ -1,6 +1,6 @@
 // What surrounds each page: the navigation, and who is signed in to which broker.
 
-import { href } from "../kit/address.js";
+import { brokerHref, href, link } from "../kit/address.js";
 import { API_URL } from "../kit/api.js";
 import { button } from "../kit/buttons.js";
 import { badge } from "../kit/display.js";
@@ -47,7 +47,8 @@ function account({ principal, anonymous, read_only, broker_id, version }, { sign
       button(anonymous ? "Sign in" : "Sign out", anonymous ? signIn : signOut, { small: true }),
       themeButton()),
     h("div", { class: "account-broker" },
-      `Broker ${broker_id} · ${version} · `, h("a", { href: `${API_URL}/openapi.json` }, "API")));
+      `Broker ${broker_id} · `, link(brokerHref(broker_id), version),
+      " · ", link(`${API_URL}/openapi.json`, "API")));
 }
 
 // As on many sites, "/" moves to the search field.

@@ -7,7 +7,7 @@ import { closeDialogs } from "../kit/dialogs.js";
 import { fill, h } from "../kit/dom.js";
 import { empty, failure } from "../kit/states.js";
 import { openView } from "../kit/view.js";
-import { AREAS, folderOf } from "./areas.js";
+import { AREAS, areaOf, folderOf } from "./areas.js";
 
 /** @import { Session } from "../kit/api.js" */
 /** @import { View } from "../kit/view.js" */
@@ -34,7 +34,7 @@ export function startRouter({ main, markArea, session, signal }) {
     const wasOnTab = Boolean(document.activeElement?.closest(".tabs"));
     const left = AbortSignal.any([signal, current.signal]);
     const view = openView(main, { session, signal: left, reload: () => show(true) });
-    markArea(view.path[0]);
+    markArea(areaOf(view.path)?.id ?? "");
     main.ariaBusy = "true";
     await renderPage(view);
     if (view.signal.aborted) return;
@@ -51,7 +51,7 @@ export function startRouter({ main, markArea, session, signal }) {
 
 /** @param {View} view */
 async function renderPage(view) {
-  const area = AREAS.find(({ id }) => id === view.path[0]);
+  const area = areaOf(view.path);
   view.heading({ title: area?.label ?? "Not found" });
   if (!area) {
     fill(view.root, empty("There is no page at this address", null, linkButton("Go to the overview", HOME)));

@@ -48,6 +48,15 @@ export function link(address, ...children) {
   return h("a", { href: address }, children);
 }
 
+/**
+ * Returns the address of a broker's page.
+ * @param {number} id
+ * @param {{isNode?: boolean}} [options] Whether the id is one that Kafka clients see. It may be that of a shard.
+ */
+export function brokerHref(id, { isNode } = {}) {
+  return href(["brokers", id], { node: isNode ? 1 : null });
+}
+
 /** @param {string} segment */
 function decode(segment) {
   try {

@@ -60,20 +60,32 @@ export function plural(amount, one, many = `${one}s`) {
 }
 
 /**
- * Indents JSON, or returns null if the text is not JSON. Only white space changes, so large
- * numbers, escapes and repeated keys stay as they were written.
+ * Splits JSON into its tokens, or returns null if the text is not JSON. An empty object or array is
+ * one token.
  * @param {string} text
+ * @returns {string[] | null}
  */
-export function json(text) {
+export function jsonTokens(text) {
   try {
     JSON.parse(text);
   } catch {
     return null;
   }
+  return text.match(JSON_TOKEN);
+}
+
+/**
+ * Indents JSON, or returns null if the text is not JSON. Only white space changes, so large
+ * numbers, escapes and repeated keys stay as they were written.
+ * @param {string} text
+ */
+export function json(text) {
+  const tokens = jsonTokens(text);
+  if (tokens === null) return null;
   let depth = 0;
   let indented = "";
   const newLine = () => `\n${"  ".repeat(depth)}`;
-  for (const [token] of text.matchAll(JSON_TOKEN)) {
+  for (const token of tokens) {
     if (token === "{" || token === "[") {
       if (++depth > JSON_DEPTH_MAX) return text;
       indented += token + newLine();

@@ -16,7 +16,7 @@
  */
 
 export * as format from "./format.js";
-export { href, link } from "./address.js";
+export { brokerHref, href, link } from "./address.js";
 export { ApiError } from "./api.js";
 export { button, copyButton, download, linkButton } from "./buttons.js";
 export { timeChart } from "./charts.js";
@@ -25,6 +25,7 @@ export { badge, card, code, facts, figures, meter, notice, sentence, time } from
 export { fill, h, svg } from "./dom.js";
 export { checkbox, field, form, input, segmented, select, textarea } from "./forms.js";
 export { icon } from "./icons.js";
+export { colouredJson, foldedJson } from "./json.js";
 export { HOLD_MAX_MS, live } from "./live.js";
 export { empty, failure, loading } from "./states.js";
 export { isInUse, swap } from "./swap.js";

@@ -166,6 +166,38 @@ fn a_group_with_a_partition_without_a_leader_has_a_note() {
 }
 
 #[test]
+fn each_broker_shows_the_addresses_and_settings_of_the_others() {
+    let mut consoles = three_with_topics(1);
+    let get = |consoles: &mut Consoles, path: &'static str| {
+        consoles.visit(1, async move |api| api.send(None, path, &Value::Null).await)
+    };
+    let (_, broker) = get(&mut consoles, "/brokers/2");
+    assert!(broker["release"].is_string() && broker["listeners"].as_array().unwrap().len() == 1, "{broker}");
+    let (_, listed) = get(&mut consoles, "/brokers/2/settings");
+    assert!(listed["settings"].as_array().unwrap().iter().any(|it| it["name"] == "node.id" && it["value"] == "2"));
+    assert_eq!(["/brokers/4", "/brokers/4/settings"].map(|path| get(&mut consoles, path).0), [404; 2]);
+    consoles.end(2, World::crash);
+    consoles.run_for(RECOVERY);
+    let (_, dead) = get(&mut consoles, "/brokers/2");
+    assert_eq!((&dead["state"], &dead["listeners"]), (&json!("unreachable"), &broker["listeners"]));
+}
+
+#[test]
+fn the_counts_of_the_overview_the_topics_and_the_cores_agree() {
+    let mut consoles = three_with_topics(1);
+    consoles.run_for(RECOVERY);
+    let [overview, topics, all, cores] = ["/overview", "/topics", "/topics?internal=true", "/cores"]
+        .map(|path| consoles.visit(2, async move |api| api.ask(path, &Value::Null).await).unwrap());
+    assert_eq!([&overview["topics"], &overview["partitions"]], [&topics["total"], &topics["partition_total"]]);
+    assert_eq!(overview["internal_topics"], topics["internal_omitted"]);
+    let sum = |values: &Value, field| numbers(values, field).iter().sum::<i64>();
+    let partitions = overview["partitions"].as_i64().unwrap() + overview["internal_partitions"].as_i64().unwrap();
+    assert_eq!([sum(&overview["brokers"], "leaders"), all["partition_total"].as_i64().unwrap()], [partitions; 2]);
+    let on_cores = cores["brokers"].as_array().unwrap().iter().map(|broker| sum(&broker["shards"], "replica_count"));
+    assert_eq!(on_cores.collect::<Vec<_>>(), numbers(&overview["brokers"], "replicas"));
+}
+
+#[test]
 fn a_broker_whose_clock_differs_is_named() {
     for seed in seeds(1) {
         let mut consoles = Consoles::start(seed, 3);

@@ -42,6 +42,8 @@ pub(super) struct GroupDetails {
     topics: Vec<GroupTopic>,
     /// The number of partitions with offsets or assignments.
     partition_count: usize,
+    /// The number of these partitions without an offset, which the lag leaves out.
+    uncommitted_count: usize,
     /// The 2,000 of these partitions with the most lag, by topic and number.
     partitions: Vec<GroupPartition>,
     members: Vec<GroupMemberDetails>,
@@ -117,6 +119,7 @@ async fn gather(context: &WorkContext, id: String) -> Result<GroupDetails, ApiEr
     let members = members(&group.description);
     let mut partitions = partitions(context, &group, &members, &mut notes).await;
     let (topics, lag, partition_count) = (topics(&partitions), known_lag(&partitions), partitions.len());
+    let uncommitted_count = partitions.iter().filter(|it| it.offset.is_none()).count();
     partitions.sort_by_key(|it| Reverse(it.lag));
     partitions.truncate(PARTITIONS_MAX);
     add_ages(context, &mut partitions, &mut notes).await;
@@ -133,6 +136,7 @@ async fn gather(context: &WorkContext, id: String) -> Result<GroupDetails, ApiEr
         lag_seconds,
         topics,
         partition_count,
+        uncommitted_count,
         partitions,
         members,
         history: history(context, &id, &mut notes).await,

@@ -105,7 +105,14 @@ async fn whole_topics(cluster: &ClusterShard) -> Readable {
         if cluster.leader(at.partition).is_some_and(|(leader, _)| leader == at.broker)
             && let Some(topic) = cluster.state().topic_by_id(at.partition.topic)
         {
-            let log = LedLog { start: at.start.0, end: at.committed.0, size_bytes: 0, rates: None, tier: None };
+            let log = LedLog {
+                start: at.start.0,
+                end: at.committed.0,
+                size_bytes: 0,
+                rates: None,
+                tier: None,
+                pending_bytes: 0,
+            };
             logs.add(topic.name.to_string(), vec![(at.partition.partition.0, log)]);
         }
     }

@@ -3,16 +3,15 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use ailurus_base::HashMap;
 use ailurus_client::{Client, ClientError, Target};
 use ailurus_cluster::controller::topics::check_name;
 use ailurus_rt as rt;
 use ailurus_wire::list_groups::{self, ListGroupsRequest};
 use serde::{Deserialize, Serialize};
 
-use crate::api::offsets::lags::{Lag, visible_lags};
 use crate::api::offsets::logs::ClusterLogs;
 use crate::api::offsets::notes::Notes;
+use crate::api::offsets::readers::{ReadingGroup, reading_groups};
 use crate::http::{ApiCaller, ApiError, Json, Paging, Query};
 use crate::shard::WorkContext;
 
@@ -36,7 +35,8 @@ pub(super) struct GroupChoice {
     #[serde(rename = "type")]
     #[cfg_attr(test, param(inline))]
     group_type: Option<GroupKind>,
-    /// Only groups with offsets in this topic. The lag is then that in this topic.
+    /// Only groups that have offsets in this topic or members that read it. The lag is then that in
+    /// this topic.
     #[cfg_attr(test, param(min_length = 1, max_length = 249))]
     topic: Option<String>,
 }
@@ -85,11 +85,12 @@ struct ListedGroup {
     state: String,
     /// Null without the right Describe on the group.
     members: Option<usize>,
-    /// The number of topics with offsets, among those that the user may describe.
+    /// The number of topics that have offsets or that members read, among those that the user may
+    /// describe.
     topic_count: usize,
     /// The three of these topics with the most lag.
     topics: Vec<String>,
-    /// The unread records in these topics. Null without any.
+    /// The unread records in these topics. Null without any offset.
     lag: Option<i64>,
 }
 
@@ -112,14 +113,14 @@ async fn gather(context: &WorkContext, paging: &Paging, choice: &GroupChoice) ->
     let mut notes = Notes::default();
     let listed = list_all(&context.client, choice.group_type, &mut notes).await?;
     let logs = ClusterLogs::ask_for_lag(context, choice.topic.clone().map(|topic| vec![topic]), &mut notes).await;
-    let lags = visible_lags(context, &logs, &mut notes).await;
-    let lags: HashMap<&str, &Lag> = lags.iter().map(|lag| (&*lag.group, lag)).collect();
+    let readers = reading_groups(context, choice.topic.clone(), &logs, &mut notes).await;
     let mut groups = Vec::new();
     for group in &listed {
         rt::yield_if_needed().await;
-        let lag = lags.get(&*group.group_id).copied();
-        if paging.matches(&group.group_id) && (choice.topic.is_none() || lag.is_some_and(|it| !it.topics.is_empty())) {
-            groups.push(row(group, lag));
+        let reader = readers.get(&*group.group_id);
+        if paging.matches(&group.group_id) && (choice.topic.is_none() || reader.is_some_and(|it| !it.topics.is_empty()))
+        {
+            groups.push(row(group, reader));
         }
     }
     groups.sort_unstable_by(|a, b| a.id.cmp(&b.id));
@@ -156,17 +157,17 @@ async fn list_all(
     Ok(groups)
 }
 
-fn row(group: &list_groups::ListedGroup, lag: Option<&Lag>) -> ListedGroup {
-    let mut topics: Vec<&(String, i64)> = lag.iter().flat_map(|lag| &lag.topics).collect();
+fn row(group: &list_groups::ListedGroup, reader: Option<&ReadingGroup>) -> ListedGroup {
+    let mut topics: Vec<(&String, &Option<i64>)> = reader.iter().flat_map(|reader| &reader.topics).collect();
     topics.sort_by_key(|(_, lag)| std::cmp::Reverse(*lag));
     ListedGroup {
         id: group.group_id.to_string(),
         group_type: group.group_type.to_string(),
         state: group.group_state.to_string(),
-        members: lag.map(|lag| lag.members),
+        members: reader.map(|reader| reader.members),
         topic_count: topics.len(),
-        topics: topics.iter().take(TOPICS_NAMED_MAX).map(|(name, _)| name.clone()).collect(),
-        lag: topics.iter().map(|(_, lag)| *lag).reduce(i64::saturating_add),
+        topics: topics.iter().take(TOPICS_NAMED_MAX).map(|(name, _)| (*name).clone()).collect(),
+        lag: topics.iter().filter_map(|(_, lag)| **lag).reduce(i64::saturating_add),
     }
 }
 

@@ -29,6 +29,17 @@ pub(crate) struct LedLog {
     /// For a tiered partition, its size in the object store, and the milliseconds for which records
     /// have awaited their upload.
     pub(crate) tier: Option<(u64, u64)>,
+    /// The size of the records that await their upload. It comes from a question of its own, and is
+    /// not encoded here, so that brokers of all releases understand this type.
+    #[serde(skip)]
+    pub(crate) pending_bytes: u64,
+}
+
+impl LedLog {
+    /// Returns the size on the disk and in the object store. A record in both places counts once.
+    pub(crate) fn total_bytes(&self) -> u64 {
+        self.size_bytes.max(self.tier.map_or(0, |(stored, _)| stored + self.pending_bytes))
+    }
 }
 
 /// Asks a broker for the logs that it leads.
@@ -93,7 +104,7 @@ async fn read_shard(cluster: Rc<ClusterShard>) -> (Vec<(TopicIdPartition, LedLog
             let tier = is_tiered
                 .then(|| (partition.remote().bytes(), partition.remote().pending_upload_age().as_millis() as u64));
             let (start, size_bytes) = (partition.log_start().0, partition.size_bytes());
-            let log = LedLog { start, end: end.0, size_bytes, rates: None, tier };
+            let log = LedLog { start, end: end.0, size_bytes, rates: None, tier, pending_bytes: 0 };
             led.push((partition.id(), log));
         }
     }
@@ -158,6 +169,14 @@ impl ClusterLogs {
         *self.0.get(topic)?.get(usize::try_from(partition).ok()?)?
     }
 
+    pub(super) fn get_mut(&mut self, topic: &str, partition: i32) -> Option<&mut LedLog> {
+        self.0.get_mut(topic)?.get_mut(usize::try_from(partition).ok()?)?.as_mut()
+    }
+
+    pub(super) fn has_tiered(&self) -> bool {
+        self.0.values().filter_map(|logs| logs.iter().flatten().next()).any(|log| log.tier.is_some())
+    }
+
     /// Returns the known logs of a topic.
     pub(crate) fn of_topic(&self, topic: &str) -> impl Iterator<Item = &LedLog> + Clone {
         self.0.get(topic).into_iter().flatten().flatten()
@@ -182,7 +201,7 @@ mod tests {
 
     #[test]
     fn the_longer_log_of_two_leaders_counts() {
-        let log = |end| LedLog { start: 0, end, size_bytes: 0, rates: None, tier: None };
+        let log = |end| LedLog { start: 0, end, size_bytes: 0, rates: None, tier: None, pending_bytes: 0 };
         let mut logs = ClusterLogs::default();
         logs.add("t".to_owned(), vec![(0, log(5)), (2, log(9))]);
         logs.add("t".to_owned(), vec![(0, log(7)), (2, log(8))]);

@@ -26,6 +26,11 @@ impl<'a> Viewer<'a> {
         self.cluster.allows(self.caller, Operation::Describe, ResourceType::Topic, name)
     }
 
+    /// Returns whether the user may see the settings of a topic.
+    pub(crate) fn sees_settings(&self, topic: &str) -> bool {
+        self.cluster.allows(self.caller, Operation::DescribeConfigs, ResourceType::Topic, topic)
+    }
+
     /// Returns whether the user may see the members and offsets of a group.
     pub(crate) fn sees_group(&self, id: &str) -> bool {
         self.cluster.allows(self.caller, Operation::Describe, ResourceType::Group, id)

@@ -4,6 +4,7 @@ use ailurus_cluster::ClusterShard;
 use ailurus_wire::describe_health::{BrokerHealth, DescribeHealthResponse, Finding};
 use serde::Serialize;
 
+use crate::api::offsets::viewer::Viewer;
 use crate::http::{ApiCaller, ApiError, Json};
 use crate::shard::WorkContext;
 
@@ -30,6 +31,12 @@ pub(super) struct ClusterOverview {
     topics: usize,
     /// The number of partitions of these topics.
     partitions: usize,
+    /// The number of these topics that the user may not describe, and that lists leave out.
+    hidden_topics: usize,
+    /// The number of internal topics.
+    internal_topics: usize,
+    /// The number of their partitions. The leaders and replicas of the brokers include them.
+    internal_partitions: usize,
     /// The number of partitions that move between brokers.
     moving_partitions: usize,
 }
@@ -74,14 +81,15 @@ pub(super) async fn describe(caller: ApiCaller) -> Result<Json<ClusterOverview>,
     let describe = async move |context: WorkContext| {
         let health = context.client.describe_health(None).await?;
         let health = health.ok_or_else(|| ApiError::unavailable("the broker did not report its health"))?;
-        Ok(overview(&context.shard.cluster(), &health))
+        Ok(overview(&context.shard.cluster(), &Viewer::of(&context), &health))
     };
     caller.run(describe).await.map(Json)
 }
 
-fn overview(cluster: &ClusterShard, health: &DescribeHealthResponse) -> ClusterOverview {
+fn overview(cluster: &ClusterShard, viewer: &Viewer<'_>, health: &DescribeHealthResponse) -> ClusterOverview {
     let state = cluster.state();
-    let sizes = || state.topics().filter(|topic| !topic.is_internal()).map(|topic| topic.partitions.len());
+    let topics = |is_internal| state.topics().filter(move |topic| topic.is_internal() == is_internal);
+    let sizes = |is_internal| topics(is_internal).map(|topic| topic.partitions.len());
     let (problems, risks): (Vec<_>, Vec<_>) = health.findings.iter().partition(|finding| finding.is_problem);
     ClusterOverview {
         cluster_id: cluster.cluster_id().to_owned(),
@@ -92,8 +100,11 @@ fn overview(cluster: &ClusterShard, health: &DescribeHealthResponse) -> ClusterO
         findings: problems.into_iter().chain(risks).take(FINDINGS_MAX).map(finding).collect(),
         findings_total: health.findings.len(),
         brokers: health.brokers.iter().map(broker).collect(),
-        topics: sizes().count(),
-        partitions: sizes().sum(),
+        topics: sizes(false).count(),
+        partitions: sizes(false).sum(),
+        hidden_topics: topics(false).filter(|topic| !viewer.sees_topic(&topic.name)).count(),
+        internal_topics: sizes(true).count(),
+        internal_partitions: sizes(true).sum(),
         moving_partitions: state.plan().moves.len(),
     }
 }

@@ -1,4 +1,4 @@
-//! Decodes records by their schemas or formats, so that a search filters and shows their content as JSON.
+//! Decodes records by their schemas or formats, so that a search filters and shows them as JSON.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

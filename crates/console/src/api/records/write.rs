@@ -61,6 +61,9 @@ pub(super) struct WritingSchema {
     /// Whether a string such as "12" is an amount. By default, it is refused if it could be bytes.
     #[serde(default)]
     readable: bool,
+    /// Whether logical types are written only as the types in which they are stored.
+    #[serde(default)]
+    standard: bool,
 }
 
 /// A header of a record to write.
@@ -166,14 +169,22 @@ impl Draft {
         schemas: [Option<WritingSchema>; 2],
     ) -> Result<(), ApiError> {
         for ((side, field), schema) in SchemaSide::BOTH.iter().zip([&mut self.key, &mut self.value]).zip(schemas) {
-            let Some((json, WritingSchema { subject, version, message, readable })) = field.clone().zip(schema) else {
+            let Some((json, WritingSchema { subject, version, message, readable, standard })) =
+                field.clone().zip(schema)
+            else {
                 continue;
             };
             if subject.is_empty() {
                 return Err(ApiError::invalid(format!("Name the subject of the {}.", side.name())));
             }
+            let notation = match (readable, standard) {
+                (true, true) => return Err(ApiError::invalid("Choose `readable` or `standard`, not both.")),
+                (true, false) => Some(ValueNotation::Readable),
+                (false, true) => Some(ValueNotation::Standard),
+                (false, false) => None,
+            };
             let encoder = registry.encoder(&SchemaChoice::Version(subject, version), message.as_deref()).await?;
-            let encoder = encoder.reading(readable.then_some(ValueNotation::Readable));
+            let encoder = encoder.reading(notation);
             let misfit = |why| ApiError::invalid(format!("The {} does not fit its schema: {why}.", side.name()));
             *field = Some(rt::run_blocking(move || encoder.encode(&json)).await.map_err(misfit)?);
         }

@@ -1,8 +1,10 @@
-//! The routes of the schema registry: subjects, their versions, and the differences between two.
+//! The routes of the schema registry: subjects, their versions, the differences between two, and
+//! new versions.
 //!
 //! The registry is asked as the signed-in user. The name of a subject may contain any character,
 //! so it is a parameter and not a part of the path.
 
+mod register;
 mod subjects;
 mod versions;
 
@@ -14,5 +16,7 @@ pub(super) fn routes() -> Vec<ApiRoute> {
         GET "/schemas/subject" => subjects::describe,
         GET "/schemas/version" => versions::show,
         GET "/schemas/difference" => versions::compare,
+        POST "/schemas/versions/preview" => register::check,
+        POST "/schemas/versions" => register::register,
     }
 }

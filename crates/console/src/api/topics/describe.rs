@@ -2,12 +2,12 @@
 
 use ailurus_client::PartitionMetadata;
 use ailurus_cluster::controller::topics::check_name;
-use ailurus_cluster::metadata::state::Topic;
 use serde::Serialize;
 
-use super::totals::{LogFigures, PartitionCounts};
+use super::totals::{LogFigures, PartitionCounts, TopicMarks};
 use crate::api::offsets::logs::{ClusterLogs, LedLog};
 use crate::api::offsets::notes::Notes;
+use crate::api::offsets::uploads::add_pending_uploads;
 use crate::api::offsets::viewer::Viewer;
 use crate::http::{ApiCaller, ApiError, Json, Paging, Path, Query};
 use crate::shard::WorkContext;
@@ -19,8 +19,8 @@ pub(super) struct TopicDetails {
     name: String,
     id: String,
     internal: bool,
-    /// Whether a mirror copies it, so that clients cannot write to it.
-    mirrored: bool,
+    #[serde(flatten)]
+    marks: TopicMarks,
     #[serde(flatten)]
     counts: PartitionCounts,
     #[serde(flatten)]
@@ -63,7 +63,8 @@ pub(super) async fn describe(
 async fn gather(context: &WorkContext, name: String, paging: &Paging) -> Result<TopicDetails, ApiError> {
     let mut topic = context.client.topic(&name, false).await?;
     let mut notes = Notes::default();
-    let logs = ClusterLogs::ask(context, Some(vec![name.clone()]), &mut notes).await;
+    let mut logs = ClusterLogs::ask(context, Some(vec![name.clone()]), &mut notes).await;
+    add_pending_uploads(context, &mut logs, &mut notes).await;
     let (counts, with_sizes) = (PartitionCounts::of(&topic), Viewer::of(context).sees_sizes());
     topic.partitions.retain(|it| paging.matches(&it.partition.to_string()));
     let (total, page) = paging.cut(topic.partitions);
@@ -71,7 +72,7 @@ async fn gather(context: &WorkContext, name: String, paging: &Paging) -> Result<
     Ok(TopicDetails {
         id: topic.id.to_string(),
         internal: topic.internal,
-        mirrored: context.shard.cluster().state().topic(&name).is_some_and(Topic::is_mirrored),
+        marks: TopicMarks::of(&context.shard.cluster(), &Viewer::of(context), &name),
         counts,
         figures: LogFigures::of(logs.of_topic(&name), with_sizes),
         total,

@@ -1,7 +1,7 @@
 // One broker on the map, with its shards. The elements last from one update to the next, so that
 // focus and animations do too.
 
-import { badge, button, fill, format, h } from "../../kit/index.js";
+import { badge, brokerHref, button, fill, format, h, link } from "../../kit/index.js";
 import { heat, nameOf, showPercent } from "./model.js";
 
 /** @import { Broker, CoreMap, Replica, Shard } from "./model.js" */
@@ -87,7 +87,13 @@ class ShardBox {
     for (const tile of tiles) tile.tabIndex = tile === stop ? 0 : -1;
     const unnamed = shard.matching_count - shard.replicas.length;
     const counts = `${format.plural(shard.replica_count, "replica")} · ${format.count(shard.leader_count)} leading`;
-    fill(this.#foot, shard.replica_count > 0 && counts, unnamed > 0 && h("b", null, `+${format.count(unnamed)} more`));
+    const hidden = shard.replica_count - shard.matching_count;
+    fill(
+      this.#foot,
+      shard.replica_count > 0 && counts,
+      hidden > 0 && ` · ${format.count(hidden)} hidden`,
+      unnamed > 0 && h("b", null, `+${format.count(unnamed)} more`),
+    );
   }
 }
 
@@ -110,7 +116,8 @@ export class BrokerBox {
   constructor(broker, onAction) {
     this.#broker = broker;
     this.#onAction = onAction;
-    const title = h("div", { class: "cores-broker-title" }, h("h2", null, `Broker ${broker.id}`), this.#badges);
+    const name = h("h2", null, link(brokerHref(broker.id), `Broker ${broker.id}`));
+    const title = h("div", { class: "cores-broker-title" }, name, this.#badges);
     this.element = h(
       "section",
       { class: "cores-broker", "aria-label": `Broker ${broker.id}` },

@@ -1,6 +1,6 @@
 // The explanation of the selected partition.
 
-import { button, card, failure, fill, format, h, href, link, loading } from "../../kit/index.js";
+import { brokerHref, button, card, failure, fill, format, h, href, link, loading } from "../../kit/index.js";
 import { brokersNamed, nameOf, sentence, showPercent } from "./model.js";
 import { remainder, stateBadge } from "./moves.js";
 
@@ -109,7 +109,7 @@ function replicaItem(replica) {
     h(
       "div",
       { class: "spread" },
-      h("b", null, `Broker ${broker}${shard === null ? "" : `, shard ${shard}`}`),
+      h("b", null, link(brokerHref(broker), `Broker ${broker}`), shard !== null && `, shard ${shard}`),
       h("span", { class: isWell ? "muted" : "tone-bad" }, condition ?? "moving"),
     ),
     condition !== "unreachable" &&

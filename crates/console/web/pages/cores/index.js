@@ -138,7 +138,7 @@ class CoresPage {
       fill(this.#status, h("b", { class: "num" }, format.clock(Date.now())), " ", sentences.join(" "));
       void this.#moves.refresh();
     } else if (!this.#isTellingOfMove) {
-      const text = contents(map, this.#view.params.has("q"));
+      const text = contents(map, this.#view.params);
       if (this.#status.textContent !== text) this.#status.textContent = text;
     }
   }
@@ -165,9 +165,10 @@ class CoresPage {
 /**
  * Says what the map shows.
  * @param {CoreMap} map
- * @param {boolean} isFiltered
+ * @param {URLSearchParams} params
  */
-function contents(map, isFiltered) {
+function contents(map, params) {
+  const isFiltered = params.has("q");
   const shards = map.brokers.flatMap((broker) => broker.shards);
   const named = shards.reduce((sum, shard) => sum + shard.replicas.length, 0);
   const matching = shards.reduce((sum, shard) => sum + shard.matching_count, 0);
@@ -175,8 +176,11 @@ function contents(map, isFiltered) {
     return isFiltered ? "No topic matches the filter." : "No partitions to show. Create a topic, and they appear here.";
   }
   const replicas = format.plural(matching, "replica");
-  if (named === matching) return `Showing ${replicas}. Select one to learn why it is there.`;
-  return `Showing ${format.count(named)} of ${replicas}: the moving and the busiest. Filter to see others.`;
+  const hidden = shards.reduce((sum, shard) => sum + shard.replica_count, 0) - matching;
+  const kinds = isFiltered ? "other" : params.has("internal") ? "restricted" : "internal or restricted";
+  const rest = hidden > 0 ? `, without ${format.count(hidden)} of ${kinds} topics` : "";
+  if (named === matching) return `Showing ${replicas}${rest}. Select one to learn why it is there.`;
+  return `Showing ${format.count(named)} of ${replicas}${rest}: the moving and the busiest. Filter to see others.`;
 }
 
 function legend() {

@@ -1,6 +1,6 @@
 // One group: its lag, its partitions and its members.
 
-import { badge, button, card, empty, figures, fill, format, h, href, link } from "../../kit/index.js";
+import { badge, brokerHref, button, card, empty, figures, fill, format, h, href, link } from "../../kit/index.js";
 import { live, notice, table, tabs } from "../../kit/index.js";
 import { deleteGroup, resetOffsets } from "./actions.js";
 import { lagChart } from "./chart.js";
@@ -75,12 +75,13 @@ export async function renderGroup(view, id) {
 function overview(group, chart) {
   const { lag, members, assignor, coordinator, partition_count: count, partitions } = group;
   const isIdle = members.length === 0;
-  const topics = format.plural(group.topics.length, "topic");
+  const extent = `${format.plural(count, "partition")} of ${format.plural(group.topics.length, "topic")}`;
+  const uncommitted = group.uncommitted_count > 0 ? `; ${format.count(group.uncommitted_count)} without a commit` : "";
   const omitted = `The table shows the ${format.count(partitions.length)} partitions with the most lag.`;
   return [
     group.notes.length > 0 && notice("warn", group.notes.join(" ")),
     figures([
-      { label: "Lag", value: format.count(lag), note: `records in ${format.plural(count, "partition")} of ${topics}` },
+      { label: "Lag", value: format.count(lag), note: `records in ${extent}${uncommitted}` },
       { label: "Behind by", value: age(group.lag_seconds), note: "age of the oldest unread record" },
       {
         label: "Members",
@@ -88,7 +89,7 @@ function overview(group, chart) {
         note: isIdle ? "no consumer has joined" : assignor && `assignor: ${assignor}`,
         tone: isIdle && lag ? "warn" : undefined,
       },
-      { label: "Coordinator", value: `Broker ${coordinator}`, href: href(["cores"], { broker: coordinator }) },
+      { label: "Coordinator", value: `Broker ${coordinator}`, href: brokerHref(coordinator, { isNode: true }) },
     ]),
     card({ title: "Lag over time", subtitle: "Unread records in each topic, for up to an hour" }, chart),
     count > partitions.length && notice("info", omitted),

@@ -20,7 +20,7 @@ const COLUMNS = [
   { key: "type", title: "Type", sortable: true, wide: true },
   { key: "topics", title: "Topics", wide: true, cell: topicsCell },
   { key: "members", title: "Members", sortable: true, numeric: true, wide: true, cell: (it) => amount(it.members) },
-  { key: "lag", title: "Lag", sortable: true, numeric: true, cell: (group) => amount(group.lag) },
+  { key: "lag", title: "Lag", sortable: true, numeric: true, cell: lagCell },
 ];
 
 /**
@@ -62,6 +62,12 @@ function topicsCell({ topics, topic_count: count }) {
   const links = topics.map((name, index) => [index > 0 && ", ", link(href(["topics", name]), name)]);
   const others = count > topics.length && ` and ${format.count(count - topics.length)} more`;
   return h("span", { class: "break muted" }, count === 0 ? "–" : links, others);
+}
+
+/** @param {ListedGroup} group */
+function lagCell({ lag, topic_count: count }) {
+  const title = "The group reads, but no committed offset is known from which its lag could be counted.";
+  return lag === null && count > 0 ? h("span", { class: "muted nowrap", title }, "no offset") : amount(lag);
 }
 
 /** @param {number | null} number */

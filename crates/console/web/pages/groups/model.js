@@ -45,6 +45,7 @@ import { badge } from "../../kit/index.js";
  * @property {number | null} lag_seconds
  * @property {{topic: string, lag: number | null}[]} topics
  * @property {number} partition_count
+ * @property {number} uncommitted_count
  * @property {Progress[]} partitions
  * @property {Member[]} members
  * @property {{timestamps_ms: number[], topics: Record<string, (number | null)[]>}} history

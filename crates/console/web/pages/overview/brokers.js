@@ -1,6 +1,6 @@
 // The table of brokers.
 
-import { badge, format, h, href, link, meter, plainTable } from "../../kit/index.js";
+import { badge, brokerHref, format, h, link, meter, plainTable } from "../../kit/index.js";
 
 /** @import { Activity } from "./charts.js" */
 /** @import { Member, Overview } from "./health.js" */
@@ -21,8 +21,8 @@ export function brokerTable({ brokers, controller }, activities) {
     label: "Brokers",
     rows,
     columns: [
-      { key: "id", title: "Broker", cell: (row) => link(href(["cores"], { broker: row.id }), `Broker ${row.id}`) },
-      { key: "state", title: "State", cell: (row) => state(row, controller) },
+      { key: "id", title: "Broker", cell: (row) => link(brokerHref(row.id), `Broker ${row.id}`) },
+      { key: "state", title: "State", cell: (row) => stateBadges(row, row.id === controller) },
       number("Leaders", (row) => format.count(row.leaders)),
       number("Replicas", (row) => format.count(row.replicas)),
       number("In", (row) => format.byteRate(row.activity?.bytes_in_per_second)),
@@ -34,17 +34,17 @@ export function brokerTable({ brokers, controller }, activities) {
 }
 
 /**
- * @param {Row} row
- * @param {number | null} controller
+ * @param {{state: string, mode: string | null}} row
+ * @param {boolean} isController
  */
-function state(row, controller) {
+export function stateBadges(row, isController) {
   const isChanging = row.state === "starting" || row.state === "stopping";
   return h(
     "span",
     { class: "row" },
     badge(row.state, row.state === "serving" ? "good" : isChanging ? "warn" : "bad"),
     row.mode && badge(row.mode, "warn"),
-    row.id === controller && badge("controller", "neutral"),
+    isController && badge("controller", "neutral"),
   );
 }
 

@@ -31,6 +31,9 @@ import { format, h, href, icon, link } from "../../kit/index.js";
  * @property {Member[]} brokers
  * @property {number} topics
  * @property {number} partitions
+ * @property {number} hidden_topics
+ * @property {number} internal_topics
+ * @property {number} internal_partitions
  * @property {number} moving_partitions
  */
 
@@ -69,7 +72,9 @@ export function health(overview) {
 }
 
 /** @param {Overview} overview */
-function summary({ brokers, topics, partitions, moving_partitions: moving }) {
+function summary(overview) {
+  const { brokers, topics, partitions, moving_partitions: moving } = overview;
+  const { hidden_topics: hidden, internal_topics: internal, internal_partitions: internalPartitions } = overview;
   const serving = brokers.filter((broker) => broker.state === "serving").length;
   const all = format.plural(brokers.length, "broker");
   const subject = serving === brokers.length ? all : `${serving} of ${all}`;
@@ -79,6 +84,11 @@ function summary({ brokers, topics, partitions, moving_partitions: moving }) {
   return [
     topics > 0 ? `${subject} ${verb} ${objects}. ` : `${subject} ${verb} clients. There are no topics yet: `,
     topics === 0 && [link("#/topics", "create the first one"), ". "],
+    hidden > 0 && `You may not see ${format.count(hidden)} of them. `,
+    internal > 0 && [
+      link(href(["topics"], { internal: 1 }), format.plural(internal, "internal topic")),
+      ` ${internal === 1 ? "adds" : "add"} ${format.plural(internalPartitions, "partition")}. `,
+    ],
     moving > 0 && [link("#/cores", isMoving), "."],
   ];
 }

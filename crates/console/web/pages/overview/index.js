@@ -14,6 +14,7 @@ export const style = new URL("style.css", import.meta.url);
 const HEALTH_EVERY_MS = 3000;
 const HISTORY_EVERY_MS = 10_000;
 const TABLE_EVERY_MS = 1000;
+const BROKERS_NOTE = "Leaders and replicas include internal topics. Stored is the size of all replicas on the disk.";
 /** The times that the charts can cover, in minutes. */
 const SPANS = [
   { value: "5", label: "5 min" },
@@ -75,6 +76,6 @@ function parts(view, first) {
     live(view, { load: loadHealth, render: health, every: HEALTH_EVERY_MS }).element,
     h("div", { class: "spread" }, h("h2", null, "Activity"), choice),
     activity.element,
-    card({ title: "Brokers" }, brokers.element),
+    card({ title: "Brokers", subtitle: BROKERS_NOTE }, brokers.element),
   ];
 }

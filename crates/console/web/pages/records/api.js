@@ -4,17 +4,19 @@
 
 /**
  * @typedef {{text?: string, base64?: string, size_bytes: number, truncated: boolean}} Field
- * @typedef {{schema_id: number | null, json: Field | null, error: string | null}} Decoded
+ * @typedef {{schema_id: number | null, json: Field | null, readable?: Field, error: string | null}} Decoded
  * @typedef {{partition: number, offset: number}} Place
  * @typedef {{partition: number, offset: number, timestamp_ms: number | null, size_bytes: number, truncated: boolean,
  *   key: Field | null, value: Field | null, headers: {key: Field, value: Field | null}[],
  *   decoded_key?: Decoded, decoded_value?: Decoded}} TopicRecord
  * @typedef {{start: string, offset?: number, timestamp_ms?: number, partitions?: number[], filter?: string,
- *   isolation?: string, whole?: boolean, decode?: boolean, wait_ms?: number}} Search
+ *   isolation?: string, whole?: boolean, decode?: boolean, key_as?: string, value_as?: string,
+ *   wait_ms?: number}} Search
  * @typedef {{scanned_records: number, scanned_bytes: number, offsets_total: number, offsets_left: number}} Progress
  * @typedef {{records: TopicRecord[], outcome: "limit" | "budget" | "end" | "unavailable", cursor: string,
  *   progress: Progress, notes: string[]}} Page
- * @typedef {{view: View, name: string, subjects: string[], decodes: boolean}} Topic
+ * @typedef {{decode?: boolean, key_as?: string, value_as?: string, isStandard: boolean}} Decoding
+ * @typedef {{view: View, name: string, subjects: string[], decoding: Decoding}} Topic
  */
 
 /** The largest number of records in one response, and in one replay. */
@@ -70,7 +72,17 @@ export async function* searchPages(topic, search, { count, cursor, signal }) {
  * @returns {Promise<TopicRecord>}
  */
 export function loadWhole(topic, place) {
-  return topic.view.get(`${recordsPath(topic)}/${place.partition}/${place.offset}`, { decode: topic.decodes || null });
+  const { decode, key_as, value_as } = topic.decoding;
+  return topic.view.get(`${recordsPath(topic)}/${place.partition}/${place.offset}`, { decode, key_as, value_as });
+}
+
+/**
+ * Returns the JSON of a decoded key or value in the chosen notation, if there is any.
+ * @param {Topic} topic
+ * @param {Decoded} [decoded]
+ */
+export function jsonOf(topic, decoded) {
+  return (topic.decoding.isStandard ? null : decoded?.readable) ?? decoded?.json ?? null;
 }
 
 /**

@@ -47,7 +47,21 @@ export function hexToBase64(text) {
  * @param {string} text
  */
 export function visible(text) {
-  return text.replace(/(?![\t\n]|\r\n)[\p{Cc}\p{Bidi_Control}\ufeff]/gu, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  });
+  return text.replace(/(?![\t\n]|\r\n)[\p{Cc}\p{Bidi_Control}\ufeff]/gu, unicodeEscape);
+}
+
+/**
+ * Returns a character of the basic plane as JSON escapes it.
+ * @param {string} character
+ */
+export function unicodeEscape(character) {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+}
+
+/**
+ * Returns the UTF-8 of a text in Base64.
+ * @param {string} text
+ */
+export function textToBase64(text) {
+  return btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
 }

@@ -1,26 +1,32 @@
 // The dialog that shows one record as text, JSON or hexadecimal bytes.
 
 import {
-  badge, button, copyButton, dialog, facts, fill, format, h, href, link, notice, plainTable, segmented,
+  badge, button, colouredJson, copyButton, dialog, facts, fill, foldedJson, format, h, href, link, notice, plainTable,
+  segmented,
 } from "../../kit/index.js";
-import { idOf, loadWhole } from "./api.js";
+import { idOf, jsonOf, loadWhole } from "./api.js";
 import { bytesOf, hexDump, toHex, visible } from "./bytes.js";
 import { replayDialog } from "./replay.js";
 
+/** @import { Child } from "../../kit/index.js" */
 /** @import { Decoded, Field, Topic, TopicRecord } from "./api.js" */
 
 /** Characters of a key or value in a row of a table. */
 const PREVIEW_CHARACTERS_MAX = 240;
 /** Bytes of a binary key or value in a row of a table. */
 const PREVIEW_BYTES_MAX = 48;
+/** Characters of a text that gets colours although it may not be whole JSON. */
+const COLOURED_CHARACTERS_MAX = 8192;
+const JSON_START = /^\s*(\{\s*"|\[\s*[{["]|\[[-\d\s.,]*(\]\s*)?$)/;
 
 /**
  * Returns a key or value for one line, as its schema reads it if it has one.
+ * @param {Topic} topic
  * @param {Field | null} field
  * @param {Decoded} [decoded]
  */
-export function decodedPreview(field, decoded) {
-  return [decoded?.error && [badge("not decoded", "warn"), " "], preview(decoded?.json ?? field)];
+export function decodedPreview(topic, field, decoded) {
+  return [decoded?.error && [badge("not decoded", "warn"), " "], preview(jsonOf(topic, decoded) ?? field)];
 }
 
 /**
@@ -32,7 +38,9 @@ function preview(field, length = PREVIEW_CHARACTERS_MAX) {
   if (field === null || field.size_bytes === 0) return absence(field);
   if (field.text !== undefined) {
     const isCut = field.truncated || field.text.length > length;
-    return h("span", { class: "mono" }, visible(field.text.slice(0, length)), isCut && "…");
+    const text = visible(field.text.slice(0, length));
+    const isJson = text.length <= COLOURED_CHARACTERS_MAX && JSON_START.test(text);
+    return h("span", { class: "mono" }, isJson ? colouredJson(text) : text, isCut && "…");
   }
   const bytes = bytesOf(field).subarray(0, Math.max(PREVIEW_BYTES_MAX, length / 5));
   return [badge("hex"), " ", h("span", { class: "mono" }, toHex(bytes), bytes.length < field.size_bytes && "…")];
@@ -68,8 +76,8 @@ export function recordDialog(topic, record, onWritten) {
     ];
     const summary = facts([["Time", format.instant(shown.timestamp_ms)], ["Size", format.bytes(shown.size_bytes)]]);
     const top = h("div", { class: "spread" }, summary, h("div", { class: "row" }, actions));
-    const key = viewer(topic.name, "Key", shown.key, shown.decoded_key);
-    fill(body, top, key, viewer(topic.name, "Value", shown.value, shown.decoded_value), headersOf(shown));
+    const key = viewer(topic, "Key", shown.key, shown.decoded_key);
+    fill(body, top, key, viewer(topic, "Value", shown.value, shown.decoded_value), headersOf(shown));
   }
 
   show(record);
@@ -81,7 +89,7 @@ export function recordDialog(topic, record, onWritten) {
 }
 
 /**
- * @param {string} topic
+ * @param {Topic} topic
  * @param {string} label
  * @param {Field | null} field
  * @param {Decoded} [decoded]
@@ -91,19 +99,18 @@ function viewer(topic, label, field, decoded) {
   if (field === null || (field.size_bytes === 0 && !decoded)) {
     return h("section", { class: "row records-part", "aria-label": label }, title, absence(field));
   }
-  const content = decoded?.json ?? field;
-  const whole = content.text === undefined || content.truncated ? null : format.json(content.text);
-  const json = whole ?? decoded?.json?.text ?? null;
-  /** @type {Record<string, () => string>} */
+  const content = jsonOf(topic, decoded) ?? field;
+  const json = jsonView(content, content !== field);
+  /** @type {Record<string, () => Child>} */
   const views = {
-    ...(json !== null && { JSON: () => visible(json) }),
+    ...(json !== null && { JSON: () => json }),
     Text: () => visible(field.text ?? new TextDecoder().decode(bytesOf(field))),
     Hex: () => hexDump(bytesOf(field)),
   };
   const block = h("pre", { class: "records-bytes", tabindex: 0 });
   /** @param {string} name */
   function choose(name) {
-    block.textContent = views[name]();
+    fill(block, views[name]());
     block.classList.toggle("records-hex", name === "Hex");
   }
   const first = content.text === undefined ? "Hex" : Object.keys(views)[0];
@@ -113,12 +120,23 @@ function viewer(topic, label, field, decoded) {
   const extent = isCut ? badge(`Only the beginning of ${size}`, "warn") : h("span", { class: "muted" }, size);
   const copy = copyButton(content.text ?? content.base64 ?? "", content.text === undefined ? "Copy as Base64" : "Copy");
   const id = decoded?.schema_id;
-  const schema = id && link(href(["schemas"], { id, topic }), `Schema ${id}`);
+  const schema = id && link(href(["schemas"], { id, topic: topic.name }), `Schema ${id}`);
   const problem = decoded?.error && notice("warn", `This cannot be decoded: ${visible(decoded.error)}.`);
   const tools = [segmented(`${label} as`, Object.keys(views), first, choose), !isCut && copy];
   const head = [h("div", { class: "row" }, title, extent, schema), h("div", { class: "row" }, tools)];
   const bar = h("div", { class: "spread" }, head);
   return h("section", { class: "records-part", "aria-label": label }, bar, problem, block);
+}
+
+/**
+ * Returns a key or value as JSON, or null if it is none. Only whole JSON has folds.
+ * @param {Field} field
+ * @param {boolean} isDecoded
+ */
+function jsonView({ text, truncated }, isDecoded) {
+  if (text === undefined) return null;
+  if (truncated) return isDecoded || JSON_START.test(text) ? colouredJson(visible(text)) : null;
+  return foldedJson(text, visible) ?? (isDecoded ? visible(text) : null);
 }
 
 /** @param {TopicRecord} record */

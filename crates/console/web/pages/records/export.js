@@ -1,16 +1,23 @@
 // The dialog that saves records in a file.
 
 import { dialog, download, field, format, formDialog, h, notice, select, toast } from "../../kit/index.js";
-import { loadWhole, searchPages } from "./api.js";
+import { jsonOf, loadWhole, searchPages } from "./api.js";
 import { FORMATS } from "./formats.js";
 import { SearchNotes } from "./notes.js";
 
-/** @import { Search, Topic, TopicRecord } from "./api.js" */
+/** @import { Decoded, Field, Search, Topic, TopicRecord } from "./api.js" */
+/** @import { Exported } from "./formats.js" */
 
 /** The file is built in the browser's memory. */
 const EXPORT_RECORDS_MAX = 100_000;
 const EXPORT_BYTES_MAX = 128 << 20;
 const LIMITS = `at most ${format.count(EXPORT_RECORDS_MAX)} records or ${format.bytes(EXPORT_BYTES_MAX)}`;
+const CONTENTS = [
+  { value: "decoded", label: "Decoded, as on the page" },
+  { value: "stored", label: "The stored bytes" },
+];
+const FORMAT_HINT = "JSON lines keep every byte. CSV puts an apostrophe before text that looks like a formula, "
+  + "and has text with control characters in Base64.";
 
 /**
  * @param {Topic} topic
@@ -25,6 +32,9 @@ export async function exportDialog(topic, { records, kind: adjective, gaps, gaps
     ...(search ? [{ value: "all", label: "All matches of the search" }] : []),
   ]);
   const kind = select(Object.entries(FORMATS).map(([value, { label }]) => ({ value, label })));
+  const { decode, key_as: keyAs, value_as: valueAs } = topic.decoding;
+  const canDecode = [keyAs, valueAs].some((name) => (name ? name !== "stored" : decode));
+  const content = select(CONTENTS, { value: canDecode ? "decoded" : "stored" });
   const status = h("p", { class: "muted small", role: "status" });
   const closed = new AbortController();
   const signal = AbortSignal.any([closed.signal, topic.view.signal]);
@@ -44,7 +54,7 @@ export async function exportDialog(topic, { records, kind: adjective, gaps, gaps
         isCut ||= lines.length >= EXPORT_RECORDS_MAX || size >= EXPORT_BYTES_MAX;
         if (isCut) break;
         if (record.truncated) throw new Error(`The record at offset ${record.offset} has too many headers to export.`);
-        lines.push(line(topic.name, record));
+        lines.push(line(exported(topic, record, content.value === "decoded")));
         size += lines[lines.length - 1].length;
       }
       if (isCut) break;
@@ -60,10 +70,25 @@ export async function exportDialog(topic, { records, kind: adjective, gaps, gaps
   const isSaved = await formDialog(
     { title: "Export records", submit: "Export", onSubmit: save, onClose: () => closed.abort() },
     field("Records", scope, `Values are never cut. An export has ${LIMITS}.`),
-    field("Format", kind, "JSON lines keep every byte. CSV puts an apostrophe before text that looks like a formula."),
+    field("Format", kind, FORMAT_HINT),
+    canDecode && field("Content", content, "Only the stored bytes can be produced again unchanged."),
     status,
   );
   if (isSaved) reportExport(saved);
+}
+
+/**
+ * Chooses the form of a record's key and value. One that cannot be decoded keeps its bytes.
+ * @param {Topic} topic
+ * @param {TopicRecord} record
+ * @param {boolean} decodes
+ * @returns {Exported}
+ */
+function exported(topic, record, decodes) {
+  /** @type {(field: Field | null, decoded?: Decoded) => Exported["key"]} */
+  const content = (field, decoded) => (decodes ? { field, json: jsonOf(topic, decoded)?.text, decoded } : { field });
+  const [key, value] = [content(record.key, record.decoded_key), content(record.value, record.decoded_value)];
+  return { topic: topic.name, record, key, value };
 }
 
 /**

@@ -17,14 +17,23 @@ import { SearchSession, TAIL_RECORDS_MAX } from "./session.js";
 
 export const style = new URL("style.css", import.meta.url);
 
+const OFFSETS_TOPIC = "__consumer_offsets";
 const TOO_FAST = "Records arrived too fast to show them all. A filter helps.";
 
 /** @param {View} view */
 export async function render(view) {
   const name = view.path[1];
-  const topic = { view, name, subjects: await subjectsOf(view, name), decodes: false };
+  /** @type {Topic} */
+  const topic = { view, name, subjects: await subjectsOf(view, name), decoding: { isStandard: false } };
   const results = new Results(topic);
-  const form = searchForm(view, topic.subjects.length > 0, () => results.begin(form.commit()));
+  const form = searchForm(view, topic.subjects.length > 0 || name === OFFSETS_TOPIC, search);
+
+  function search() {
+    const committed = form.commit();
+    topic.decoding = committed.decoding;
+    results.begin(committed.search);
+  }
+
   const produce = async () => void ((await produceDialog(topic)) && results.showWritten());
   view.heading({
     title: topic.name,
@@ -32,7 +41,7 @@ export async function render(view) {
     actions: button("Produce record", produce, { icon: "plus", writes: true }),
   });
   view.root.append(tabs(view, topicTabs(topic.name), { current: "records" }), form.element, results.element);
-  results.begin(form.commit());
+  search();
   const place = /^(\d+):(\d+)$/.exec(view.params.get("record") ?? "");
   if (place) {
     const whole = loadWhole(topic, { partition: Number(place[1]), offset: Number(place[2]) });
@@ -51,11 +60,12 @@ class Results {
   #more = button("Load more", () => void (this.#session?.isRunning || this.#session?.run()));
   #replay = button("Replay…", () => this.#replaySelected(), { small: true, icon: "refresh", writes: true });
   #export = button("Export…", () => this.#exportShown(), { small: true, icon: "download" });
-  #list = recordList({ onOpen: (record) => this.open(record), onSelect: () => this.#showActions() });
+  #list;
 
   /** @param {Topic} topic */
   constructor(topic) {
     this.topic = topic;
+    this.#list = recordList(topic, { onOpen: (record) => this.open(record), onSelect: () => this.#showActions() });
     const state = h("div", { class: "row" }, this.#status, this.#toggle);
     const actions = h("div", { class: "row" }, this.#replay, this.#export);
     const bar = h("div", { class: "spread records-bar" }, state, actions);
@@ -68,7 +78,6 @@ class Results {
   begin(search) {
     this.#session?.stop();
     this.#list.clear();
-    this.topic.decodes = search.decode === true;
     const session = new SearchSession(this.topic, search, (records) => {
       if (session.isLive) this.#list.prepend(records, TAIL_RECORDS_MAX);
       else this.#list.append(records);

@@ -4,13 +4,14 @@ import { format, h } from "../../kit/index.js";
 import { idOf } from "./api.js";
 import { decodedPreview } from "./detail.js";
 
-/** @import { TopicRecord } from "./api.js" */
+/** @import { Topic, TopicRecord } from "./api.js" */
 
 /**
  * Rows are added and removed one by one, so that focus and selected text survive a live tail.
+ * @param {Topic} topic
  * @param {{onOpen(record: TopicRecord): void, onSelect(): void}} events
  */
-export function recordList({ onOpen, onSelect }) {
+export function recordList(topic, { onOpen, onSelect }) {
   /** @type {{record: TopicRecord, row: HTMLElement, box: HTMLInputElement}[]} */
   let entries = [];
   const body = h("tbody");
@@ -55,8 +56,8 @@ export function recordList({ onOpen, onSelect }) {
       h("td", { class: "records-partition" }, record.partition),
       h("td", { class: "records-offset" }, opener),
       h("td", { class: "records-time" }, format.instant(record.timestamp_ms)),
-      h("td", { class: "records-key" }, decodedPreview(record.key, record.decoded_key)),
-      h("td", { class: "records-value" }, decodedPreview(record.value, record.decoded_value)),
+      h("td", { class: "records-key" }, decodedPreview(topic, record.key, record.decoded_key)),
+      h("td", { class: "records-value" }, decodedPreview(topic, record.value, record.decoded_value)),
       h("td", { class: "records-size" }, format.bytes(record.size_bytes)),
     );
     row.addEventListener("click", ({ target }) => {

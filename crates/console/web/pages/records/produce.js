@@ -11,6 +11,10 @@ const JSON_TEXT = { value: "json", label: "JSON" };
 const HEX = { value: "hex", label: "Hex" };
 const BY_SCHEMA = { value: "schema", label: "JSON by schema" };
 const NULL = { value: "null", label: "Null" };
+const NOTATIONS = [
+  { value: "readable", label: "Readable: 12.34" },
+  { value: "standard", label: "Standard notation" },
+];
 
 /**
  * Returns whether a record was written.
@@ -74,8 +78,10 @@ function schemaChooser(label, { element, encoding }, topic) {
   const subject = input({ class: "mono", required: true, value: `${topic.name}-${label.toLowerCase()}` });
   const version = input({ type: "number", min: 1, max: 2 ** 31 - 1, placeholder: "The latest" });
   const message = input({ class: "mono", placeholder: "The first" });
+  const notation = select(NOTATIONS, { value: topic.decoding.isStandard ? "standard" : "readable" });
   const fields = h("div", { class: "records-schema" },
-    field("Subject", subject), field("Version", version), field("Protobuf message", message));
+    field("Subject", subject), field("Version", version), field("Protobuf message", message),
+    field("Decimals and dates", notation));
   const isChosen = () => encoding.value === BY_SCHEMA.value;
   const show = () => (isChosen() ? element.append(fields) : fields.remove());
   encoding.addEventListener("change", show);
@@ -83,7 +89,8 @@ function schemaChooser(label, { element, encoding }, topic) {
   show();
   return () => {
     const number = version.value === "" ? null : Number(version.value);
-    return isChosen() ? { subject: subject.value, version: number, message: message.value.trim() || null } : undefined;
+    const schema = { subject: subject.value, version: number, message: message.value.trim() || null };
+    return isChosen() ? { ...schema, [notation.value]: true } : undefined;
   };
 }
 

@@ -3,7 +3,7 @@
 import { button, checkbox, field, h, input, select } from "../../kit/index.js";
 
 /** @import { View } from "../../kit/index.js" */
-/** @import { Search } from "./api.js" */
+/** @import { Decoding, Search } from "./api.js" */
 
 const STARTS = [
   { value: "newest", label: "Newest first" },
@@ -13,8 +13,25 @@ const STARTS = [
   { value: "live", label: "Live tail" },
 ];
 
+/** The formats of keys and of values. The first one follows the choice "Decode by schema". */
+const FORMATS = [
+  { value: "", label: "Automatic" },
+  { value: "stored", label: "As stored" },
+  { value: "schema", label: "By schema" },
+  { value: "short", label: "Short (2 bytes)" },
+  { value: "int", label: "Integer (4 bytes)" },
+  { value: "long", label: "Long (8 bytes)" },
+  { value: "float", label: "Float (4 bytes)" },
+  { value: "double", label: "Double (8 bytes)" },
+  { value: "uuid", label: "UUID (16 bytes)" },
+  { value: "msgpack", label: "MessagePack" },
+  { value: "connect", label: "Connect's JSON" },
+  { value: "offsets", label: "Consumer offsets" },
+];
+
 const EXAMPLES = [
-  ['"timeout"', "a text anywhere in the key, the value or the headers"],
+  ["timeout", "a plain word is searched for in the key, the value and the headers"],
+  ['"is not null"', "quotes make any text a search"],
   ['key starts with "eu-"', "also =, !=, contains and ends with"],
   ["value.user.id = 7 and value.total > 99.5", "fields of JSON; combine with and, or, not and parentheses"],
   ['header source = "web"', "a header; also: header retry exists"],
@@ -39,11 +56,10 @@ export function searchForm(view, hasSchemas, onSubmit) {
   const partitions = input({ placeholder: "All", pattern: "\\s*\\d{1,9}([,\\s]+\\d{1,9})*[,\\s]*" });
   partitions.title = "Numbers with commas, such as 0, 2";
   partitions.value = params.get("partitions") ?? params.get("partition") ?? "";
-  const filter = input({ class: "mono", placeholder: '"text" or value.user.id = 7' });
+  const filter = input({ class: "mono", placeholder: "A word to find, or value.user.id = 7" });
   filter.value = params.get("filter") ?? "";
   const uncommitted = checkbox("Include aborted and open transactions", { checked: params.has("uncommitted") });
-  const decode = checkbox("Decode by schema");
-  decode.input.checked = params.has("decode") ? params.get("decode") === "1" : hasSchemas;
+  const decoding = decodingChoices(view, hasSchemas);
   const positions = [
     { name: "offset", control: offset, element: field("Offset", offset) },
     { name: "time", control: time, element: field("Time", time) },
@@ -55,7 +71,7 @@ export function searchForm(view, hasSchemas, onSubmit) {
 
   const submit = button("Search", () => {}, { kind: "primary", icon: "search" });
   submit.setAttribute("type", "submit");
-  const options = h("div", { class: "records-choices" }, decode.element, uncommitted.element);
+  const options = h("div", { class: "records-choices" }, decoding.elements, uncommitted.element);
   const element = h(
     "form",
     { class: "records-form", role: "search", "aria-label": "Records" },
@@ -82,10 +98,11 @@ export function searchForm(view, hasSchemas, onSubmit) {
   showPosition();
 
   /**
-   * Writes the form to the address, and returns its search. A live tail has the start "end".
-   * @returns {Search}
+   * Writes the form to the address, and returns its choices. A live tail has the start "end".
+   * @returns {{search: Search, decoding: Decoding}}
    */
   function commit() {
+    const { isStandard, ...formats } = decoding.commit();
     const search = {
       start: start.value === "live" ? "end" : start.value,
       offset: offset.disabled ? undefined : Number(offset.value),
@@ -93,7 +110,7 @@ export function searchForm(view, hasSchemas, onSubmit) {
       partitions: partitions.value.match(/\d+/g)?.map(Number),
       filter: filter.value.trim() === "" ? undefined : filter.value,
       isolation: uncommitted.input.checked ? "read_uncommitted" : undefined,
-      decode: decode.input.checked || undefined,
+      ...formats,
     };
     view.setParams({
       start: start.value === "newest" ? null : start.value,
@@ -103,12 +120,40 @@ export function searchForm(view, hasSchemas, onSubmit) {
       partitions: search.partitions?.join(",") ?? null,
       filter: search.filter ?? null,
       uncommitted: search.isolation ? "1" : null,
-      decode: decode.input.checked === hasSchemas ? null : Number(decode.input.checked),
     });
-    return search;
+    return { search, decoding: { ...formats, isStandard } };
   }
 
   return { element, commit };
+}
+
+/**
+ * Returns the controls that choose how keys and values are decoded and shown.
+ * @param {View} view
+ * @param {boolean} hasSchemas
+ */
+function decodingChoices(view, hasSchemas) {
+  const { params } = view;
+  const decode = checkbox("Decode by schema");
+  decode.input.checked = params.has("decode") ? params.get("decode") === "1" : hasSchemas;
+  const standard = checkbox("Standard notation", { checked: params.get("notation") === "standard" });
+  standard.element.title = "Decimals, dates and times appear as the types in which they are stored.";
+  const [key, value] = ["key_as", "value_as"].map((name) => {
+    // A format that the address names stays a choice, so that the page says that it does not exist.
+    const chosen = params.get(name) ?? "";
+    return select(FORMATS.some((known) => known.value === chosen) ? FORMATS : [...FORMATS, chosen], { value: chosen });
+  });
+
+  /** @returns {Decoding} */
+  function commit() {
+    const [decodes, isStandard] = [decode.input.checked, standard.input.checked];
+    const formats = { key_as: key.value || undefined, value_as: value.value || undefined };
+    const notation = isStandard ? "standard" : null;
+    view.setParams({ decode: decodes === hasSchemas ? null : Number(decodes), ...formats, notation });
+    return { decode: decodes || undefined, ...formats, isStandard };
+  }
+
+  return { elements: [field("Keys as", key), field("Values as", value), decode.element, standard.element], commit };
 }
 
 function filterHelp() {

@@ -2,6 +2,7 @@
 
 import { ApiError, empty, h, href, link, sentence, table } from "../../kit/index.js";
 import { visible } from "../records/bytes.js";
+import { registerButton } from "./register.js";
 import { formatBadge, renderSubject } from "./subject.js";
 
 /** @import { Column, View } from "../../kit/index.js" */
@@ -26,14 +27,16 @@ export async function render(view) {
     return;
   }
   const crumbs = [{ label: "Schemas", href: "#/schemas" }];
-  view.heading(id ? { title: `Subjects with schema ${id}`, crumbs } : { title: "Schemas" });
+  const heading = id ? { title: `Subjects with schema ${id}`, crumbs } : { title: "Schemas" };
+  view.heading(heading);
   // The table reports any other failure.
   const problem = await view.get("/schemas/subjects", { limit: 1 }).then(() => null, (error) => error);
   if (problem instanceof ApiError && problem.status === 409) {
     view.root.append(empty("The brokers serve no schemas", sentence(problem.message)));
     return;
   }
-  const text = "Serializers register schemas, and so does ailurus schema register. "
+  view.heading({ ...heading, actions: registerButton(view, "Register schema", () => ({})) });
+  const text = "Register a schema here, or let a serializer do it. "
     + "Subjects that you may not describe are not listed.";
   const subjects = table(view, {
     label: "Subjects",

@@ -1,8 +1,11 @@
 // One subject: the text of a version, or its differences from another version.
 
-import { badge, card, code, copyButton, facts, field, h, href, link, live, notice, select } from "../../kit/index.js";
+import {
+  ApiError, badge, card, code, copyButton, facts, field, foldedJson, h, href, link, live, notice, select,
+} from "../../kit/index.js";
 import { visible } from "../records/bytes.js";
 import { differenceCard } from "./difference.js";
+import { FORMATS, registerButton } from "./register.js";
 
 /** @import { View } from "../../kit/index.js" */
 /** @import { Difference } from "./difference.js" */
@@ -13,9 +16,6 @@ import { differenceCard } from "./difference.js";
  * @typedef {{version: number, id: number, format: string, text: string, problem: string | null,
  *   references: Reference[]}} Version
  */
-
-/** @type {Record<string, string>} */
-const FORMATS = { AVRO: "Avro", PROTOBUF: "Protobuf", JSON: "JSON Schema" };
 
 /** @param {string} format */
 export function formatBadge(format) {
@@ -31,8 +31,9 @@ export async function renderSubject(view, subject) {
   view.heading(heading);
   /** @type {{compatibility: string, versions: VersionState[]}} */
   const { compatibility, versions } = await view.get("/schemas/subject", { subject });
-  view.heading({ ...heading, badges: badge(`Compatibility: ${compatibility}`, "info") });
   const { shown, compared } = versionChoices(view, versions);
+  const actions = registerButton(view, "New version", () => draftOf(view, subject, shown.value));
+  view.heading({ ...heading, badges: badge(`Compatibility: ${compatibility}`, "info"), actions });
 
   /** @returns {Promise<{version: Version} | {difference: Difference, pair: number[]}>} */
   async function load() {
@@ -54,6 +55,26 @@ export async function renderSubject(view, subject) {
     return content.refresh();
   });
   view.root.append(choices, content.element);
+}
+
+/**
+ * Returns a version as the beginning of a new one. A user who may not read it begins without a text.
+ * @param {View} view
+ * @param {string} subject
+ * @param {string} version
+ */
+async function draftOf(view, subject, version) {
+  try {
+    /** @type {Version} */
+    const { format, text, references } = await view.get("/schemas/version", { subject, version });
+    // Without its mark, a subject of the default context would be looked for in the referrer's.
+    const isInContext = (/** @type {string} */ name) => name.startsWith(":.");
+    const marked = (/** @type {string} */ name) => (isInContext(subject) && !isInContext(name) ? `:.:${name}` : name);
+    return { subject, format, text, references: references.map((it) => ({ ...it, subject: marked(it.subject) })) };
+  } catch (error) {
+    if (error instanceof ApiError && (error.status === 403 || error.status === 404)) return { subject };
+    throw error;
+  }
 }
 
 /**
@@ -90,7 +111,7 @@ function versionCard(subject, { version, id, format, text, problem, references }
       references.length > 0 && ["References", references.map(referenceLine)],
     ]),
     problem && notice("warn", `The schema is shown as it is stored: ${visible(problem)}.`),
-    code(visible(text)),
+    code(foldedJson(text, visible) ?? visible(text)),
   );
 }
 

@@ -11,7 +11,7 @@ const UNLIMITED_BELOW_ZERO = ["retention.ms", "retention.bytes"];
 
 /**
  * Returns the help of a setting, with the parts between backticks as code.
- * @param {SettingHelp} setting
+ * @param {Pick<SettingHelp, "help" | "no_effect">} setting
  */
 export function helpText({ help, no_effect: noEffect }) {
   const text = noEffect && !help.includes(noEffect) ? `${help} ${noEffect}.` : help;
@@ -20,7 +20,7 @@ export function helpText({ help, no_effect: noEffect }) {
 
 /**
  * Returns a time or a size as people say it, or null if that adds nothing.
- * @param {SettingHelp} setting
+ * @param {Pick<SettingHelp, "name" | "unit">} setting
  * @param {string | null} value
  */
 export function spoken({ name, unit }, value) {

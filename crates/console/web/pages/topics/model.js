@@ -6,6 +6,7 @@ import { badge, format } from "../../kit/index.js";
  * @typedef {object} LogFigures
  * @property {number | null} records
  * @property {number | null} size_bytes
+ * @property {number | null} total_bytes
  * @property {number | null} remote_bytes
  * @property {number | null} upload_pending_ms
  * @property {number | null} records_per_second
@@ -16,7 +17,9 @@ import { badge, format } from "../../kit/index.js";
  * @typedef {object} TopicFacts
  * @property {string} name
  * @property {boolean} internal
- * @property {boolean} [mirrored] Only the page of one topic has it.
+ * @property {boolean} mirrored
+ * @property {boolean} tiered
+ * @property {boolean | null} compacted
  * @property {number} partition_count
  * @property {number} replicas
  * @property {number} leaderless
@@ -65,10 +68,12 @@ export function topicPath(name) {
  * Returns badges for whatever is unusual about a topic.
  * @param {TopicFacts} topic
  */
-export function topicBadges({ internal, mirrored, leaderless, under_replicated: lagging }) {
+export function topicBadges({ internal, mirrored, tiered, compacted, leaderless, under_replicated: lagging }) {
   return [
     internal && badge("internal"),
     mirrored && badge("mirrored, read-only", "info"),
+    tiered && badge("tiered", "info"),
+    compacted && badge("compacted"),
     leaderless > 0 && badge(`${format.count(leaderless)} without a leader`, "bad"),
     lagging > 0 && badge(`${format.count(lagging)} under-replicated`, "warn"),
   ];

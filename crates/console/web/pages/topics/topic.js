@@ -1,6 +1,6 @@
 // One topic: its partitions, its groups and its settings.
 
-import { badge, button, card, empty, figures, fill, format, h, href, link } from "../../kit/index.js";
+import { badge, brokerHref, button, card, empty, figures, fill, format, h, href, link } from "../../kit/index.js";
 import { meter, table, tabs, topicTabs } from "../../kit/index.js";
 import { groupTable } from "../groups/list.js";
 import { addPartitions, deleteTopic, trimTopic } from "./actions.js";
@@ -29,7 +29,7 @@ export async function renderTopic(view, name) {
     button("Delete", () => deleteTopic(view, name), { kind: "danger", icon: "trash", writes: true }),
   ];
   view.heading({ ...heading, badges, actions });
-  const noGroups = empty("No group reads this topic", "A group appears here once it has committed an offset.");
+  const noGroups = empty("No group reads this topic", "A group appears here once it subscribes or commits.");
   /** @type {Record<string, () => Child>} */
   const renderers = {
     overview: () => overview(view, topic, (current) => fill(badges, topicBadges(current))),
@@ -66,15 +66,17 @@ function overview(view, first, onLoad) {
 
 /** @param {Topic} topic */
 function keyFigures(topic) {
-  const { size_bytes: size, bytes_per_second: bytes, replicas } = topic;
-  const copies = replicas > 1 ? `for each of ${replicas} replicas` : "in a single replica";
+  const { total_bytes: size, bytes_per_second: bytes, replicas } = topic;
+  const onDisks = replicas > 1 ? `for each of ${replicas} replicas` : "in a single replica";
+  const copies = topic.tiered ? "on disk or in the store" : onDisks;
   const isHidden = size === null && topic.records !== null;
   const { remote_bytes: remote, upload_pending_ms: pending } = topic;
   const uploads = pending ? `records have waited for ${format.duration(pending)}` : "no upload is waiting";
   return figures([
     { label: "Records", value: format.count(topic.records), note: "offsets between start and end" },
     { label: "Size", value: format.bytes(size), note: isHidden ? "needs Describe on the cluster" : copies },
-    ...(pending === null ? [] : [{ label: "In the object store", value: format.bytes(remote), note: uploads }]),
+    pending !== null && { label: "On disk", value: format.bytes(topic.size_bytes), note: "may also be in the store" },
+    pending !== null && { label: "In the object store", value: format.bytes(remote), note: uploads },
     { label: "Incoming", value: format.rate(topic.records_per_second), note: bytes !== null && format.byteRate(bytes) },
     { label: "Partitions", value: format.count(topic.partition_count), ...health(topic) },
   ]);
@@ -96,6 +98,7 @@ function health({ leaderless, under_replicated: lagging }) {
 function columns({ name, upload_pending_ms: pending }) {
   /** @type {Column<PartitionRow>[]} */
   const tiers = [
+    { key: "local", title: "On disk", numeric: true, wide: true, cell: (row) => format.bytes(row.size_bytes) },
     { key: "remote", title: "In store", numeric: true, cell: (row) => format.bytes(row.remote_bytes) },
     { key: "pending", title: "Upload lag", numeric: true, cell: (row) => format.duration(row.upload_pending_ms) },
   ];
@@ -108,7 +111,7 @@ function columns({ name, upload_pending_ms: pending }) {
     { key: "start", title: "Start", numeric: true, wide: true, cell: (row) => format.count(row.start_offset) },
     { key: "end", title: "End", numeric: true, wide: true, cell: (row) => format.count(row.end_offset) },
     { key: "records", title: "Records", numeric: true, cell: recordsCell },
-    { key: "size", title: "Size", numeric: true, cell: (row) => format.bytes(row.size_bytes) },
+    { key: "size", title: "Size", numeric: true, cell: (row) => format.bytes(row.total_bytes) },
     ...(pending === null ? [] : tiers),
     { key: "rate", title: "Incoming", numeric: true, wide: true, cell: (row) => format.rate(row.records_per_second) },
   ];
@@ -116,12 +119,14 @@ function columns({ name, upload_pending_ms: pending }) {
 
 /** @param {Partition} partition */
 function leaderCell({ leader }) {
-  return leader === null ? badge("none", "bad") : link(href(["cores"], { broker: leader }), `Broker ${leader}`);
+  return leader === null ? badge("none", "bad") : link(brokerHref(leader, { isNode: true }), `Broker ${leader}`);
 }
 
 /** @param {Partition} partition */
 function replicasCell({ replicas, in_sync: inSync }) {
-  const replica = (/** @type {number} */ id) => (inSync.includes(id) ? badge(id) : badge(`${id} not in sync`, "warn"));
+  const replica = (/** @type {number} */ id) => {
+    return link(brokerHref(id, { isNode: true }), inSync.includes(id) ? badge(id) : badge(`${id} not in sync`, "warn"));
+  };
   return h("span", { class: "topics-replicas" }, replicas.map(replica));
 }
 

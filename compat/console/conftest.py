@@ -65,7 +65,9 @@ def nobody(cluster: Cluster) -> Api:
 def browser() -> Iterator[Browser]:
     with sync_playwright() as playwright:
         program = shutil.which("chromium-headless-shell")
-        yield playwright.chromium.launch(executable_path=program, args=["--no-proxy-server"])
+        # Browsers treat a name over plain HTTP differently from the loopback address.
+        names = "--host-resolver-rules=MAP *.example 127.0.0.1, MAP gateway 127.0.0.1"
+        yield playwright.chromium.launch(executable_path=program, args=["--no-proxy-server", names])
 
 
 @pytest.fixture

@@ -16,18 +16,19 @@ PACKAGES = [
     "requests==2.34.2",
     "schemathesis==4.32.5",
 ]
-SECONDS = 600
+SECONDS = 900
 
 
 def prepare(out: typing.TextIO) -> None:
-    """Installs the browser, the Python packages and axe-core."""
+    """Installs the browser, nginx, the Python packages and axe-core."""
     tools.need_program(out, "chromium-headless-shell", "chromium-headless-shell")
+    tools.need_program(out, "nginx", "nginx")
     tools.need_program(out, "npm", "npm")
     tools.npm(out, TESTS, MODULES)
     tools.once(out, VENV, "\n".join(PACKAGES), lambda: tools.make_light_venv(out, VENV, PACKAGES))
 
 
-@suite("console", "the console in Chromium with axe-core, and its API with Schemathesis", prepare)
+@suite("console", "the console in Chromium with axe-core, its API with Schemathesis, and HTTP behind nginx", prepare)
 def console(options: Options, out: typing.TextIO) -> None:
     """Runs the files `test_AREA.py` for the areas in `--only`, or all of them."""
     files = [TESTS / f"test_{area}.py" for area in options.only] if options.only else [TESTS]

@@ -62,6 +62,24 @@ def new_offsets(group: str, topic: str, *offsets: int) -> Any:
     return {"id": group, "offsets": [{"topic": topic, "partition": n, "offset": at} for n, at in enumerate(offsets)]}
 
 
+@pytest.mark.parametrize("kind", ["classic", "consumer", "share"])
+def test_a_topic_lists_a_group_that_has_not_committed(cluster: Cluster, api: Api, console: Console, kind: str) -> None:
+    topic, group, user = cluster.create_topic(unique("waited"), 2), unique(kind), cluster.add_user(unique("partial"))
+    cluster.allow(user, "group", group, "describe")
+    with member(cluster, topic, group, kind):
+        for broker in range(3):
+            (row,) = cluster.api("admin", broker).get("/groups", topic=topic)["groups"]
+            assert (row["id"], row["topics"], row["lag"]) == (group, [topic], 0 if kind == "share" else None)
+        assert api.get("/topics", search=topic)["topics"][0]["groups"] == 1
+        # The partitions of a share group get their start offsets one by one.
+        eventually(lambda: api.get("/groups/details", id=group)["uncommitted_count"] == (0 if kind == "share" else 2))
+        assert eventually(lambda: cluster.api(user).get("/groups")["groups"])[0]["topics"] == []
+        console.goto(f"#/topics/{topic}?tab=consumers")
+        expect(console.row(group)).to_be_visible()
+    if kind != "share":
+        eventually(lambda: api.get("/groups", topic=topic)["total"] == 0)
+
+
 def test_lag_in_records_and_seconds(cluster: Cluster, api: Api, topic: str) -> None:
     prefix = unique("lagging")
     far, done = stopped(cluster, topic, 4, 10, name=prefix), stopped(cluster, topic, 10, 10, name=prefix)

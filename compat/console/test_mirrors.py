@@ -27,6 +27,8 @@ def test_a_mirror_shows_its_lag_and_its_faults_and_can_be_paused(
     source.create_topic(taken)
     api = target.api()
     eventually(lambda: api.get("/mirrors")["mirrors"][0]["figures"]["remaining_ms"])
+    console.goto("#/topics")
+    expect(console.row(orders)).to_contain_text("mirrored, read-only")
     console.goto("#/mirrors")
     expect(console.row("old")).to_contain_text(source.bootstrap)
     console.screenshot("mirrors")

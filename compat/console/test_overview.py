@@ -53,6 +53,7 @@ def test_the_page_shows_health_charts_and_brokers(console: Console) -> None:
     page.get_by_text("5 min", exact=True).click()
     page.wait_for_url("**/#/overview?minutes=5")
     page.get_by_role("link", name="Broker 2").click()
+    page.get_by_role("link", name="Show its cores").click()
     expect(page.get_by_role("region", name="Broker 2")).to_be_visible()
 
 

@@ -25,6 +25,7 @@ SECONDS = 30
 MECHANISM = "SCRAM-SHA-256"
 #: The largest page of a list in the API.
 PAGE_MAX = 500
+SHARDS = 2
 SMALL = {
     "offsets.topic.num.partitions": "4",
     "transaction.state.log.num.partitions": "4",
@@ -52,9 +53,10 @@ class Cluster:
     """Brokers on 127.0.0.1. If `secured`, clients need SCRAM and rights, and `admin` is a super user."""
 
     def __init__(self, name: str, size: int, settings: dict[str, str], secured: bool):
+        self._nodes = SHARDS if settings.get("shard.direct") == "true" else 1
         wish = clusters.Wish(f"console-{name}", SMALL | (SECURED if secured else {}) | settings)
         program = pathlib.Path(os.environ["CONSOLE_BIN"])
-        cluster = clusters.of_ailurus(program, wish, ["127.0.0.1"] * size, 2, sys.stdout)
+        cluster = clusters.of_ailurus(program, wish, ["127.0.0.1"] * size, SHARDS, sys.stdout)
         self.members = [member for member in cluster.members.values() if isinstance(member, brokers.Ailurus)]
         self._cluster, self._name = cluster, wish.name
         self.secured, self.bootstrap = secured, cluster.bootstrap
@@ -69,7 +71,7 @@ class Cluster:
             member.start()
         for index in range(len(self.members)):
             self._wait_ready(index)
-        eventually(lambda: len(self.admin.list_topics(timeout=SECONDS).brokers) == len(self.members))
+        eventually(lambda: len(self.admin.list_topics(timeout=SECONDS).brokers) == len(self.members) * self._nodes)
 
     def close(self) -> None:
         """Ends the brokers and removes their data. Fails if one has ended by itself."""

@@ -1,7 +1,7 @@
 //! The count of what a task has used of one limit.
 
 use crate::error::{Checked, refuse};
-use crate::limits::{NAMES_BYTES_MAX, VALUES_MAX};
+use crate::limits::{NAMES_BYTES_MAX, VALUES_MAX, output_bytes_max};
 
 /// An amount that a task may use up. After one refusal, it refuses every further use.
 #[derive(Clone)]
@@ -25,6 +25,11 @@ impl InputBudget {
     /// Returns the budget for the full names and the paths of a schema.
     pub(crate) fn of_names() -> Self {
         Self::new(NAMES_BYTES_MAX, "bytes of full names and paths")
+    }
+
+    /// Returns the budget for the values that replace readable ones in a JSON text.
+    pub(crate) fn of_replacements(json: &str) -> Self {
+        Self::new(output_bytes_max(json.len()), "bytes for a value of this size")
     }
 
     pub(crate) fn spend(&mut self, amount: usize) -> Checked<()> {

@@ -60,6 +60,9 @@ pub enum ValueNotation {
     Readable,
     /// As the type in which they are stored: `"\u0004Ò"`, `20484`.
     Standard,
+    /// Either, for the input of programs. A short string such as `"12"`, which can be both, is
+    /// standard.
+    MostlyStandard,
 }
 
 impl ValueNotation {

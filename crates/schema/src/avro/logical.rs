@@ -84,28 +84,28 @@ impl LogicalBytes {
     pub(super) fn content(&self, value: &JsonTree, notation: Option<ValueNotation>) -> Checked<Vec<u8>> {
         match (notation, value, self.standard(value)) {
             (Some(ValueNotation::Standard), _, standard) | (_, JsonTree::Escaped(_), standard) => standard,
+            (Some(ValueNotation::Readable), ..) => self.readable(value),
             (_, _, Err(fault)) => self.readable(value).map_err(|own| if is_like_bytes(value) { fault } else { own }),
-            (None, JsonTree::Text(text), Ok(_)) if self.is_doubtful(text) => refuse!(
-                "\"{text}\" could be an amount, or bytes in Avro's JSON encoding: write an amount without quotes, or \
-                 say whether the values are readable or standard"
-            ),
-            (_, JsonTree::Text(text), Ok(_)) if self.is_decimal() && Decimal::parse(text).is_some() => {
-                self.readable(value)
+            (_, JsonTree::Text(text), Ok(bytes)) if is_like_readable(self.logical, text) => {
+                match (self.is_doubtful(text), notation) {
+                    (false, _) => self.readable(value),
+                    (true, Some(_)) => Ok(bytes),
+                    (true, None) => refuse!(
+                        "\"{text}\" could be a value as people write it, or bytes in Avro's JSON encoding: write an \
+                         amount without quotes, or say whether the values are readable or standard"
+                    ),
+                }
             }
-            (_, JsonTree::Text(text), Ok(_)) if self.is_decimal() && is_like_amount(text) => self.readable(value),
-            (_, _, Ok(bytes)) => Ok(self.readable(value).unwrap_or(bytes)),
+            (_, _, bytes) => bytes,
         }
     }
 
-    fn is_decimal(&self) -> bool {
-        matches!(self.logical, LogicalType::Decimal(_) | LogicalType::BigDecimal)
-    }
-
-    /// Returns whether `text` is a number that could also be the bytes of an everyday decimal.
+    /// Returns whether `text`, which looks readable, could also be the bytes of an everyday value.
     fn is_doubtful(&self, text: &str) -> bool {
-        let (LogicalType::Decimal(wanted), Some(amount)) = (self.logical, Decimal::parse(text)) else { return false };
+        let LogicalType::Decimal(wanted) = self.logical else { return self.logical == LogicalType::Uuid };
         let has_point = text.split_once('.').is_some_and(|(whole, fraction)| !whole.is_empty() && !fraction.is_empty());
-        !(has_point && (amount.scale() == wanted.scale || text.len() >= EVIDENT_AMOUNT_BYTES))
+        let has_scale = has_point && Decimal::parse(text).is_some_and(|amount| amount.scale() == wanted.scale);
+        !has_scale && (text.chars().count() < EVIDENT_AMOUNT_BYTES || text.bytes().all(|it| it.is_ascii_digit()))
     }
 
     fn standard(&self, value: &JsonTree) -> Checked<Vec<u8>> {
@@ -157,12 +157,16 @@ fn is_like_bytes(value: &JsonTree) -> bool {
     value.as_str().is_some_and(|text| !text.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()))
 }
 
-/// Returns whether `text` is an amount in a form that is not supported, such as `12,34` or `$9.99`.
-pub(super) fn is_like_amount(text: &str) -> bool {
-    let digits = text.bytes().filter(u8::is_ascii_digit).count();
-    text.len() >= EVIDENT_AMOUNT_BYTES
-        && 2 * digits > text.len()
-        && text.bytes().all(|it| it == b' ' || it.is_ascii_graphic())
+/// Returns whether people might type `text` for this type, rightly or as in `12,34` and `$5`.
+pub(super) fn is_like_readable(logical: LogicalType, text: &str) -> bool {
+    let is_typed = |it: char| it.is_ascii_graphic() || " £¥".contains(it);
+    if !matches!(logical, LogicalType::Decimal(_) | LogicalType::BigDecimal) {
+        return text.chars().all(is_typed);
+    }
+    let (length, digits) = (text.chars().count(), text.bytes().filter(u8::is_ascii_digit).count());
+    Decimal::parse(text).is_some()
+        || (digits > 0 && text.chars().all(|it| it.is_ascii_digit() || ".,- $£¥".contains(it)))
+        || (length >= EVIDENT_AMOUNT_BYTES && 2 * digits > length && text.chars().all(is_typed))
 }
 
 /// Returns the bytes of a string in Avro's JSON encoding.

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Write};
 
-use super::logical::{is_like_amount, readable};
+use super::logical::{is_like_readable, readable};
 use super::types::{AvroKind, AvroRecord, AvroType, AvroTypes};
 use crate::budget::InputBudget;
 use crate::bytes::{UnreadBytes, utf8};
@@ -200,10 +200,8 @@ impl<'a> AvroReader<'a> {
         }
         self.check_escaped(bytes)?;
         let standard = || match bytes.iter().copied().map(char::from).collect::<String>() {
-            // The escapes tell an encoder that these are not the digits of the decimal.
-            text if logical.is_some() && (Decimal::parse(&text).is_some() || is_like_amount(&text)) => {
-                JsonTree::Escaped(text)
-            }
+            // The escapes tell an encoder that these are bytes, and not the readable notation.
+            text if logical.is_some_and(|it| is_like_readable(it, &text)) => JsonTree::Escaped(text),
             text => JsonTree::Text(text),
         };
         let json = logical.filter(|_| self.is_readable()).and_then(|it| readable(it, bytes)).unwrap_or_else(standard);

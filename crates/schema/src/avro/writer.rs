@@ -179,9 +179,14 @@ impl AvroWriter<'_> {
         self.steps.spend(branches.len() / 4)?;
         let (types, start, mut first_fault) = (self.types, self.out.len(), None);
         let depth = if *value == JsonTree::Null { depth } else { deeper(depth)? };
-        for (index, value) in readings(types, branches, value) {
+        for (index, content) in readings(types, branches, value) {
             push_zigzag(&mut self.out, index as i64);
-            let Err(fault) = self.value(branches[index], value, depth) else { return Ok(()) };
+            // Only Avro's JSON encoding puts a tag around a string of bytes.
+            let (notation, is_tagged) = (self.notation, content.as_str().is_some() && value.as_str().is_none());
+            self.notation = notation.or(is_tagged.then_some(ValueNotation::MostlyStandard));
+            let written = self.value(branches[index], content, depth);
+            self.notation = notation;
+            let Err(fault) = written else { return Ok(()) };
             self.steps.spend(FAILURE_STEPS)?;
             self.check_output()?;
             self.out.truncate(start);
@@ -211,7 +216,6 @@ fn readings<'a>(types: &AvroTypes, ids: &[usize], value: &'a JsonTree) -> Vec<(u
     }
     readings
         .extend(branches().filter(|(_, branch)| is_written_as(&branch.kind, value)).map(|(index, _)| (index, value)));
-    readings.sort_by_key(|(index, _)| rounds(&types[ids[*index]].kind, value));
     let is_readable_as = |branch: &AvroType| match branch.logical {
         Some(LogicalType::Time(_)) => value.as_str().is_some(),
         Some(LogicalType::Decimal(_) | LogicalType::BigDecimal) => value.as_f64().is_some(),
@@ -219,6 +223,7 @@ fn readings<'a>(types: &AvroTypes, ids: &[usize], value: &'a JsonTree) -> Vec<(u
         _ => false,
     };
     readings.extend(branches().filter(|(_, branch)| is_readable_as(branch)).map(|(index, _)| (index, value)));
+    readings.sort_by_key(|(index, _)| rounds(&types[ids[*index]].kind, value));
     // A string such as "NaN" is a number only if no branch takes it as a string.
     if value.as_str().is_some() && float_of(value).is_some() {
         let floats = branches().filter(|(_, branch)| matches!(branch.kind, AvroKind::Float | AvroKind::Double));
@@ -231,9 +236,17 @@ fn readings<'a>(types: &AvroTypes, ids: &[usize], value: &'a JsonTree) -> Vec<(u
 fn rounds(kind: &AvroKind, number: &JsonTree) -> bool {
     let Some(double) = number.as_f64() else { return false };
     let changes_whole = |stored: f64| number.as_i64().is_some_and(|whole| stored as i128 != i128::from(whole));
+    let changes_digits = || {
+        let digits = |text: &str| Decimal::parse(text).map(|it| it.significant_digits().to_owned());
+        digits(&number.compact()) != digits(&format!("{double:e}"))
+    };
     match kind {
-        AvroKind::Float => changes_whole(f64::from(double as f32)) || (double as f32).to_string().parse() != Ok(double),
-        AvroKind::Double => changes_whole(double),
+        AvroKind::Float => {
+            changes_whole(f64::from(double as f32))
+                || (double as f32).to_string().parse() != Ok(double)
+                || rounds(&AvroKind::Double, number)
+        }
+        AvroKind::Double => changes_whole(double) || (number.as_i64().is_none() && changes_digits()),
         _ => false,
     }
 }

@@ -31,7 +31,8 @@ const JAVA_CLASSES: [(&str, &str); 27] = [
     ("InCJKUnifiedIdeographs", "\u{4e00}-\u{9fff}"),
 ];
 
-/// Java's escapes for classes, which cover only ASCII unless they list more, and for two characters.
+/// Java's escapes for classes, which cover only ASCII unless they list more, and for two
+/// characters.
 const JAVA_ESCAPES: [(char, &str); 7] = [
     ('d', "0-9"),
     ('w', "0-9a-zA-Z_"),

@@ -101,7 +101,7 @@ impl JsonSchema {
         if let Some(logical) = self.logical.as_ref().filter(|_| notation != Some(ValueNotation::Standard)) {
             let given = JsonTree::parse_data(json)?;
             let mut standard = given.clone();
-            logical.make_standard(&mut standard, notation)?;
+            logical.make_standard(&mut standard, notation, InputBudget::of_replacements(json))?;
             if standard != given {
                 payload = standard.compact();
                 return self.check(payload.as_bytes()).map(|()| payload.into_bytes());

@@ -79,12 +79,13 @@ impl<'a> StructureRules<'a> {
             return search.fail(name, "the name cannot be matched with the patterns for properties".to_owned());
         };
         let is_undeclared = |shape: &PlainShape<'_>| shape.keyed("properties", name).is_none();
-        if self.is_lenient && is_undeclared(writer) {
+        let is_open = is_undeclared(writer) && written.iter().all(|it| self.shapes.resolved(*it) == ANYTHING);
+        if self.is_lenient && is_open {
             return;
         }
         for expected in expected {
             let options: Vec<ShapeGoal> = written.iter().map(|written| reads(expected, *written)).collect();
-            if is_undeclared(writer) && written.iter().all(|written| self.shapes.resolved(*written) == ANYTHING) {
+            if is_open {
                 let reason = "the reader restricts a property for which the writer's open object allows any value";
                 search.need_any(name, &options, reason.to_owned());
             } else if is_undeclared(reader) && self.shapes.types[expected] == 0 {

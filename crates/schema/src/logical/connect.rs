@@ -7,7 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::TimeUnit::{Micros, Millis, Nanos};
 use super::{Decimal, DecimalType, LogicalType, TimeType, parse_uuid};
-use crate::error::Checked;
+use crate::budget::InputBudget;
+use crate::error::{Checked, refuse};
 use crate::format::ValueNotation;
 use crate::text::JsonTree;
 
@@ -87,17 +88,24 @@ impl LogicalPlaces {
 
     /// Rewrites `json` in the readable notation. Values that have none stay as they are.
     pub(crate) fn make_readable(&self, json: &mut JsonTree) {
-        let rewrite = |place: &LogicalPlaces, value: &JsonTree| Ok(place.own.and_then(|own| readable(own, value)));
-        self.rewrite(json, &rewrite).expect("no value is refused");
+        let mut convert = |place: &LogicalPlaces, value: &JsonTree| Ok(place.own.and_then(|own| readable(own, value)));
+        self.rewrite(json, &mut convert).expect("no value is refused");
     }
 
-    /// Rewrites `json` in the standard notation, and checks its logical types. Unless `notation`
-    /// says otherwise, a string such as `"1234"` is base64.
-    pub(crate) fn make_standard(&self, json: &mut JsonTree, notation: Option<ValueNotation>) -> Checked<()> {
-        self.rewrite(json, &move |place, value| place.standard(value, notation))
+    /// Rewrites `json` in the standard notation, and checks its logical types.
+    pub(crate) fn make_standard(
+        &self,
+        json: &mut JsonTree,
+        notation: Option<ValueNotation>,
+        mut bytes: InputBudget,
+    ) -> Checked<()> {
+        self.rewrite(json, &mut |place, value| {
+            let standard = place.standard(value, notation)?;
+            bytes.spend(standard.as_ref().map_or(0, |it| it.compact().len())).map(|()| standard)
+        })
     }
 
-    fn rewrite(&self, json: &mut JsonTree, convert: &Conversion) -> Checked<()> {
+    fn rewrite(&self, json: &mut JsonTree, convert: &mut Conversion<'_>) -> Checked<()> {
         match json {
             JsonTree::Null => {}
             _ if self.own.is_some() => *json = convert(self, json)?.unwrap_or_else(|| json.clone()),
@@ -119,7 +127,7 @@ impl LogicalPlaces {
 
     fn standard(&self, value: &JsonTree, notation: Option<ValueNotation>) -> Checked<Option<JsonTree>> {
         let base64 = |decimal: &Decimal| JsonTree::Text(STANDARD.encode(decimal.to_bytes()));
-        let is_amount = self.is_numeric || (notation.is_some() && value.as_str().and_then(Decimal::parse).is_some());
+        let is_amount = self.is_numeric || notation == Some(ValueNotation::Readable);
         Ok(match (self.own, value) {
             (Some(LogicalType::Time(time)), JsonTree::Text(text)) => Some(time.parse(text)?.into()),
             (Some(LogicalType::Time(time)), _) => {
@@ -127,6 +135,11 @@ impl LogicalPlaces {
             }
             (Some(LogicalType::Uuid), JsonTree::Text(text)) => parse_uuid(text).map(|_| None)?,
             (Some(LogicalType::Decimal(wanted)), _) => match from_base64(value).filter(|_| !is_amount) {
+                Some(_) if notation.is_none() && Decimal::of_json(value).is_ok() => refuse!(
+                    "{} could be an amount, or base64: write an amount without quotes, or say whether the values are \
+                     readable or standard",
+                    value.describe()
+                ),
                 Some(bytes) => wanted.check(&bytes).map(|()| None)?,
                 None => {
                     let decimal = Decimal::of_json(value)?.fitted(wanted)?;
@@ -144,7 +157,7 @@ impl LogicalPlaces {
 }
 
 /// Returns the replacement of a value, or `None` if it stays.
-type Conversion = dyn Fn(&LogicalPlaces, &JsonTree) -> Checked<Option<JsonTree>>;
+type Conversion<'a> = dyn FnMut(&LogicalPlaces, &JsonTree) -> Checked<Option<JsonTree>> + 'a;
 
 fn named(schema: &JsonTree, [name, parameters]: [&str; 2]) -> Option<LogicalType> {
     logical_type(schema.get(name)?.as_str()?, schema.get(parameters))

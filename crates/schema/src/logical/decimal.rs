@@ -9,6 +9,13 @@ use crate::text::JsonTree;
 /// The bytes of an integer with [`DECIMAL_DIGITS_MAX`] digits. A byte holds over 2.4 digits.
 const BYTES_MAX: usize = DECIMAL_DIGITS_MAX * 5 / 12 + 1;
 
+/// The digits that are converted in one pass over the bytes. With one byte, they fit into 64 bits.
+const PASS_DIGITS: usize = 16;
+
+/// The zeros that are written after the point. A smaller number gets an exponent, so that a large
+/// scale cannot make much text of few bytes.
+const LEADING_ZEROS_MAX: usize = 38;
+
 /// The number `digits * 10^-scale`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Decimal {
@@ -62,24 +69,27 @@ impl Decimal {
         if is_negative {
             negate(&mut magnitude);
         }
-        let mut reversed = Vec::new();
+        let (mut groups, base) = (Vec::new(), 10_u64.pow(PASS_DIGITS as u32));
         while magnitude.iter().any(|byte| *byte != 0) {
-            let remainder = magnitude.iter_mut().fold(0, |carry: u16, byte| {
-                let part = carry << 8 | u16::from(*byte);
-                *byte = (part / 10) as u8;
-                part % 10
+            let remainder = magnitude.iter_mut().fold(0, |carry: u64, byte| {
+                let part = carry << 8 | u64::from(*byte);
+                *byte = (part / base) as u8;
+                part % base
             });
-            reversed.push(char::from(b'0' + remainder as u8));
+            groups.push(format!("{remainder:0PASS_DIGITS$}"));
         }
-        Some(Decimal { is_negative, digits: reversed.into_iter().rev().collect(), scale })
+        groups.reverse();
+        Some(Decimal { is_negative, digits: groups.concat().trim_start_matches('0').to_owned(), scale })
     }
 
     /// Returns the unscaled integer in as few bytes as possible.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = vec![0; self.digits.len() / 2 + 2];
-        for digit in self.digits.bytes() {
-            bytes.iter_mut().rfold(u16::from(digit - b'0'), |carry, byte| {
-                let part = u16::from(*byte) * 10 + carry;
+        for group in self.digits.as_bytes().chunks(PASS_DIGITS) {
+            let base = 10_u64.pow(group.len() as u32);
+            let added = group.iter().fold(0, |number, digit| number * 10 + u64::from(digit - b'0'));
+            bytes.iter_mut().rfold(added, |carry, byte| {
+                let part = u64::from(*byte) * base + carry;
                 *byte = part as u8;
                 part >> 8
             });
@@ -99,6 +109,10 @@ impl Decimal {
         self.scale
     }
 
+    pub(crate) fn significant_digits(&self) -> &str {
+        self.digits.trim_end_matches('0')
+    }
+
     pub(crate) fn precision(&self) -> usize {
         self.digits.len().max(1)
     }
@@ -108,7 +122,7 @@ impl Decimal {
         let shown = || excerpt(&self.to_string());
         let added = if self.digits.is_empty() { 0 } else { i64::from(wanted.scale) - i64::from(self.scale) };
         let length = self.digits.len() as i64 + added;
-        if length < self.digits.trim_end_matches('0').len() as i64 {
+        if length < self.significant_digits().len() as i64 {
             refuse!("{} has more decimal places than the scale {} allows", shown(), wanted.scale);
         }
         let precision = wanted.precision.unwrap_or(usize::MAX).min(DECIMAL_DIGITS_MAX);
@@ -131,7 +145,7 @@ impl fmt::Display for Decimal {
         let (sign, digits) = (if self.is_negative { "-" } else { "" }, &self.digits);
         match usize::try_from(self.scale) {
             Ok(0) => write!(formatter, "{sign}{digits:0>1}"),
-            Ok(places @ ..=DECIMAL_DIGITS_MAX) => {
+            Ok(places) if places <= digits.len() + LEADING_ZEROS_MAX => {
                 let (whole, fraction) = digits.split_at(digits.len().saturating_sub(places));
                 write!(formatter, "{sign}{whole:0>1}.{fraction:0>places$}")
             }

@@ -10,6 +10,9 @@ const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 const SECOND_NANOS: i128 = 1_000_000_000;
 const DAY_NANOS: i128 = 86_400 * SECOND_NANOS;
 
+/// No type can store this second, and the library would read it as the one before.
+const LEAP_SECOND: &str = ":60";
+
 /// A fraction of a second. Its value is its number of decimal places.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimeUnit {
@@ -101,7 +104,8 @@ pub(crate) struct WrittenTime {
 impl WrittenTime {
     pub(crate) fn parse(text: &str) -> Option<WrittenTime> {
         // Without hyphens, a number in a string could pass for a date.
-        let pieces = Pieces::parse(text).ok().filter(|_| text.matches('-').count() >= 2)?;
+        let pieces =
+            Pieces::parse(text).ok().filter(|_| text.matches('-').count() >= 2 && !text.contains(LEAP_SECOND))?;
         let offset_seconds = pieces.to_numeric_offset().map(|offset| offset.seconds());
         // The name of a zone alone would need a database of zones.
         (offset_seconds.is_some() || pieces.time_zone_annotation().is_none()).then(|| WrittenTime {
@@ -130,7 +134,13 @@ impl WrittenTime {
 fn time_of_day(text: &str) -> Option<i128> {
     // The library would ignore a date or an offset.
     let is_bare = text.contains(':') && text.bytes().all(|byte| byte.is_ascii_digit() || b":.".contains(&byte));
-    Some(text.parse::<Time>().ok().filter(|_| is_bare)?.duration_since(Time::midnight()).as_nanos())
+    Some(
+        text.parse::<Time>()
+            .ok()
+            .filter(|_| is_bare && !text.contains(LEAP_SECOND))?
+            .duration_since(Time::midnight())
+            .as_nanos(),
+    )
 }
 
 /// Reads a duration such as `PT1H30M`, `90s` or `2d`. A day has 24 hours.

@@ -131,7 +131,8 @@ pub(super) fn describe_encoded(encoded: &mut DynamicMessage, list: &str, message
     }
 }
 
-/// Returns the positions of the fields whose JSON name an earlier one has, each with an unused name.
+/// Returns the positions of the fields whose JSON name an earlier one has, each with an unused
+/// name.
 fn separate_json_names(fields: &[FieldDescriptorProto]) -> Vec<(usize, String)> {
     let mut taken: BTreeSet<String> = fields.iter().map(json_name).collect();
     let mut seen = BTreeSet::new();

@@ -5,14 +5,17 @@
 
 use std::collections::BTreeMap;
 
-use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, OneofDescriptor};
+use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MapKey, MessageDescriptor, OneofDescriptor};
 
 use crate::bytes::{UnreadBytes, push_zigzag};
 use crate::error::{Checked, excerpt, refuse};
+use crate::logical::DecimalType;
 
 /// All messages of a file and of its imports. The position of a message is its id.
 pub(super) struct MessageLayouts {
     pub(super) all: Vec<MessageLayout>,
+    /// The types of the fields that declare the scale of a decimal, by their full names.
+    pub(super) decimals: BTreeMap<String, DecimalType>,
     ids: BTreeMap<String, usize>,
     file: FileDescriptor,
     /// The messages at the top level of the file.
@@ -55,7 +58,10 @@ impl MessageLayouts {
         let ids: BTreeMap<String, usize> = messages().map(|it| it.full_name().to_owned()).zip(0..).collect();
         let (all, roots) =
             (messages().map(|it| MessageLayout::new(it, &ids)), file.messages().map(|it| ids[it.full_name()]));
-        Self { all: all.collect(), roots: roots.collect(), file: file.clone(), ids }
+        let is_decimal = |it: &FieldDescriptor| it.kind().as_message().is_some_and(|it| it.name() == "Decimal");
+        let fields = messages().flat_map(|it| it.fields().filter(is_decimal).collect::<Vec<_>>());
+        let decimals = fields.filter_map(|it| Some((it.full_name().to_owned(), declared_decimal(&it)?))).collect();
+        Self { all: all.collect(), decimals, roots: roots.collect(), file: file.clone(), ids }
     }
 
     pub(super) fn named(&self, full_name: &str) -> Option<usize> {
@@ -161,4 +167,17 @@ impl FieldEncoding {
 /// Returns the oneof of a field, unless the compiler has made it for the label `optional`.
 pub(super) fn declared_oneof(field: &FieldDescriptor) -> Option<OneofDescriptor> {
     field.containing_oneof().filter(|_| !field.field_descriptor_proto().proto3_optional())
+}
+
+/// Returns the precision and the scale in a field's option `confluent.field_meta`.
+fn declared_decimal(field: &FieldDescriptor) -> Option<DecimalType> {
+    let (options, extension) = (field.options(), field.parent_pool().get_extension_by_name("confluent.field_meta")?);
+    let meta = options.extensions().find(|(known, _)| *known == extension)?.1.as_message()?;
+    let parameters = meta.get_field_by_name("params")?;
+    let parameter =
+        |name: &str| parameters.as_map()?.get(&MapKey::String(name.to_owned()))?.as_str()?.parse::<i32>().ok();
+    Some(DecimalType {
+        precision: parameter("precision").and_then(|it| it.try_into().ok()),
+        scale: parameter("scale")?,
+    })
 }

@@ -163,7 +163,8 @@ impl<'a> ProtoLinker<'a> {
         let declared = source.descriptor.dependency.clone();
         let missing = declared.iter().find(|import| !self.exports.contains_key(*import));
         let missing = missing.map(|it| format!("the import `{}` is neither a reference nor built in", excerpt(it)));
-        // Confluent's registry ignores a missing import. That is of use only if it declares options.
+        // Confluent's registry ignores a missing import. That is of use only if it declares
+        // options.
         if let Some(missing) = missing.as_ref().filter(|_| !source.has_custom_options) {
             refuse!("{missing}");
         }

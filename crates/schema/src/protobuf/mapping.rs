@@ -46,8 +46,9 @@ pub(super) fn encode(
     if any_levels(&given) > WRAPPERS_MAX {
         refuse!("the limit of {WRAPPERS_MAX} levels of `Any` is exceeded");
     }
+    let takes_readable = notation != Some(ValueNotation::Standard);
     let standard = match readable::has_logical_types(layouts) {
-        true => readable::make_standard(layouts, id, &mut given, notation != Some(ValueNotation::Standard))
+        true => readable::make_standard(layouts, id, &mut given, takes_readable, InputBudget::of_replacements(json))
             .map(|()| Some(given.compact()))?,
         false => None,
     };

@@ -105,8 +105,8 @@ impl ProtobufSchema {
     }
 }
 
-/// Returns the text that is stored. It is printed from the descriptor, unless that would lose a part
-/// of a given text.
+/// Returns the text that is stored. It is printed from the descriptor, unless that would lose a
+/// part of a given text.
 fn canonical_text(linked: &LinkedFile) -> Checked<String> {
     let printed = || printer::print(linked, DeclarationOrder::Declared);
     match &linked.text {

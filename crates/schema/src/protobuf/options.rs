@@ -16,14 +16,15 @@ const LATER_FEATURES: [(u32, &str, &[&str]); 2] = [
     (8, "default_symbol_visibility", &["EXPORT_ALL", "EXPORT_TOP_LEVEL", "LOCAL_ALL", "STRICT"]),
 ];
 
-/// Returns each option of a declaration as `name = value`. See [`ProtoNames::of_symbol`] for `scopes`.
+/// Returns each option of a declaration as `name = value`. See [`ProtoNames::of_symbol`] for
+/// `scopes`.
 pub(super) fn assignments(options: &DynamicMessage, scopes: [&str; 2], names: &ProtoNames) -> Checked<Vec<String>> {
     let assignments = entries(options, &|extension| format!("({})", names.of_symbol(extension, scopes)))?;
     Ok(assignments.into_iter().map(|(name, value)| format!("{name} = {value}")).collect())
 }
 
-/// Returns the name and the text of each value of `message`. A list repeats its name. Fields that no
-/// import declares have no name, and are left out.
+/// Returns the name and the text of each value of `message`. A list repeats its name. Fields that
+/// no import declares have no name, and are left out.
 fn entries(message: &DynamicMessage, extension_name: &dyn Fn(&str) -> String) -> Checked<Vec<(String, String)>> {
     let mut entries = Vec::new();
     let mut add = |name: String, value: &Value, kind: Kind| {

@@ -1,11 +1,14 @@
 //! Converts the messages that stand for decimals, money, dates and times between Protobuf's JSON
 //! mapping and the readable notation.
 
+use std::cell::RefCell;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use prost_reflect::{FieldDescriptor, Kind, MapKey, MessageDescriptor};
+use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
 
 use super::layout::MessageLayouts;
+use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
 use crate::logical::{Decimal, DecimalType, TimeType, TimeUnit, WrittenTime, parse_duration};
 use crate::text::JsonTree;
@@ -50,7 +53,7 @@ pub(super) fn has_logical_types(layouts: &MessageLayouts) -> bool {
 
 /// Rewrites the JSON of the message `id` in the readable notation.
 pub(super) fn make_readable(layouts: &MessageLayouts, id: usize, json: &mut JsonTree) {
-    let convert = |kind: LogicalMessage, value: &JsonTree, _: Option<&FieldDescriptor>| Ok(kind.readable(value));
+    let convert = |kind: LogicalMessage, value: &JsonTree, _: Option<DecimalType>| Ok(kind.readable(value));
     MessageWalk { layouts, convert: &convert }
         .message(&layouts.all[id].descriptor, json, None)
         .expect("nothing is refused");
@@ -63,17 +66,20 @@ pub(super) fn make_standard(
     id: usize,
     json: &mut JsonTree,
     takes_readable: bool,
+    bytes: InputBudget,
 ) -> Checked<()> {
-    let convert = |kind: LogicalMessage, value: &JsonTree, field: Option<&FieldDescriptor>| {
-        let standard = if takes_readable { kind.standard(value, field)? } else { None };
-        kind.check(standard.as_ref().unwrap_or(value), field).map(|()| standard)
+    let bytes = RefCell::new(bytes);
+    let convert = |kind: LogicalMessage, value: &JsonTree, declared: Option<DecimalType>| {
+        let standard = if takes_readable { kind.standard(value, declared)? } else { None };
+        kind.check(standard.as_ref().unwrap_or(value), declared)?;
+        bytes.borrow_mut().spend(standard.as_ref().map_or(0, |it| it.compact().len())).map(|()| standard)
     };
     MessageWalk { layouts, convert: &convert }.message(&layouts.all[id].descriptor, json, None)
 }
 
-/// Returns the replacement of the value of a field, or `None` if the value stays.
-type MessageConversion<'a> =
-    dyn Fn(LogicalMessage, &JsonTree, Option<&FieldDescriptor>) -> Checked<Option<JsonTree>> + 'a;
+/// Returns the replacement of a value, or `None` if it stays. It gets the type that the options of
+/// its field declare.
+type MessageConversion<'a> = dyn Fn(LogicalMessage, &JsonTree, Option<DecimalType>) -> Checked<Option<JsonTree>> + 'a;
 
 struct MessageWalk<'a> {
     layouts: &'a MessageLayouts,
@@ -81,15 +87,10 @@ struct MessageWalk<'a> {
 }
 
 impl MessageWalk<'_> {
-    fn message(
-        &self,
-        message: &MessageDescriptor,
-        json: &mut JsonTree,
-        field: Option<&FieldDescriptor>,
-    ) -> Checked<()> {
+    fn message(&self, message: &MessageDescriptor, json: &mut JsonTree, declared: Option<DecimalType>) -> Checked<()> {
         let has_fields = |names: &[&str]| names.iter().all(|name| message.get_field_by_name(name).is_some());
         if let Some((.., kind)) = MESSAGES.iter().find(|it| it.0 == message.full_name() && has_fields(it.1)) {
-            let converted = if *json == JsonTree::Null { None } else { (self.convert)(*kind, json, field)? };
+            let converted = if *json == JsonTree::Null { None } else { (self.convert)(*kind, json, declared)? };
             converted.into_iter().for_each(|converted| *json = converted);
             return Ok(());
         }
@@ -110,15 +111,16 @@ impl MessageWalk<'_> {
 
     fn field(&self, field: &FieldDescriptor, json: &mut JsonTree) -> Checked<()> {
         let Kind::Message(message) = field.kind() else { return Ok(()) };
+        let declared = self.layouts.decimals.get(field.full_name()).copied();
         match json {
             JsonTree::Object(members) if field.is_map() => {
                 let values = message.map_entry_value_field();
                 members.iter_mut().try_for_each(|(key, value)| self.field(&values, value).map_err(|it| it.inside(key)))
             }
             JsonTree::Array(items) if field.is_list() => items.iter_mut().enumerate().try_for_each(|(index, item)| {
-                self.message(&message, item, Some(field)).map_err(|fault| fault.at_index(index))
+                self.message(&message, item, declared).map_err(|fault| fault.at_index(index))
             }),
-            _ => self.message(&message, json, Some(field)),
+            _ => self.message(&message, json, declared),
         }
     }
 }
@@ -149,7 +151,7 @@ impl LogicalMessage {
     }
 
     /// Returns the mapping of a readable value, or `None` if `json` is not in that notation.
-    fn standard(self, json: &JsonTree, field: Option<&FieldDescriptor>) -> Checked<Option<JsonTree>> {
+    fn standard(self, json: &JsonTree, declared: Option<DecimalType>) -> Checked<Option<JsonTree>> {
         let written = |kind: TimeType| {
             let text = json.as_str().unwrap_or_default();
             WrittenTime::parse(text).filter(|it| it.is_date || kind != TimeType::Date).ok_or_else(|| {
@@ -163,7 +165,7 @@ impl LogicalMessage {
             (LogicalMessage::Money, _) => return json.get("amount").map(|amount| money(json, amount)).transpose(),
             (_, JsonTree::Object(_)) => return Ok(None),
             (LogicalMessage::ConfluentDecimal, _) => {
-                let (decimal, declared) = (Decimal::of_json(json)?, field.and_then(declared_decimal));
+                let decimal = Decimal::of_json(json)?;
                 let decimal = if let Some(declared) = declared { decimal.fitted(declared)? } else { decimal };
                 let [precision, scale] = [decimal.precision() as i64, decimal.scale().into()].map(JsonTree::from);
                 let value = JsonTree::Text(STANDARD.encode(decimal.to_bytes()));
@@ -201,7 +203,7 @@ impl LogicalMessage {
     }
 
     /// Checks a value in Protobuf's mapping. The library refuses values of the wrong JSON type.
-    fn check(self, json: &JsonTree, field: Option<&FieldDescriptor>) -> Checked<()> {
+    fn check(self, json: &JsonTree, declared: Option<DecimalType>) -> Checked<()> {
         // Each part of a date may be 0, which leaves it open. The time 24:00:00 ends a day.
         let date = |[year, month, day]: [i64; 3]| {
             (month > 0 || day == 0)
@@ -234,7 +236,7 @@ impl LogicalMessage {
                 }
                 _ => Ok(()),
             },
-            LogicalMessage::ConfluentDecimal => match confluent_decimal(json).zip(field.and_then(declared_decimal)) {
+            LogicalMessage::ConfluentDecimal => match confluent_decimal(json).zip(declared) {
                 Some((decimal, declared)) => decimal.fitted(declared).map(drop),
                 None => Ok(()),
             },
@@ -282,17 +284,4 @@ fn money(json: &JsonTree, amount: &JsonTree) -> Checked<JsonTree> {
 fn confluent_decimal(json: &JsonTree) -> Option<Decimal> {
     let [scale] = integers(json, ["scale"])?;
     Decimal::from_bytes(&STANDARD.decode(json.get("value")?.as_str()?).ok()?, scale.try_into().ok()?)
-}
-
-/// Returns the precision and the scale in a field's option `confluent.field_meta`.
-fn declared_decimal(field: &FieldDescriptor) -> Option<DecimalType> {
-    let (options, extension) = (field.options(), field.parent_pool().get_extension_by_name("confluent.field_meta")?);
-    let meta = options.extensions().find(|(known, _)| *known == extension)?.1.as_message()?;
-    let parameters = meta.get_field_by_name("params")?;
-    let parameter =
-        |name: &str| parameters.as_map()?.get(&MapKey::String(name.to_owned()))?.as_str()?.parse::<i32>().ok();
-    Some(DecimalType {
-        precision: parameter("precision").and_then(|it| it.try_into().ok()),
-        scale: parameter("scale")?,
-    })
 }

@@ -211,7 +211,8 @@ impl<'de> Deserialize<'de> for JsonTree {
     }
 }
 
-/// Builds a tree. It takes the spelling of each string and number from the scalars, if there are any.
+/// Builds a tree. It takes the spelling of each string and number from the scalars, if there are
+/// any.
 struct JsonTreeReader<'a, 't>(&'a mut JsonScalars<'t>);
 
 impl<'de> DeserializeSeed<'de> for JsonTreeReader<'_, '_> {

@@ -1,4 +1,5 @@
-//! Schemas as the tools of the Java world write them. `compat/run schemas-oracles` asks these tools.
+//! Schemas as the tools of the Java world write them. `compat/run schemas-oracles` asks these
+//! tools.
 
 use ailurus_schema::JsonStyle::Plain;
 use ailurus_schema::SchemaFormat::{Avro, Json, Protobuf};
@@ -48,14 +49,15 @@ fn only_a_valid_default_replaces_a_missing_field() {
     }
 }
 
-/// Parses a file whose text is kept, and checks that its text and its descriptor are accepted again.
+/// Parses a file whose text is kept, and checks that its text and its descriptor are accepted
+/// again.
 fn kept(text: &str, references: References<'_>) -> Schema {
     let parse = |text: &str| try_parse(Protobuf, text, references).unwrap_or_else(|error| panic!("{error}: {text}"));
     let schema = parse(text);
     assert_eq!(parse(schema.text()).text(), schema.text());
     let words = |text: &str| text.split_whitespace().collect::<String>();
     assert_eq!(words(schema.text()), words(text));
-    let described = parse(&schema.serialized().unwrap());
+    let described = parse(&schema.serialized().expect("Protobuf has descriptors"));
     assert_eq!(parse(described.text()).text(), described.text());
     assert_verdict(&described, &schema, "");
     schema
@@ -88,6 +90,7 @@ fn protobuf_that_protoc_compiles_is_accepted() {
     let set = "message Row { option message_set_wire_format = true; extensions 4 to max; }";
     stable(Protobuf, set, &[]);
     kept(&format!("{} extend Row {{ optional Row a = 1000000000; }}", set.replace("max", "2000000000")), &[]);
+    assert!(stable(Protobuf, "message Row { optional double a = 1 [default = -0]; }", &[]).text().contains("= -0"));
     let go = "import 'google/protobuf/descriptor.proto'; extend google.protobuf.FeatureSet { optional Go go = 1002; }";
     stable(Protobuf, &format!("{go} message Go {{}}"), &[]);
     stable(Protobuf, "import '../a.proto'; message M { optional A a = 1; }", &[("../a.proto", "message A {}")]);
@@ -167,6 +170,8 @@ fn the_lenient_policy_lets_open_objects_gain_properties() {
     assert_verdict(&object(added), &before, "the writer's open object");
     assert!(is_lenient(&object(added), &before) && is_lenient(&object(r#"},"additionalProperties":false"#), &before));
     assert!(!is_lenient(&object(&format!(r#"{added},"required":["note"]"#)), &before));
+    let with_integers = object(r#"},"additionalProperties":{"type":"integer"}"#);
+    assert!(!is_lenient(&object(added), &with_integers));
     let with_text = object(added);
     assert!(!is_lenient(&object(&added.replace("string", "number")), &with_text));
 }

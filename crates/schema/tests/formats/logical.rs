@@ -35,7 +35,7 @@ fn avro_has_both_notations() {
     let connect = |kind: &str, name: &str| format!(r#""type":"{kind}","connect.name":"{name}""#);
     let scaled = r#""type":"record","name":"D","connect.name":"io.debezium.data.VariableScaleDecimal",
         "fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}]"#;
-    let (upper, lower) = (r#""41424344-4546-4748-494A-4B4C4D4E4F50""#, r#""41424344-4546-4748-494a-4b4c4d4e4f50""#);
+    let (upper, lower) = (r#""41424344-4546-4748-E94A-4B4C4D4E4F50""#, r#""41424344-4546-4748-e94a-4b4c4d4e4f50""#);
     for (attributes, spellings) in [
         (PRICE.to_owned(), [r#""12.34""#, "12.34", r#""\u0004Ò""#]),
         (PRICE.to_owned(), ["2.0299e2", "202.99", r#""OK""#]),
@@ -61,7 +61,7 @@ fn avro_has_both_notations() {
             [r#""1970-01-01T00:00:01""#, r#""1970-01-01T00:00:01.000000""#, "1000000"],
         ),
         (logical("long", "timestamp-millis"), ["9223372036854775807"; 3]),
-        (fixed(16, r#""uuid""#), [upper, lower, r#""ABCDEFGHIJKLMNOP""#]),
+        (fixed(16, r#""uuid""#), [upper, lower, r#""ABCDEFGHéJKLMNOP""#]),
         (
             fixed(12, r#""duration""#),
             [
@@ -91,6 +91,12 @@ fn values_that_a_logical_type_does_not_allow_are_refused() {
         (PRICE, r#""""#, "expected a decimal"),
         (PRICE, r#""\u0001\u0000\u0000\u0000\u0000\u0000\u0000\u0000\u0000""#, "18 are allowed"),
         (PRICE, r#""12,34""#, "expected a decimal"),
+        (PRICE, r#""£9.99""#, "expected a decimal"),
+        (PRICE, r#""1,50""#, "or bytes in Avro's JSON encoding"),
+        (PRICE, r#""$5""#, "or bytes in Avro's JSON encoding"),
+        (r#""type":"fixed","name":"F","size":16,"logicalType":"uuid""#, r#""not-a-uuid-12345""#, "or bytes"),
+        (r#""type":"fixed","name":"F","size":12,"logicalType":"duration""#, r#""PT0.0000001S""#, "not a duration"),
+        (r#""type":"long","logicalType":"timestamp-millis""#, r#""2016-12-31T23:59:60Z""#, "not a time"),
         (r#""type":"int","logicalType":"date""#, r#""2026-02-30""#, "not a date"),
         (r#""type":"int","logicalType":"date""#, r#""2026-01-31T12:00""#, "not a date"),
         (r#""type":"int","logicalType":"time-millis""#, "86400000", "from 0 to 86399999"),
@@ -106,8 +112,13 @@ fn values_that_a_logical_type_does_not_allow_are_refused() {
 #[test]
 fn a_string_in_both_notations_needs_the_name_of_one() {
     let (schema, twelve) = (avro(PRICE), field(r#""12""#));
-    assert_refused(schema.encode(&twelve, None), "could be an amount, or bytes");
-    for (notation, meant) in [(ValueNotation::Readable, "12.00"), (ValueNotation::Standard, "125.94")] {
+    assert_refused(schema.encode(&twelve, None), "or bytes in Avro's JSON encoding");
+    assert_refused(schema.encode_from(&field(r#""N/A""#), None, Some(ValueNotation::Readable)), "expected a decimal");
+    for (notation, meant) in [
+        (ValueNotation::Readable, "12.00"),
+        (ValueNotation::Standard, "125.94"),
+        (ValueNotation::MostlyStandard, "125.94"),
+    ] {
         let payload = schema.encode_from(&twelve, None, Some(notation)).unwrap();
         assert_eq!(schema.decode(&payload, Readable).unwrap(), field(meant));
     }
@@ -126,11 +137,27 @@ fn unions_and_defaults_have_logical_types() {
     assert_eq!(shown, r#"{"a":0.50,"b":{"int":"1970-01-02"},"c":""}"#);
     let shown = round_trip(&schema, r#"{"a":{"bytes":"0.65"},"b":"1970-01-02"}"#, Tagged);
     assert_eq!(shown, r#"{"a":{"bytes":"A"},"b":{"string":"1970-01-02"},"c":""}"#);
+    assert!(round_trip(&schema, r#"{"a":{"bytes":"2"},"b":""}"#, Readable).starts_with(r#"{"a":0.50,"#));
+    let either = parse(Avro, &format!(r#"[{{{PRICE}}},"double"]"#));
+    assert_eq!(round_trip(&either, "9999999999999999.99", Readable), r#"{"bytes":9999999999999999.99}"#);
+    assert_eq!(round_trip(&either, "1.5", Tagged), r#"{"double":1.5}"#);
+}
+
+#[test]
+fn a_large_scale_makes_no_large_result() {
+    let decimal = r#""title":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"999"}"#;
+    let schema = parse(Json, &format!(r#"{{"items":{{"type":"string",{decimal}}}}}"#));
+    assert_eq!(schema.decode(br#"["AQ=="]"#, Readable).unwrap(), "[1e-999]");
+    assert_refused(schema.encode(r#"["1000"]"#, None), "could be an amount, or base64");
+    let ones = format!("[{}1]", "1,".repeat(5000));
+    assert_refused(schema.encode(&ones, None), "bytes for a value of this size");
+    let repeated = format!("repeated {}", CONNECT_PRICE.replace("\"4\"", "\"1000\"").replace("\"2\"", "\"999\""));
+    assert_refused(protobuf(&repeated).encode(&field(&ones), None), "bytes for a value of this size");
 }
 
 proptest! {
     #[test]
-    fn each_notation_of_a_decimal_is_read_back(bytes in "[0-9.e+-]{1,7}|[ -~]{1,7}") {
+    fn each_notation_of_a_decimal_is_read_back(bytes in "[0-9.,$e+-]{1,7}|[ -~]{1,7}") {
         let (schema, payload) = (avro(PRICE), [&[2 * bytes.len() as u8], bytes.as_bytes()].concat());
         for style in [Tagged, Plain, Readable] {
             prop_assert_eq!(&schema.encode(&schema.decode(&payload, style).unwrap(), None).unwrap(), &payload);

@@ -136,7 +136,7 @@ fn logical_types_are_written_and_read_in_both_notations() {
     post("t", json!("202.99"), json!("1970-01-02")).ok();
     post("t", json!("OK"), json!(1)).ok();
     post("t?values=readable", json!("12"), json!(1)).ok();
-    assert_eq!(post("t", json!("12"), json!(1)).error().0, 422);
+    post("t", json!("2"), json!(1)).ok();
     assert_eq!(post("t", json!(1.234), json!(1)).error().0, 422);
     assert_eq!(post("t", json!(1), json!("2026-02-30")).error().0, 422);
     assert_eq!(post("t?values=nice", json!(1), json!(1)).error().0, 400);
@@ -145,7 +145,10 @@ fn logical_types_are_written_and_read_in_both_notations() {
         let page = proxy.get(&format!("/topics/t/partitions/0/records?offset=0&format=avro{query}")).ok();
         column(page["records"].as_array().unwrap(), "value")
     };
-    let orders = |totals: [Value; 3], day: Value| json!(totals.map(|total| json!({ "total": total, "day": day })));
-    assert_eq!(read(""), orders([json!("OK"), json!("OK"), json!("\u{4}\u{b0}")], json!(1)));
-    assert_eq!(read("&values=readable"), orders([json!(202.99), json!(202.99), json!(12.0)], json!("1970-01-02")));
+    let orders = |totals: [Value; 4], day: Value| json!(totals.map(|total| json!({ "total": total, "day": day })));
+    assert_eq!(read(""), orders([json!("OK"), json!("OK"), json!("\u{4}\u{b0}"), json!("2")], json!(1)));
+    assert_eq!(
+        read("&values=readable"),
+        orders([json!(202.99), json!(202.99), json!(12.0), json!(0.5)], json!("1970-01-02"))
+    );
 }

@@ -21,8 +21,8 @@ pub(super) enum PostedEncoding {
     Binary,
     Json,
     Text,
-    /// A schema with its id, and the notation of its logical types if only one is meant.
-    Schema(i32, Schema, Option<ValueNotation>),
+    /// A schema with its id, and the notation of its logical types.
+    Schema(i32, Schema, ValueNotation),
 }
 
 impl PostedEncoding {
@@ -43,7 +43,7 @@ impl PostedEncoding {
         schema: Schema,
         named: Option<EmbeddedFormat>,
     ) -> Result<Self, RestError> {
-        let encoding = PostedEncoding::Schema(id, schema, context.notation);
+        let encoding = PostedEncoding::Schema(id, schema, context.notation.unwrap_or(ValueNotation::MostlyStandard));
         match named.is_none_or(|named| named == encoding.format()) {
             true => Ok(encoding),
             false => {
@@ -76,8 +76,10 @@ impl PostedEncoding {
             PostedEncoding::Binary => decode_base64(json, scratch)?,
             PostedEncoding::Schema(id, schema, notation) => {
                 let json = str::from_utf8(json).map_err(|error| error.to_string())?;
-                *scratch =
-                    framing::join(*id, &schema.encode_from(json, None, *notation).map_err(|error| error.to_string())?);
+                *scratch = framing::join(
+                    *id,
+                    &schema.encode_from(json, None, Some(*notation)).map_err(|error| error.to_string())?,
+                );
             }
         }
         Ok(scratch)

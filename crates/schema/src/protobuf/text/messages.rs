@@ -249,6 +249,7 @@ fn default_text(kind: Option<i32>, option: &UninterpretedOption) -> Option<Strin
     match kind.and_then(|kind| Type::try_from(kind).ok()) {
         Some(Type::String) => Some(String::from_utf8_lossy(string?).into_owned()),
         Some(Type::Bytes) => Some(quoted(string?)).map(|literal| literal[1..literal.len() - 1].to_owned()),
+        Some(Type::Float | Type::Double) if option.negative_int_value == Some(0) => Some("-0".to_owned()),
         _ => {
             let whole = option.positive_int_value.map(i128::from).or(option.negative_int_value.map(i128::from));
             let number =

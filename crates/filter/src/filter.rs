@@ -35,9 +35,9 @@ impl Filter {
         self.matches_decoded(partition, record, [None, None])
     }
 
-    /// Like [`Filter::matches`], for a record whose key or value was replaced by JSON in the standard
-    /// notation. `readable` has the JSON of each such part in the readable notation. A condition on
-    /// a logical type may use either.
+    /// Like [`Filter::matches`], for a record whose key or value was replaced by JSON in the
+    /// standard notation. `readable` has the JSON of each such part in the readable notation. A
+    /// condition on a logical type may use either.
     pub fn matches_decoded(&self, partition: i32, record: &Record, readable: [Option<&str>; 2]) -> bool {
         let (fields, readable_fields) = ([None, None], [None, None]);
         FilterEvaluation { paths: &self.paths, partition, record, readable, fields, readable_fields }

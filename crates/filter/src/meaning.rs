@@ -27,7 +27,7 @@ pub(crate) fn compare(json: &str, wanted: &str, is_logical: bool) -> Option<Orde
     by(instant)
         .or_else(|| by(time_of_day))
         .or_else(|| by(duration))
-        .or_else(|| text.eq_ignore_ascii_case(wanted).then_some(Ordering::Equal))
+        .or_else(|| (is_logical && text.eq_ignore_ascii_case(wanted)).then_some(Ordering::Equal))
 }
 
 /// Returns the time since 1970. A date is its midnight, and a time without an offset is in UTC.

@@ -38,6 +38,30 @@ fn is_among(word: &str, keywords: &[&str]) -> bool {
     keywords.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
 }
 
+/// Consumes the words up to the next `and`, `or` or `)`, unless they look like a condition. A
+/// condition with a mistake must be refused, because a search for it would just find nothing.
+fn plain_words<'a>(cursor: &mut FilterCursor<'a>) -> Option<&'a str> {
+    let (start, mut ahead, mut words) = (cursor.mark(), *cursor, Vec::new());
+    let mut end = start;
+    while let word = ahead.bare_word()
+        && !is_among(word, &["", "and", "or"])
+    {
+        words.push(word);
+        end = ahead;
+    }
+    let (first, others) = words.split_first()?;
+    let names_part =
+        is_among(first.split(['.', '[']).next()?, &PARTS) && (!others.is_empty() || !is_among(first, &PARTS));
+    let has_test = others.iter().any(|word| is_among(word, &TESTS))
+        || others.windows(2).any(|it| is_among(&it.join(" "), &TESTS))
+        || (first.contains('.') && is_among(&others.concat(), &["exists"]));
+    let has_symbol = words.iter().any(|word| word.contains(['=', '<', '>', '"']) || word.starts_with('\''));
+    (!names_part && !has_test && !has_symbol).then(|| {
+        *cursor = end;
+        start.text_until(end)
+    })
+}
+
 /// The state of parsing.
 pub(crate) struct FilterParser<'a> {
     cursor: FilterCursor<'a>,
@@ -88,6 +112,10 @@ impl<'a> FilterParser<'a> {
             return Err(start.error(format!("a filter may have at most {DEPTH_MAX} levels of parentheses and `not`")));
         }
         if self.cursor.keyword("not") {
+            // People search for `not found`, and do not mean all records without `found`.
+            if !{ self.cursor }.keyword("not") && plain_words(&mut { self.cursor }).is_some() {
+                return Err(start.error("put a text in quotes, as in \"not found\" or not \"found\"".to_owned()));
+            }
             return Ok(FilterExpression::Not(Box::new(self.term(depth + 1)?)));
         }
         if self.cursor.symbol("(") {
@@ -105,7 +133,7 @@ impl<'a> FilterParser<'a> {
         if let Some(text) = self.cursor.quoted(Backslashes::Decoded)? {
             return Ok(FilterExpression::Anywhere(finder(text.as_bytes())));
         }
-        if let Some(words) = self.plain_words() {
+        if let Some(words) = plain_words(&mut self.cursor) {
             return Ok(FilterExpression::Anywhere(finder(words.as_bytes())));
         }
         let start = self.cursor;
@@ -118,29 +146,6 @@ impl<'a> FilterParser<'a> {
             "timestamp" => self.on_coordinate(RecordCoordinate::Timestamp),
             _ => Err(start.expected("key, value, header, partition, offset, timestamp or a text in quotes")),
         }
-    }
-
-    /// Consumes the words up to the next `and`, `or` or `)`, unless they look like a condition. A
-    /// condition with a mistake must be refused, because a search for it would just find nothing.
-    fn plain_words(&mut self) -> Option<&'a str> {
-        let (start, mut ahead, mut words) = (self.cursor.mark(), self.cursor, Vec::new());
-        let mut end = start;
-        while let word = ahead.bare_word()
-            && !is_among(word, &["", "and", "or"])
-        {
-            words.push(word);
-            end = ahead;
-        }
-        let (first, others) = words.split_first()?;
-        let names_part =
-            is_among(first.split(['.', '[']).next()?, &PARTS) && (!others.is_empty() || !is_among(first, &PARTS));
-        let has_test = others.iter().any(|word| is_among(word, &TESTS))
-            || others.windows(2).any(|it| is_among(&it.join(" "), &TESTS));
-        let has_symbol = words.iter().any(|word| word.contains(['=', '<', '>', '"']) || word.starts_with('\''));
-        (!names_part && !has_test && !has_symbol).then(|| {
-            self.cursor = end;
-            start.text_until(end)
-        })
     }
 
     fn on_side(&mut self, side: RecordSide) -> Result<FilterExpression, ParseFilterError> {

@@ -50,21 +50,21 @@ fn plain_words_are_searched_in_any_spelling() {
     let value = r#"{"city":"Z\u00fcrich \ud83d\ude00","url":"a\/b","why":"key not found","doc":"{\"n\":\"\\u00e9\"}"}"#;
     let cases = r#"
         + Zürich ; - Zurich ; + "Zürich 😀" ; + value contains "Zürich" ; + value matches "Z.rich" ; + a/b ; + "u00fc"
-        + é ; + value.doc contains "é" ; + key ; - header ; + not Bern ; + (Bern or Zürich) and offset = 0
-        + Zürich 😀 ; - Zürich Bern ; + k-1 and trace.id ; - not found
+        + é ; + value.doc contains "é" ; + key ; - header ; + not "Bern" ; + (Bern or Zürich) and offset = 0
+        + Zürich 😀 ; - Zürich Bern ; + k-1 and trace.id ; + "not found"
     "#;
     check(&record(Some(b"k-1"), Some(value.as_bytes())), cases);
 }
 
 #[test]
 fn logical_types_are_compared_in_either_notation() {
-    let standard = r#"{"sum":"OK","at":1500,"day":1,"id":"ABCD","for":"90s","n":7,"s":"1970-01-02"}"#;
-    let readable = r#"{"sum":202.99,"at":"1970-01-01T00:00:01.500Z","day":"1970-01-02","id":"4a-4b","for":"90s","n":7,"s":"1970-01-02"}"#;
+    let standard = r#"{"sum":"OK","at":1500,"day":1,"id":"ABCD","for":"90s","n":7,"s":"1970-01-02","land":"CZ"}"#;
+    let readable = r#"{"sum":202.99,"at":"1970-01-01T00:00:01.500Z","day":"1970-01-02","id":"4a-4b","for":"90s","n":7,"s":"1970-01-02","land":"CZ"}"#;
     let cases = r#"
         + value.sum > 100 ; + value.sum = "202.990" ; + value.sum = "OK" ; - value.sum != "OK" ; - value.sum != 202.99
         - value.sum < 100 ; + value.at = 1500 ; + value.at = "1970-01-01 01:00:01.5+01:00" ; - value.at > "1970-01-02"
         + value.day >= "1970-01-02" ; - value.day != 1 ; + value.id = "4A-4B" ; + value.for = "1m30s" ; - value.for > "100s"
-        - value.n = "7" ; - value.s = "1970-01-02T00:00Z" ; - value.none != 1 ; + 202.99 ; + key = "k" ; + key = '"k"'
+        - value.land = "cz" ; - value.n = "7" ; - value.s = "1970-01-02T00:00Z" ; - value.none != 1 ; + 202.99 ; + key = "k" ; + key = '"k"'
     "#;
     let record = record(Some(br#""k""#), Some(standard.as_bytes()));
     for case in cases.trim().lines().flat_map(|line| line.split(" ; ")).map(str::trim) {
@@ -119,6 +119,8 @@ fn errors_name_the_position_and_what_was_expected() {
         ("key starts 'a'", 12, "expected `with`"),
         ("key = \"a", 7, "expected a closing \""),
         ("key = 'a\\d'", 9, "one of the escapes"),
+        ("not found", 1, "in quotes"),
+        ("vlaue.a exists", 1, "found `vlaue.a`"),
         ("(key exists", 12, "`)`"),
         ("value.= 1", 7, "the name of a field"),
         ("value[-1] = 1", 7, "an index from 0"),

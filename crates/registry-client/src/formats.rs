@@ -43,7 +43,8 @@ impl FieldFormat {
         matches!(self, FieldFormat::Schema)
     }
 
-    /// Converts the key (`place` 0) or the value (1), unless it is null or the format needs a schema.
+    /// Converts the key (`place` 0) or the value (1), unless it is null or the format needs a
+    /// schema.
     pub(crate) fn convert(self, record: &Record, place: usize) -> Option<Result<String, String>> {
         let bytes = [&record.key, &record.value][place].as_ref()?;
         match self {

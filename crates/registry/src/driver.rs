@@ -22,8 +22,8 @@ pub(crate) type RegistryRuntime = Runtime<RegistryState>;
 pub(crate) struct RegistryTerm {
     /// Held while a change is prepared and appended.
     pub(crate) turn: Rc<Semaphore>,
-    /// The fingerprints that differ from the GUID of their schema, by that GUID, as far as they were
-    /// computed. `None` for a schema that cannot be parsed.
+    /// The fingerprints that differ from the GUID of their schema, by that GUID, as far as they
+    /// were computed. `None` for a schema that cannot be parsed.
     pub(crate) fingerprints: RefCell<HashMap<(SchemaGuid, SchemaSpelling), Option<SchemaGuid>>>,
     /// The end of the log that the state reflects.
     end: Cell<Offset>,

@@ -334,6 +334,9 @@ fn an_import_carries_aliases_policies_and_schemas_that_cannot_be_parsed() {
     let (source, target) = (start("schemas-odd-source"), start("schemas-odd-target"));
     register(&source, "plain - --type avro", "\"long\"");
     assert_eq!(listed(&source, "schema alias", "other --set plain")["subject"], "plain");
+    for change in ["delete other --yes", "mode other --set readonly", "compatibility other --policy lenient"] {
+        says(&source, &format!("schema {change}"), "", 1, "other is an alias of subject plain");
+    }
     says(&source, "schema alias typo --set plian", "", 1, "not found");
     source.out(&words("schema compatibility plain --policy lenient"));
     source.out(&words("schema mode --set import --force"));

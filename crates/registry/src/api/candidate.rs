@@ -16,7 +16,7 @@ use crate::state::references::{Dependencies, too_many, unresolved};
 use crate::state::rules::VersionChoice;
 use crate::stored::schema::{DataContract, SchemaGuid, StoredReference, StoredSchema};
 use crate::stored::settings::RegistryMode;
-use crate::subject::{SUBJECT_BYTES_MAX, context_of, qualified};
+use crate::subject::{DEFAULT_CONTEXT, SUBJECT_BYTES_MAX, bare, context_of, qualified};
 
 /// Maximum size of a body with a schema, in bytes. Escapes make the text longer.
 const BODY_BYTES_MAX: usize = 4 * TEXT_BYTES_MAX;
@@ -137,7 +137,16 @@ fn resolve(
         if reference.name.len().max(reference.subject.len()) > SUBJECT_BYTES_MAX {
             return Err(invalid_schema(format_args!("a name in a reference has more than {SUBJECT_BYTES_MAX} bytes")));
         }
-        let target = qualified(context_of(subject), &reference.subject);
+        let mut target = qualified(context_of(subject), &reference.subject);
+        // A stored reference names the subject itself, because an alias can change.
+        if let Some(meant) = state.alias_target(&target).filter(|_| !takes_deleted) {
+            reference.subject = match context_of(&meant) {
+                context if context == context_of(subject) => bare(&meant).to_owned(),
+                "" => format!("{DEFAULT_CONTEXT}{meant}"),
+                _ => meant.clone(),
+            };
+            target = meant;
+        }
         if !session.allows(Operation::Read, &target) {
             session.note_read(&target);
             return Err(RegistryRefusal::forbidden(Operation::Read, format_args!("the subject '{target}'")));

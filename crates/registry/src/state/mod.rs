@@ -298,7 +298,8 @@ impl RegistryState {
         SubjectConfig { level, normalize: set().find_map(|config| config.normalize), others }
     }
 
-    /// Returns the subject for which a name stands, if it is an alias. A second alias is not followed.
+    /// Returns the subject for which a name stands, if it is an alias. A second alias is not
+    /// followed.
     pub(crate) fn alias_target(&self, subject: &str) -> Option<String> {
         let alias = self.own_config(subject).filter(|_| !bare(subject).is_empty())?.alias()?;
         Some(qualified(context_of(subject), alias))

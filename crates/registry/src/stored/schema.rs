@@ -102,7 +102,7 @@ fn tree_bytes(value: &Value) -> usize {
 pub(crate) enum SchemaSpelling {
     /// The text from which its GUID was computed, if that is a fingerprint.
     Stored,
-    /// Avro with its references written out. Protobuf as it is printed today: release `03f02289`
+    /// Avro with its references written out. Protobuf as this release prints it: release `03f02289`
     /// shortens some names further than `protoc` allows.
     Other,
 }

@@ -23,7 +23,8 @@ pub(super) enum TimestampUnit {
 }
 
 impl TimestampUnit {
-    /// Returns the unit in which `number` is a time from 2001 to 2286. It is `Ms` for other numbers.
+    /// Returns the unit in which `number` is a time from 2001 to 2286. It is `Ms` for other
+    /// numbers.
     fn implied_by(number: i64) -> TimestampUnit {
         match number.checked_ilog10() {
             Some(9) => TimestampUnit::S,

@@ -171,6 +171,7 @@ pub(super) fn about_file(file: &str, failure: RegistryFailure) -> CommandError {
 impl DeleteSchemaArgs {
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (registry, subject) = (self.registry.open(session)?, &self.subject);
+        super::settings::refuse_alias(&registry, subject).await?;
         let what = self.number.map_or(format!("subject {subject}"), |it| format!("version {it} of subject {subject}"));
         let chosen = self.chosen(&registry, &what).await?;
         let how = if self.permanent { " permanently" } else { "" };

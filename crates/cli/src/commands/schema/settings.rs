@@ -1,7 +1,7 @@
 //! `ailurus schema compatibility`, `alias`, `mode` and `take-over`.
 
 use ailurus_client::admin::{ConfigUpdate, Resource};
-use ailurus_registry_client::{RegistrySetting, SoftDeleted, context_of, qualified};
+use ailurus_registry_client::{Registry, RegistrySetting, SoftDeleted, context_of, qualified};
 use clap::Args;
 use serde_json::json;
 
@@ -107,6 +107,20 @@ fn one_of(names: &[&str], text: &str) -> Result<String, String> {
     found.map(|name| (*name).to_owned()).ok_or_else(|| format!("use one of {}", names.join(", ")))
 }
 
+/// Fails if `name` is an alias. A deletion would hit its subject, and a setting would have no
+/// effect.
+pub(super) async fn refuse_alias(registry: &Registry, name: &str) -> Result<(), CommandError> {
+    let subject = match registry.own(RegistrySetting::Alias, name).await {
+        // Other registries have separate rights for settings.
+        Err(failure) if failure.status() == 403 => None,
+        subject => subject?.filter(|subject| !subject.is_empty()),
+    };
+    subject.map_or(Ok(()), |subject| {
+        let refusal = CommandError::refused(format!("{name} is an alias of subject {subject}"));
+        Err(refusal.hint("name that subject, or remove the alias with `ailurus schema alias --unset`"))
+    })
+}
+
 /// A request to show a setting of the registry, after an optional change.
 struct SettingRequest {
     setting: RegistrySetting,
@@ -119,6 +133,9 @@ struct SettingRequest {
 impl CompatibilityArgs {
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let CompatibilityArgs { subject, set, policy, unset, registry } = self;
+        if let Some(subject) = subject.as_ref().filter(|_| policy.is_some()) {
+            refuse_alias(&registry.open(session)?, subject).await?;
+        }
         if let Some(policy) = policy {
             registry.open(session)?.set(RegistrySetting::Policy, subject.as_deref(), &policy, false).await?;
             tell(&format!("the policy for JSON Schema is {policy}"));
@@ -160,6 +177,9 @@ impl RegistryModeArgs {
 impl SettingRequest {
     async fn run(self, session: &Session, flags: &RegistryFlags) -> Result<(), CommandError> {
         let (registry, setting, subject) = (flags.open(session)?, self.setting, self.subject.as_deref());
+        if let Some(subject) = subject.filter(|_| self.set.is_some()) {
+            refuse_alias(&registry, subject).await?;
+        }
         let (value, is_inherited) = match (self.set, subject) {
             (Some(value), _) => {
                 registry.set(setting, subject, &value, self.is_forced).await.map(|()| (value, false))?

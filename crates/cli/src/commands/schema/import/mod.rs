@@ -64,7 +64,9 @@ impl ImportRegistryArgs {
         let (source, target, output) = (self.source.open(session)?, self.registry.open(session)?, session.output);
         let mode = target.global(RegistrySetting::Mode).await?;
         let bar = output.progress(ProgressUnit::Steps { total: None, unit: "versions read from the origin" });
-        let contents = RegistryContents::read(&source, Vec::new(), bar).await.map_err(|it| it.about("the origin"))?;
+        let contents = session.wait_for(Box::pin(RegistryContents::read(&source, Vec::new(), bar))).await;
+        let contents = contents.ok_or_else(|| session.gave_up("the import has not begun"))?;
+        let contents = contents.map_err(|it| it.about("the origin"))?;
         let import = RegistryImport { source, target, contents, output };
         let mut plan = import.plan().await?;
         let mut unparsed = std::mem::take(&mut plan.broken);
@@ -92,7 +94,7 @@ impl ImportRegistryArgs {
         }
         let action = format!("import {}, and then set the mode {mode_after}", counted(additions(&plan), "version"));
         self.consent.ask(&action, &[table(&plan)]).await?;
-        import.carry_out(&plan, &mode_after).await?;
+        import.carry_out(session, &plan, &mode_after).await?;
         let rest = import.plan().await?;
         if let Some(difference) = rest.conflicts.first().cloned().or_else(|| rest.steps.first().map(ImportStep::shown))
         {
@@ -161,7 +163,7 @@ impl RegistryImport {
 
     /// Takes the steps in the mode `IMPORT`. After a failure, this mode stays, because clients
     /// would otherwise get ids that the rest of the import needs.
-    async fn carry_out(&self, plan: &ImportPlan, mode_after: &str) -> Result<(), CommandError> {
+    async fn carry_out(&self, session: &Session, plan: &ImportPlan, mode_after: &str) -> Result<(), CommandError> {
         // In some registries, a context does not inherit the mode.
         let mut modes_of_contexts = BTreeMap::new();
         let contexts = self.contents.versions.keys().map(|(subject, _)| context_of(subject));
@@ -170,7 +172,10 @@ impl RegistryImport {
             modes_of_contexts.insert(context, mode.filter(|mode| mode != IMPORT));
         }
         self.target.set(RegistrySetting::Mode, None, IMPORT, true).await?;
-        let work = Box::pin(self.take_steps(plan, modes_of_contexts.keys().copied().collect()));
+        let steps = self.take_steps(plan, modes_of_contexts.keys().copied().collect());
+        let work = Box::pin(async {
+            session.wait_for(steps).await.unwrap_or_else(|| Err(session.gave_up("the import is incomplete")))
+        });
         let outcome = race(work, rt::interrupt_signal())
             .await
             .unwrap_or(Err(CommandError::refused("the import was interrupted")));

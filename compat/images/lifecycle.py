@@ -14,6 +14,7 @@ CASES = [
     (COMPATIBLE, "/var/lib/ailurus", ["--read-only"]),
     (COMPATIBLE, "/var/lib/kafka/data", ["--user=1000:1000"]),
     (COMPATIBLE, "/bitnami/kafka", []),
+    (MINIMAL, "/var/lib/redpanda/data", []),
     (COMPATIBLE, "/bitnami", ["--user=1001"]),
     (COMPATIBLE, "/tmp/kraft-combined-logs", ["--env=KAFKA_LOG_DIRS=/tmp/kraft-combined-logs"]),
 ]

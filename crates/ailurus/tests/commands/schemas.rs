@@ -337,6 +337,8 @@ fn an_import_carries_aliases_policies_and_schemas_that_cannot_be_parsed() {
     for change in ["delete other --yes", "mode other --set readonly", "compatibility other --policy lenient"] {
         says(&source, &format!("schema {change}"), "", 1, "other is an alias of subject plain");
     }
+    says(&source, "schema compatibility plian --set none", "", 0, "has no versions; did you mean plain?");
+    says(&source, "schema mode readonly", "", 0, "did you mean --set readonly?");
     says(&source, "schema alias typo --set plian", "", 1, "not found");
     source.out(&words("schema compatibility plain --policy lenient"));
     source.out(&words("schema mode --set import --force"));

@@ -48,6 +48,8 @@ fn a_reset_takes_a_unix_time_for_a_time_and_counts_the_records() {
     let report = broker.json(&words("group reset billing --to 7"));
     assert_eq!([&report["skipped"], &report["repeated"]], [0, 3]);
     check(&broker, "group reset biling -t orders --to end", "", 0, "creates it; did you mean `billing`?");
+    assert_eq!(broker.out(&words("consume orders -e -f %s -o :1700000000")), "0123456789");
+    check(&broker, "consume orders -g billing -o end -e --no-commit", "", 0, "--offset is ignored in 1 partition");
     check(&broker, "consume orders -g billing -o 1 -e", "", 0, "--offset is ignored in 1 partition");
     for flags in ["", "-g new"] {
         assert_eq!(broker.out(&words(&format!("consume orders -e -f %s -o {time} {flags}"))), "23456789");
@@ -83,6 +85,7 @@ fn a_change_of_retention_says_what_it_deletes() {
         ("topic alter orders --set cleanup.policy=compact --dry-run", "compaction deletes"),
         ("config alter broker all --set log.retention.ms=4h", ""),
         ("topic alter orders --delete retention.ms --dry-run", "deletes 6 of the 10 records"),
+        ("config alter broker all --delete log.retention.ms --dry-run", "may delete records"),
         ("config alter broker all --set log.retention.bytes=10 --dry-run", "of topic orders"),
     ] {
         let output = broker.run(&words(line), "");
@@ -111,7 +114,7 @@ fn other_slips_are_named() {
         ("config alter group reader --set consumer.session.timeout.ms=50s", 0, "did you mean `readers`?"),
         ("quota set --user a producer_byte_rate=10", 0, "bytes per second"),
         ("quota set --user a request_percentage=0.5", 0, "half of a CPU is 50"),
-        ("quota set --user a producer_byte_rate=1MiB/s,consumer_byte_rate=1MiB", 0, ""),
+        ("quota set --user a producer_byte_rate=1MiB/s,consumer_byte_rate=10KiB", 0, ""),
         ("acl add --allow User:a --consumer --topic t", 0, "--group gives it"),
         ("acl add --allow User:a --operation read,write --group g", 0, "Write is left out"),
         ("role add biling User:b", 0, "did you mean `billing`?"),

@@ -54,7 +54,9 @@ fn is_too_short(setting: &Setting, ms: i64) -> bool {
 
 /// Returns a remark on a rate in bytes per second.
 pub(crate) fn on_rate(name: &str, value: &str) -> Option<String> {
-    let number = value.trim().parse::<f64>().ok().filter(|number| *number > 0.0 && *number < USUAL_RATE_MIN as f64)?;
+    // Callers have already applied a unit, so whole KiB count as meant.
+    let is_doubtful = |number: &f64| *number > 0.0 && *number < USUAL_RATE_MIN as f64 && number % 1024.0 != 0.0;
+    let number = value.trim().parse::<f64>().ok().filter(is_doubtful)?;
     Some(format!("{name}={number} is in bytes per second, which lets almost nothing pass; a unit is allowed: 10MiB"))
 }
 

@@ -5,7 +5,7 @@
 //! [`units`] parses times and durations, and [`position`] places in a partition, which [`resolve`]
 //! turns into offsets. [`names`] finds the topics and groups that a name or a pattern means.
 //! [`registry`] selects a schema registry, and [`subjects`] parses the names in it.
-//! [`amounts`] doubts the unit of a plain number.
+//! [`amounts`] warns of plain numbers that were probably meant in another unit.
 
 pub(crate) mod admin_port;
 pub(crate) mod amounts;

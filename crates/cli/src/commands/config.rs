@@ -223,7 +223,9 @@ pub(crate) async fn alter(session: &Session, of: Vec<Resource>, change: &ConfigE
     warn_of_units(lookup, &split_lists(lookup, &change.set));
     let mut losers = Vec::new();
     for resource in &of {
-        warn_of_misses(session, resource, &change.delete).await;
+        // The change itself reports brokers that do not answer.
+        let misses = warn_of_misses(session, resource, &change.delete);
+        _ = ailurus_rt::timeout(retention::time_limit(&session.client), misses).await;
         losers.extend(retention::warn_of_losses(&session.client, resource, &changes).await);
     }
     if !losers.is_empty() && !dry_run {

@@ -40,6 +40,12 @@ pub(super) async fn warn_of_losses(client: &Client, resource: &Resource, changes
     if changes.is_empty() {
         return Vec::new();
     }
+    // DescribeConfigs does not show the value that a broker's own one hides.
+    if only.is_none() && changes.iter().any(|it| matches!(it, ConfigUpdate::Delete(_))) {
+        tell(
+            &"warning: the configured or default retention applies again, and may delete records; this was not checked",
+        );
+    }
     // The change itself reports a cluster that cannot be reached, and a topic that does not exist.
     let Ok(Ok(metadata)) = rt::timeout(time_limit(client), client.metadata(only, false)).await else {
         return Vec::new();
@@ -62,7 +68,7 @@ pub(super) async fn warn_of_losses(client: &Client, resource: &Resource, changes
     concerned
 }
 
-fn time_limit(client: &Client) -> Duration {
+pub(super) fn time_limit(client: &Client) -> Duration {
     PREDICTION_TIME.min(client.config().timeout)
 }
 
@@ -141,7 +147,7 @@ async fn count_losses(
         let age = show_span(ms);
         losses.extend(
             (old > 0)
-                .then(|| format!("retention deletes {old} of the {all} of topic {name}, which are older than {age}")),
+                .then(|| format!("retention deletes {old} of the {all} of topic {name}, to keep only the last {age}")),
         );
     }
     if is_smaller {

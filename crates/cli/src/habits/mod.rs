@@ -111,6 +111,7 @@ fn takes_next_word(flag: &Arg) -> bool {
 /// Returns the part of `value` for which the `V` at the end of `pattern` stands, if they match.
 fn match_value<'a>(pattern: &str, value: &'a str) -> Option<&'a str> {
     match pattern.strip_suffix('V') {
+        Some(":") => value.contains(':').then_some(value),
         Some(prefix) => value.strip_prefix(prefix),
         None => pattern.eq_ignore_ascii_case(value).then_some(""),
     }
@@ -255,7 +256,7 @@ impl<'a> HabitTranslation<'a> {
             let is_usable = |habit: &Habit| habit.ours != "--yes" || find_flag(command, "--yes").is_some();
             match flag_habits(&path).filter(is_usable).find_map(fit) {
                 Some((habit, pattern, variable)) => {
-                    self.note(habit, format!("{name} {pattern}").trim_end());
+                    self.note(habit, format!("{name} {}", pattern.trim_start_matches(':')).trim_end());
                     self.words.extend(habit.words(variable));
                     match attached {
                         None if !pattern.is_empty() => _ = rest.pop_front(),

@@ -165,8 +165,8 @@ impl Consume {
     /// Reads plain numbers as times if they are Unix times, and no offsets of the partitions.
     async fn as_meant(&self, session: &Session, range: Range, now: i64) -> Result<Range, CommandError> {
         let is_time = |position| matches!(position, Position::Offset(number) if as_unix_time(number, now).is_some());
-        // A large number after an offset is rather meant as no limit.
-        if !(is_time(range.from) || range.from == Position::Earliest && range.until.is_some_and(is_time)) {
+        // A large end is rather meant as no limit, unless the start is a time.
+        if !is_time(range.from) {
             return Ok(range);
         }
         let bounds = bounds(&session.client, &self.chosen_partitions(session).await?, self.isolation.level()).await?;
@@ -368,7 +368,7 @@ fn tell_start(position: Position, bounds: &Bounds, from: &Offsets, committed: &O
     let (kept, new): (Offsets, Offsets) =
         from.clone().into_iter().partition(|(place, _)| committed.contains_key(place));
     tell_replaced(position, bounds, &new);
-    if !kept.is_empty() && !matches!(position, Position::Earliest | Position::Latest | Position::Committed) {
+    if !kept.is_empty() && !matches!(position, Position::Earliest | Position::Committed) {
         let partitions = counted(kept.len() as i64, "partition");
         tell(&format!(
             "warning: --offset is ignored in {partitions} with a committed offset; `ailurus group reset` moves that"

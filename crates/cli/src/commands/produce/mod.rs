@@ -466,7 +466,7 @@ impl Produce {
             if haul.end? {
                 if let Some(delimiter) = self.key_delimiter.as_ref().filter(|_| without_key > 0) {
                     let lines = counted(without_key, "line");
-                    tell(&format!("warning: {lines} without the delimiter `{delimiter}` became records without a key"));
+                    tell(&format!("warning: the key is null for {lines} without the delimiter `{delimiter}`"));
                 }
                 return Ok(());
             }

@@ -5,6 +5,7 @@ use ailurus_registry_client::{Registry, RegistrySetting, SoftDeleted, context_of
 use clap::Args;
 use serde_json::json;
 
+use crate::args::names::nearest;
 use crate::args::registry::RegistryFlags;
 use crate::args::subjects::parse_subject;
 use crate::output::consent::Consent;
@@ -121,6 +122,20 @@ pub(super) async fn refuse_alias(registry: &Registry, name: &str) -> Result<(), 
     })
 }
 
+/// Warns of a subject without versions. It may have settings, but its name is often a slip.
+async fn warn_of_unknown(registry: &Registry, subject: &str) {
+    let Ok(known) = registry.subjects(context_of(subject), SoftDeleted::Hidden).await else { return };
+    if subject == context_of(subject) || known.iter().any(|name| name == subject) {
+        return;
+    }
+    let of_topic = known.iter().find(|name| name.strip_suffix("-value") == Some(subject)).map(String::as_str);
+    let tip = match of_topic.or_else(|| nearest(subject, known.iter().map(String::as_str))) {
+        _ if one_of(&LEVELS, subject).or(one_of(&MODES, subject)).is_ok() => format!("; did you mean --set {subject}?"),
+        near => near.map_or(String::new(), |near| format!("; did you mean {near}?")),
+    };
+    tell(&format!("note: subject {subject} has no versions{tip}"));
+}
+
 /// A request to show a setting of the registry, after an optional change.
 struct SettingRequest {
     setting: RegistrySetting,
@@ -177,8 +192,11 @@ impl RegistryModeArgs {
 impl SettingRequest {
     async fn run(self, session: &Session, flags: &RegistryFlags) -> Result<(), CommandError> {
         let (registry, setting, subject) = (flags.open(session)?, self.setting, self.subject.as_deref());
-        if let Some(subject) = subject.filter(|_| self.set.is_some()) {
-            refuse_alias(&registry, subject).await?;
+        if let Some(subject) = subject {
+            if self.set.is_some() {
+                refuse_alias(&registry, subject).await?;
+            }
+            warn_of_unknown(&registry, subject).await;
         }
         let (value, is_inherited) = match (self.set, subject) {
             (Some(value), _) => {

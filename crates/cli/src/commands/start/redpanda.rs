@@ -172,7 +172,8 @@ impl RedpandaStart {
     }
 
     fn set_property(&mut self, pair: &str) -> Result<(), StartError> {
-        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+        // The value may be a secret, so it must not count as a part of the name after a slip.
+        let (name, value) = pair.split_once(['=', ':', ' ']).map_or((pair, ""), |(name, value)| (name, value.trim()));
         let property = name.strip_prefix("redpanda.").unwrap_or(name);
         let protects = ["sasl", "tls", "auth", "superusers"].iter().any(|part| property.contains(part));
         if let Some((_, setting)) = PROPERTIES.iter().find(|(theirs, _)| *theirs == property) {

@@ -3,7 +3,8 @@
 //! At a full port, a new connection waits for a place, and later ones wait in the kernel's queue.
 //! A burst of complete requests is therefore answered in its order. So that slow clients cannot
 //! block others, a connection is dismissed once it has kept the server waiting for [`PATIENCE`].
-//! If the queue is stuck, [`STUCK_PATIENCE`] applies, and also to requests in progress.
+//! If the queue is long or stuck, [`STUCK_PATIENCE`] applies. Requests in progress are dismissed
+//! only if it is stuck.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,11 +20,11 @@ use tokio::time::{Instant, timeout};
 use crate::place::{ConnectionActivity, ConnectionPlace};
 
 /// The time that a client has for its next step at a full port. The queue is stuck if no connection
-/// ends by itself for this long.
+/// ends after a request for this long.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// The same time while the queue is stuck. With 32 places, 640 connections leave it in a second.
+/// The same time in a long or stuck queue. With 32 places, 640 connections leave it in a second.
 const STUCK_PATIENCE: Duration = Duration::from_millis(50);
-/// The queue is also stuck if it has not been empty for this long.
+/// The queue is long if it has not been empty for this time.
 const QUEUE_TIME_MAX: Duration = Duration::from_secs(5);
 /// The pause between two searches for a connection that must make room.
 const SEARCH_PAUSE: Duration = Duration::from_millis(10);
@@ -68,8 +69,27 @@ pub(crate) struct HttpConnections {
 #[derive(Clone, Copy)]
 struct QueueProgress {
     began_at: Instant,
-    /// The latest time at which a connection has ended by itself, or else `began_at`.
+    /// The latest time at which a connection has ended after a request, or else `began_at`.
     moved_at: Instant,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum QueueState {
+    Moving,
+    Long,
+    Stuck,
+}
+
+impl QueueProgress {
+    fn state(self, now: Instant) -> QueueState {
+        if now - self.moved_at >= PATIENCE {
+            QueueState::Stuck
+        } else if now - self.began_at >= QUEUE_TIME_MAX {
+            QueueState::Long
+        } else {
+            QueueState::Moving
+        }
+    }
 }
 
 impl HttpConnections {
@@ -110,9 +130,8 @@ impl HttpConnections {
             }
             self.is_place_wanted.store(true, Ordering::Relaxed);
             let queue = *self.queue.get_or_insert(QueueProgress { began_at: now, moved_at: now });
-            let is_stuck = now - queue.moved_at >= PATIENCE || now - queue.began_at >= QUEUE_TIME_MAX;
             let open: Vec<_> = self.open.iter().map(|(address, place, _)| (*address, place.activity())).collect();
-            match to_dismiss(&open, is_stuck, now) {
+            match to_dismiss(&open, queue.state(now), now) {
                 Some(index) => self.open.remove(index).1.dismiss(),
                 None => drop(timeout(SEARCH_PAUSE, self.tasks.join_next()).await),
             }
@@ -122,9 +141,9 @@ impl HttpConnections {
 
     fn forget_ended(&mut self, now: Instant) {
         while self.tasks.try_join_next().is_some() {}
-        let count = self.open.len();
-        self.open.retain(|(.., task)| !task.is_finished());
-        if let Some(queue) = self.queue.as_mut().filter(|_| self.open.len() < count) {
+        let ended = self.open.extract_if(.., |(.., task)| task.is_finished());
+        let answered = ended.filter(|(_, place, _)| place.activity().has_request).count();
+        if let Some(queue) = self.queue.as_mut().filter(|_| answered > 0) {
             queue.moved_at = now;
         }
     }
@@ -144,17 +163,18 @@ impl HttpConnections {
 
 /// Returns the index of the connection that must make room, if its time is up. It is the oldest of
 /// the address that has the most. Busy ones are spared unless they hold most of a stuck port.
-fn to_dismiss(open: &[(IpAddr, ConnectionActivity)], is_stuck: bool, now: Instant) -> Option<usize> {
-    let spares_busy = !is_stuck || 2 * open.iter().filter(|(_, it)| it.is_busy).count() <= open.len();
+fn to_dismiss(open: &[(IpAddr, ConnectionActivity)], queue: QueueState, now: Instant) -> Option<usize> {
+    let spares_busy = queue != QueueState::Stuck || 2 * open.iter().filter(|(_, it)| it.is_busy).count() <= open.len();
     let candidates = || open.iter().enumerate().filter(|(_, (_, it))| !(spares_busy && it.is_busy));
     let mut counts = BTreeMap::<IpAddr, usize>::new();
     candidates().for_each(|(_, (address, _))| *counts.entry(*address).or_default() += 1);
     let (index, (_, chosen)) = candidates().rev().max_by_key(|(_, (address, it))| (counts[address], now - it.since))?;
-    (now - chosen.since >= if is_stuck { STUCK_PATIENCE } else { PATIENCE }).then_some(index)
+    (now - chosen.since >= if queue == QueueState::Moving { PATIENCE } else { STUCK_PATIENCE }).then_some(index)
 }
 
 #[cfg(test)]
 mod tests {
+    use super::QueueState::{Long, Moving, Stuck};
     use super::*;
 
     #[test]
@@ -169,31 +189,34 @@ mod tests {
     }
 
     /// Each connection has the last byte of its address, whether it is busy, and its age in ms.
-    fn dismissed(connections: &[(u8, bool, u64)], is_stuck: bool) -> Option<usize> {
+    fn dismissed(connections: &[(u8, bool, u64)], queue: QueueState) -> Option<usize> {
         let now = Instant::now() + Duration::from_secs(60);
         let open = connections.iter().map(|&(last, is_busy, age_ms)| {
-            (IpAddr::from([10, 0, 0, last]), ConnectionActivity { is_busy, since: now - Duration::from_millis(age_ms) })
+            (
+                IpAddr::from([10, 0, 0, last]),
+                ConnectionActivity { is_busy, since: now - Duration::from_millis(age_ms), has_request: is_busy },
+            )
         });
-        to_dismiss(&open.collect::<Vec<_>>(), is_stuck, now)
+        to_dismiss(&open.collect::<Vec<_>>(), queue, now)
     }
 
     #[test]
     fn the_address_with_the_most_connections_loses_its_oldest() {
-        assert_eq!(dismissed(&[1, 2, 3, 2].map(|last| (last, false, 1000)), false), Some(1));
-        assert_eq!(dismissed(&[1, 2, 3].map(|last| (last, false, 1000)), false), Some(0));
-        assert_eq!(dismissed(&[(1, false, 1000), (1, false, 2000)], false), Some(1));
+        assert_eq!(dismissed(&[1, 2, 3, 2].map(|last| (last, false, 1000)), Moving), Some(1));
+        assert_eq!(dismissed(&[1, 2, 3].map(|last| (last, false, 1000)), Moving), Some(0));
+        assert_eq!(dismissed(&[(1, false, 1000), (1, false, 2000)], Moving), Some(1));
     }
 
     #[test]
     fn a_client_has_less_time_while_the_queue_is_stuck() {
-        assert_eq!([false, true].map(|is_stuck| dismissed(&[(1, false, 999)], is_stuck)), [None, Some(0)]);
-        assert_eq!(dismissed(&[(1, false, 49)], true), None);
+        assert_eq!([Moving, Long, Stuck].map(|queue| dismissed(&[(1, false, 999)], queue)), [None, Some(0), Some(0)]);
+        assert_eq!(dismissed(&[(1, false, 49)], Stuck), None);
     }
 
     #[test]
     fn a_request_in_progress_is_dismissed_only_if_such_requests_block_the_port() {
         let (busy, new) = ((1, true, 9000), (1, false, 0));
-        assert_eq!([false, true].map(|is_stuck| dismissed(&[busy, busy, new], is_stuck)), [None, Some(0)]);
-        assert_eq!(dismissed(&[busy, new], true), None);
+        assert_eq!([Moving, Long, Stuck].map(|queue| dismissed(&[busy, busy, new], queue)), [None, None, Some(0)]);
+        assert_eq!(dismissed(&[busy, new], Stuck), None);
     }
 }

@@ -22,10 +22,15 @@ pub fn outer_url(headers: &HeaderMap, has_tls: bool) -> String {
 
 /// Returns the host that a client has used, with its port unless a proxy names the usual one.
 pub(crate) fn outer_host(headers: &HeaderMap, has_tls: bool) -> Option<String> {
-    let forwarded = forwarded_host(headers);
-    let named_port = forwarded.as_ref().and_then(Authority::port_u16);
-    let host = forwarded.or_else(|| authority(first(headers, "host")?))?;
-    Some(match named_port.or_else(|| first(headers, "x-forwarded-port")?.parse().ok()) {
+    let (forwarded, own) = (forwarded_host(headers), first(headers, "host").and_then(authority));
+    // A proxy that keeps `Host` may not know the port that the client has used.
+    let is_kept = |own: &Authority| forwarded.as_ref().is_none_or(|it| it.port().is_none() && it.host() == own.host());
+    let Some(host) = forwarded.clone().filter(|_| !own.as_ref().is_some_and(is_kept)) else {
+        return own.as_ref().map(Authority::to_string);
+    };
+    // If TLS ends further out, the proxy names the port of plain HTTP.
+    let other_port = || first(headers, "x-forwarded-port")?.parse().ok().filter(|port| !(has_tls && *port == 80));
+    Some(match host.port_u16().or_else(other_port) {
         None => host.to_string(),
         Some(port) if port == if has_tls { 443 } else { 80 } => host.host().to_owned(),
         Some(port) => format!("{}:{port}", host.host()),
@@ -33,12 +38,12 @@ pub(crate) fn outer_host(headers: &HeaderMap, has_tls: bool) -> Option<String> {
 }
 
 /// Returns the host that a proxy names as the client's.
-pub(crate) fn forwarded_host(headers: &HeaderMap) -> Option<Authority> {
+fn forwarded_host(headers: &HeaderMap) -> Option<Authority> {
     [parameter(headers, "host"), first(headers, "x-forwarded-host")].into_iter().flatten().find_map(authority)
 }
 
 fn forwarded_tls(headers: &HeaderMap) -> Option<bool> {
-    let scheme = parameter(headers, "proto").or_else(|| first(headers, "x-forwarded-proto"))?;
+    let scheme = first(headers, "x-forwarded-proto").or_else(|| parameter(headers, "proto"))?;
     Some(scheme.eq_ignore_ascii_case("https"))
 }
 
@@ -66,7 +71,9 @@ mod tests {
     const URLS: &str = r#"
         http://inner:8082
         https://inner:8082     | x-forwarded-proto: HTTPS, http
-        http://inner:81        | x-forwarded-port: 81
+        http://inner:8082      | x-forwarded-port: 80
+        http://inner:8082      | x-forwarded-host: inner
+        https://a.b            | x-forwarded-host: a.b | x-forwarded-port: 80 | x-forwarded-proto: https | forwarded: proto=http
         https://a.b            | forwarded: for="[::1]:7";Host=a.b;proto=https, host=c;proto=http
         http://[::1]:81        | forwarded: host="[::1]:81" | x-forwarded-host: c
         http://c               | forwarded: for=10.0.0.9 | x-forwarded-host: c, d

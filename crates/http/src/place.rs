@@ -17,6 +17,8 @@ pub(crate) struct ConnectionActivity {
     pub(crate) is_busy: bool,
     /// The beginning of this phase.
     pub(crate) since: Instant,
+    /// Whether the client has sent a request.
+    pub(crate) has_request: bool,
 }
 
 /// The place of one connection. Clones refer to the same place.
@@ -30,7 +32,8 @@ pub struct ConnectionPlace {
 
 impl ConnectionPlace {
     pub(crate) fn new(is_wanted: Arc<AtomicBool>) -> Self {
-        let activity = watch::Sender::new(ConnectionActivity { is_busy: false, since: Instant::now() });
+        let activity =
+            watch::Sender::new(ConnectionActivity { is_busy: false, since: Instant::now(), has_request: false });
         ConnectionPlace { activity, is_dismissed: watch::Sender::new(false), is_wanted }
     }
 
@@ -81,6 +84,6 @@ impl ConnectionPlace {
     }
 
     fn begin_phase(&self, is_busy: bool) {
-        self.activity.send_replace(ConnectionActivity { is_busy, since: Instant::now() });
+        self.activity.send_replace(ConnectionActivity { is_busy, since: Instant::now(), has_request: true });
     }
 }

@@ -11,7 +11,6 @@
 //! | loopback with a proxy's header | local | remote | irrelevant |
 //! | no credentials: `Host` is checked | with `loopback` | always | on the loopback address |
 //! | with `Host`: `Origin` over plain HTTP | ignored | checked | checked |
-//! | with `Host`: a proxy's outer host | ignored | checked | ignored |
 //! | `Host` that is not ASCII | checked as text | counts as missing | foreign |
 //!
 //! The gate sees no secrets of the cluster. [`crate::ShardCalls::verify`] checks what it returns.
@@ -29,7 +28,6 @@ use hyper::header::{AUTHORIZATION, HOST};
 
 use self::browsers::{host_of_origin, is_browser, is_local, is_same_origin, may_be_rebound, without_port};
 use crate::connections::HttpPeer;
-use crate::forwarded::forwarded_host;
 
 /// The headers by which a proxy shows that the connection's address is not the user's.
 const PROXY_HEADERS: [&str; 3] = ["forwarded", "x-forwarded-for", "x-real-ip"];
@@ -52,8 +50,6 @@ pub struct HttpGate {
     host_check: HostCheck,
     /// The names that pass the check of `Host` although they are not local.
     allowed_hosts: Vec<String>,
-    /// Whether the check of `Host` also covers the host that a reverse proxy names.
-    checks_forwarded_host: bool,
     /// The origin at which a reverse proxy offers the server.
     own_origin: Option<String>,
     non_ascii_host: NonAsciiHost,
@@ -155,7 +151,6 @@ impl HttpGate {
             remote_headers: &[],
             host_check: if anonymous == Anonymous::All { HostCheck::Never } else { HostCheck::Always },
             allowed_hosts: Vec::new(),
-            checks_forwarded_host: false,
             own_origin: None,
             non_ascii_host: NonAsciiHost::Text,
         }
@@ -180,7 +175,6 @@ impl HttpGate {
             remote_headers: &PROXY_HEADERS,
             host_check: HostCheck::Always,
             allowed_hosts,
-            checks_forwarded_host: true,
             own_origin: None,
             non_ascii_host: NonAsciiHost::Missing,
         }
@@ -199,7 +193,6 @@ impl HttpGate {
             remote_headers: &[],
             host_check: if is_loopback(listener) { HostCheck::Always } else { HostCheck::LocalBrowsers },
             allowed_hosts: Vec::new(),
-            checks_forwarded_host: false,
             own_origin: None,
             non_ascii_host: NonAsciiHost::Foreign,
         }
@@ -257,22 +250,14 @@ impl HttpGate {
             Anonymous::None => Err(HttpRefusal::AnonymousOff),
             Anonymous::Loopback if !is_near => Err(HttpRefusal::Remote),
             _ if checks_host && !self.knows_host(headers) => Err(HttpRefusal::ForeignHost),
-            _ if checks_host && !self.serves_other_sites && may_be_rebound(headers) => self.check_outer_hosts(headers),
+            _ if checks_host && !self.serves_other_sites && !self.knows_page(headers) => Err(HttpRefusal::ForeignPage),
             _ => Ok(()),
         }
     }
 
-    /// Checks the names by which a browser has reached a reverse proxy that replaces `Host`.
-    fn check_outer_hosts(&self, headers: &HeaderMap) -> Result<(), HttpRefusal> {
-        let forwarded = forwarded_host(headers).filter(|_| self.checks_forwarded_host);
-        if forwarded.is_some_and(|host| !self.is_known(host.as_str())) {
-            return Err(HttpRefusal::ForeignHost);
-        }
-        if host_of_origin(headers).is_none_or(|host| self.is_known(host)) {
-            Ok(())
-        } else {
-            Err(HttpRefusal::ForeignPage)
-        }
+    /// Checks the name by which a browser has reached a reverse proxy that replaces `Host`.
+    fn knows_page(&self, headers: &HeaderMap) -> bool {
+        !may_be_rebound(headers) || host_of_origin(headers).is_none_or(|host| self.is_known(host))
     }
 
     fn is_known(&self, host: &str) -> bool {

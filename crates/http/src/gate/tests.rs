@@ -63,8 +63,8 @@ const ANSWERS: &str = "
     host=b:1 origin=http://a.b x-requested-with=ailurus-console authorization=Bearer+t | token token token
     host=b:1 origin=http://p:2 x-forwarded-host=p x-forwarded-port=2      | anonymous anonymous   anonymous
     host=b:1 origin=http://p:3 x-forwarded-host=p:2                       | anonymous OtherSite   OtherSite
-    host=b:1 origin=http://a.b x-forwarded-host=a.b                       | anonymous ForeignHost ForeignPage
-    host=b:1 x-forwarded-host=a.b user-agent=Mozilla/5.0                  | anonymous ForeignHost anonymous
+    host=b:1 origin=http://a.b x-forwarded-host=a.b                       | anonymous ForeignPage ForeignPage
+    host=b:1 x-forwarded-host=a.b user-agent=Mozilla/5.0                  | anonymous anonymous   anonymous
     host=b:1 x-forwarded-host=a.b                                         | anonymous anonymous   anonymous
     host=a.b x-forwarded-host=localhost                                   | ForeignHost ForeignHost ForeignHost
     host=a.b url=https://a.b/events                                       | ForeignHost ForeignHost anonymous

@@ -178,7 +178,7 @@ function contents(map, params) {
   const replicas = format.plural(matching, "replica");
   const hidden = shards.reduce((sum, shard) => sum + shard.replica_count, 0) - matching;
   const kinds = isFiltered ? "other" : params.has("internal") ? "restricted" : "internal or restricted";
-  const rest = hidden > 0 ? `, without ${format.count(hidden)} of ${kinds} topics` : "";
+  const rest = hidden > 0 ? `, without ${format.plural(hidden, "replica")} of ${kinds} topics` : "";
   if (named === matching) return `Showing ${replicas}${rest}. Select one to learn why it is there.`;
   return `Showing ${format.count(named)} of ${replicas}${rest}: the moving and the busiest. Filter to see others.`;
 }

@@ -138,8 +138,12 @@ fn invalid_requests_about_partitions_have_an_error_for_each_entry() {
 
         let partitions = vec![ReassignablePartition { partition_index: 0, replicas: Some(vec![]) }];
         let topics = vec![ReassignableTopic { name: "t".into(), partitions }];
-        let request =
-            AlterPartitionReassignmentsRequest { topics, allow_replication_factor_change: false, timeout_ms: 1000 };
+        let request = AlterPartitionReassignmentsRequest {
+            topics,
+            allow_replication_factor_change: false,
+            timeout_ms: 1000,
+            ..Default::default()
+        };
         assert_eq!(
             broker.call(1, &request).await.responses[0].partitions[0].error_code,
             ErrorCode::InvalidReplicaAssignment

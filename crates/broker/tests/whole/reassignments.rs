@@ -88,6 +88,19 @@ fn pinned_replicas_share_a_shard_until_they_are_released() {
 }
 
 #[test]
+fn brokers_choose_the_shards_for_our_own_client() {
+    on_three(DIRECT, async |_| {
+        assert_eq!(try_create(1, "t", &[&[1000][..]; 4]).await, OK);
+        rt::sleep(NEWS).await;
+        let request =
+            AlterPartitionReassignmentsRequest { brokers_choose_shards: true, ..reassignment(&[Some(&[2000][..]); 4]) };
+        call(2, 0, &request).await;
+        let leaders = async || call(3, 12, &metadata(&["t"])).await.topics.remove(0).partitions;
+        until("the shards are even", async || leaders().await.iter().map(|it| it.leader_id).sum::<i32>() == 8002).await;
+    });
+}
+
+#[test]
 fn a_relocation_that_has_not_begun_can_be_cancelled() {
     on_shards_with(2, DIRECT, async |broker| {
         broker.create("t", 1, &[]).await;

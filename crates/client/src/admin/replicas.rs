@@ -16,13 +16,15 @@ use crate::{Client, ClientError, Target};
 
 impl Client {
     /// Sets the replicas of a partition. The first one is the preferred leader. `None` cancels
-    /// the move that is under way.
+    /// the move that is under way. With `shard.direct`, a broker chooses the shard of a new
+    /// replica.
     pub async fn reassign(&self, topic: &str, partition: i32, replicas: Option<&[i32]>) -> Result<(), ClientError> {
         let partitions =
             vec![ReassignablePartition { partition_index: partition, replicas: replicas.map(<[i32]>::to_vec) }];
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: self.config().timeout_ms(),
             topics: vec![ReassignableTopic { name: topic.into(), partitions }],
+            brokers_choose_shards: true,
             ..Default::default()
         };
         let what = || format!("{topic} partition {partition}");

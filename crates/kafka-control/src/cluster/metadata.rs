@@ -8,7 +8,7 @@ use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal, bound_partitions, check_name};
 use ailurus_cluster::metadata::state::{PartitionState, Topic};
 use ailurus_cluster::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
-use ailurus_model::{PartitionId, TopicIdPartition};
+use ailurus_model::{PartitionId, ShardId, TopicIdPartition};
 use ailurus_security::acl::{CLUSTER_NAME, Operation, ResourceType};
 use ailurus_wire::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use ailurus_wire::describe_topic_partitions::{
@@ -430,7 +430,8 @@ pub(crate) async fn describe_cluster(
 /// several replicas of a partition on one broker.
 fn failure_domain(request: &RequestContext, node: &Node) -> Option<Str> {
     let (brokers, has_peers) = (request.brokers(), request.cluster().state().nodes().len() > 1);
-    let needs_rack =
-        || has_peers && brokers.is_alive(node.broker) && brokers.shard_behind(node.broker, node.id).is_some();
+    // The tool refuses a cluster in which only some nodes have a rack.
+    let is_direct = |broker| brokers.shard_behind(broker, brokers.node_on(broker, ShardId(0))).is_some();
+    let needs_rack = || has_peers && brokers.is_alive(node.broker) && request.cluster().state().nodes().any(is_direct);
     node.rack.clone().or_else(|| needs_rack().then(|| format!("broker-{}", node.broker).into()))
 }

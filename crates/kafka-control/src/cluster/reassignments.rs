@@ -153,12 +153,12 @@ pub(crate) async fn alter_partition_reassignments(
     if let Err(denial) = request.check_cluster(Operation::Alter) {
         return denied_reassignments(body, denial);
     }
-    let change_factor = body.allow_replication_factor_change;
+    let (change_factor, is_loose) = (body.allow_replication_factor_change, body.brokers_choose_shards);
     let loads = report::loads(request.cluster()).await;
     let (mut responses, mut orders) = (Vec::new(), Vec::new());
     for topic in body.topics {
         let partition = |partition: &ReassignablePartition| {
-            let checked = reassign(request.shard(), &loads, &topic.name, partition, change_factor);
+            let checked = reassign(request.shard(), &loads, &topic.name, partition, change_factor, is_loose);
             reassigned(partition.partition_index, checked.map(|order| orders.push(order)).err())
         };
         let partitions = topic.partitions.iter().map(partition).collect();
@@ -210,13 +210,15 @@ fn reassigned(partition_index: i32, refusal: Option<(ErrorCode, Option<String>)>
     ReassignablePartitionResponse { partition_index, error_code, error_message: text.map(Into::into) }
 }
 
-/// Returns the order for one partition of the request.
+/// Returns the order for one partition of the request. If it `is_loose`, it pins only the replicas
+/// that change their shard within a broker.
 fn reassign(
     shard: &KafkaShard,
     loads: &Loads,
     topic: &str,
     partition: &ReassignablePartition,
     change_factor: bool,
+    is_loose: bool,
 ) -> Result<Order, (ErrorCode, Option<String>)> {
     let cluster = shard.cluster();
     let target = match partitions::find(cluster, topic, partition.partition_index) {
@@ -242,13 +244,19 @@ fn reassign(
     for (&node, &broker) in replicas.iter().zip(&brokers) {
         let Some(chosen) = shard.brokers().shard_behind(broker, node) else { continue };
         let present = placed.replica_on(broker).map(|_| shard.brokers().node_of(broker, target));
+        let is_spare = loads.get(&broker).is_some_and(|it| chosen.0 >= it.broker.active_shards);
+        // Metadata shows an offline replica on the first node, and tools send that id back.
+        let is_offline = present.is_some() && cluster.status(target).and_then(|it| it.shard_on(broker)).is_none();
         if present.is_some_and(|present| present != node) {
             state.format_level().allows(FormatLevel::THIRD, "a move to another shard of a broker").map_err(invalid)?;
-        }
-        if state.format_level() >= FormatLevel::THIRD {
-            if present != Some(node) && loads.get(&broker).is_some_and(|it| chosen.0 >= it.broker.active_shards) {
+            if is_spare {
                 return Err(invalid(format!("node {node} is a spare shard of broker {broker}, and takes no replicas")));
             }
+            shards.insert(broker, chosen);
+        } else if is_loose || is_offline || is_spare {
+            let earlier = state.pinned_shards().get(&target).and_then(|pinned| pinned.get(&broker));
+            shards.extend(earlier.filter(|_| present.is_some()).map(|earlier| (broker, *earlier)));
+        } else if state.format_level() >= FormatLevel::THIRD {
             shards.insert(broker, chosen);
         }
     }
@@ -296,7 +304,9 @@ fn relocations(shard: &KafkaShard, id: TopicIdPartition) -> Vec<PendingRelocatio
     let (cluster, brokers, state) = (shard.cluster(), shard.brokers(), shard.cluster().state());
     let pending = |(&broker, &to): (&NodeId, &ShardId)| {
         let from = cluster.status(id)?.shard_on(broker)?;
-        let is_active = state.plan().shards.get(&broker).is_none_or(|active| to.0 < *active);
+        // The plan has these numbers only in a cluster.
+        let active = state.plan().shards.get(&broker).copied();
+        let is_active = active.or((broker == cluster.node()).then(rt::active_shards)).is_none_or(|it| to.0 < it);
         let is_node = brokers.shard_behind(broker, brokers.node_on(broker, to)) == Some(to);
         (from != to && is_active && is_node).then_some(PendingRelocation { broker, from, to })
     };

@@ -29,11 +29,19 @@ pub struct AlterPartitionReassignmentsRequest {
     pub allow_replication_factor_change: bool,
     /// One entry per topic.
     pub topics: Vec<ReassignableTopic>,
+    /// Only in Ailurus: with `shard.direct`, a node stands for its broker, unless that has the
+    /// replica on another node.
+    pub brokers_choose_shards: bool,
 }
 
 impl Default for AlterPartitionReassignmentsRequest {
     fn default() -> Self {
-        Self { timeout_ms: 60000, allow_replication_factor_change: true, topics: Vec::new() }
+        Self {
+            timeout_ms: 60000,
+            allow_replication_factor_change: true,
+            topics: Vec::new(),
+            brokers_choose_shards: false,
+        }
     }
 }
 
@@ -45,7 +53,13 @@ impl AlterPartitionReassignmentsRequest {
             m.allow_replication_factor_change = r.bool()?;
         }
         m.topics = r.array(2, |r| ReassignableTopic::read_fields(r, version))?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                10000 => m.brokers_choose_shards = r.bool()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -57,7 +71,13 @@ impl AlterPartitionReassignmentsRequest {
             w.not_in_version("AlterPartitionReassignmentsRequest.allow_replication_factor_change", version);
         }
         w.array(&self.topics, |w, x| x.write_fields(w, version));
-        w.tags(0);
+        let tag10000 = self.brokers_choose_shards;
+        w.tags(u32::from(tag10000));
+        if tag10000 {
+            w.tag(10000, |w| {
+                w.bool(self.brokers_choose_shards);
+            });
+        }
     }
 }
 

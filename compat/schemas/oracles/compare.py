@@ -15,10 +15,18 @@ import zipfile
 
 from driver import brokers, cluster, tools
 from driver.options import Options
-from google.protobuf import descriptor_pb2, descriptor_pool
-from grpc_tools import protoc
+from google.protobuf import descriptor_pb2, descriptor_pool  # type: ignore[import-untyped]
+from grpc_tools import protoc  # type: ignore[import-not-found]
 
-from .samples import JSON_VALUES, AvroSamples, Dice, Json, ProtoSamples, Sample, json_sample
+from .samples import (
+    JSON_VALUES,
+    AvroSamples,
+    Dice,
+    Json,
+    ProtoSamples,
+    Sample,
+    json_sample,
+)
 
 JARS, CLASSES = tools.CACHE / "schema-oracles", tools.CACHE / "schema-oracles-classes"
 INCLUDED = pathlib.Path(str(importlib.resources.files("grpc_tools") / "_proto"))
@@ -179,7 +187,7 @@ def compare(site: Site, count: int, seed: int) -> None:
 
 
 def main(options: Options) -> None:
-    site = Site(*(f"127.0.0.1:{brokers.free_port()}" for _ in range(2)))
+    site = Site(f"127.0.0.1:{brokers.free_port()}", f"127.0.0.1:{brokers.free_port()}")
     settings = options.settings | {"registry.listener": site.registry, "registry.memory.bytes": str(256 << 20), "proxy.listener": site.proxy}
     with brokers.started(brokers.Ailurus(options.bin, cluster.Wish("schemas-oracles", settings), options.shards, sys.stdout)):
         compare(site, SAMPLES_FULL if options.full else SAMPLES, 1 if options.seed is None else options.seed)

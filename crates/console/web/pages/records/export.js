@@ -16,8 +16,8 @@ const CONTENTS = [
   { value: "decoded", label: "Decoded, as on the page" },
   { value: "stored", label: "The stored bytes" },
 ];
-const FORMAT_HINT = "JSON lines of the stored bytes are exact. CSV puts an apostrophe before text that looks like a formula, "
-  + "and has text with control characters in Base64.";
+const FORMAT_HINT = "JSON lines of the stored bytes are exact. CSV puts an apostrophe before text that looks "
+  + "like a formula, and has text with control characters in Base64.";
 
 /**
  * @param {Topic} topic

@@ -8,9 +8,12 @@ pub fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs")
 }
 
-/// Writes all generated pages below `folder`.
+/// Writes all generated pages below `folder`, and the chart's list of settings beside it.
 pub fn write(folder: &Path) -> Result<(), String> {
-    let pages = [("reference/settings.md", ailurus_settings::reference::page())];
+    let pages = [
+        ("reference/settings.md", ailurus_settings::reference::page()),
+        ("../packaging/helm/ailurus/files/settings.yaml", ailurus_settings::reference::names()),
+    ];
     for (name, page) in pages {
         let path = folder.join(name);
         let failed = |error: std::io::Error| format!("{}: {error}", path.display());

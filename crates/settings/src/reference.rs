@@ -1,4 +1,4 @@
-//! Generates the reference page of all settings from their rows.
+//! Generates the reference page of all settings, and the list of their names, from their rows.
 
 use std::fmt::Write;
 
@@ -6,6 +6,7 @@ use crate::Profile;
 use crate::registry::{broker_settings, group_settings, subscription_settings, topic_settings};
 use crate::schema::setting;
 use crate::schema::setting::{Scope, Setting};
+use crate::startup::unknown_names::WITHOUT_EFFECT;
 use crate::table::topic::TOPIC;
 
 const HEAD: &str = "\
@@ -123,4 +124,12 @@ impl std::fmt::Display for ReferenceRow {
         let example = if example.is_empty() { String::new() } else { format!(" Example: `{example}`.") };
         write!(f, "| `{name}`{live} | {kind}{unit} | {default} | {valid} | {doc}{example} |")
     }
+}
+
+/// Returns the names that a configuration file may have, as YAML for the Helm chart.
+pub fn names() -> String {
+    let line = |name: &str| format!("  - {name}\n");
+    let settings: String = broker_settings().map(|row| line(row.name)).collect();
+    let prefixes: String = WITHOUT_EFFECT.iter().map(|prefix| line(prefix)).collect();
+    format!("# Written by `cargo xtask docs` from crates/settings.\nsettings:\n{settings}ignoredPrefixes:\n{prefixes}")
 }

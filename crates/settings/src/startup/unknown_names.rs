@@ -6,7 +6,7 @@ use crate::registry::{self, TYPO_BYTES_MAX, nearest};
 use crate::resources::overrides::{self, fold, is_overridable};
 
 /// Prefixes of Kafka's settings that have no equivalent here, and that are safe to ignore.
-const WITHOUT_EFFECT: &[&str] = &[
+pub(crate) const WITHOUT_EFFECT: &[&str] = &[
     "add.partitions.to.txn.",
     "alter.log.dirs.",
     "auto.include.jmx.reporter",

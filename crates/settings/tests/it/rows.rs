@@ -85,11 +85,13 @@ fn the_config_structs_accept_every_default() {
 }
 
 #[test]
-fn the_reference_page_is_up_to_date() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/settings.md");
-    #[allow(clippy::disallowed_methods, reason = "a test: the repository is its input")]
-    let page = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(page == reference::page(), "docs/reference/settings.md is stale: run `cargo xtask docs`");
+fn the_generated_files_are_up_to_date() {
+    let chart = "packaging/helm/ailurus/files/settings.yaml";
+    for (path, expected) in [("docs/reference/settings.md", reference::page()), (chart, reference::names())] {
+        #[allow(clippy::disallowed_methods, reason = "a test: the repository is its input")]
+        let text = std::fs::read_to_string(format!("{}/../../{path}", env!("CARGO_MANIFEST_DIR"))).unwrap_or_default();
+        assert!(text == expected, "{path} is stale: run `cargo xtask docs`");
+    }
 }
 
 fn any_row() -> impl Strategy<Value = &'static Setting> {

@@ -24,13 +24,14 @@ from .control_plane import (
     scratch,
     until,
 )
-from .examples import ACCEPTED, ADMIN, AWKWARD, ISSUER, REFUSED
+from .examples import ACCEPTED, ADMIN, APART, AWKWARD, ISSUER, REFUSED, ROLE
 from .pod_inputs import expand
 from .suites import KUBERNETES
 
 REPOSITORY = CHART.parents[2]
 #: The oldest version of Kubernetes that kubernetes-validate and the chart both know.
 VALIDATED_VERSION = min(it for it in kubernetes_validate.utils.all_versions() if it >= "1.28")
+RATIO = "log.cleaner.min.cleanable.ratio"
 CUSTOM_KINDS = {
     "Certificate": "cert-manager.io",
     "ServiceMonitor": "monitoring.coreos.com",
@@ -70,16 +71,17 @@ def check_rendered(plane: ControlPlane, release: str) -> None:
 def check_texts(plane: ControlPlane) -> None:
     """Values arrive unchanged, whatever characters they have."""
     values = ACCEPTED["everything"]
-    config = values["config"] | {"broker.rack": AWKWARD + "\x7f", "log.retention.ms": -1, "ratio": 0.5}
+    config = values["config"] | {"broker.rack": AWKWARD + "\x7f", "log.retention.ms": -1, RATIO: 0.5}
     objects = render(plane, "everything", values | {"config": config, "racks": {"enabled": False}})
     template = of_kind(objects, "StatefulSet")[0]["spec"]["template"]
     settings = tomllib.loads(template["metadata"]["annotations"]["ailurus/config"])
     assert settings["broker.rack"] == AWKWARD + "\x7f"
-    numbers = [repr(settings[name]) for name in ("log.retention.bytes", "log.retention.ms", "ratio")]
+    numbers = [repr(settings[name]) for name in ("log.retention.bytes", "log.retention.ms", RATIO)]
     assert numbers == ["107374182400", "-1", "0.5"], numbers
     assert settings["super.users"] == ["User:admin", "User:CN=ops,O=Example"]
     assert AWKWARD in [base64.b64decode(text).decode() for text in of_kind(objects, "Secret")[0]["data"].values()]
-    assert of_kind(objects, "Service")[-1]["metadata"]["annotations"] == {"note": "2" + AWKWARD}
+    (last,) = (one for one in objects if one["metadata"]["name"].endswith("-external-2"))
+    assert last["metadata"]["annotations"] == {"note": "2" + AWKWARD}
     (job,) = (one for one in of_kind(objects, "Job") if one["metadata"]["name"].endswith("-users"))
     commands = job["spec"]["template"]["spec"]["initContainers"]
     assert expand(commands[-1]["args"][-1], {"POD_NAME": "expanded"}) == f"--group={AWKWARD}"
@@ -101,6 +103,52 @@ def check_addresses(plane: ControlPlane) -> None:
     longest = max(ACCEPTED, key=len)
     certificate = of_kind(render(plane, longest, ACCEPTED[longest]), "Certificate")[0]["spec"]
     assert certificate["ipAddresses"] == ["fd00::1", "10.0.0.1"] and "a.example" in certificate["dnsNames"]
+
+
+def check_http(plane: ControlPlane) -> None:
+    """Services, the network policy and Ingresses lead to the ports that the brokers open."""
+    objects = render(plane, "ailurus", ACCEPTED["ailurus"] | {"networkPolicy": {}})
+    assert [port["port"] for port in of_kind(objects, "Service")[0]["spec"]["ports"]] == [9092, 9644, 18081]
+    assert {"ports": [{"port": 9092}, {"port": 18081}]} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
+    objects = render(plane, "a", ACCEPTED["everything"])
+    services = {one["metadata"]["name"]: one["spec"] for one in of_kind(objects, "Service")}
+    routes = {}
+    for rule in (one["spec"]["rules"][0] for one in of_kind(objects, "Ingress")):
+        for path in rule["http"]["paths"]:
+            backend = path["backend"]["service"]
+            (port,) = (it for it in services[backend["name"]]["ports"] if it["port"] == backend["port"]["number"])
+            routes[rule["host"] + path["path"]] = port["targetPort"], port["appProtocol"]
+    console = dict.fromkeys(["c.example.com/console", "c.example.com/api"], ("admin", "https"))
+    assert routes == console | {"schemas.example.com/": ("registry", "https")}, routes
+    assert services["a-ailurus-console"]["selector"]["statefulset.kubernetes.io/pod-name"] == "a-ailurus-1"
+    controller = {"ports": [{"port": 8081}, {"port": 9644}], "from": [{"ipBlock": {"cidr": "10.0.0.0/8"}}]}
+    assert controller in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
+
+
+def check_placement(plane: ControlPlane) -> None:
+    """The account and the affinity of the values reach the pods."""
+    objects = render(plane, "a", ACCEPTED["everything"])
+    assert of_kind(objects, "ServiceAccount")[0]["metadata"]["annotations"] == ROLE
+    apart = of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["affinity"]["podAntiAffinity"]
+    given, own = apart["requiredDuringSchedulingIgnoredDuringExecution"]
+    assert given == APART and own["labelSelector"]["matchLabels"]["ailurus/cluster"] == "a-ailurus"
+    objects = render(plane, "a", {"serviceAccount": {"existing": "mine"}, "racks": {"enabled": True}})
+    assert not of_kind(objects, "ServiceAccount")
+    assert of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["serviceAccountName"] == "mine"
+    assert of_kind(objects, "ClusterRoleBinding")[0]["subjects"][0]["name"] == "mine"
+
+
+def check_reused_values(plane: ControlPlane) -> None:
+    """`--reuse-values` after release 03f02289 omits the values that its chart lacks."""
+    older = plane.folder / "older"
+    shutil.copytree(CHART, older)
+    values = yaml.safe_load((CHART / "values.yaml").read_text())
+    for name in ("registry", "proxy", "console", "serviceAccount", "jobs", "affinity"):
+        del values[name]
+    del values["networkPolicy"]["ingressFrom"]
+    (older / "values.yaml").write_text(yaml.safe_dump(values))
+    for changes in ({}, {"registry": {"enabled": True}, "console": {"ingress": {"host": "a"}}}):
+        assert render(plane, "a", changes, older) == render(plane, "a", changes)
 
 
 def check_aliases(plane: ControlPlane) -> None:
@@ -239,6 +287,7 @@ def main(_: Options) -> None:
         define_custom_kinds(plane)
         plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "node"}, "spec": {"unschedulable": True}})
         single = [check_upgrades, check_repair, check_texts, check_addresses, check_aliases]
+        single += [check_http, check_placement, check_reused_values]
         checks = [functools.partial(check, plane) for check in single]
         checks += [functools.partial(check_rendered, plane, release) for release in ACCEPTED]
         checks += [functools.partial(check_installed, plane, release) for release in ACCEPTED]

@@ -6,6 +6,8 @@ from .control_plane import Json
 AWKWARD = 'a: "b" \\ #c\n---\n{{ .Release.Name }} $(POD_NAME) <é😀\t>'
 ADMIN = {"enabled": True, "admin": {"existingSecret": "admin"}}
 ISSUER = {"enabled": True, "certManager": {"issuerName": "authority"}}
+ROLE = {"eks.amazonaws.com/role-arn": "arn:aws:iam::111122223333:role/brokers"}
+APART = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "database"}}}
 
 #: The name of a release, and its values.
 ACCEPTED: dict[str, Json] = {
@@ -19,6 +21,7 @@ ACCEPTED: dict[str, Json] = {
         "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
         "networkPolicy": {"enabled": False},
         "rollout": {"strategy": "OnDelete"},
+        "config": {"registry.listener": "0.0.0.0:18081", "proxy.listener": "127.0.0.1:8082", "zookeeper.sync.time.ms": 1},
     },
     "everything": {
         "image": {"repository": "registry.example/ailurus", "digest": "sha256:" + "0" * 64, "pullSecrets": ["123"]},
@@ -40,7 +43,17 @@ ACCEPTED: dict[str, Json] = {
             "serviceMonitor": {"enabled": True, "user": "prometheus", "labels": {"release": "1"}},
             "rules": {"enabled": True},
         },
-        "networkPolicy": {"clientsFrom": [{"namespaceSelector": {}}], "metricsFrom": [{"podSelector": {}}]},
+        "registry": {"enabled": True, "ingress": {"host": "schemas.example.com", "annotations": {"note": AWKWARD}}},
+        "proxy": {"enabled": True},
+        "console": {"tls": True, "broker": 1, "ingress": {"host": "c.example.com", "className": "a", "tlsSecret": "1"}},
+        "serviceAccount": {"annotations": ROLE},
+        "networkPolicy": {
+            "clientsFrom": [{"namespaceSelector": {}}],
+            "metricsFrom": [{"podSelector": {}}],
+            "ingressFrom": [{"ipBlock": {"cidr": "10.0.0.0/8"}}],
+        },
+        "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [APART]}},
+        "jobs": {"podLabels": {"sidecar.istio.io/inject": "false"}, "podAnnotations": {"note": AWKWARD}},
         "spread": {"nodes": "required", "zones": "required"},
         "nodeSelector": {"disk": "true"},
         "tolerations": [{"key": "brokers", "operator": "Exists"}],
@@ -70,7 +83,20 @@ REFUSED: list[tuple[Json, str]] = [
     ({"storage": {"size": "20GB"}}, "size"),
     ({"config": {"a\nb": 1}}, "does not match"),
     ({"config": {"cluster": {"seeds": "a:1"}}}, "the seeds are the first three pods"),
-    ({"config": {"admin.tls.enable": True}}, "plain HTTP"),
+    ({"config": {"admin.tls.enable": True}}, "use console.tls"),
+    ({"config": {"num.partitons": 1}}, "did you mean num.partitions?"),
+    ({"config": {"remote.storage.ulr": "s3://a"}}, "did you mean remote.storage.url?"),
+    ({"config": {"listener.name.internal.ssl.client": "none"}}, "unknown setting"),
+    ({"config": {"partitions": 1}}, "unknown setting partitions"),
+    ({"config": {"admin.anonymous.access": "none"}}, "needs auth.enabled=true"),
+    ({"config": {"admin.anonymous.access": "all"}, "auth": ADMIN}, "only to none"),
+    ({"registry": {"ingress": {"host": "a.example"}}}, "needs registry.enabled=true"),
+    ({"console": {"ingress": {"tlsSecret": "a"}}}, "console.ingress needs a host"),
+    ({"console": {"ingress": {"host": "a"}}, "proxy": {"enabled": True, "ingress": {"host": "a"}}}, "different hosts"),
+    ({"console": {"ingress": {"host": "a"}, "broker": 3}}, "the last broker is 2"),
+    ({"console": {"tls": True}, "tls": ISSUER}, "console.tls needs"),
+    ({"serviceAccount": {"existing": "a", "annotations": ROLE}}, "only to the chart's own account"),
+    ({"jobs": {"podLabels": {"ailurus/cluster": "a"}}}, "admits the jobs by it"),
     ({"config": {"shard.direct": True}}, "one port for each broker"),
     ({"config": {"num.partitions": 1, "num": {"partitions": 2}}}, "twice"),
     ({"config": {"log.flush.interval.messages": 2**63 - 1}}, "write it in quotes"),

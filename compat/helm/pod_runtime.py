@@ -43,14 +43,19 @@ class Runtime:
         for path, source in (libraries | {"/usr/bin/ailurus": program}).items():
             (self.root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, self.root / path[1:])
-        # runc would create this file for each of several containers at once.
+        # runc would create these files for each of several containers at once.
         (self.root / "etc").mkdir()
         (self.root / "etc" / "resolv.conf").touch()
+        (self.root / "etc" / "hosts").touch()
 
     def start(self, inputs: PodInputs, container: Json, network: str, bundle: pathlib.Path) -> "Container":
         assert set(container) <= KNOWN_FIELDS, f"the stand-in lacks {set(container) - KNOWN_FIELDS}"
         bundle.mkdir(parents=True, exist_ok=True)
-        (bundle / "config.json").write_text(json.dumps(self._config(inputs, container, network)))
+        aliases = inputs.pod["spec"].get("hostAliases", [])
+        (bundle / "hosts").write_text("".join(f"{it['ip']} {' '.join(it['hostnames'])}\n" for it in aliases))
+        config = self._config(inputs, container, network)
+        config["mounts"].append(bind(bundle / "hosts", "/etc/hosts", "ro"))
+        (bundle / "config.json").write_text(json.dumps(config))
         return Container(self.runc, bundle)
 
     def _config(self, inputs: PodInputs, container: Json, network: str) -> Json:

@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import pathlib
+import ssl
 import subprocess
 import threading
 import time
@@ -59,9 +60,17 @@ class PodWorker:
         command = [*self.container.runc, "exec", self.container.name, *words]
         return subprocess.run(command, input=text, capture_output=True, text=True, check=False)
 
-    def ask(self, path: str, port: int, seconds: float = 5, headers: dict[str, str] | None = None) -> tuple[int, str]:
+    def ask(
+        self, path: str, port: int, seconds: float = 5, headers: dict[str, str] | None = None, scheme: str = "HTTP"
+    ) -> tuple[int, str]:
         """Returns the status and the body of an HTTP request. The status is 0 without an answer."""
-        with contextlib.closing(http.client.HTTPConnection(self.address, port, timeout=seconds)) as connection:
+        connection = http.client.HTTPConnection(self.address, port, timeout=seconds)
+        if scheme == "HTTPS":
+            # The kubelet verifies no certificate.
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            connection = http.client.HTTPSConnection(self.address, port, timeout=seconds, context=context)
+        with contextlib.closing(connection):
             try:
                 connection.request("GET", path, headers=headers or {})
                 response = connection.getresponse()
@@ -117,7 +126,7 @@ class PodWorker:
         (port,) = (it["containerPort"] for it in self.spec["ports"] if it["name"] == probe["httpGet"]["port"])
         while container.process.poll() is None:
             next_probe = time.monotonic() + probe["periodSeconds"]
-            status, _ = self.ask(probe["httpGet"]["path"], port, probe["timeoutSeconds"])
+            status, _ = self.ask(probe["httpGet"]["path"], port, probe["timeoutSeconds"], scheme=probe["httpGet"]["scheme"])
             failures = 0 if 200 <= status < 400 else failures + 1
             has_failed = failures >= probe["failureThreshold"]
             if kind == "livenessProbe":

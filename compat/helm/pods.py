@@ -4,9 +4,12 @@ Two scenarios run at a time.
 """
 
 import base64
+import contextlib
+import http.client
 import os
 import pathlib
 import queue
+import ssl
 import sys
 import threading
 import traceback
@@ -96,8 +99,25 @@ def add_certificate(it: Installation, *names: str) -> pathlib.Path:
     return folder / "ca.crt"
 
 
+def use_http(it: Installation, authority: str) -> None:
+    """Reaches the registry, the proxy and the console by the name of the service, with TLS and a login."""
+    host, context = it.bootstrap.removesuffix(":9092"), ssl.create_default_context(cafile=authority)
+    login = {"Authorization": f"Basic {base64.b64encode(b'admin:123456').decode()}", "Content-Type": "application/json"}
+    for port, path, body, expected in [
+        (8081, "/subjects/orders-value/versions", '{"schema":"\\"long\\""}', '"id":1'),
+        (8082, "/topics", None, "orders"),
+        (ADMIN_PORT, "/api/v1/topics", None, "orders"),
+    ]:
+        for headers in ({}, login):
+            with contextlib.closing(http.client.HTTPSConnection(host, port, timeout=60, context=context)) as connection:
+                connection.request("POST" if body else "GET", path, body, headers)
+                response = connection.getresponse()
+                text = response.read().decode()
+            assert expected in text if headers else response.status == 401, (port, response.status, text)
+
+
 def secure(it: Installation) -> int:
-    """TLS, users, ACLs and racks, with a client that comes through the external addresses."""
+    """TLS, users, ACLs, racks and the HTTP ports, with a client that comes through the external addresses."""
     authority, host = str(add_certificate(it, "*.kafka.test")), "broker-{id}.kafka.test"
     user, password = "-shop$(POD_NAME)", "a \"b\" $(c) \\ #: é"
     acls = [
@@ -114,6 +134,10 @@ def secure(it: Installation) -> int:
         racks={"enabled": True},
         spread={"nodes": "required", "zones": "required"},
         external={"enabled": True, "type": "ClusterIP", "host": host, "annotations": {HOST_ANNOTATION: host}},
+        registry={"enabled": True},
+        proxy={"enabled": True},
+        console={"tls": True},
+        config=it.values["config"] | {"admin.anonymous.access": "none"},
     )
     finish(install)
     it.say("installed")
@@ -125,7 +149,8 @@ def secure(it: Installation) -> int:
     assert told == {id: (host.format(id=id), 9094) for id in range(3)}, told
     racks = {broker["id"]: broker["rack"] for broker in it.members()}
     assert racks == {id: ZONES[it.pod(id).pod["spec"]["nodeName"]] for id in range(3)} and len(set(racks.values())) == 3
-    assert it.pod(0).ask("/metrics", ADMIN_PORT)[0] == 401
+    assert it.pod(0).ask("/metrics", ADMIN_PORT, scheme="HTTPS")[0] == 401
+    use_http(it, authority)
     login = ["--sasl-user", "admin", "--sasl-password-file", "/dev/stdin"]
     listed = it.pod(0).execute("ailurus", "user", "list", *login, text="123456\n")
     assert listed.returncode == 0 and user in listed.stdout, listed
@@ -252,7 +277,7 @@ def repairs(it: Installation) -> int:
     until("the hung broker is killed", lambda: hung.exit_codes)
     it.settle(3)
     it.say("restarted a hung broker")
-    finish(it.helm("upgrade", CHART, "--reuse-values", "--set=config.num.partitons=2"))
+    finish(it.helm("upgrade", CHART, "--reuse-values", "--set=config.num.partitions=many"))
     until("the new pod refuses the setting", lambda: 64 in it.pod(2).exit_codes)
     crashed = it.pod(0)
     it.kill(0)

@@ -21,7 +21,7 @@ clusterDomain: cluster.local
 ipv6: false
 
 # Settings of the brokers, such as `num.partitions: 6`. They are stored in an annotation of each pod,
-# so give secrets through extraEnv.
+# so give secrets through extraEnv. An unknown name is refused.
 config: {}
 
 # The broker sizes itself by the limits. Without a CPU limit, it may use all cores of its node.
@@ -100,6 +100,37 @@ auth:
   # Further principals with all rights, such as User:ops.
   superUsers: []
 
+# The schema registry, on port 8081 of the service. It has TLS if tls.enabled is true.
+registry:
+  enabled: false
+  # An Ingress for clients outside Kubernetes.
+  ingress:
+    # If empty, there is none.
+    host: ""
+    className: ""
+    # A Secret with the certificate of the host. If empty, the Ingress serves plain HTTP.
+    tlsSecret: ""
+    annotations: {}
+
+# The HTTP proxy, on port 8082. Its values are like those of the registry.
+proxy:
+  enabled: false
+  ingress: {host: "", className: "", tlsSecret: "", annotations: {}}
+
+# The console is on the admin port, 9644.
+console:
+  # Whether this port has TLS, also for metrics. It needs tls.enabled and auth.enabled.
+  tls: false
+  ingress: {host: "", className: "", tlsSecret: "", annotations: {}}
+  # The broker to which the Ingress leads. Only one broker knows a session.
+  broker: 0
+
+# The account of the brokers, through which they can get a role in a cloud.
+serviceAccount:
+  # The name of an account of your own. If empty, the chart creates one.
+  existing: ""
+  annotations: {}
+
 metrics:
   # Whether /metrics is served without credentials.
   anonymous: false
@@ -117,9 +148,12 @@ metrics:
 # Only brokers may reach the port for brokers.
 networkPolicy:
   enabled: true
-  # Peers of a NetworkPolicy that may reach the ports 9092 and 9644. If empty, all may.
+  # Peers of a NetworkPolicy that may reach the ports 9092, 8081 and 8082. If empty, all may.
   clientsFrom: []
+  # The same for port 9644.
   metricsFrom: []
+  # Further peers for the ports that have an Ingress: the pods of its controller.
+  ingressFrom: []
 
 rollout:
   # RollingUpdate, or OnDelete to restart each pod yourself.
@@ -156,7 +190,13 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 
-# These apply to the pods of brokers.
+# These apply to the pods of jobs.
+jobs:
+  podLabels: {}
+  podAnnotations: {}
+
+# These apply to the pods of brokers. The terms of `spread` are added to the affinity.
+affinity: {}
 podLabels: {}
 podAnnotations: {}
 extraEnv: []

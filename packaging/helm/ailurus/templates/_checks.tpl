@@ -1,3 +1,43 @@
+{{/*
+Refuses the names in `config` with which a broker would not start. `settings` is the flat map. A
+name may begin like one of Kafka's settings without effect, unless it is nearly one of ours.
+*/}}
+{{- define "ailurus.checkNames" -}}
+{{- $known := .root.Files.Get "files/settings.yaml" | fromYaml -}}
+{{- range $name, $value := .settings -}}
+  {{- $isOverride := false -}}
+  {{- if hasPrefix "listener.name." $name -}}
+    {{- range $known.settings }}{{ if hasSuffix (printf ".%s" .) $name }}{{ $isOverride = true }}{{ end }}{{ end -}}
+  {{- end -}}
+  {{- /* Brokers ignore some unknown names without a value. */ -}}
+  {{- if not (or $isOverride (has $name $known.settings) (eq (toString $value) "")) -}}
+    {{- range $known.settings -}}
+      {{- if include "ailurus.isTypo" (list $name .) -}}
+        {{- fail (printf "config has the unknown setting %s; did you mean %s?" $name .) -}}
+      {{- end -}}
+    {{- end -}}
+    {{- $isIgnored := false -}}
+    {{- range $known.ignoredPrefixes }}{{ if hasPrefix . $name }}{{ $isIgnored = true }}{{ end }}{{ end -}}
+    {{- if not $isIgnored -}}
+      {{- fail (printf "config has the unknown setting %s; docs/reference/settings.md lists the names" $name) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Returns a text if two names differ in at most two adjacent characters. */}}
+{{- define "ailurus.isTypo" -}}
+{{- $one := first . -}}
+{{- $other := last . -}}
+{{- $shared := sub (max (len $one) (len $other)) 2 | int -}}
+{{- if and (gt $shared 0) (le $shared (min (len $one) (len $other) | int)) -}}
+  {{- range $head := until (add1 $shared | int) -}}
+    {{- $tail := sub $head $shared | int -}}
+    {{- if and (eq (trunc $head $one) (trunc $head $other)) (eq (trunc $tail $one) (trunc $tail $other)) }}true{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
 {{/* Refuses entries of `config` that the chart sets itself. Takes the flat map of settings. */}}
 {{- define "ailurus.checkSettings" -}}
 {{- $reasons := dict
@@ -17,8 +57,7 @@
   "ssl.truststore.location" "use tls"
   "ssl.client.auth" "use tls.requireClientCertificates"
   "admin.listener" "the probes rely on its port"
-  "admin.tls.enable" "the probes and the hook of a pod use plain HTTP"
-  "admin.anonymous.access" "use metrics.anonymous"
+  "admin.tls.enable" "use console.tls"
   "sasl.bootstrap.user" "use auth.admin"
   "sasl.bootstrap.password" "use auth.admin"
   "authorizer.class.name" "use auth.authorization"
@@ -41,6 +80,15 @@ could not explain a combination.
 {{- include "ailurus.checkTls" . -}}
 {{- include "ailurus.checkAuth" . -}}
 {{- include "ailurus.checkMetrics" . -}}
+{{- include "ailurus.checkConsole" . -}}
+{{- if and (.Values.serviceAccount).existing (.Values.serviceAccount).annotations -}}
+  {{- fail "serviceAccount.annotations apply only to the chart's own account, not to serviceAccount.existing" -}}
+{{- end -}}
+{{- range $key, $_ := include "ailurus.jobLabels" . | fromYaml -}}
+  {{- if hasKey (($.Values.jobs).podLabels | default dict) $key -}}
+    {{- fail (printf "jobs.podLabels cannot set %s: the network policy admits the jobs by it" $key) -}}
+  {{- end -}}
+{{- end -}}
 {{- range $key, $_ := include "ailurus.brokerLabels" . | fromYaml -}}
   {{- if hasKey $.Values.podLabels $key -}}
     {{- fail (printf "podLabels cannot set %s: the services select the brokers by it" $key) -}}

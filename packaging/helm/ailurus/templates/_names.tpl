@@ -31,6 +31,10 @@ longest suffix has 13 characters. A name that had to be changed gets a hash, so 
 {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "ailurus.fullname" .)) }}
 {{- end -}}
 
+{{- define "ailurus.serviceAccount" -}}
+{{ (.Values.serviceAccount).existing | default (include "ailurus.fullname" .) }}
+{{- end -}}
+
 {{/* The labels of one cluster. The release of a parent chart can have several clusters. */}}
 {{- define "ailurus.clusterLabels" -}}
 app.kubernetes.io/name: ailurus

@@ -76,6 +76,42 @@ password-{{ sha256sum .name | trunc 16 }}
 {{- end -}}
 {{- end -}}
 
+{{/* The affinity of the brokers: that of the values, and the term that keeps them on different nodes. */}}
+{{- define "ailurus.affinity" -}}
+{{- $affinity := deepCopy (.Values.affinity | default dict) -}}
+{{- if ne .Values.spread.nodes "none" -}}
+  {{- $selector := dict "matchLabels" (include "ailurus.brokerLabels" . | fromYaml) -}}
+  {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector -}}
+  {{- if eq .Values.spread.nodes "preferred" }}{{ $term = dict "weight" 100 "podAffinityTerm" $term }}{{ end -}}
+  {{- $key := printf "%sDuringSchedulingIgnoredDuringExecution" .Values.spread.nodes -}}
+  {{- $apart := $affinity.podAntiAffinity | default dict -}}
+  {{- $_ := set $affinity "podAntiAffinity" (set $apart $key (append (get $apart $key | default list) $term)) -}}
+{{- end -}}
+{{- if $affinity }}{{ toYaml $affinity }}{{ end -}}
+{{- end -}}
+
+{{/* The volume with the password of the first user. */}}
+{{- define "ailurus.adminVolume" -}}
+{{- $password := include "ailurus.passwordRef" (list . .Values.auth.admin) | fromJson -}}
+- name: admin
+  secret:
+    secretName: {{ quote $password.name }}
+    items:
+      - {key: {{ quote $password.key }}, path: password}
+{{- end -}}
+
+{{/* The labels and the annotations of the pod of a job. */}}
+{{- define "ailurus.jobPodMetadata" -}}
+labels:
+  {{- include "ailurus.jobLabels" . | nindent 2 }}
+  {{- with (.Values.jobs).podLabels }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- with (.Values.jobs).podAnnotations }}
+annotations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
 {{/* The pod of a job, without its containers. */}}
 {{- define "ailurus.jobPodSpec" -}}
 restartPolicy: Never
@@ -84,12 +120,7 @@ restartPolicy: Never
 volumes:
 {{- end }}
 {{- if .Values.auth.enabled }}
-  {{- $password := include "ailurus.passwordRef" (list . .Values.auth.admin) | fromJson }}
-  - name: admin
-    secret:
-      secretName: {{ quote $password.name }}
-      items:
-        - {key: {{ quote $password.key }}, path: password}
+  {{- include "ailurus.adminVolume" . | nindent 2 }}
 {{- end }}
 {{- if .Values.tls.enabled }}
   - name: tls

@@ -45,6 +45,15 @@ the same for any number of brokers from three on, and scaling restarts no broker
 {{- $settings := dict -}}
 {{- include "ailurus.flatten" (dict "from" .Values.config "into" $settings "prefix" "") -}}
 {{- include "ailurus.checkSettings" $settings -}}
+{{- include "ailurus.checkNames" (dict "root" . "settings" $settings) -}}
+{{- if hasKey $settings "admin.anonymous.access" -}}
+  {{- if or .Values.metrics.anonymous (ne (get $settings "admin.anonymous.access" | toString) "none") -}}
+    {{- fail "config can set admin.anonymous.access only to none, and then without metrics.anonymous" -}}
+  {{- else if not .Values.auth.enabled -}}
+    {{- fail "admin.anonymous.access=none needs auth.enabled=true, because the hook of a pod must log in" -}}
+  {{- end -}}
+{{- end -}}
+{{- include "ailurus.httpSettings" (dict "root" . "into" $settings) -}}
 {{- if and .Values.racks.enabled (hasKey $settings "broker.rack") -}}
   {{- fail "config cannot set broker.rack: with racks.enabled, the rack is a label of the node" -}}
 {{- end -}}

@@ -11,8 +11,7 @@ spec:
   ttlSecondsAfterFinished: 86400
   template:
     metadata:
-      labels:
-        {{- include "ailurus.jobLabels" . | nindent 8 }}
+      {{- include "ailurus.jobPodMetadata" . | nindent 6 }}
     spec:
       {{- include "ailurus.jobPodSpec" . | nindent 6 }}
       containers:

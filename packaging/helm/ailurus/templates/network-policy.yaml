@@ -21,7 +21,7 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "ailurus.clusterLabels" . | nindent 14 }}
-    - ports: [{port: 9092}]
+    - ports: [{port: 9092}{{ range include "ailurus.httpPorts" . | fromJsonArray }}, {port: {{ int .port }}}{{ end }}]
       {{- with .Values.networkPolicy.clientsFrom }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -29,6 +29,14 @@ spec:
       {{- with .Values.networkPolicy.metricsFrom }}
       from: {{- toYaml . | nindent 8 }}
       {{- end }}
+    {{- $ingresses := include "ailurus.ingresses" . | fromJsonArray }}
+    {{- if and $ingresses .Values.networkPolicy.ingressFrom }}
+    - ports:
+        {{- range $ingresses }}
+        - {port: {{ int .port }}}
+        {{- end }}
+      from: {{- toYaml .Values.networkPolicy.ingressFrom | nindent 8 }}
+    {{- end }}
     {{- if .Values.external.enabled }}
     - ports: [{port: 9094}]
     {{- end }}

@@ -1,8 +1,13 @@
+{{- if not (.Values.serviceAccount).existing }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "ailurus.metadata" (list . "") | nindent 2 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 automountServiceAccountToken: false
+{{- end }}
 {{- if .Values.racks.enabled }}
 {{- /* These objects have no namespace, so their name has that of the release. */}}
 {{- $role := printf "%s-%s" (include "ailurus.fullname" .) (sha256sum .Release.Namespace | trunc 12) }}
@@ -30,6 +35,6 @@ roleRef:
   name: {{ $role }}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "ailurus.fullname" . | quote }}
+    name: {{ include "ailurus.serviceAccount" . | quote }}
     namespace: {{ quote .Release.Namespace }}
 {{- end }}

@@ -16,6 +16,13 @@ spec:
     - port: admin
       path: /metrics
       interval: {{ quote .interval }}
+      {{- if include "ailurus.adminTls" $ }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "ailurus.bootstrapHost" $ }}
+        ca:
+          secret: {name: {{ include "ailurus.tlsSecret" $ | quote }}, key: ca.crt}
+      {{- end }}
       {{- $scraper := .user }}
       {{- range $.Values.auth.users }}
       {{- if eq .name $scraper }}

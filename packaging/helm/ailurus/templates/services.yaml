@@ -9,6 +9,9 @@ spec:
   ports:
     - {name: kafka, port: 9092, targetPort: kafka}
     - {name: admin, port: 9644, targetPort: admin}
+    {{- range include "ailurus.httpPorts" . | fromJsonArray }}
+    - {name: {{ .name }}, port: {{ int .port }}, targetPort: {{ .name }}, appProtocol: {{ .scheme }}}
+    {{- end }}
 ---
 # This service gives each pod a name, also while it starts or waits to stop.
 apiVersion: v1

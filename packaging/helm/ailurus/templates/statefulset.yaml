@@ -3,6 +3,8 @@
 {{- $name := include "ailurus.fullname" . }}
 {{- $domain := include "ailurus.brokersDomain" . }}
 {{- $external := .Values.external }}
+{{- $adminTls := include "ailurus.adminTls" . }}
+{{- $logsIn := include "ailurus.hookLogsIn" . }}
 {{- $hasAddresses := or $external.host $external.addresses }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -46,26 +48,24 @@ spec:
         {{- $addresses := pick $external "type" "host" "addresses" "port" "firstNodePort" }}
         ailurus/addresses-checksum: {{ toJson $addresses | sha256sum | quote }}
         {{- end }}
+        {{- with (.Values.serviceAccount).annotations }}
+        {{- /* A cloud reads these annotations only when it admits a pod. */}}
+        ailurus/account-checksum: {{ toJson . | sha256sum | quote }}
+        {{- end }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
       {{- include "ailurus.podSpec" . | nindent 6 }}
-      serviceAccountName: {{ quote $name }}
+      serviceAccountName: {{ include "ailurus.serviceAccount" . | quote }}
       terminationGracePeriodSeconds: {{ add .Values.rollout.waitSeconds .Values.rollout.stopSeconds }}
-      {{- if ne .Values.spread.nodes "none" }}
-      {{- $selector := dict "matchLabels" (include "ailurus.brokerLabels" . | fromYaml) }}
-      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.spread.nodes "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - {{- toYaml $term | nindent 14 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm: {{- toYaml $term | nindent 16 }}
-          {{- end }}
+      {{- with include "ailurus.affinity" . }}
+      affinity: {{- nindent 8 . }}
+      {{- end }}
+      {{- if $adminTls }}
+      # The certificate has this name, so the hook can verify its own broker without the DNS.
+      hostAliases:
+        - {ip: 127.0.0.1, hostnames: [self.{{ $domain }}]}
       {{- end }}
       {{- if ne .Values.spread.zones "none" }}
       topologySpreadConstraints:
@@ -156,9 +156,12 @@ spec:
             {{- end }}
             - {name: cluster, containerPort: 7092}
             - {name: admin, containerPort: 9644}
+            {{- range include "ailurus.httpPorts" . | fromJsonArray }}
+            - {name: {{ .name }}, containerPort: {{ int .port }}}
+            {{- end }}
           # /livez also succeeds while the broker starts, so a long recovery needs no startup probe.
           livenessProbe:
-            httpGet: {path: /livez, port: admin}
+            httpGet: {path: /livez, port: admin{{ if $adminTls }}, scheme: HTTPS{{ end }}}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
@@ -166,7 +169,7 @@ spec:
             terminationGracePeriodSeconds: {{ int .Values.rollout.stopSeconds }}
           # /readyz does not depend on the other brokers.
           readinessProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /readyz, port: admin{{ if $adminTls }}, scheme: HTTPS{{ end }}}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 3
@@ -181,6 +184,13 @@ spec:
                   - safe-to-restart
                   - --wait={{ int .Values.rollout.waitSeconds }}s
                   - --while-resolves={{ $domain }}.
+                  {{- if $adminTls }}
+                  - --admin-addr=https://self.{{ $domain }}:9644
+                  {{- end }}
+                  {{- if $logsIn }}
+                  - {{ printf "--sasl-user=%s" .Values.auth.admin.name | include "ailurus.text" }}
+                  - --sasl-password-file=/etc/ailurus/admin/password
+                  {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/ailurus}
@@ -191,6 +201,9 @@ spec:
             {{- end }}
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /etc/ailurus/tls, readOnly: true}
+            {{- end }}
+            {{- if $logsIn }}
+            - {name: admin, mountPath: /etc/ailurus/admin, readOnly: true}
             {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
@@ -213,6 +226,9 @@ spec:
         - name: tls
           secret:
             secretName: {{ include "ailurus.tlsSecret" . | quote }}
+        {{- end }}
+        {{- if $logsIn }}
+        {{- include "ailurus.adminVolume" . | nindent 8 }}
         {{- end }}
         {{- if .Values.racks.enabled }}
         - name: account

@@ -11,17 +11,15 @@ spec:
   ttlSecondsAfterFinished: 86400
   template:
     metadata:
-      labels:
-        {{- include "ailurus.jobLabels" . | nindent 8 }}
+      {{- include "ailurus.jobPodMetadata" . | nindent 6 }}
     spec:
       {{- include "ailurus.jobPodSpec" . | nindent 6 }}
       # The image has no shell, so each command is a container. They run one after the other.
       initContainers:
         - name: wait
-          command: [/usr/bin/ailurus]
-          args: [probe, ready, "--admin-addr={{ include "ailurus.bootstrapHost" . }}:9644", --wait=30m]
-          {{- include "ailurus.container" . | nindent 10 }}
-          {{- include "ailurus.commandResources" . | nindent 10 }}
+          {{- $scheme := ternary "http" "https" (empty (include "ailurus.adminTls" .)) }}
+          args: [probe, ready, "--admin-addr={{ $scheme }}://{{ include "ailurus.bootstrapHost" . }}:9644", --wait=30m]
+          {{- include "ailurus.client" . | nindent 10 }}
         {{- range $number, $user := .Values.auth.users }}
         - name: user-{{ $number }}
           args: [user, create, --or-update, "--", {{ include "ailurus.literal" $user.name }}]

@@ -110,6 +110,8 @@ def check_http(plane: ControlPlane) -> None:
     objects = render(plane, "ailurus", ACCEPTED["ailurus"] | {"networkPolicy": {}})
     assert [port["port"] for port in of_kind(objects, "Service")[0]["spec"]["ports"]] == [9092, 9644, 18081]
     assert {"ports": [{"port": 9092}, {"port": 18081}]} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
+    objects = render(plane, "a", {"config": ACCEPTED["ailurus"]["config"], "tls": ISSUER})
+    assert "18081" not in str(of_kind(objects, "NetworkPolicy")), "a port without TLS must stay closed"
     objects = render(plane, "a", ACCEPTED["everything"])
     services = {one["metadata"]["name"]: one["spec"] for one in of_kind(objects, "Service")}
     routes = {}
@@ -147,7 +149,7 @@ def check_reused_values(plane: ControlPlane) -> None:
         del values[name]
     del values["networkPolicy"]["ingressFrom"]
     (older / "values.yaml").write_text(yaml.safe_dump(values))
-    for changes in ({}, {"registry": {"enabled": True}, "console": {"ingress": {"host": "a"}}}):
+    for changes in ({}, {"auth": ADMIN, "registry": {"enabled": True}, "console": {"ingress": {"host": "a"}}}):
         assert render(plane, "a", changes, older) == render(plane, "a", changes)
 
 

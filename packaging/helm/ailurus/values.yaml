@@ -122,7 +122,7 @@ console:
   # Whether this port has TLS, also for metrics. It needs tls.enabled and auth.enabled.
   tls: false
   ingress: {host: "", className: "", tlsSecret: "", annotations: {}}
-  # The broker to which the Ingress leads. Only one broker knows a session.
+  # The broker to which the Ingress leads. A session exists only on the broker that has created it.
   broker: 0
 
 # The account of the brokers, through which they can get a role in a cloud.

@@ -6,19 +6,20 @@ name may begin like one of Kafka's settings without effect, unless it is nearly 
 {{- $known := .root.Files.Get "files/settings.yaml" | fromYaml -}}
 {{- range $name, $value := .settings -}}
   {{- $isOverride := false -}}
-  {{- if hasPrefix "listener.name." $name -}}
+  {{- if regexMatch "^listener\\.name\\.(?i:internal|external|cluster|admin|registry|proxy)\\." $name -}}
     {{- range $known.settings }}{{ if hasSuffix (printf ".%s" .) $name }}{{ $isOverride = true }}{{ end }}{{ end -}}
   {{- end -}}
-  {{- /* Brokers ignore some unknown names without a value. */ -}}
-  {{- if not (or $isOverride (has $name $known.settings) (eq (toString $value) "")) -}}
+  {{- if not (or $isOverride (has $name $known.settings)) -}}
     {{- range $known.settings -}}
       {{- if include "ailurus.isTypo" (list $name .) -}}
         {{- fail (printf "config has the unknown setting %s; did you mean %s?" $name .) -}}
       {{- end -}}
     {{- end -}}
-    {{- $isIgnored := false -}}
+    {{- /* Brokers ignore some unknown names without a value. */ -}}
+    {{- $isIgnored := eq (toString $value) "" -}}
     {{- range $known.ignoredPrefixes }}{{ if hasPrefix . $name }}{{ $isIgnored = true }}{{ end }}{{ end -}}
-    {{- if not $isIgnored -}}
+    {{- /* Kafka has no setting that begins like those of our store. */ -}}
+    {{- if or (not $isIgnored) (hasPrefix "remote.st" $name) -}}
       {{- fail (printf "config has the unknown setting %s; docs/reference/settings.md lists the names" $name) -}}
     {{- end -}}
   {{- end -}}

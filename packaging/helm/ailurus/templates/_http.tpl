@@ -25,8 +25,12 @@ of values that the installed chart lacks, so each of them may be absent.
       {{- $_ := set $defaults (printf "%s.tls.enable" $name) true -}}
     {{- end -}}
     {{- if $values.tls.requireClientCertificates -}}
-      {{- /* The controller of an Ingress has no certificate. A request without one needs a login. */ -}}
-      {{- $_ := set $defaults (printf "listener.name.%s.ssl.client.auth" $name) "requested" -}}
+      {{- /* The controller of an Ingress has no certificate, so its requests need a login. */ -}}
+      {{- $hasIngress := not (empty ((index $values $name).ingress).host) -}}
+      {{- if and $hasIngress (not $values.auth.enabled) -}}
+        {{- fail (printf "with tls.requireClientCertificates, %s.ingress needs auth.enabled=true" $name) -}}
+      {{- end -}}
+      {{- $_ := set $defaults (printf "listener.name.%s.ssl.client.auth" $name) (ternary "requested" "required" $hasIngress) -}}
     {{- end -}}
     {{- range $key, $value := $defaults -}}
       {{- if not (hasKey $.into $key) }}{{ $_ := set $.into $key $value }}{{ end -}}
@@ -38,19 +42,26 @@ of values that the installed chart lacks, so each of them may be absent.
 
 {{/*
 The name, the port, the scheme and the Ingress of the registry and of the proxy, as a JSON array. It
-has those that listen beyond the loopback address, also if only `config` turns them on.
+has those that listen beyond the loopback address, also if only `config` turns them on, unless such a
+port lacks the TLS of the other ports.
 */}}
 {{- define "ailurus.httpPorts" -}}
 {{- $settings := dict -}}
 {{- include "ailurus.flatten" (dict "from" .Values.config "into" $settings "prefix" "") -}}
 {{- include "ailurus.httpSettings" (dict "root" . "into" $settings) -}}
 {{- $ports := list -}}
+{{- $taken := list 7092 9092 9644 (ternary 9094 0 .Values.external.enabled) -}}
 {{- range $name := list "registry" "proxy" -}}
   {{- $address := get $settings (printf "%s.listener" $name) | toString | trim -}}
   {{- $port := regexFind "[0-9]+$" $address | atoi -}}
   {{- $ingress := (index $.Values $name).ingress | default dict -}}
-  {{- if and $port (not (regexMatch "^(127\\.|localhost:|\\[::1\\])" $address)) -}}
-    {{- $hasTls := eq (get $settings (printf "%s.tls.enable" $name) | toString | lower) "true" -}}
+  {{- $hasTls := eq (get $settings (printf "%s.tls.enable" $name) | toString | lower) "true" -}}
+  {{- $isMeant := or (index $.Values $name).enabled $hasTls (not $.Values.tls.enabled) -}}
+  {{- if and $port (has $port $taken) -}}
+    {{- fail (printf "%s.listener cannot have the port %d, which another listener has" $name $port) -}}
+  {{- end -}}
+  {{- $taken = append $taken $port -}}
+  {{- if and $port $isMeant (not (regexMatch "^(127\\.|localhost:|\\[::1\\])" $address)) -}}
     {{- $ports = append $ports (dict "name" $name "port" $port "scheme" (ternary "https" "http" $hasTls) "ingress" $ingress) -}}
   {{- else if $ingress.host -}}
     {{- fail (printf "%s.ingress needs %s.enabled=true" $name $name) -}}

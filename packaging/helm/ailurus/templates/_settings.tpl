@@ -53,6 +53,11 @@ the same for any number of brokers from three on, and scaling restarts no broker
     {{- fail "admin.anonymous.access=none needs auth.enabled=true, because the hook of a pod must log in" -}}
   {{- end -}}
 {{- end -}}
+{{- if and ((.Values.console).ingress).host (not .Values.auth.enabled) -}}
+  {{- if ne (get $settings "console.anonymous.access" | toString) "all" -}}
+    {{- fail "nobody could use console.ingress: set auth.enabled=true, or console.anonymous.access=all in config" -}}
+  {{- end -}}
+{{- end -}}
 {{- include "ailurus.httpSettings" (dict "root" . "into" $settings) -}}
 {{- if and .Values.racks.enabled (hasKey $settings "broker.rack") -}}
   {{- fail "config cannot set broker.rack: with racks.enabled, the rack is a label of the node" -}}

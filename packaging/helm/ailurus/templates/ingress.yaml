@@ -24,6 +24,11 @@ metadata:
   {{- include "ailurus.metadata" (list $ (printf "-%s" .name)) | nindent 2 }}
   {{- $nginx := dict "nginx.ingress.kubernetes.io/backend-protocol" (upper .scheme) }}
   {{- $_ := set $nginx "nginx.ingress.kubernetes.io/proxy-body-size" "4m" }}
+  {{- if eq .name "proxy" }}
+  {{- /* The body of one request may be an endless stream of records. */}}
+  {{- $_ := set $nginx "nginx.ingress.kubernetes.io/proxy-body-size" "0" }}
+  {{- $_ := set $nginx "nginx.ingress.kubernetes.io/proxy-request-buffering" "off" }}
+  {{- end }}
   annotations: {{- mergeOverwrite $nginx (.ingress.annotations | default dict) | toYaml | nindent 4 }}
 spec:
   {{- with .ingress.className }}

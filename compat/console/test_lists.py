@@ -50,7 +50,7 @@ def test_lists_mark_topics_and_count_the_whole(
     health = page.get_by_role("region", name="Health")
     expect(health).to_contain_text(f"2 topics with 3 partitions. 1 internal topic adds {internal} partition")
     console.goto("#/cores")
-    expect(page.locator(".cores-status")).to_contain_text(f"Showing 3 replicas, without {internal} replicas of internal")
+    expect(page.locator(".cores-status")).to_contain_text(f"Showing 3 replicas, without {internal} replica of internal")
     console.screenshot("cores-counts")
 
     user = broker.add_user("partial")

@@ -23,7 +23,9 @@ fn each_way_to_set_a_setting_without_effect_warns() {
     for (command, pair) in commands {
         let output = broker.run(&command.split(' ').chain([pair]).collect::<Vec<_>>(), "");
         let said = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.success() && said.starts_with(&format!("warning: {}", warning(pair))), "{said}");
+        let new_group = "note: group `g` does not exist yet, and gets these settings when it does\n";
+        let expected = format!("{}warning: {}", if command.contains("group") { new_group } else { "" }, warning(pair));
+        assert!(output.status.success() && said.starts_with(&expected), "{said}");
     }
     assert_eq!(
         broker.run(&["topic", "alter", "t", "--set", "retention.ms=1d", "--delete", "preallocate"], "").stderr,

@@ -22,7 +22,8 @@ use crate::place::{ConnectionActivity, ConnectionPlace};
 /// The time that a client has for its next step at a full port. The queue is stuck if no connection
 /// ends after a request for this long.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// The same time in a long or stuck queue. With 32 places, 640 connections leave it in a second.
+/// The time that a client has for its next step while the queue is long or stuck. A port with 32
+/// places then accepts 640 waiting connections in a second.
 const STUCK_PATIENCE: Duration = Duration::from_millis(50);
 /// The queue is long if it has not been empty for this time.
 const QUEUE_TIME_MAX: Duration = Duration::from_secs(5);

@@ -150,7 +150,7 @@ networkPolicy:
   enabled: true
   # Peers of a NetworkPolicy that may reach the ports 9092, 8081 and 8082. If empty, all may.
   clientsFrom: []
-  # The same for port 9644.
+  # Peers that may reach port 9644. If empty, all may.
   metricsFrom: []
   # Further peers for the ports that have an Ingress: the pods of its controller.
   ingressFrom: []

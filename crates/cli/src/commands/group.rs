@@ -586,7 +586,7 @@ fn each_topic(choices: &[(String, Option<Vec<i32>>)]) -> impl Iterator<Item = (&
     choices.iter().flat_map(|(topics, numbers)| topics.split(',').map(|topic| (topic, numbers.as_deref())))
 }
 
-/// What a reset means for the consumers of a group, in records.
+/// The numbers of records that a group skips, reads again and has left after a reset.
 #[derive(Clone, Copy, Debug, Default)]
 struct ResetEffect {
     skipped: i64,

@@ -94,7 +94,7 @@ const NEEDLESS: [&str; 8] = [
 pub(crate) struct RedpandaStart {
     /// The arguments, beginning with `start`.
     pub(crate) words: Vec<String>,
-    /// What was changed.
+    /// A sentence for each flag that was translated or ignored.
     pub(crate) notes: Vec<String>,
     /// The values of the flags in [`LISTS`].
     lists: BTreeMap<&'static str, Vec<String>>,

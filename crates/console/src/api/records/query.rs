@@ -48,7 +48,7 @@ pub(super) struct RecordSearch {
     decode: bool,
     /// Decodes all keys in a format of `ailurus consume --key-as`, such as `long` or `msgpack`.
     key_as: Option<String>,
-    /// The same for values.
+    /// Decodes all values in a format of `ailurus consume --value-as`.
     value_as: Option<String>,
     /// Makes the search follow new records, and wait this long for a match. Not with `newest`.
     #[cfg_attr(test, schema(minimum = 0, maximum = 10000))]
@@ -66,7 +66,7 @@ pub(super) struct RecordReading {
     decode: bool,
     /// Decodes the key in a format of `ailurus consume --key-as`, such as `long` or `msgpack`.
     key_as: Option<String>,
-    /// The same for the value.
+    /// Decodes the value in a format of `ailurus consume --value-as`.
     value_as: Option<String>,
 }
 

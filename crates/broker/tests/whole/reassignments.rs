@@ -101,6 +101,24 @@ fn brokers_choose_the_shards_for_our_own_client() {
 }
 
 #[test]
+fn a_replica_keeps_its_shard_if_it_is_named_while_its_broker_is_down() {
+    on_three(DIRECT, async |trio| {
+        assert_eq!(try_create(1, "t", &[&[2000, 3000]]).await, OK);
+        let replicas = async || call(1, 12, &metadata(&["t"])).await.topics.remove(0).partitions.remove(0);
+        call(1, 0, &reassignment(&[Some(&[2000, 3001])])).await;
+        until("the replica is on its shard", async || replicas().await.replica_nodes == [2000, 3001]).await;
+        trio.kill(3);
+        until("the replica is offline", async || replicas().await.offline_replicas == [3000]).await;
+        let answer = call(1, 0, &reassignment(&[Some(&[2000, 3000])])).await.responses.remove(0);
+        assert_eq!(answer.partitions[0].error_code, OK);
+        trio.start_with(3, DIRECT, &[1, 2, 3]);
+        until("the replica is in sync", async || replicas().await.isr_nodes.len() == 2).await;
+        rt::sleep(Duration::from_secs(15)).await;
+        assert_eq!(replicas().await.replica_nodes, [2000, 3001]);
+    });
+}
+
+#[test]
 fn a_relocation_that_has_not_begun_can_be_cancelled() {
     on_shards_with(2, DIRECT, async |broker| {
         broker.create("t", 1, &[]).await;

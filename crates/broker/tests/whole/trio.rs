@@ -90,7 +90,12 @@ impl Trio {
 
     /// Starts a broker again, with default settings and these seeds.
     pub(super) fn start(&self, broker: i32, seeds: &'static [i32]) {
-        self.change(move |harness| start(harness, broker, &[], seeds));
+        self.start_with(broker, &[], seeds);
+    }
+
+    /// Starts a broker again, with these settings and seeds.
+    pub(super) fn start_with(&self, broker: i32, settings: Settings, seeds: &'static [i32]) {
+        self.change(move |harness| start(harness, broker, settings, seeds));
     }
 
     /// Cuts `broker` off from the `others`. Clients still reach all of them.

@@ -276,6 +276,10 @@ mod tests {
             ("start --set~redpanda.default_topic_partitions=3", "start --set=num.partitions=3"),
             ("start --set redpanda.enable_transactions=true --set redpanda.enable_sasl=false", "start"),
             (
+                "start --set redpanda.secret_key:hunter2",
+                "--set redpanda.secret_key: Ailurus lacks this property of Redpanda",
+            ),
+            (
                 "start --set redpanda.enable_sasl=true",
                 "--set redpanda.enable_sasl: Ailurus lacks this property of Redpanda",
             ),

@@ -136,7 +136,11 @@ class Scenario:
         """Lets retention delete a part of the records by size, and then all by age."""
         size = sum(len(self.ledger.records(partition, start)) for partition, start in self.starts.items()) * 100 // len(PARTITIONS)
         self._configure(f"retention.bytes={size}")
-        observe.until("retention moves the start", lambda: all(start > self.starts[it] for it, start in self._offsets(wire.EARLIEST).items()))
+        # Retention deletes whole objects, and one object can hold nearly all records so far. It
+        # goes only when the records after it have the size of the limit.
+        with self.ledger.writing():
+            observe.until("retention moves the start", lambda: all(start > self.starts[it] for it, start in self._offsets(wire.EARLIEST).items()))
+        self._wait_until_uploaded()
         self._configure("retention.bytes=-1")
         self.starts = self._offsets(wire.EARLIEST)
         require(all(self.ledger.records(*start) for start in self.starts.items()), f"retention.bytes={size} has deleted all records")

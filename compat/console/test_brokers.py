@@ -13,8 +13,10 @@ def test_a_broker_shows_its_addresses_version_and_settings(cluster: Cluster, api
     console.goto("#/cores")
     page.get_by_role("link", name="Broker 2").first.click()
     expect(page.get_by_role("heading", level=1)).to_have_text("Broker 2")
-    expect(console.row("Kafka clients")).to_contain_text(member.address)
-    expect(console.row("Console and metrics")).to_contain_text(str(member.admin_port))
+    # The help of the settings, in the other table, has the same words.
+    addresses = page.get_by_role("table", name="Addresses").get_by_role("row")
+    expect(addresses.filter(has_text="Kafka clients")).to_contain_text(member.address)
+    expect(addresses.filter(has_text="Console and metrics")).to_contain_text(str(member.admin_port))
     expect(page.locator(".figure", has_text="Version")).to_contain_text(api.get("/session")["version"])
     console.check()
     console.screenshot("broker")

@@ -6,6 +6,7 @@ use ailurus_model::FormatLevel;
 use crate::describe::ConfigEntry;
 use crate::registry;
 use crate::resources::broker::BrokerSettings;
+use crate::resources::topic_rules;
 use crate::source::ConfigSource;
 
 /// The settings that can be stored in the controller's log only from a level on. An older release
@@ -25,6 +26,15 @@ const STORED: &[(&str, FormatLevel)] = &[
     ("remote.log.manager.fetch.max.bytes.per.second", FormatLevel::THIRD),
     ("remote.delete.delay.ms", FormatLevel::THIRD),
     ("log.remote.delete.delay.ms", FormatLevel::THIRD),
+    ("topic.rules.name.pattern", FormatLevel::THIRD),
+    ("topic.rules.exempt.pattern", FormatLevel::THIRD),
+    ("topic.rules.partitions.min", FormatLevel::THIRD),
+    ("topic.rules.partitions.max", FormatLevel::THIRD),
+    ("topic.rules.replicas.min", FormatLevel::THIRD),
+    ("topic.rules.replicas.max", FormatLevel::THIRD),
+    ("topic.rules.configs", FormatLevel::THIRD),
+    ("slow.request.threshold.ms", FormatLevel::THIRD),
+    ("slow.request.sample.interval", FormatLevel::THIRD),
 ];
 
 /// The limits that can exceed their defaults only from a level on. An older release can neither
@@ -46,13 +56,20 @@ pub fn offered(mut entries: Vec<ConfigEntry>, level: FormatLevel) -> Vec<ConfigE
 /// Checks that a broker with these `settings` may start in a cluster at `level`.
 ///
 /// # Errors
-/// A sentence for users about the first limit that is too high.
+/// A sentence for users about the first limit that is too high, or about a rule for topics.
 pub fn check_start(settings: &BrokerSettings, level: FormatLevel) -> Result<(), String> {
     for (name, needed) in RAISED {
         let number = |text: &str| text.parse::<i64>().expect("the limit is a checked number");
         let default = registry::broker(name).and_then(|row| row.default).expect("the limit has a default");
         if settings.get(name).is_some_and(|value| number(&value) > number(default)) {
             let refusal = level.allows(needed, format_args!("a value of {name} above {default}"));
+            refusal.map_err(|why| format!("{why}; start without this setting until then"))?;
+        }
+    }
+    // A controller of an older release would not enforce the rules.
+    for (name, needed) in STORED.iter().filter(|(name, _)| name.starts_with(topic_rules::PREFIX)) {
+        if settings.chosen(name).is_some_and(|value| !value.is_empty()) {
+            let refusal = level.allows(*needed, format_args!("the setting {name}"));
             refusal.map_err(|why| format!("{why}; start without this setting until then"))?;
         }
     }

@@ -324,6 +324,20 @@ settings! {
     default_replication_factor: i32 = "default.replication.factor" { default: Some("1"), valid: AtLeast(1), example: "3" }
     "Whether a topic is created when a client uses one that does not exist."
     auto_create_topics_enable: bool = "auto.create.topics.enable" { default: Some("true"), example: "false" }
+    "Regular expression that the whole name of a new topic must match. This and the other [rules for topics](../operations/topic-rules.md) can be set live only for all brokers."
+    topic_rules_name_pattern: Option<String> = "topic.rules.name.pattern" { scope: LIVE, example: "[a-z]+[.][a-z0-9-]+" }
+    "Regular expression for the whole names of the topics to which no rule applies."
+    topic_rules_exempt_pattern: Option<String> = "topic.rules.exempt.pattern" { scope: LIVE, example: "connect-.+" }
+    "Lowest number of partitions that clients may choose for a topic."
+    topic_rules_partitions_min: Option<i32> = "topic.rules.partitions.min" { scope: LIVE, valid: AtLeast(1), example: "3" }
+    "Highest number of partitions that clients may choose for a topic."
+    topic_rules_partitions_max: Option<i32> = "topic.rules.partitions.max" { scope: LIVE, valid: AtLeast(1), example: "64" }
+    "Lowest number of replicas that clients may choose for a partition."
+    topic_rules_replicas_min: Option<i32> = "topic.rules.replicas.min" { scope: LIVE, valid: AtLeast(1), example: "3" }
+    "Highest number of replicas that clients may choose for a partition."
+    topic_rules_replicas_max: Option<i32> = "topic.rules.replicas.max" { scope: LIVE, valid: AtLeast(1), example: "5" }
+    "Up to 100 conditions for the settings of topics, including their defaults. Each has the form `SETTING>=VALUE`, `SETTING<=VALUE`, or `SETTING=VALUES` with a vertical bar between the allowed values."
+    topic_rules_configs: Vec<String> = "topic.rules.configs" { scope: LIVE, default: Some(""), example: "retention.ms<=30d,cleanup.policy=delete" }
     "Whether topics can be deleted."
     delete_topic_enable: bool = "delete.topic.enable" { default: Some("true"), example: "false" }
 
@@ -462,6 +476,19 @@ settings! {
     audit_file_bytes: i64 = "audit.file.bytes" { unit: Bytes, default: Some("104857600"), valid: AtLeast(1024), example: "10485760" }
     "Number of rotated files that are kept beside each of the two audit files."
     audit_file_count: i32 = "audit.file.count" { default: Some("4"), valid: Between(1, 1000), example: "20" }
+
+    "Whether the broker measures the stages of requests, keeps the slow and the sampled ones, and reports slow disks and followers in its health."
+    slow_request_enable: bool = "slow.request.enable" { default: Some("true"), example: "false" }
+    "Delay from which a request is recorded as slow. The time for which a request waits as its client has asked does not count."
+    slow_request_threshold_ms: i32 = "slow.request.threshold.ms" { unit: Milliseconds, scope: LIVE, default: Some("100"), valid: AtLeast(1), example: "20" }
+    "One of this many requests, on average, is recorded however fast it is. 0 means none."
+    slow_request_sample_interval: i32 = "slow.request.sample.interval" { scope: LIVE, default: Some("1000"), valid: AtLeast(0), example: "100" }
+    "URL of an OTLP/HTTP receiver to which the broker sends its slow and sampled requests as spans. They contain the names of topics, clients and users. If unset, none are sent."
+    slow_request_otlp_endpoint: Option<String> = "slow.request.otlp.endpoint" { valid: HttpUrl, example: "http://collector.example.net:4318" }
+    "Headers of the requests to `slow.request.otlp.endpoint`, as `NAME=VALUE`, separated by commas."
+    slow_request_otlp_headers: Option<Secret> = "slow.request.otlp.headers" { example: "authorization=Bearer change-me" }
+    "Interval at which new spans are sent to `slow.request.otlp.endpoint`."
+    slow_request_otlp_interval_ms: i32 = "slow.request.otlp.interval.ms" { unit: Milliseconds, default: Some("1000"), valid: Between(10, 600_000), example: "5000" }
 
     "Whether clients are asked for their metrics (KIP-714), which then appear in `/metrics`. Subscriptions select the clients and the metrics; `kafka-client-metrics` creates them. Kafka has no such setting, and needs a plugin instead."
     telemetry_enable: bool = "telemetry.enable" { default: Some("false"), example: "true" }

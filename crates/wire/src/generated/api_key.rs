@@ -193,6 +193,8 @@ pub enum ApiKey {
     /// Only Ailurus has this request. It makes the uploads and manifests of one broker urgent for a
     /// few seconds, and returns their progress.
     UploadStore = 30019,
+    /// Only Ailurus has this request. It lists the slow or the sampled requests of one broker.
+    DescribeSlowRequests = 30020,
 }
 
 impl ApiKey {
@@ -278,12 +280,13 @@ impl ApiKey {
         ApiKey::DescribeMirrors,
         ApiKey::VerifyMirror,
         ApiKey::UploadStore,
+        ApiKey::DescribeSlowRequests,
     ];
 }
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 80] = &[
+        pub(crate) const FACTS: &[Facts; 81] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9), is_private: false },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 18), flexible: Some(12), is_private: false },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6), is_private: false },
@@ -364,4 +367,5 @@ Facts { name: "AlterMirror", versions: (0, 0), advertised: (0, 0), flexible: Som
 Facts { name: "DescribeMirrors", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 Facts { name: "VerifyMirror", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 Facts { name: "UploadStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
+Facts { name: "DescribeSlowRequests", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 ];

@@ -124,6 +124,14 @@ pub struct DescribedMirror {
     pub total: CopyFigures,
     /// The topics, ordered by name.
     pub topics: Vec<MirroredTopic>,
+    /// The settings that all its topics get.
+    pub settings: Vec<DescribedMirrorSetting>,
+    /// Whether it leaves committed offsets out.
+    pub skips_groups: bool,
+    /// Whether it leaves ACLs out.
+    pub skips_acls: bool,
+    /// Whether it leaves the topic of the schema registry out.
+    pub skips_schemas: bool,
 }
 
 impl DescribedMirror {
@@ -141,7 +149,16 @@ impl DescribedMirror {
         m.notes = r.array(2, |r| DescribedNote::read_fields(r, version))?;
         m.total = CopyFigures::read_fields(r, version)?;
         m.topics = r.array(63, |r| MirroredTopic::read_fields(r, version))?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.settings = r.array(2, |r| DescribedMirrorSetting::read_fields(r, version))?,
+                1 => m.skips_groups = r.bool()?,
+                2 => m.skips_acls = r.bool()?,
+                3 => m.skips_schemas = r.bool()?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
@@ -158,7 +175,31 @@ impl DescribedMirror {
         w.array(&self.notes, |w, x| x.write_fields(w, version));
         self.total.write_fields(w, version);
         w.array(&self.topics, |w, x| x.write_fields(w, version));
-        w.tags(0);
+        let tag0 = !self.settings.is_empty();
+        let tag1 = self.skips_groups;
+        let tag2 = self.skips_acls;
+        let tag3 = self.skips_schemas;
+        w.tags(u32::from(tag0) + u32::from(tag1) + u32::from(tag2) + u32::from(tag3));
+        if tag0 {
+            w.tag(0, |w| {
+                w.array(&self.settings, |w, x| x.write_fields(w, version));
+            });
+        }
+        if tag1 {
+            w.tag(1, |w| {
+                w.bool(self.skips_groups);
+            });
+        }
+        if tag2 {
+            w.tag(2, |w| {
+                w.bool(self.skips_acls);
+            });
+        }
+        if tag3 {
+            w.tag(3, |w| {
+                w.bool(self.skips_schemas);
+            });
+        }
     }
 }
 
@@ -345,6 +386,31 @@ impl MirroredPartition {
         w.i64(self.source_end_offset);
         w.i64(self.lag_ms);
         w.opt_str(&self.fault);
+        w.tags(0);
+    }
+}
+
+/// The settings that all its topics get.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct DescribedMirrorSetting {
+    /// The name of the setting.
+    pub name: Str,
+    /// The value of the setting.
+    pub value: Str,
+}
+
+impl DescribedMirrorSetting {
+    fn read_fields(r: &mut Reader, _version: i16) -> Result<Self, WireError> {
+        let mut m = Self::default();
+        m.name = r.str()?;
+        m.value = r.str()?;
+        r.skip_tags()?;
+        Ok(m)
+    }
+
+    fn write_fields(&self, w: &mut Writer, _version: i16) {
+        w.str(&self.name);
+        w.str(&self.value);
         w.tags(0);
     }
 }

@@ -36,6 +36,7 @@ pub mod describe_producers;
 pub mod describe_quorum;
 pub mod describe_roles;
 pub mod describe_share_group_offsets;
+pub mod describe_slow_requests;
 pub mod describe_throttling;
 pub mod describe_topic_partitions;
 pub mod describe_transactions;
@@ -168,6 +169,7 @@ AlterMirror alter_mirror AlterMirrorRequest AlterMirrorResponse,
 DescribeMirrors describe_mirrors DescribeMirrorsRequest DescribeMirrorsResponse,
 VerifyMirror verify_mirror VerifyMirrorRequest VerifyMirrorResponse,
 UploadStore upload_store UploadStoreRequest UploadStoreResponse,
+DescribeSlowRequests describe_slow_requests DescribeSlowRequestsRequest DescribeSlowRequestsResponse,
 
                 }
             };

@@ -247,6 +247,12 @@ settings:
   - shards
   - shards.active
   - shards.max
+  - slow.request.enable
+  - slow.request.otlp.endpoint
+  - slow.request.otlp.headers
+  - slow.request.otlp.interval.ms
+  - slow.request.sample.interval
+  - slow.request.threshold.ms
   - socket.request.max.bytes
   - ssl.cipher.suites
   - ssl.client.auth

@@ -77,12 +77,12 @@ class ApiError(Exception):
 class ControlPlane:
     """etcd, the API server, the controllers and the scheduler, with their files in `folder`."""
 
-    def __init__(self, programs: pathlib.Path, folder: pathlib.Path, host: str):
+    def __init__(self, programs: pathlib.Path, folder: pathlib.Path, host: str, has_kubelets: bool = False):
         self.programs, self.folder, self.host = programs, folder, host
         self.token = secrets.token_hex(16)
         self.config = folder / "kubeconfig"
         keys = folder / "keys"
-        issue(keys, "/CN=api", [f"IP:{host}"])
+        issue(keys, "/CN=api", [f"IP:{host}", "IP:10.96.0.1"])
         self.tls = ssl.create_default_context(cafile=keys / "ca.crt")
         (folder / "tokens").write_text(f"{self.token},admin,admin,system:masters\n")
         self._write_config(keys / "ca.crt")
@@ -92,7 +92,9 @@ class ControlPlane:
             "--etcd-servers=http://127.0.0.1:2379",
             f"--bind-address={host}",
             f"--advertise-address={host}",
-            "--endpoint-reconciler-type=none",
+            # Under a kubelet, pods reach the API server through the first address of the services.
+            f"--endpoint-reconciler-type={'lease' if has_kubelets else 'none'}",
+            "--kubelet-preferred-address-types=InternalIP",
             f"--tls-cert-file={keys}/tls.crt",
             f"--tls-private-key-file={keys}/tls.key",
             f"--token-auth-file={folder}/tokens",
@@ -106,7 +108,8 @@ class ControlPlane:
         )
         until("the API server is ready", self._is_ready)
         shared = [f"--kubeconfig={self.config}", "--leader-elect=false", "--secure-port=0"]
-        own = [f"--controllers={CONTROLLERS}", f"--root-ca-file={keys}/ca.crt", "--pvclaimbinder-sync-period=1s"]
+        controllers = "*" if has_kubelets else CONTROLLERS
+        own = [f"--controllers={controllers}", f"--root-ca-file={keys}/ca.crt", "--pvclaimbinder-sync-period=1s"]
         self._start("kube-controller-manager", *shared, *own)
         # The scheduler of 1.34 can miss that a claim was bound, and by default tries such a pod again
         # after five minutes. With this flag, it does so at its next check, which comes every 30 s.

@@ -37,6 +37,12 @@ impl StartError {
         self
     }
 
+    /// Removes the values that `settings` have from config providers.
+    pub fn concealed(self, settings: &ailurus_settings::BrokerSettings) -> Self {
+        let hint = self.hint.as_deref().map(|hint| settings.conceal(hint));
+        StartError { sentence: settings.conceal(&self.sentence), hint, ..self }
+    }
+
     /// Returns the description of the error, without the hint.
     pub fn message(&self) -> &str {
         &self.sentence

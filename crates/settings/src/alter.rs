@@ -10,7 +10,7 @@ use crate::registry::{self, nearest};
 use crate::resources::broker::chain;
 use crate::resources::overrides::{Override, row_of};
 use crate::resources::subscription::SubscriptionError;
-use crate::resources::{group, topic};
+use crate::resources::{group, topic, topic_rules};
 use crate::schema::setting::{ConfigType, Scope, Setting, excerpt};
 use crate::schema::value::list;
 use crate::{BrokerSettings, Invalid, TelemetrySubscription, Texts, TopicOverrides};
@@ -156,6 +156,18 @@ pub fn alter_broker(
                 change.name
             )));
         }
+        if brokers == Brokers::This
+            && row.name.starts_with(topic_rules::PREFIX)
+            && change.operation != AlterOperation::Delete
+        {
+            return Err(AlterError::InvalidRequest(format!("{} can be set only for all brokers", row.name)));
+        }
+        // The result would reveal the value, and the controller would store it.
+        let is_relative = matches!(change.operation, AlterOperation::Append | AlterOperation::Subtract);
+        if is_relative && !altered.contains_key(&change.name) && behind.is_provided(row.name) {
+            let reason = format!("{} comes from a config provider: only its whole value can be set", row.name);
+            return Err(AlterError::InvalidRequest(reason));
+        }
         let in_force = || match altered.get(&change.name) {
             Some(value) => Some(value.clone()),
             None => behind.candidates(&chain(row)).into_iter().next().map(|candidate| candidate.value),
@@ -180,7 +192,7 @@ pub fn alter_broker(
         Brokers::This => broker.with_own(altered.clone()),
         Brokers::All => broker.with_cluster(altered.clone()),
     };
-    then.check().map_err(|error| refused(&error))?;
+    then.check().map_err(|error| refused(&broker.conceal(&error.to_string())))?;
     Ok(altered)
 }
 

@@ -56,10 +56,10 @@ pub fn describe_broker(broker: &BrokerSettings, names: Option<&[&str]>) -> Vec<C
         let is_default_of_topics =
             registry::topic_settings().flat_map(|of| of.broker).any(|(name, _)| *name == row.name);
         if !is_default_of_topics {
-            return entry(row, values);
+            return broker_entry(row, values);
         }
         let synonyms = listed(Some(row.name), &values);
-        let entry = entry(row, values);
+        let entry = broker_entry(row, values);
         // As in Kafka, `log.retention.ms` has no value if only the default of `log.retention.hours`
         // applies.
         ConfigEntry { value: entry.value.filter(|_| !synonyms.is_empty()), synonyms, ..entry }
@@ -99,7 +99,8 @@ fn with_overrides(
 ) -> Vec<ConfigEntry> {
     let mut found = BTreeMap::new();
     for (it, text, source) in broker.overrides().filter(|(.., source)| shown(*source)) {
-        let value = (!it.row.is_sensitive()).then(|| text.to_owned());
+        let is_provided = source == ConfigSource::StaticBroker && broker.is_provided_at_start(it.name);
+        let value = (!it.row.is_sensitive() && !is_provided).then(|| text.to_owned());
         let (_, values) = found.entry(it.name).or_insert((it.row, Vec::new()));
         values.insert(0, (ConfigSynonym { name: it.name.to_owned(), value, source }, text.to_owned()));
     }
@@ -107,7 +108,7 @@ fn with_overrides(
         if names.is_none_or(|names| names.contains(&name)) {
             // The layers that are fixed at startup are one source.
             values.dedup_by_key(|(synonym, _)| synonym.source);
-            entries.push(ConfigEntry { name: name.to_owned().into(), ..entry(row, values) });
+            entries.push(ConfigEntry { name: name.to_owned().into(), ..broker_entry(row, values) });
         }
     }
     entries.sort_by(|one, other| one.name.cmp(&other.name));
@@ -169,6 +170,14 @@ pub fn describe_subscription(texts: &Texts, names: Option<&[&str]>) -> Vec<Confi
 
 fn is_wanted(row: &Setting, names: Option<&[&str]>) -> bool {
     names.is_none_or(|names| names.contains(&row.name))
+}
+
+/// Like [`entry`], but a value from a config provider is secret. Topics and groups still show the
+/// defaults that they take from it, because clients rely on them.
+fn broker_entry(row: &'static Setting, values: Vec<(ConfigSynonym, String)>) -> ConfigEntry {
+    let entry = entry(row, values);
+    let sensitive = entry.sensitive || entry.synonyms.first().is_some_and(|first| first.value.is_none());
+    ConfigEntry { value: entry.value.filter(|_| !sensitive), sensitive, ..entry }
 }
 
 fn entry(row: &'static Setting, values: Vec<(ConfigSynonym, String)>) -> ConfigEntry {

@@ -55,6 +55,7 @@ pub use resources::broker::{BrokerSettings, Layer, Profile};
 pub use resources::listeners::ListenerSetting;
 pub use resources::subscription::{ClientProperty, TelemetrySubscription};
 pub use resources::topic::TopicOverrides;
+pub use resources::topic_rules::TopicRules;
 pub use schema::secret::Secret;
 pub use schema::setting::{ConfigType, Invalid, Scope, Setting, Unit, Valid};
 pub use schema::value::{
@@ -64,6 +65,7 @@ pub use source::{ConfigSource, ConfigSynonym};
 pub use startup::ReadFile;
 pub use startup::candidates::{SettingCandidate, StartupValue};
 pub use startup::error::StartupError;
+pub use startup::providers::ProviderDeclarations;
 pub use table::{BrokerConfig, GroupConfig, SubscriptionConfig, TopicConfig};
 
 /// Settings as text, by name. The owner of a map defines which names it holds and whether the

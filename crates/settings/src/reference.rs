@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use crate::Profile;
+use crate::files::providers::PROVIDERS;
 use crate::registry::{broker_settings, group_settings, subscription_settings, topic_settings};
 use crate::schema::setting;
 use crate::schema::setting::{Scope, Setting};
@@ -31,6 +32,7 @@ put a name in quotes if another name begins with it: `\"max.connections\" = 1000
 
 A file whose name ends in `.properties` is read in the same way as by Apache Kafka. In each source, a setting without effect
 causes a warning, and an unknown setting of security stops the start: see [the rules](../operations/settings.md#mistakes).
+`config.providers` and `config.providers.NAME.*` declare [config providers](../operations/settings.md#config-providers).
 ";
 
 /// Returns the complete page in Markdown.
@@ -129,7 +131,9 @@ impl std::fmt::Display for ReferenceRow {
 /// Returns the names that a configuration file may have, as YAML for the Helm chart.
 pub fn names() -> String {
     let line = |name: &str| format!("  - {name}\n");
-    let settings: String = broker_settings().map(|row| line(row.name)).collect();
-    let prefixes: String = WITHOUT_EFFECT.iter().map(|prefix| line(prefix)).collect();
+    let settings: String = broker_settings().map(|row| row.name).chain([PROVIDERS]).map(line).collect();
+    // Users choose the names of providers, so the broker judges their settings.
+    let of_providers = format!("{PROVIDERS}.");
+    let prefixes: String = WITHOUT_EFFECT.iter().copied().chain([&of_providers[..]]).map(line).collect();
     format!("# Written by `cargo xtask docs` from crates/settings.\nsettings:\n{settings}ignoredPrefixes:\n{prefixes}")
 }

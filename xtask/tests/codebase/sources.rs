@@ -110,6 +110,8 @@ const EFFECTS_ALLOWED: &[&str] = &[
     "crates/broker/src/data_dir.rs",
     "crates/cli/src/args/client_options.rs",
     "crates/cli/src/args/profiles/store.rs",
+    "crates/cli/src/args/providers.rs",
+    "crates/cli/src/commands/apply/files.rs",
     "crates/cli/src/commands/bundle/files.rs",
     "crates/cli/src/commands/pages.rs",
     "crates/cli/src/commands/security/store.rs",

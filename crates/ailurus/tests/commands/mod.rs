@@ -1,5 +1,6 @@
 //! Tests of what holds for all commands: their interface, their input, and the names they show.
 
+mod apply;
 mod bundle;
 mod filters;
 mod habits;
@@ -8,6 +9,7 @@ mod interface;
 mod lists;
 mod names;
 mod profiles;
+mod providers;
 mod schemas;
 mod scripts;
 mod secured;

@@ -12,12 +12,14 @@ use ailurus_rt as rt;
 use ailurus_security::SecurityProtocol;
 use ailurus_security::sasl::{JaasEntry, Login, Mechanism};
 use ailurus_security::tls::{self, Pem, TlsIdentity};
+use ailurus_settings::files::providers::{ConfigProviders, ProviderHost};
 use ailurus_settings::files::text;
 use ailurus_settings::{Property, parse_properties};
 use ailurus_wire::alter_mirror::SourceCredentials;
 use bytes::Bytes;
 use clap::{Args, ValueHint::FilePath};
 
+use crate::args::providers::LocalHost;
 use crate::output::error::CommandError;
 use crate::output::report::tell;
 
@@ -121,6 +123,8 @@ pub(crate) struct SecurityFlags {
 #[derive(Clone, Default)]
 pub(crate) struct ClientProperties {
     values: BTreeMap<String, String>,
+    /// The values that come from config providers. Errors leave them out.
+    provided: Vec<String>,
 }
 
 impl SecurityFlags {
@@ -180,15 +184,21 @@ impl SecurityFlags {
 impl ClientProperties {
     /// Reads a file with the properties of a Kafka client.
     pub(crate) fn of_file(file: &str) -> Result<ClientProperties, CommandError> {
-        let properties = parse_properties(file, &read(file)?).map_err(CommandError::usage)?;
-        ClientProperties::of(properties).map_err(|why| CommandError::usage(format!("{file}: {why}")))
+        ClientProperties::of_text(file, &read(file)?)
+    }
+
+    /// Like [`ClientProperties::of_file`], with the content of the file.
+    pub(crate) fn of_text(file: &str, bytes: &[u8]) -> Result<ClientProperties, CommandError> {
+        let properties = parse_properties(file, bytes).map_err(CommandError::usage)?;
+        let host = LocalHost::boxed(std::env::vars_os());
+        ClientProperties::of(properties, host).map_err(|why| CommandError::usage(format!("{file}: {why}")))
     }
 
     /// Returns the credentials for the source of a mirror, with the content of the named files.
     pub(crate) fn for_mirror(&self) -> Result<SourceCredentials, CommandError> {
         let Security { tls, login } = self.security()?;
         let content = |location, inline: &str| match self.get(location) {
-            Some(file) => read(file).map(Bytes::from),
+            Some(file) => read(file).map(Bytes::from).map_err(|error| error.without(&self.provided)),
             None => Ok(Bytes::from(self.get(inline).unwrap_or_default().to_owned())),
         };
         let certificate_chain = content("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
@@ -217,13 +227,25 @@ impl ClientProperties {
     }
 
     /// Takes the properties of a file. As in Kafka, `security.protocol` decides which of them
-    /// apply.
-    fn of(properties: Vec<Property>) -> Result<ClientProperties, String> {
+    /// apply. References are resolved only in those that commands use, so a file may declare other
+    /// providers for other programs.
+    fn of(properties: Vec<Property>, host: Box<dyn ProviderHost>) -> Result<ClientProperties, String> {
         let mut values = BTreeMap::new();
         for property in properties {
             let alias = ALIASES.iter().find(|(alias, _)| *alias == property.name);
             values.insert(alias.map_or(property.name, |(_, name)| (*name).to_owned()), property.value);
         }
+        let (providers, mut provided) = (ConfigProviders::new(&values, host), Vec::new());
+        let mut resolve = |values: &mut BTreeMap<String, String>, is_used: fn(&str) -> bool| {
+            for (name, value) in values.iter_mut().filter(|(name, _)| is_used(name)) {
+                if let Some(resolved) = providers.resolve(value).map_err(|why| format!("{name}: {why}"))? {
+                    *value = resolved.trim().to_owned();
+                    provided.push(value.clone());
+                }
+            }
+            Ok::<(), String>(())
+        };
+        resolve(&mut values, |name| ["bootstrap.servers", "client.id", "security.protocol"].contains(&name))?;
         let named = |name: &String| {
             SecurityProtocol::named(name).ok_or("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
         };
@@ -232,13 +254,14 @@ impl ClientProperties {
             |name: &str, it: SecurityProtocol| if name.starts_with("ssl.") { it.has_tls() } else { it.has_sasl() };
         values.retain(|name, _| !is_secure(name) || protocol.is_none_or(|protocol| applies(name, protocol)));
         values.keys().try_for_each(|name| check_understood(name))?;
+        resolve(&mut values, is_secure)?;
         if let Some(config) = values.remove("sasl.jaas.config") {
             let mut entry = JaasEntry::parse(&config).map_err(|why| format!("sasl.jaas.config {why}"))?;
             for (option, name) in [("username", "sasl.username"), ("password", "sasl.password")] {
                 values.extend(entry.options.remove(option).map(|value| (name.to_owned(), value)));
             }
         }
-        Ok(ClientProperties { values })
+        Ok(ClientProperties { values, provided })
     }
 
     /// Adds the properties of a profile, except those that contradict these. The password of one
@@ -261,6 +284,7 @@ impl ClientProperties {
         ];
         profile.values.retain(|name, _| !replaced.iter().any(|(start, is)| *is && name.starts_with(start)));
         profile.values.append(&mut self.values);
+        profile.provided.append(&mut self.provided);
         profile
     }
 
@@ -307,12 +331,19 @@ impl ClientProperties {
         };
         Ok(Security {
             tls: (protocol.has_tls() || is_asked || has("ssl.")).then(|| self.tls()).transpose()?,
-            login: (protocol.has_sasl() || has("sasl.")).then(|| self.login()).transpose()?,
+            login: (protocol.has_sasl() || has("sasl."))
+                .then(|| self.login())
+                .transpose()
+                .map_err(|error| error.without(&self.provided))?,
         })
     }
 
     /// Returns the configuration of TLS, whether the options ask for TLS or not.
     pub(crate) fn tls(&self) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, CommandError> {
+        self.build_tls().map_err(|error| error.without(&self.provided))
+    }
+
+    fn build_tls(&self) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, CommandError> {
         for name in ["ssl.truststore.type", "ssl.keystore.type"] {
             if let Some(kind) = self.get(name).filter(|kind| !kind.eq_ignore_ascii_case("PEM")) {
                 return Err(CommandError::usage(format!("{name} is {kind}, but only PEM is supported"))
@@ -414,9 +445,13 @@ pub(crate) fn read_text(file: &str) -> Result<String, CommandError> {
 /// Reads a file that holds a password or a token. The end of the line and blank lines after it
 /// are no part of it.
 fn read_secret(file: &str) -> Result<String, CommandError> {
-    let text = read_text(file)?;
+    Ok(without_line_end(&read_text(file)?).to_owned())
+}
+
+/// Returns a secret without the end of its last line, and without blank lines after it.
+pub(crate) fn without_line_end(text: &str) -> &str {
     let end = text.trim_end().len();
-    Ok(text[..text[end..].find('\n').map_or(text.len(), |spaces| end + spaces)].to_owned())
+    &text[..text[end..].find('\n').map_or(text.len(), |spaces| end + spaces)]
 }
 
 fn read_password(file: &str) -> Result<String, CommandError> {
@@ -437,7 +472,9 @@ mod tests {
     const JAAS: &str = r#"sasl.jaas.config=a.ScramLoginModule required username="ann" password="p w";"#;
 
     fn parse(text: &str) -> Result<ClientProperties, String> {
-        ClientProperties::of(parse_properties("f", text.as_bytes()).unwrap())
+        let variables = [("PASSWORD", "p w"), ("PROTOCOL", "SASL_PLAINTEXT")];
+        let host = LocalHost::boxed(variables.into_iter().map(|(name, value)| (name.into(), value.into())));
+        ClientProperties::of(parse_properties("f", text.as_bytes()).unwrap(), host)
     }
 
     /// Returns the mechanism of a file's login, or the error.
@@ -470,6 +507,29 @@ mod tests {
         }
         let options = parse(JAAS).unwrap();
         assert_eq!((options.get("sasl.username"), options.get("sasl.password")), (Some("ann"), Some("p w")));
+    }
+
+    #[test]
+    fn references_are_resolved_in_the_properties_that_are_used() {
+        let declared = |text: &str| {
+            format!(
+                "config.providers=env,vault\nconfig.providers.vault.class=a.Vault\n\
+                 config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n{text}"
+            )
+        };
+        let jaas = JAAS.replace("p w", "${env:PASSWORD}");
+        let unused = "ssl.key.password=${vault:a:b}\nbasic.auth.user.info=${env:UNSET}";
+        let options = parse(&declared(&format!("security.protocol=${{env:PROTOCOL}}\n{jaas}\n{unused}"))).unwrap();
+        assert_eq!(options.get("sasl.password"), Some("p w"));
+        assert_eq!(parse(&jaas).unwrap().get("sasl.password"), Some("${env:PASSWORD}"));
+        for (text, part) in [
+            ("sasl.password=${env:UNSET}", "sasl.password: ${env:UNSET} has no value: the variable is not set"),
+            ("sasl.password=${vault:a:b}", "config.providers.vault.class: Ailurus cannot load Java classes"),
+            ("sasl.mechanism=${env:PROTOCOL}", "the SASL mechanism [hidden] is not supported"),
+            ("ssl.ca.location=${env:PROTOCOL}", "cannot read [hidden]"),
+        ] {
+            assert!(mechanism(&declared(text)).contains(part), "{text}: {}", mechanism(&declared(text)));
+        }
     }
 
     #[test]

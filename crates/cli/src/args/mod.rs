@@ -6,6 +6,7 @@
 //! turns into offsets. [`names`] finds the topics and groups that a name or a pattern means.
 //! [`registry`] selects a schema registry, and [`subjects`] parses the names in it.
 //! [`amounts`] warns of plain numbers that were probably meant in another unit.
+//! [`providers`] reads the files and variables to which the values of properties refer.
 
 pub(crate) mod admin_port;
 pub(crate) mod amounts;
@@ -15,6 +16,7 @@ pub(crate) mod flags;
 pub(crate) mod names;
 pub(crate) mod position;
 pub(crate) mod profiles;
+pub(crate) mod providers;
 pub(crate) mod registry;
 pub(crate) mod resolve;
 pub(crate) mod subjects;

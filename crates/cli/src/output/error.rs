@@ -44,6 +44,8 @@ pub(crate) enum Class {
     Timeout,
     /// 5: an operation on a local file or stream failed.
     Local,
+    /// 6: a dry run of `apply` has found that the cluster differs from the files.
+    Drift,
 }
 
 impl CommandError {
@@ -87,6 +89,12 @@ impl CommandError {
         self
     }
 
+    /// Removes `values` from the message.
+    pub(crate) fn without(self, values: &[String]) -> Self {
+        let values = values.iter().map(String::as_str);
+        CommandError { sentence: ailurus_settings::files::providers::conceal(&self.sentence, values), ..self }
+    }
+
     /// Returns the message without its hint.
     pub(crate) fn sentence(&self) -> &str {
         &self.sentence
@@ -107,6 +115,11 @@ impl CommandError {
         }
     }
 
+    /// Puts a text in front of the message.
+    pub(crate) fn prefixed(self, text: &str) -> Self {
+        CommandError { sentence: format!("{text}{}", self.sentence), missing: None, ..self }
+    }
+
     /// Replaces the message by one that fits the command better.
     pub(crate) fn reworded(self, sentence: String) -> Self {
         CommandError { sentence, hint: None, missing: None, ..self }
@@ -124,6 +137,7 @@ impl CommandError {
             Class::Unreachable => 3,
             Class::Timeout => 4,
             Class::Local => 5,
+            Class::Drift => 6,
         })
     }
 }

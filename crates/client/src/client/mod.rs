@@ -22,6 +22,7 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 use ailurus_base::sync::Semaphore;
 use ailurus_rt as rt;
+use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::{ApiKey, ErrorCode, Request};
@@ -470,10 +471,26 @@ impl Client {
         self.retry_if(&what, retriable, async || {
             let metadata = self.ask_metadata(Some(&names), create).await?;
             let topic = metadata.topic(name).ok_or_else(|| incomplete(ApiKey::Metadata, &what))?;
-            check(|| what.clone(), topic.error, None)?;
+            let reason = match topic.error {
+                ErrorCode::PolicyViolation => Box::pin(self.broken_policy(name)).await,
+                _ => None,
+            };
+            check(|| what.clone(), topic.error, reason.as_deref())?;
             Ok(topic.clone())
         })
         .await
+    }
+
+    /// Asks which policy forbids a topic with the broker's defaults, because Metadata has no field
+    /// for a message. Creates nothing.
+    async fn broken_policy(&self, name: &str) -> Option<String> {
+        let topic =
+            CreatableTopic { name: name.into(), num_partitions: -1, replication_factor: -1, ..Default::default() };
+        let timeout_ms = self.config().timeout_ms();
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms, validate_only: true };
+        // Version 4 is the first with defaults.
+        let answer = self.call_in(Target::Any, 4..=7, &request).await.ok()?.topics.pop()?;
+        answer.error_message.filter(|_| answer.error_code == ErrorCode::PolicyViolation).map(|text| text.to_string())
     }
 
     /// Returns the node id and the leader epoch of a partition's leader, from the cache if

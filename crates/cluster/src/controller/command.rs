@@ -13,7 +13,7 @@ use crate::controller::mirrors::{self, MirrorOrder};
 use crate::controller::orders::{self, Order};
 use crate::controller::restore::{self, RestoreOrder};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
-use crate::controller::{audit_topic, membership, registry_topic};
+use crate::controller::{audit_topic, membership, registry_topic, topic_rules};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::metadata::change::{Change, StoreOwner};
 use crate::metadata::deleted::DeletedTopicChange;
@@ -208,7 +208,8 @@ pub enum ConfigRefusal {
     Unavailable,
     /// `replication.factor` cannot have this value, for the given reason.
     Factor(String),
-    /// A limit for the settings of all groups or subscriptions is reached. The text names it.
+    /// A limit for the settings of all groups or subscriptions is reached, or a rule for topics is
+    /// broken (Kafka: POLICY_VIOLATION). The text names it.
     Full(String),
 }
 
@@ -268,7 +269,7 @@ impl Decision<'_> {
             }
             Command::CreateTopics(topics) => each_topic(topics, |topic| {
                 let (id, topic) = (new_id(), super::tiered_default::as_defined(topic, defaults));
-                self.attempt(|head, ids| topics::create_topic(head, &topic, id, ids, defaults)).map(|()| id)
+                self.attempt(|head, ids| topic_rules::create_topic(head, &topic, id, ids, defaults)).map(|()| id)
             }),
             Command::DeleteTopics(topics) => each_topic(topics, |topic| {
                 let found = find(self.head, &topic)?;
@@ -276,12 +277,7 @@ impl Decision<'_> {
                 let id = audit_topic::check_deletion(found, defaults.broker()).map(|()| found.id)?;
                 self.attempt(|head, _| find(head, &topic).map(topics::delete_topic)).map(|()| id)
             }),
-            Command::CreatePartitions(topics) => each_topic(topics, |more| {
-                let sets = more.assignments.as_deref();
-                mirrors::check_growth(self.head, &more.name)?;
-                self.attempt(|head, ids| topics::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
-                Ok(self.head.topic(&more.name).expect("it was just extended").id)
-            }),
+            Command::CreatePartitions(topics) => each_topic(topics, |more| self.grow(&more, defaults)),
             Command::Orders(all, now_ms) => {
                 let decide = |order| self.attempt(|head, ids| orders::decide(head, order, now_ms, ids, defaults));
                 Reply::Orders(all.into_iter().map(decide).collect())
@@ -329,6 +325,14 @@ impl Decision<'_> {
                 Reply::Features(self.attempt(|head, _| features::update(head, defaults.broker(), &updates)))
             }
         }
+    }
+
+    fn grow(&mut self, more: &MorePartitions, defaults: &Defaults<'_>) -> Result<TopicId, TopicRefusal> {
+        let sets = more.assignments.as_deref();
+        mirrors::check_growth(self.head, &more.name)?;
+        topic_rules::check_growth(self.head, &more.name, more.count, defaults)?;
+        self.attempt(|head, ids| topics::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
+        Ok(self.head.topic(&more.name).expect("it was just extended").id)
     }
 
     fn secure(
@@ -443,6 +447,7 @@ fn changes_of_configs(
                 altered.texts().clone(),
             )
             .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
+            topic_rules::check_alteration(state, topic, &altered, settings).map_err(ConfigRefusal::Full)?;
             Ok(differences(&topic.configs, &settled).map(change).chain(released).collect())
         }
         ConfigResource::Broker(node) => {

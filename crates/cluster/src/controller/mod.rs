@@ -26,8 +26,9 @@
 //! - No record has a version above that of the format level to which it leads.
 //!
 //! [`command`] has the commands and their replies. The pure decisions about them are in [`topics`],
-//! `membership`, [`features`], [`orders`], [`restore`], [`mirrors`], `voters`, `audit_topic` and
-//! `registry_topic`. `events` and `emptied` tell operators what the committed changes have done.
+//! `membership`, [`features`], [`orders`], [`restore`], [`mirrors`], `voters`, `audit_topic`,
+//! `registry_topic` and `topic_rules`. `events` and `emptied` tell operators what the committed
+//! changes have done.
 
 pub(crate) mod audit_topic;
 pub mod command;
@@ -40,6 +41,7 @@ pub mod orders;
 mod registry_topic;
 pub mod restore;
 pub mod tiered_default;
+pub(crate) mod topic_rules;
 pub mod topics;
 pub(crate) mod voters;
 

@@ -4,8 +4,8 @@
 use ailurus_model::{FormatLevel, NodeId, Revision, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
-use crate::controller::membership;
 use crate::controller::topics::{self, Defaults, TopicRefusal};
+use crate::controller::{membership, topic_rules};
 use crate::metadata::change::Change;
 use crate::metadata::moves::{BrokerMode, Move, MoveReason, PastMove, PinnedShards, PlanChange};
 use crate::metadata::replica_ids::ReplicaIds;
@@ -115,7 +115,9 @@ fn place(
     defaults: &Defaults<'_>,
 ) -> Result<Vec<Change>, TopicRefusal> {
     check_memory(state, partition, &target, defaults)?;
+    let count = target.len();
     let mut changes = begin(state, partition, target, (MoveReason::ByHand, now_ms), ids)?;
+    topic_rules::check_placement(state, partition, count, defaults)?;
     changes.push(Change::Plan(PlanChange::Pinned(partition, true)));
     changes.extend(pin_shards(state, partition, shards));
     Ok(changes)

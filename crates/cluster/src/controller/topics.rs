@@ -1,10 +1,11 @@
 //! Decisions about commands. Pure functions that take the state and return the changes or the
 //! reason for a refusal.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use ailurus_model::{NodeId, PartitionId, TopicId, TopicIdPartition};
-use ailurus_settings::{BrokerConfig, BrokerSettings, Invalid, TopicOverrides};
+use ailurus_settings::{BrokerConfig, BrokerSettings, Invalid, TopicOverrides, TopicRules};
 use serde::{Deserialize, Serialize};
 
 use crate::controller::{features, registry_topic};
@@ -35,7 +36,8 @@ pub struct NewTopic {
     /// Replication factor. `None` for the broker's default.
     pub replication_factor: Option<i16>,
     /// Whether the topic is created even if there are fewer brokers than its replication factor.
-    /// The replication factor remains the desired number of replicas.
+    /// The replication factor remains the desired number of replicas. Only brokers set this,
+    /// for their own topics and for copies. The rules for topics do not apply to these.
     pub allows_fewer_replicas: bool,
     /// The replicas of each partition, by partition id. Empty if the broker chooses them.
     pub assignments: Vec<(i32, Vec<i32>)>,
@@ -51,13 +53,15 @@ pub struct Defaults<'a> {
     plain: Result<(), Invalid>,
     /// Brokers that get new replicas only if there are too few others.
     unreachable: &'a [NodeId],
+    /// The rules for topics. Compiled when first requested.
+    rules: OnceCell<Result<TopicRules<'a>, String>>,
 }
 
 impl<'a> Defaults<'a> {
     /// Resolves the defaults from `settings`.
     pub fn new(settings: &'a BrokerSettings) -> Self {
         let plain = TopicOverrides::default().check_with(settings);
-        Defaults { settings, broker: settings.config(), plain, unreachable: &[] }
+        Defaults { settings, broker: settings.config(), plain, unreachable: &[], rules: OnceCell::new() }
     }
 
     /// Returns the settings of the broker.
@@ -68,6 +72,11 @@ impl<'a> Defaults<'a> {
     /// Returns the settings of the broker by layer.
     pub(super) fn layers(&self) -> &BrokerSettings {
         self.settings
+    }
+
+    /// Returns the rules for topics.
+    pub(super) fn rules(&self) -> Result<&TopicRules<'a>, String> {
+        self.rules.get_or_init(|| rules_of(self.settings, &self.broker)).as_ref().map_err(String::clone)
     }
 
     /// Places new replicas on the `unreachable` brokers only if there are too few others.
@@ -129,6 +138,12 @@ impl<'a> Defaults<'a> {
         overrides.check_with(self.settings)?;
         Ok(overrides)
     }
+}
+
+/// Compiles the rules for topics. Stored rules may contradict those with which this broker has
+/// started. Requests are then refused, so that no rule is ignored.
+pub(super) fn rules_of<'a>(settings: &'a BrokerSettings, broker: &BrokerConfig) -> Result<TopicRules<'a>, String> {
+    TopicRules::new(settings, broker).map_err(|invalid| format!("the rules for topics must be corrected: {invalid}"))
 }
 
 /// The reason why a topic was not created, extended or deleted, one variant for each of Kafka's

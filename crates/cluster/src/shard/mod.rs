@@ -23,7 +23,7 @@ pub mod shard_assignment;
 pub mod status;
 pub(crate) mod view;
 
-use std::cell::{Cell, OnceCell, Ref, RefCell};
+use std::cell::{Cell, OnceCell, Ref, RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
@@ -43,9 +43,11 @@ use crate::balancing::shard_state::Balancing;
 use crate::controller::command::{Command, ConfigChange, ConfigRefusal, MorePartitions, Reply, alter_configs};
 use crate::controller::features::{self, FeatureRefusal, FeatureUpdate};
 use crate::controller::orders::Order;
+use crate::controller::topic_rules;
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::controller::{Controller, QuorumView, Unavailable};
 use crate::controller::{mirrors, tiered_default};
+use crate::health::delays::{FollowerDelays, KnownDelays};
 use crate::metadata::change::{CONTROLLER, Delta};
 use crate::metadata::features::Feature;
 use crate::metadata::release::Release;
@@ -85,6 +87,9 @@ pub struct ClusterShard {
     storage: Rc<Storage>,
     reconciler: Rc<Reconciler>,
     balancing: Balancing,
+    follower_delays: RefCell<FollowerDelays>,
+    /// Used only on shard 0.
+    known_delays: RefCell<KnownDelays>,
     store_server: RefCell<Option<StoreServer>>,
     authorizer: Option<Authorizer>,
     /// Held by the append that waits for memory, so that appends keep their order.
@@ -135,6 +140,8 @@ impl ClusterShard {
             view: views.local(),
             storage,
             balancing: Balancing::new(),
+            follower_delays: RefCell::default(),
+            known_delays: RefCell::default(),
             append_turn: Semaphore::new(1),
             catch_up_turn: Semaphore::new(1),
             caught_up_at: Cell::new(rt::Instant::ZERO),
@@ -246,6 +253,18 @@ impl ClusterShard {
     /// Returns the current telemetry subscriptions.
     pub fn subscriptions(&self) -> Rc<[TelemetrySubscription]> {
         self.view.subscriptions()
+    }
+
+    /// Borrows the counts of the produce requests that followers have delayed. The borrow must not
+    /// be held across an await.
+    #[inline]
+    pub fn follower_delays(&self) -> RefMut<'_, FollowerDelays> {
+        self.follower_delays.borrow_mut()
+    }
+
+    /// Borrows the delays that brokers have reported. Only shard 0 knows them.
+    pub(crate) fn known_delays(&self) -> RefMut<'_, KnownDelays> {
+        self.known_delays.borrow_mut()
     }
 
     /// Returns the shard that owns `partition`, if this broker has a replica of it.
@@ -471,7 +490,7 @@ impl ClusterShard {
         let check = |(place, topic): (usize, &NewTopic)| {
             let topic = tiered_default::as_defined(topic.clone(), &defaults);
             let state = staged.as_ref().unwrap_or(&*applied);
-            let changes = topics::create_topic(state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
+            let changes = topic_rules::create_topic(state, &topic, TopicId(rt::random_u128()), &mut ids, &defaults)?;
             if place + 1 < topics.len() {
                 staged.get_or_insert_with(|| applied.copy_for_topics()).stage(&changes);
             }
@@ -505,6 +524,7 @@ impl ClusterShard {
         let defaults = Defaults::new(&layers);
         let mut ids = ReplicaIds::unused();
         mirrors::check_growth(&self.state(), &more.name)?;
+        topic_rules::check_growth(&self.state(), &more.name, more.count, &defaults)?;
         topics::create_partitions(&self.state(), &more.name, more.count, sets, &mut ids, &defaults)
             .map(|_| TopicId::NONE)
     }

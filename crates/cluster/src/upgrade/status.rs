@@ -22,6 +22,7 @@ const GAINS: &[LevelGain] = &[
     (FormatLevel::THIRD, "thousands of slow partitions share files for their recent records"),
     (FormatLevel::THIRD, "a commit with large batches waits for one flush instead of two"),
     (FormatLevel::THIRD, "with shard.direct, a reassignment can choose the shards of a partition"),
+    (FormatLevel::THIRD, "the rules for topics, topic.rules.*, can be set"),
 ];
 
 /// The state of an upgrade.

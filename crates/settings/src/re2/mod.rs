@@ -60,6 +60,16 @@ pub fn build(text: &str, bytes_max: usize) -> Result<Regex, RegexError> {
     })
 }
 
+/// Compiles an expression in the syntax of RE2/J, so that it matches only a whole text.
+pub(crate) fn build_whole(expression: &str, bytes_max: usize) -> Result<Regex, RegexError> {
+    let translation = translate(expression, bytes_max)?;
+    if translation.differs_in_java {
+        let reason = r"Java reads it differently: it has `[` or `&&` in a class, a digit after `\`, or `\v`";
+        return Err(RegexError::Malformed(reason.to_owned()));
+    }
+    build(&format!("^(?:{})$", translation.text), bytes_max)
+}
+
 /// Translates an expression that is to be compiled into at most `bytes_max`.
 ///
 /// # Errors

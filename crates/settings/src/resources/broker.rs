@@ -1,8 +1,11 @@
 //! The layers of a broker's settings, from built-in defaults to AlterConfigs.
 
+use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
+use crate::files::providers::ConfigProviders;
 use crate::registry;
 use crate::resources::overrides::{Override, row_of};
 use crate::schema::setting::Setting;
@@ -91,6 +94,10 @@ pub struct BrokerSettings {
     fixed: [Texts; LAYERS],
     /// For each layer, the places from which its settings came, such as a line or a variable.
     places: [Texts; LAYERS],
+    /// For each layer, the settings whose values come from a config provider, and are not shown.
+    provided: [BTreeSet<String>; LAYERS],
+    /// The config providers. `None` except while the sources of a start are read.
+    pub(crate) providers: Option<Arc<ConfigProviders>>,
     cluster: Texts,
     own: Texts,
     /// Kafka's settings that were given for this start, and that this broker does not have.
@@ -134,6 +141,7 @@ impl BrokerSettings {
         let value = row.check_human(value).map_err(|invalid| Invalid { name: name.to_owned(), ..invalid })?;
         self.fixed[layer as usize].insert(name.to_owned(), value);
         self.places[layer as usize].remove(name);
+        self.provided[layer as usize].remove(name);
         Ok(())
     }
 
@@ -142,6 +150,27 @@ impl BrokerSettings {
         self.set(layer, name, value)?;
         self.places[layer as usize].insert(name.to_owned(), place.to_owned());
         Ok(())
+    }
+
+    /// Notes that the value which a layer has for `name` comes from a config provider.
+    pub(crate) fn mark_provided(&mut self, layer: Layer, name: &str) {
+        self.provided[layer as usize].insert(name.to_owned());
+    }
+
+    /// Returns whether the value that a layer has for `name` comes from a config provider.
+    pub(crate) fn is_provided_in(&self, layer: Layer, name: &str) -> bool {
+        self.provided[layer as usize].contains(name)
+    }
+
+    /// Returns whether the value that was chosen for this start comes from a config provider.
+    pub(crate) fn is_provided_at_start(&self, name: &str) -> bool {
+        let last = self.fixed.iter().rposition(|layer| layer.contains_key(name));
+        last.is_some_and(|layer| self.provided[layer].contains(name))
+    }
+
+    /// Returns whether the value that is in effect comes from a config provider.
+    pub(crate) fn is_provided(&self, name: &str) -> bool {
+        !self.own.contains_key(name) && !self.cluster.contains_key(name) && self.is_provided_at_start(name)
     }
 
     /// Returns the place from which a layer has a setting, if that was recorded.
@@ -254,6 +283,9 @@ impl BrokerSettings {
     /// Gives a setting of a layer another name of the same row.
     pub(crate) fn rename(&mut self, layer: Layer, name: &str, new_name: String) {
         assert_eq!(row_of(name).map(|row| row.name), row_of(&new_name).map(|row| row.name));
+        if self.provided[layer as usize].remove(name) {
+            self.mark_provided(layer, &new_name);
+        }
         for texts in [&mut self.fixed[layer as usize], &mut self.places[layer as usize]] {
             if let Some(value) = texts.remove(name) {
                 texts.insert(new_name.clone(), value);
@@ -283,7 +315,8 @@ impl BrokerSettings {
         for source in [Source::DynamicBroker, Source::DynamicDefaultBroker, Source::StaticBroker, Source::Default] {
             for &(row, factor) in chain {
                 if let Some(text) = self.set_by(source, row) {
-                    let value = (!row.is_sensitive()).then(|| text.to_owned());
+                    let is_provided = source == Source::StaticBroker && self.is_provided_at_start(row.name);
+                    let value = (!row.is_sensitive() && !is_provided).then(|| text.to_owned());
                     let synonym = ConfigSynonym { name: row.name.to_owned(), value, source };
                     found.push(ConfiguredValue { synonym, value: scaled(text, factor) });
                 }

@@ -2,6 +2,7 @@
 //!
 //! `broker` has the layers of a broker, with its `listeners` and their `overrides`. `topic` and
 //! `group` take their defaults from the broker. `subscription` selects clients for telemetry.
+//! `topic_rules` limits what clients may choose for a topic.
 
 pub(crate) mod broker;
 pub(crate) mod group;
@@ -9,3 +10,4 @@ pub(crate) mod listeners;
 pub(crate) mod overrides;
 pub(crate) mod subscription;
 pub(crate) mod topic;
+pub(crate) mod topic_rules;

@@ -54,7 +54,7 @@ impl BrokerSettings {
                     layer: Some(layer),
                     place,
                     name: name.to_owned(),
-                    value: shown(value),
+                    value: shown(value).filter(|_| !self.is_provided_in(layer, name)),
                 });
             }
         }

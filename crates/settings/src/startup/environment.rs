@@ -4,6 +4,7 @@
 //! it concerns security.
 
 use super::pair::SettingSyntax;
+use super::providers::ProviderDeclarations;
 use crate::files::text;
 use crate::resources::overrides::{Override, row_of};
 use crate::startup::unknown_names;
@@ -17,6 +18,17 @@ const FILE_SUFFIX: &str = "_FILE";
 
 /// A function that returns the content of the file at a path, or a sentence about the failure.
 pub type ReadFile<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
+
+impl ProviderDeclarations {
+    /// Adds the declarations in the variables that begin with `AILURUS_`.
+    pub fn add_environment(&mut self, variables: &[(String, String)]) {
+        for (variable, value) in variables {
+            if let Some(name) = variable.strip_prefix(PREFIX).and_then(|rest| setting_name(rest, value)) {
+                self.add(&name, value);
+            }
+        }
+    }
+}
 
 impl BrokerSettings {
     /// Applies environment variables that begin with `AILURUS_`: `AILURUS_NUM_PARTITIONS` sets

@@ -8,6 +8,7 @@
 //! - `environment` and `toml_file`: the forms that need more than a few lines.
 //! - `kafka`: the variables of Kafka's container images.
 //! - `membership`: recognizing the settings of a member of a Kafka cluster.
+//! - `providers`: values that refer to files and variables.
 //! - `candidates`: where each value came from.
 //! - `warnings`: the settings that do not do what they seem to say.
 
@@ -17,6 +18,7 @@ pub(crate) mod error;
 mod kafka;
 mod membership;
 mod pair;
+pub(crate) mod providers;
 mod toml_file;
 pub(crate) mod unknown_names;
 mod warnings;
@@ -25,7 +27,7 @@ pub use environment::ReadFile;
 
 use self::pair::SettingSyntax;
 use crate::resources::{group, listeners};
-use crate::{BrokerSettings, Invalid, StartupError, TopicOverrides, parse_properties};
+use crate::{BrokerSettings, Invalid, StartupError, TopicOverrides, TopicRules, parse_properties};
 
 impl BrokerSettings {
     /// Applies a `NAME=VALUE` argument of `--set`.
@@ -72,6 +74,7 @@ impl BrokerSettings {
             return Err(Invalid { name: "group.share.max.share.sessions".into(), reason }.into());
         }
         check_totals(&config)?;
+        TopicRules::new(self, &config)?;
         listeners::check(self, &config)?;
         group::check_defaults(self)?;
         TopicOverrides::default().check_with(self).map_err(StartupError::from)

@@ -1,9 +1,10 @@
 //! Judges one pair of a name and a value, in whichever form it was written.
 
+use crate::files::providers;
 use crate::resources::overrides::row_of;
 use crate::schema::value::list;
 use crate::startup::unknown_names;
-use crate::{BrokerSettings, Layer, StartupError};
+use crate::{BrokerSettings, Layer, StartupError, Valid};
 
 pub(super) const ZOOKEEPER: &str = "zookeeper.connect";
 pub(super) const VOTERS: &str = "controller.quorum.voters";
@@ -40,6 +41,25 @@ impl BrokerSettings {
         value: &str,
         place: &str,
     ) -> Result<(), StartupError> {
+        if providers::is_declaration(name) {
+            return self.note_declaration(name, value.trim());
+        }
+        let Some(resolved) = self.resolve(name, value)? else { return self.apply_text(form, name, value, place) };
+        // A secret that is not filled yet must not switch a protection off.
+        if resolved.trim().is_empty() && unknown_names::protects(name) {
+            return Err(StartupError::unsupported(name, "the value from the config provider is empty"));
+        }
+        if let Some(row) = row_of(name).filter(|row| row.check_human(&resolved).is_err()) {
+            let allowed = if row.valid == Valid::Any { String::new() } else { format!(" ({})", row.valid) };
+            let reason = format!("the value from the config provider is not a valid {}{allowed}", row.kind);
+            return Err(StartupError::unsupported(name, &reason));
+        }
+        self.apply_text(form, name, &resolved, place)?;
+        self.mark_provided(form.layer(), name);
+        Ok(())
+    }
+
+    fn apply_text(&mut self, form: SettingSyntax, name: &str, value: &str, place: &str) -> Result<(), StartupError> {
         let value = value.trim();
         if let Some(reason) = refusal(form, name, value) {
             return Err(StartupError::unsupported(name, reason));
@@ -93,6 +113,10 @@ fn refusal(form: SettingSyntax, name: &str, value: &str) -> Option<&'static str>
         }
         VOTERS | CONTROLLERS if form != SettingSyntax::Environment && list(value).count() > 1 => Some(
             "brokers find each other through cluster.listener and cluster.seeds; set them, and remove this setting",
+        ),
+        _ if unknown_names::is_of_policy(name) && !value.is_empty() => Some(
+            "Ailurus cannot load Java classes; remove the setting, and set the rules topic.rules.* instead (see \
+             docs/operations/topic-rules.md)",
         ),
         "remote.log.storage.system.enable" if value.eq_ignore_ascii_case("true") => {
             Some("Ailurus loads no plug-ins for tiered storage; set remote.storage.url, and remove this setting")

@@ -4,10 +4,24 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::pair::SettingSyntax;
+use super::providers::ProviderDeclarations;
 use crate::files::text;
 use crate::resources::overrides::row_of;
 use crate::startup::unknown_names;
 use crate::{BrokerSettings, ConfigType, StartupError, Valid, registry};
+
+impl ProviderDeclarations {
+    /// Adds the declarations in a configuration file in TOML.
+    pub fn add_file(&mut self, bytes: &[u8]) {
+        let Ok(text) = text::decode(bytes) else { return };
+        let Ok(table) = DeTable::parse(&text) else { return };
+        let mut found = Vec::new();
+        flatten("", table.get_ref(), &mut found);
+        for (name, value) in found {
+            text_of(&name, value, &text).into_iter().for_each(|value| self.add(&name, &value));
+        }
+    }
+}
 
 impl BrokerSettings {
     /// Applies a configuration file in TOML. `num.partitions = 4`, `"num.partitions" = 4` and

@@ -73,7 +73,10 @@ pub(crate) const WITHOUT_EFFECT: &[&str] = &[
 
 /// Prefixes of Kafka's settings that name Java classes. A broker that ignored them would not do
 /// what the settings say.
-const JAVA: &[&str] = &["alter.config.policy.", "client.quota.callback.", "config.providers", "create.topic.policy."];
+const JAVA: &[&str] = &["client.quota.callback.", "config.providers"];
+
+/// Prefixes of the Java classes that the rules for topics replace.
+const POLICIES: &[&str] = &["alter.config.policy.", "create.topic.policy."];
 
 /// Words that make a name a setting of security.
 const SECURITY_WORDS: &[&str] = &[
@@ -109,6 +112,9 @@ const SECURITY_WORDS: &[&str] = &[
 /// the broker serves all addresses without TLS and SASL.
 const PROTECTING: &[&str] = &["controller.listener.names", "inter.broker.listener.name", "listeners"];
 
+/// The beginning of the rules for topics, with or without their last letter.
+const RULES: &str = "topic.rule";
+
 /// Returns whether this is one of Kafka's settings that are safe to ignore, or begins like one.
 pub(crate) fn is_without_effect(name: &str) -> bool {
     WITHOUT_EFFECT.iter().any(|prefix| name.starts_with(prefix))
@@ -116,7 +122,12 @@ pub(crate) fn is_without_effect(name: &str) -> bool {
 
 /// Returns whether this is one of Kafka's settings that name a Java class.
 pub(crate) fn needs_java(name: &str) -> bool {
-    JAVA.iter().any(|prefix| name.starts_with(prefix))
+    is_of_policy(name) || JAVA.iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// Returns whether this is a setting of one of Kafka's policy classes.
+pub(crate) fn is_of_policy(name: &str) -> bool {
+    POLICIES.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// Returns whether the name says that it is a setting of security.
@@ -134,12 +145,12 @@ pub(crate) fn is_of_security(name: &str) -> bool {
 /// Returns whether a broker that ignored this name might be less protected than its operator
 /// thinks.
 pub(crate) fn is_unsafe_to_ignore(name: &str) -> bool {
-    is_of_security(name) || nearest(name, registry::broker_settings()).is_some_and(protects)
+    is_of_security(name) || name.starts_with(RULES) || nearest(name, registry::broker_settings()).is_some_and(protects)
 }
 
 /// Returns whether this setting decides who may connect, or what clients may do.
 pub(crate) fn protects(setting: &str) -> bool {
-    is_of_security(setting) || PROTECTING.contains(&setting)
+    is_of_security(setting) || setting.starts_with(RULES) || PROTECTING.contains(&setting)
 }
 
 /// Returns the setting from which `name` differs so little that it is none of Kafka's other

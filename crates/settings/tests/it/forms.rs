@@ -157,7 +157,8 @@ fn every_setting_without_effect_causes_a_warning_in_every_form() {
 
 #[test]
 fn no_setting_of_kafka_is_taken_for_a_typo() {
-    for name in KAFKA_NAMES.lines().skip(1).filter(|name| ailurus_settings::registry::broker(name).is_none()) {
+    let is_ours = |name: &str| ailurus_settings::registry::broker(name).is_some() || name == "config.providers";
+    for name in KAFKA_NAMES.lines().skip(1).filter(|name| !is_ours(name)) {
         let outcomes = four_forms(name, "1").map(|written| match written.load(&mut BrokerSettings::default()) {
             Ok(ignored) if ignored.is_empty() => "no effect",
             Err(error) if error.to_string().contains("Java") || error.to_string().contains("security setting") => {

@@ -9,5 +9,7 @@ mod listeners;
 mod mistakes;
 mod named;
 mod properties;
+mod providers;
 mod rows;
 mod startup;
+mod topic_rules;

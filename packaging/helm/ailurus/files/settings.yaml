@@ -286,6 +286,13 @@ settings:
   - telemetry.max.regex.bytes
   - telemetry.max.subscriptions
   - telemetry.memory.bytes
+  - topic.rules.configs
+  - topic.rules.exempt.pattern
+  - topic.rules.name.pattern
+  - topic.rules.partitions.max
+  - topic.rules.partitions.min
+  - topic.rules.replicas.max
+  - topic.rules.replicas.min
   - transaction.abort.timed.out.transaction.cleanup.interval.ms
   - transaction.max.timeout.ms
   - transaction.remove.expired.transaction.cleanup.interval.ms
@@ -298,6 +305,7 @@ settings:
   - transactional.id.expiration.ms
   - unclean.leader.election.enable
   - write.caching
+  - config.providers
 ignoredPrefixes:
   - add.partitions.to.txn.
   - alter.log.dirs.
@@ -361,3 +369,4 @@ ignoredPrefixes:
   - unclean.leader.election.interval.ms
   - unstable.
   - zookeeper.
+  - config.providers.

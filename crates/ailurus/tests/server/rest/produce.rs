@@ -176,3 +176,13 @@ fn records_follow_the_current_settings_of_their_topic() {
     let offsets = proxy.produce("t", "json", &keyed).ok()["offsets"].take();
     assert_eq!(column(offsets.as_array().unwrap(), "offset"), Value::from_iter(2..10));
 }
+
+#[test]
+fn a_topic_that_breaks_a_rule_is_not_created() {
+    let (broker, mut proxy) = start("rules", "-s topic.rules.name.pattern=app");
+    let records = json!({ "records": [{ "value": 1 }] });
+    let refused = proxy.produce("other", "json", &records);
+    assert!(refused.status == 400 && refused.body.contains("topic.rules.name.pattern"), "{}", refused.body);
+    proxy.produce("app", "json", &records).ok();
+    assert_eq!(broker.fault(&words("topic describe other")).0, 1);
+}

@@ -56,10 +56,12 @@ impl CheckArgs {
     fn check(&self) -> Result<(Vec<StartupValue>, Vec<String>), StartError> {
         let LoadedSettings { settings, mut warnings } = self.flags.load(std::env::vars_os(), &[])?;
         warnings.extend(file::check_membership(&settings, data_dir::has_identity)?);
-        let options = BrokerOptions::new(settings.clone(), self.flags.mode(), memory::available())?;
+        let options = BrokerOptions::new(settings.clone(), self.flags.mode(), memory::available())
+            .map_err(|error| error.concealed(&settings))?;
         let values = if self.all { options.settings.startup_values(true) } else { settings.startup_values(false) };
         let reactor = rt::RuntimeConfig { shards: 1, ..rt::RuntimeConfig::small() };
-        warnings.extend(super::on_reactor(reactor, async move || ailurus_broker::check(&options).await)?);
+        let checked = super::on_reactor(reactor, async move || ailurus_broker::check(&options).await);
+        warnings.extend(checked.map_err(|error| error.concealed(&settings))?);
         Ok((values, warnings))
     }
 }

@@ -2,18 +2,27 @@
 
 use std::path::Path;
 
-use ailurus_settings::BrokerSettings;
+use ailurus_settings::{BrokerSettings, ProviderDeclarations};
 
 use ailurus_broker::StartError;
 
 /// Applies a configuration file. Its name tells its format.
 pub(super) fn load(settings: &mut BrokerSettings, file: &Path, bytes: &[u8]) -> Result<(), StartError> {
     let name = file.display().to_string();
-    let loaded = match name.to_ascii_lowercase().ends_with(".properties") {
+    let loaded = match has_properties(file) {
         true => settings.load_properties(&name, bytes),
         false => settings.load_file(&name, bytes),
     };
     loaded.map_err(StartError::settings)
+}
+
+/// Adds the config providers that a configuration file declares.
+pub(super) fn declare(declarations: &mut ProviderDeclarations, file: &Path, bytes: &[u8]) {
+    if has_properties(file) { declarations.add_properties(bytes) } else { declarations.add_file(bytes) }
+}
+
+fn has_properties(file: &Path) -> bool {
+    file.to_string_lossy().to_ascii_lowercase().ends_with(".properties")
 }
 
 /// Refuses to found a cluster of one with the settings of a member of a Kafka cluster. A broker

@@ -36,6 +36,7 @@ use self::banner::Banner;
 use self::redpanda::RedpandaStart;
 use self::sources::{CLUSTER, CONTAINERS, LoadedSettings, SettingFlags};
 use crate::args::flags::{Global, hidden_connection};
+use crate::commands::apply::at_start::StartContentFlags;
 use crate::output::consent::Consent;
 use crate::output::report::{Output, print, tell};
 use crate::session;
@@ -56,6 +57,7 @@ const PEERS_WAIT: Duration = Duration::from_secs(30);
 #[command(after_help = "Examples:\n  \
     ailurus start --mode dev\n  \
     ailurus start --mode dev --brokers 3\n  \
+    ailurus start --mode dev --apply topics.yaml\n  \
     ailurus start --mode dev --ephemeral --stop-with-stdin --format json\n  \
     ailurus start --data-dir /var/lib/ailurus --kafka-addr 0.0.0.0:9092\n  \
     ailurus start --node-id 1 --cluster-addr a:7092 --seeds a:7092,b:7092,c:7092\n  \
@@ -108,6 +110,8 @@ pub(crate) struct Start {
     /// decommissioned sets its data aside and joins as a new one.
     #[arg(long, value_name = "FILE", help_heading = CONTAINERS, conflicts_with_all = ["rescue", "brokers"])]
     rejoin_marker: Option<PathBuf>,
+    #[command(flatten)]
+    content: StartContentFlags,
     #[command(flatten)]
     consent: Consent,
 }
@@ -210,10 +214,14 @@ impl Start {
         let mut options = BrokerOptions {
             release: Release { name: crate::version::RELEASE.to_owned(), ..Release::default() },
             companion: Some(|cluster| Box::pin(secrets::protect_when_needed(cluster))),
-            ..BrokerOptions::new(settings, self.flags.mode(), available)?
+            ..BrokerOptions::new(settings.clone(), self.flags.mode(), available).map_err(|it| it.concealed(&settings))?
         };
         if self.ephemeral {
             ailurus_broker::ephemeral::shorten_waits(&mut options);
+        }
+        if !self.rescue {
+            let is_new = !options.config.log_dirs.iter().any(|dir| data_dir::has_identity(dir.as_ref()));
+            self.content.prepare(&mut options, is_new)?;
         }
         Ok((options, temporary))
     }
@@ -231,7 +239,10 @@ struct Run {
 
 impl Run {
     fn serve_or_rejoin(&self) -> Result<ExitCode, StartError> {
-        let serve = |run: Run| on_reactor(reactor(&self.options), async move || run.serve().await);
+        let serve = |run: Run| {
+            let served = on_reactor(reactor(&self.options), async move || run.serve().await);
+            served.map_err(|error| error.concealed(&self.options.settings))
+        };
         match (serve(self.clone()), self.start.rejoin_marker.clone()) {
             (Err(refusal), Some(marker)) if refusal.is_decommissioned() => {
                 let options = self.options.clone();

@@ -9,15 +9,19 @@ use std::path::{Path, PathBuf};
 use ailurus_broker::{Mode, StartError};
 use ailurus_client::error::plain;
 use ailurus_security::SecurityProtocol;
-use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile};
+use ailurus_settings::{BrokerSettings, Endpoint, Layer, Profile, ProviderDeclarations};
 use clap::{Args, ValueEnum};
 
 use super::{data_dir, dev_ports, file};
+use crate::args::providers::LocalHost;
 use crate::args::{amounts, client_options};
 use crate::commands::user;
 
 /// Environment variables with the prefix `AILURUS_` that are not settings.
 pub(crate) const NOT_SETTINGS: &[&str] = &[
+    "AILURUS_APPLY",
+    "AILURUS_APPLY_SECRETS",
+    "AILURUS_APPLY_TEXT",
     "AILURUS_BOOTSTRAP",
     "AILURUS_CONFIG",
     "AILURUS_DATA_DIR_CHOICES",
@@ -141,23 +145,17 @@ impl SettingFlags {
         for (name, value) in defaults {
             settings.set_from(Layer::Profile, name, value, "--ephemeral").expect("the defaults are valid");
         }
-        if let Some(path) = &self.config {
-            file::load(&mut settings, path, &read(path).map_err(StartError::settings)?)?;
-        }
-        let read_named = |path: &str| read(Path::new(path));
-        let others = [NOT_SETTINGS, &client_options::VARIABLES.map(|(name, _)| name)].concat();
-        let mut variables = readable(environment)?;
-        settings.load_value_files(&mut variables, &read_named).map_err(StartError::settings)?;
-        let strangers = settings.load_environment(variables.clone(), &others).map_err(StartError::settings)?;
-        let mut warnings: Vec<String> = strangers.iter().map(|stranger| format!("{stranger} (ignored)")).collect();
-        self.apply_flags(&mut settings)?;
+        let sources = WrittenSources {
+            config: self.config.as_deref(),
+            sets: &self.sets,
+            reads_kafka_environment: self.kafka_environment == KafkaEnvironmentArg::Read,
+        };
+        let mut warnings =
+            sources.apply(&mut settings, environment.collect(), |settings| self.apply_flags(settings))?;
         warnings.extend(self.sets.iter().filter_map(|pair| doubt(pair)));
-        if self.kafka_environment == KafkaEnvironmentArg::Read {
-            settings.load_kafka_environment(&variables, &read_named).map_err(StartError::settings)?;
-        }
         warnings.extend(data_dir::choose(&mut settings, &self.data_dir_choices)?);
         settings.respell_overrides();
-        settings.check().map_err(StartError::settings)?;
+        settings.check().map_err(|error| StartError::settings(error).concealed(&settings))?;
         if self.mode == ModeArg::Dev {
             dev_ports::set_defaults(&mut settings)?;
         }
@@ -174,7 +172,7 @@ impl SettingFlags {
         if self.has_plain_listeners {
             self.map_listeners(settings)?;
         }
-        apply_sets(settings, &self.sets)
+        Ok(())
     }
 
     /// Gives the named listeners the protocol PLAINTEXT. This is only a default, so that a file or
@@ -235,19 +233,60 @@ pub(crate) fn read_unchecked(
     sets: &[String],
 ) -> Result<BrokerSettings, StartError> {
     let mut settings = BrokerSettings::new(Profile::Production);
-    if let Some(path) = config {
-        file::load(&mut settings, path, &read(path).map_err(StartError::settings)?)?;
-    }
-    let read_named = |path: &str| read(Path::new(path));
-    let others = [NOT_SETTINGS, &client_options::VARIABLES.map(|(name, _)| name)].concat();
-    let mut variables = readable(environment)?;
-    settings.load_value_files(&mut variables, &read_named).map_err(StartError::settings)?;
-    settings.load_environment(variables.clone(), &others).map_err(StartError::settings)?;
-    apply_sets(&mut settings, sets)?;
-    if !variables.iter().any(|(name, value)| name == "AILURUS_KAFKA_ENVIRONMENT" && value == "ignore") {
-        settings.load_kafka_environment(&variables, &read_named).map_err(StartError::settings)?;
-    }
+    let environment: Vec<_> = environment.collect();
+    let is_ignored = environment.iter().any(|(name, value)| name == "AILURUS_KAFKA_ENVIRONMENT" && value == "ignore");
+    WrittenSources { config, sets, reads_kafka_environment: !is_ignored }
+        .apply(&mut settings, environment, |_| Ok(()))?;
     Ok(settings)
+}
+
+/// The sources whose values may refer to config providers, beside the environment.
+struct WrittenSources<'a> {
+    config: Option<&'a Path>,
+    sets: &'a [String],
+    reads_kafka_environment: bool,
+}
+
+impl WrittenSources<'_> {
+    /// Applies all sources, and returns the warnings about ignored variables. `apply_flags` runs
+    /// before `--set` is applied.
+    fn apply(
+        &self,
+        settings: &mut BrokerSettings,
+        environment: Vec<(OsString, OsString)>,
+        apply_flags: impl FnOnce(&mut BrokerSettings) -> Result<(), StartError>,
+    ) -> Result<Vec<String>, StartError> {
+        let config = self.config.map(|path| read(path).map(|bytes| (path, bytes)));
+        let config = config.transpose().map_err(StartError::settings)?;
+        let mut variables = readable(environment.iter().cloned())?;
+        let mut declarations = ProviderDeclarations::default();
+        if let Some((path, bytes)) = &config {
+            file::declare(&mut declarations, path, bytes);
+        }
+        if self.reads_kafka_environment {
+            declarations.add_kafka_environment(&variables);
+        }
+        declarations.add_environment(&variables);
+        declarations.add_pairs(self.sets);
+        let load = |settings: &mut BrokerSettings| {
+            if let Some((path, bytes)) = &config {
+                file::load(settings, path, bytes)?;
+            }
+            let read_named = |path: &str| read(Path::new(path));
+            let others = [NOT_SETTINGS, &client_options::VARIABLES.map(|(name, _)| name)].concat();
+            settings.load_value_files(&mut variables, &read_named).map_err(StartError::settings)?;
+            let strangers = settings.load_environment(variables.clone(), &others).map_err(StartError::settings)?;
+            apply_flags(settings)?;
+            apply_sets(settings, self.sets)?;
+            if self.reads_kafka_environment {
+                let loaded = settings.load_kafka_environment(&variables, &read_named);
+                loaded.map_err(|error| StartError::settings(error).concealed(settings))?;
+            }
+            Ok(strangers.iter().map(|stranger| format!("{stranger} (ignored)")).collect())
+        };
+        let host = LocalHost::boxed(environment.into_iter());
+        settings.with_providers(&declarations, host, load).map_err(StartError::settings)?
+    }
 }
 
 /// Returns a remark on a `--set` that limits the retention of all topics in a doubtful unit.

@@ -27,11 +27,25 @@ use self::values::{KafkaEnvironment, NamedValues, check_text};
 use self::variables::Meaning;
 use super::environment::ReadFile;
 use super::pair::SettingSyntax;
+use super::providers::ProviderDeclarations;
 use crate::files::properties;
 use crate::resources::broker::chain;
 use crate::resources::overrides::row_of;
 use crate::schema::setting::Setting;
 use crate::{BrokerSettings, Endpoint, Layer, StartupError, registry};
+
+impl ProviderDeclarations {
+    /// Adds the declarations in the variables of Kafka's images.
+    pub fn add_kafka_environment(&mut self, variables: &[(String, String)]) {
+        for prefix in ["KAFKA_", "KAFKA_CFG_"] {
+            for (variable, value) in variables.iter().filter(|(_, value)| !value.trim().is_empty()) {
+                if let (Some(rest), Ok(value)) = (variable.strip_prefix(prefix), properties::unescape(value)) {
+                    self.add(&variables::setting_name(rest), &value);
+                }
+            }
+        }
+    }
+}
 
 impl BrokerSettings {
     /// Applies the variables of Kafka's images. Call it after all other sources. In a value that is
@@ -71,6 +85,7 @@ impl BrokerSettings {
                     "Ailurus runs no shell commands; set the variable without _COMMAND",
                 )),
                 Meaning::Setting(name) if quorum::READS.contains(&&name[..]) || java_tls::reads(&name) => {
+                    let value = self.resolve(&name, &value).map_err(|error| error.at(variable))?.unwrap_or(value);
                     named.extend((!value.trim().is_empty()).then_some((name, (variable, value.trim().to_owned()))));
                 }
                 Meaning::Setting(name) => errors.extend(self.apply_variable(variable, &name, &value).err()),

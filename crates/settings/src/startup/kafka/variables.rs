@@ -1,6 +1,7 @@
 //! Tells from the name of a variable what Kafka's images would do with it.
 
 use super::{java_tls, options};
+use crate::files::providers::is_declaration;
 use crate::resources::overrides::{self, fold, row_of};
 use crate::startup::environment::describes_service;
 use crate::startup::unknown_names;
@@ -73,7 +74,7 @@ pub(super) fn meaning(variable: &str, value: &str) -> Meaning {
         // `adopt_cluster_id` reads this variable, because a wrong value must do no harm.
         "cluster.id" if !is_for_broker => Meaning::Other,
         _ if WITHOUT_MEANING.contains(&(&name[..], value.trim())) => Meaning::Other,
-        _ if row_of(&name).is_some() || java_tls::reads(&name) => Meaning::Setting(name),
+        _ if row_of(&name).is_some() || java_tls::reads(&name) || is_declaration(&name) => Meaning::Setting(name),
         _ if describes_service(&fold(&name), value) || value.trim().is_empty() => Meaning::Other,
         // `adopt_users` reads the JAAS file.
         "opts" if options::property(value, JAAS_PROPERTY).is_some() => Meaning::Other,

@@ -8,6 +8,7 @@ import functools
 import json
 import os
 import pathlib
+import re
 import shutil
 import typing
 import urllib.parse
@@ -154,11 +155,19 @@ def expect_scrapes() -> None:
     expect("http://localhost:9090/api/v1/rules", "AilurusDown")
 
 
+def require_own_memory(it: Project) -> None:
+    """Checks that the brokers together plan with no more memory than the machine has."""
+    planned = re.findall(r"memory +at most ([\d.]+) ([MG])iB", it.run("logs", *it.brokers))
+    total = sum(float(number) * (1 << 30 if unit == "G" else 1 << 20) for number, unit in planned)
+    assert len(planned) == len(it.brokers) and total <= int(run("docker", "info", "--format={{.MemTotal}}")), planned
+
+
 def cluster() -> None:
     it = Project("cluster.yml")
     import_prometheus(it.config["services"]["prometheus"]["image"])
     load = it.start_load()
     expect_scrapes()
+    require_own_memory(it)
     load.during("a restart of each broker", lambda: restart(it))
     load.during("a kill of one broker", lambda: kill(it, "broker-2"))
     load.during("a kill of all brokers", lambda: kill(it, *it.brokers))
@@ -171,7 +180,33 @@ def cluster() -> None:
     it.run("down", "--volumes")
 
 
-SCENARIOS = {"single": single, "cluster": cluster}
+def plain() -> None:
+    """The `docker run` of the manual's first example."""
+    flags = ["--publish", "127.0.0.1:9092:9092", "--volume", "ailurus:/var/lib/ailurus"]
+    start = ["docker", "run", "--detach", "--name=plain", *flags, "localhost/ailurus", "--advertise-kafka-addr", "localhost:9092"]
+
+    def inspect(field: str) -> str:
+        return run("docker", "inspect", f"--format={{{{.State.{field}}}}}", "plain").strip()
+
+    def create() -> None:
+        run(*start)
+        until("the container is healthy", lambda: inspect("Health.Status") == "healthy")
+
+    def replace() -> None:
+        run("docker", "stop", "-t", "60", "plain")
+        checks.require_equal("the exit code", inspect("ExitCode"), "0")
+        run("docker", "rm", "plain")
+        create()
+
+    create()
+    run("docker", "exec", "plain", "ailurus", "topic", "create", TOPIC, f"--partitions={PARTITIONS}")
+    load = Load({"bootstrap.servers": "localhost:9092"})
+    load.during("a new container", replace)
+    load.finish("plain")
+    run("docker", "rm", "--force", "plain")
+
+
+SCENARIOS = {"plain": plain, "single": single, "cluster": cluster}
 
 
 def describe() -> None:

@@ -66,6 +66,8 @@ def compose() -> None:
 
     run("promtool", "check", "config", "--syntax-only", FOLDER / "prometheus.yml")
     cluster = services("cluster.yml")
+    unlimited = [name for name in cluster if name.startswith("broker") and "mem_limit" not in cluster[name]]
+    assert not unlimited, f"each of {unlimited} would plan with all memory of the machine"
     # Debian's program needs the libraries of this machine.
     program = [f"--volume={shutil.which('prometheus')}:/program:ro", "--volume=/usr/lib:/usr/lib:ro", "--user=0"]
     command = ["/program", "--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]

@@ -10,6 +10,8 @@ x-broker: &broker
   read_only: true
   cap_drop: [ALL]
   stop_grace_period: 60s
+  # A broker sizes itself by this limit. Without it, each would plan with all memory of the machine.
+  mem_limit: 1g
 
 x-settings: &settings
   AILURUS_LISTENERS: HOST://:9092,SERVICES://:19092

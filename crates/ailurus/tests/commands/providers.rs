@@ -121,3 +121,16 @@ fn a_provider_reads_only_small_files_in_its_allowed_paths() {
         assert!(said.contains(part), "{path}: {said}");
     }
 }
+
+#[test]
+fn doctor_tests_a_store_that_a_variable_names() {
+    let home = Home::new("providers-doctor");
+    let broker = Broker::start(&home.dir.join("data"), &[]);
+    let line = format!(
+        "doctor --no-disk --advertise-kafka-addr {} --set config.providers=env \
+         --set config.providers.env.class={PACKAGE}.EnvVarConfigProvider --set remote.storage.url=${{env:STORE}}",
+        broker.address()
+    );
+    let (_, said) = run(&home, &line, &[("STORE", &format!("file://{}/XYZZY", home.dir.display()))]);
+    assert!(said.contains("[hidden]") && !said.contains("XYZZY") && home.dir.join("XYZZY").exists(), "{said}");
+}

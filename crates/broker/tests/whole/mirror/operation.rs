@@ -217,3 +217,20 @@ fn a_mirror_survives_a_snapshot_of_the_controller_and_a_restart() {
         new.until_copied(&old, "t", 0).await;
     });
 }
+
+#[test]
+fn a_mirror_copies_topics_that_break_the_rules() {
+    let rules = &[
+        ("topic.rules.name.pattern", "other"),
+        ("topic.rules.partitions.max", "1"),
+        ("topic.rules.configs", "retention.ms<=1d"),
+    ];
+    with_settings(&[], rules, async |old, new| {
+        old.create("t", 2, &[("retention.ms", "-1")]).await;
+        new.alter(old.as_source()).await;
+        old.grow("t", 3).await.unwrap();
+        until_equal("the topic follows", async || new.topics().await, ["t:3"]).await;
+        new.promote().await;
+        assert_refused(new.grow("t", 4).await, ErrorCode::PolicyViolation, "topic.rules.partitions.max");
+    });
+}

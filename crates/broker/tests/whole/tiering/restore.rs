@@ -536,3 +536,12 @@ fn the_schemas_of_a_lost_cluster_come_back_with_their_ids() {
         assert_eq!(register(&client, "s", &record("c")).await, 3);
     });
 }
+
+#[test]
+fn a_restore_brings_back_topics_that_break_the_rules() {
+    let rules = &[("topic.rules.name.pattern", "other"), ("topic.rules.partitions.max", "1")];
+    live(2, rules, &lost_cluster(), async |broker| {
+        restore(&client(), all()).await;
+        assert!(["local", "t", "u"].iter().all(|name| broker.cluster.local().state().topic(name).is_some()));
+    });
+}

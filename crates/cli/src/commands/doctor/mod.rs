@@ -164,8 +164,8 @@ impl Doctor {
                 .map(|store| (if store.keeps_copies { Verdict::Warn } else { Verdict::Good }, store.seen)),
         };
         Some(match tested {
-            Ok((verdict, seen)) => finding("object store", verdict, seen),
-            Err(seen) => finding("object store", Verdict::Bad, seen),
+            Ok((verdict, seen)) => finding("object store", verdict, settings.conceal(&seen)),
+            Err(seen) => finding("object store", Verdict::Bad, settings.conceal(&seen)),
         })
     }
 

@@ -1,7 +1,9 @@
 //! `ailurus schema`, and `produce` and `consume` with schemas.
 
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{Shutdown, TcpListener, TcpStream};
+use std::time::Duration;
+use std::{io, thread};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -352,4 +354,47 @@ fn an_import_carries_aliases_policies_and_schemas_that_cannot_be_parsed() {
     says(&target, "schema show other", "", 0, "long");
     assert_eq!(ask(&target, "GET /config/plain", "")["compatibilityPolicy"], "LENIENT");
     says(&target, "schema alias other --unset", "", 0, "other is no alias");
+}
+
+/// Returns an address that passes requests on to the registry of `broker`, and delays those that
+/// begin with `start`. No single request then reaches a time limit of some seconds.
+fn slow_registry(broker: &Broker, start: &'static str) -> String {
+    let (listener, registry) = (TcpListener::bind("127.0.0.1:0").unwrap(), url_of(broker).to_owned());
+    let address = listener.local_addr().unwrap().to_string();
+    let forward = move |mut client: TcpStream, mut server: TcpStream| -> io::Result<()> {
+        let (mut answers, mut back, mut bytes) = (server.try_clone()?, client.try_clone()?, [0; 4096]);
+        thread::spawn(move || io::copy(&mut answers, &mut back).and_then(|_| back.shutdown(Shutdown::Both)));
+        while let count @ 1.. = client.read(&mut bytes)? {
+            thread::sleep(Duration::from_secs(bytes[..count].starts_with(start.as_bytes()).into()));
+            server.write_all(&bytes[..count])?;
+        }
+        server.shutdown(Shutdown::Both)
+    };
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            TcpStream::connect(&registry).into_iter().zip([client]).for_each(|(server, client)| {
+                thread::spawn(move || forward(client, server));
+            });
+        }
+    });
+    address
+}
+
+#[test]
+fn an_import_ends_at_its_timeout_and_can_be_repeated() {
+    let (source, target) = (start("schemas-slow-origin"), start("schemas-slow-target"));
+    for number in 0..12 {
+        register(&source, &format!("s{number} - --type avro"), "\"int\"");
+    }
+    says(&target, "schema mode", "", 0, "READWRITE");
+    let import = |from: &str, to: &str| format!("schema import --yes --from {from} --registry {to}");
+    let slow_reads = import(&slow_registry(&source, "GET"), url_of(&target));
+    says(&target, &format!("{slow_reads} --timeout 6s"), "", 4, "the import has not begun");
+    says(&target, "schema mode", "", 0, "READWRITE");
+    let slow_writes = import(url_of(&source), &slow_registry(&target, "POST"));
+    says(&target, &format!("{slow_writes} --timeout 8s"), "", 4, "the import is incomplete");
+    says(&target, "schema mode", "", 0, "IMPORT");
+    // A write of the last run may still arrive, and the next run adds the same version.
+    says(&target, &import(url_of(&source), url_of(&target)), "", 0, "is complete and verified");
+    says(&target, "schema mode", "", 0, "READWRITE");
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ailurus_client::admin::{ConfigUpdate, Resource};
 use ailurus_client::{Client, ClientConfig};
 use ailurus_model::FormatLevel;
 use ailurus_rt as rt;
@@ -11,6 +12,7 @@ use ailurus_wire::alter_balance::AlterBalanceRequest;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
+use ailurus_wire::describe_cluster::DescribeClusterRequest;
 use ailurus_wire::list_partition_reassignments::ListPartitionReassignmentsRequest;
 
 use super::cluster::{NEWS, metadata, produce, try_create};
@@ -154,4 +156,43 @@ fn a_target_that_cannot_be_reached_is_refused_with_the_remedy() {
         };
         Sim::new(0, SimConfig { shards: 2, ..SimConfig::default() }).run(test).finished();
     }
+}
+
+#[test]
+fn a_pin_rests_while_its_shard_is_a_spare_one_of_a_single_broker() {
+    on_shards_with(2, DIRECT, async |broker| {
+        let client = Client::new(ClientConfig::default());
+        let activate = async |count: &str| {
+            let change = ConfigUpdate::Set("shards.active".into(), count.into());
+            client.alter_configs(&Resource::Broker(1000), &[change], false).await.unwrap();
+        };
+        broker.create("t", 1, &[]).await;
+        assert_eq!(reassign(broker, Some(&[1001])).await.0, OK);
+        until("the replica is on its shard", async || leaders(broker).await == [1001]).await;
+        activate("1").await;
+        until("the replica has left the spare shard", async || leaders(broker).await == [1000]).await;
+        let list = ListPartitionReassignmentsRequest { topics: None, ..Default::default() };
+        assert_eq!(broker.call(0, &list).await.topics, []);
+        assert_eq!(reassign(broker, None).await.0, ErrorCode::NoReassignmentInProgress);
+        activate("2").await;
+        until("the replica has returned", async || leaders(broker).await == [1001]).await;
+    });
+}
+
+#[test]
+fn all_nodes_have_a_rack_if_one_broker_has_a_node_for_each_shard() {
+    on_three(&[("broker.rack", "")], async |trio| {
+        let racks = async |broker| {
+            let nodes = call(broker, 0, &DescribeClusterRequest::default()).await.brokers;
+            Vec::from_iter(nodes.iter().map(|it| format!("{}:{}", it.broker_id, it.rack.as_deref().unwrap_or("-"))))
+        };
+        assert_eq!(racks(1).await, ["1:-", "2:-", "3:-"]);
+        trio.kill(3);
+        until("the broker is left out", async || racks(1).await.len() == 2).await;
+        trio.start_with(3, &[("broker.rack", ""), ("shard.direct", "true")], &[1, 2, 3]);
+        for broker in 1..=3 {
+            let expected = ["1:broker-1", "2:broker-2", "3000:broker-3", "3001:broker-3"];
+            until("all nodes have a rack", async || racks(broker).await == expected).await;
+        }
+    });
 }

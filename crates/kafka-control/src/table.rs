@@ -5,7 +5,7 @@ use ailurus_kafka::handler;
 use ailurus_kafka::request::{Handling, RequestContext};
 use ailurus_wire::ApiKey;
 
-use crate::cluster::{balance, configs, features, health, metadata, quorum, reassignments, topics};
+use crate::cluster::{balance, configs, features, health, metadata, quorum, reassignments, slow_requests, topics};
 use crate::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
 use crate::logs::{damage, delete_records, list_offsets, log_dirs};
 use crate::security::{acls, quotas, users};
@@ -32,6 +32,7 @@ pub fn handle(api: ApiKey, request: &mut RequestContext) -> Handling<'_> {
         ApiKey::DescribeLogDirs => handler!(request, log_dirs::describe_log_dirs),
         ApiKey::DescribeProducers => handler!(request, producers::describe_producers),
         ApiKey::DescribeHealth => handler!(request, health::describe_health),
+        ApiKey::DescribeSlowRequests => handler!(request, slow_requests::describe_slow_requests),
         ApiKey::RecoverPartition => handler!(request, health::recover_partition),
         ApiKey::DescribeBalance => handler!(request, balance::describe_balance),
         ApiKey::AlterBalance => handler!(request, balance::alter_balance),

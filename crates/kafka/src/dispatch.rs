@@ -8,21 +8,27 @@ use ailurus_wire::{ApiKey, RequestHeader, WireError, encode_response};
 use crate::api::{api_versions, fetch, produce, sasl, share, telemetry};
 use crate::request::{Answer, Handling, RequestContext};
 use crate::sasl::exchange;
+use crate::slow::stage::Stage;
+use crate::slow::trace::RequestTrace;
 use crate::throttling::payer::paid_by;
 
 /// Handles the requests of all APIs that have no handler in this crate.
 pub type ControlHandlers = fn(ApiKey, &mut RequestContext) -> Handling<'_>;
 
 /// Calls the handler of a request and returns its outcome. This never fails: a request that cannot
-/// be decoded closes its connection.
-pub(crate) async fn answer(mut request: RequestContext) -> Answer {
+/// be decoded closes its connection. The caller ends the trace when the response is sent.
+pub(crate) async fn answer(mut request: RequestContext) -> (Answer, RequestTrace) {
     let client = request.client();
     if client.has_sasl() && !exchange::admits(request.shard(), client, request.header().api(), request.received()) {
-        return Answer::Close;
+        return (Answer::Close, request.take_trace());
     }
-    let Some(api) = served_api(request.header()) else { return unsupported(&request) };
+    let Some(api) = served_api(request.header()) else { return (unsupported(&request), request.take_trace()) };
+    if let Some(mut measured) = request.trace().measured() {
+        measured.identify(api, request.header(), request.frame_bytes());
+        measured.timeline.rename(Stage::of_handler(api));
+    }
     if reads_latest_state(api) {
-        request.cluster().catch_up().await;
+        request.trace().waiting_in(Stage::Controller, pin!(request.cluster().catch_up())).await;
     }
     let has_quotas = request.shard().accounts().is_active();
     let payer = if has_quotas { request.charge_arrival(api) } else { None };
@@ -37,11 +43,16 @@ pub(crate) async fn answer(mut request: RequestContext) -> Answer {
     if request.is_first() {
         request.client().on_first_handled(api);
     }
-    request.shard().stats().count(api, rt::now() - request.received());
+    let (now, trace) = (rt::now(), request.take_trace());
+    request.shard().stats().count(api, now - request.received());
+    trace.enter_at(Stage::Send, now);
     if request.shard().accounts().is_active() {
-        Box::pin(request.settle(api, &answer)).await;
+        if let (Answer::Send(..), Some(mut measured)) = (&answer, trace.measured()) {
+            measured.throttle = request.throttled().get().told;
+        }
+        trace.waiting_in(Stage::Quota, Box::pin(request.settle(api, &answer))).await;
     }
-    answer
+    (answer, trace)
 }
 
 /// Holds an answer back until the audit records of its request are durable. If they cannot be

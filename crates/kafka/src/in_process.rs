@@ -5,6 +5,7 @@
 //! and closing slow connections.
 
 use std::net::Ipv4Addr;
+use std::pin::pin;
 use std::rc::Rc;
 
 use ailurus_rt as rt;
@@ -16,6 +17,8 @@ use crate::dispatch;
 use crate::listener::ClientListener;
 use crate::request::{Answer, RequestContext};
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
+use crate::slow::trace::RequestTrace;
 
 thread_local! {
     /// The client of all requests. As on a connection, it is not allocated for each request.
@@ -35,8 +38,13 @@ pub fn answer(shard: Rc<KafkaShard>, frame: Bytes) -> impl Future<Output = Optio
 
 /// Like [`answer`], for a request of this client.
 pub(crate) async fn answer_for(client: Rc<ClientContext>, shard: Rc<KafkaShard>, frame: Bytes) -> Option<Vec<Bytes>> {
-    let request = admit(client, shard, frame.slice(LENGTH_BYTES..)).await.expect("the caller made a valid frame");
-    match rt::spawn(rt::TaskClass::Kafka, dispatch::answer(request)).await {
+    let trace = RequestTrace::new(shard.slow_log(), &client);
+    let request =
+        admit(client, shard, frame.slice(LENGTH_BYTES..), trace).await.expect("the caller made a valid frame");
+    let (answer, trace) = rt::spawn(rt::TaskClass::Kafka, dispatch::answer(request)).await;
+    trace.set_response_bytes(answer.len());
+    trace.end_now();
+    match answer {
         Answer::Send(parts, _held) => Some(parts),
         Answer::Silence | Answer::Close | Answer::Reset => None,
     }
@@ -50,10 +58,12 @@ pub(crate) async fn admit(
     client: Rc<ClientContext>,
     shard: Rc<KafkaShard>,
     frame: Bytes,
+    trace: RequestTrace,
 ) -> Result<RequestContext, WireError> {
     let memory = shard.admission().for_frame(frame.len() as u64).all().clone();
-    let permit = memory.acquire((rt::net::footprint(frame.len()) as u64).min(memory.largest())).await;
+    let bytes = (rt::net::footprint(frame.len()) as u64).min(memory.largest());
+    let permit = trace.waiting_in(Stage::Memory, pin!(memory.acquire(bytes))).await;
     // The order is dropped, because no earlier response has to be sent first.
-    let (request, _order) = RequestContext::new(shard, frame, permit, client, Rc::default())?;
+    let (request, _order) = RequestContext::new(shard, frame, permit, client, Rc::default(), trace)?;
     Ok(request)
 }

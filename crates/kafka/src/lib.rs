@@ -23,6 +23,7 @@
 //!   refusal.
 //! - Security: [`sasl`], `authorization`, `throttling` and [`audit`].
 //! - [`telemetry`]: the metrics that clients send; [`stats`]: those of this crate.
+//! - [`slow`]: the stages of requests, and the slow ones among them.
 //! - [`relay`]: requests for the users of the HTTP API, to any broker.
 //! - [`loggers`]: the log levels that clients change.
 //! - [`in_process`]: requests without sockets, for benchmarks; `testing`: the parts that tests of
@@ -43,6 +44,7 @@ pub mod routing;
 pub mod sasl;
 pub mod server;
 pub mod shard;
+pub mod slow;
 pub mod stats;
 pub mod telemetry;
 #[cfg(feature = "testing")]

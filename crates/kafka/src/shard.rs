@@ -32,6 +32,7 @@ use crate::request::request_memory::RequestMemory;
 use crate::routing::brokers::BrokerDirectory;
 use crate::routing::nodes::Nodes;
 use crate::sasl::state::{SaslCounts, SaslState};
+use crate::slow::log::SlowLog;
 use crate::stats::KafkaStats;
 use crate::telemetry::{self, Instances};
 use crate::throttling::accounts::Accounts;
@@ -75,6 +76,7 @@ pub struct KafkaShard {
     accounts: Rc<Accounts>,
     all_accounts: Sharded<Accounts>,
     stats: KafkaStats,
+    slow_log: Rc<SlowLog>,
     refusals: Refusals,
     sasl: SaslState,
     recorder: Option<Rc<Recorder>>,
@@ -105,6 +107,7 @@ impl KafkaShard {
                 slots / usize::from(rt::shard_count()),
                 cluster.limits().session_bytes,
             )),
+            slow_log: Rc::new(SlowLog::new(cluster.clone())),
             cluster,
             groups,
             transactions,
@@ -295,6 +298,10 @@ impl KafkaShard {
     /// Returns the metrics of this shard since the broker started.
     pub fn stats(&self) -> &KafkaStats {
         &self.stats
+    }
+
+    pub(crate) fn slow_log(&self) -> &Rc<SlowLog> {
+        &self.slow_log
     }
 
     /// Returns the number of connections that this shard serves.

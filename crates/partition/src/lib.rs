@@ -36,7 +36,7 @@ mod remote;
 pub mod transactions;
 
 pub use acks::{AckPolicy, NotEnoughReplicasAfterAppend};
-pub use ailurus_replica::{LeadError, ProposeError, Waiter, WaiterRegistration};
+pub use ailurus_replica::{FollowerWait, LeadError, NAMED_FOLLOWERS_MAX, ProposeError, Waiter, WaiterRegistration};
 pub use ailurus_settings::IsolationLevel;
 pub use ailurus_storage::{Background, DamagedRange};
 pub use append::{AppendOutcome, AppendRefusal, AppendedBatch};

@@ -202,6 +202,13 @@ impl Raft {
         leadership.progress(member).map(|peer| (peer.flushed, peer.heard_at))
     }
 
+    /// Returns the last index that another member has in its log, flushed or not. Returns `None`
+    /// unless this replica leads and knows the member.
+    pub fn appended(&self, member: ReplicaId) -> Option<Index> {
+        let RaftRole::Leader(leadership) = &self.role else { return None };
+        leadership.progress(member).map(|peer| peer.appended)
+    }
+
     /// Returns the latest round that this leader has begun, and the latest one that another member
     /// has answered.
     pub fn rounds(&self, member: ReplicaId) -> Option<(u64, u64)> {

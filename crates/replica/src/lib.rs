@@ -65,8 +65,8 @@ pub use membership::ReplicaSet;
 pub use observer::ReplicaObserver;
 pub use refound::{REFOUNDINGS_MAX, adopt_offload, begin_after_offload, refound, refoundings, refoundings_before};
 pub use replica::{
-    AckOutcome, LeadError, ProposeError, ProposedBatch, Receipt, Replica, ReplicaRole, StatusChanges, Waiter,
-    WaiterRegistration,
+    AckOutcome, FollowerWait, LeadError, NAMED_FOLLOWERS_MAX, ProposeError, ProposedBatch, Receipt, Replica,
+    ReplicaRole, StatusChanges, Waiter, WaiterRegistration,
 };
 pub use transport::network::{ReplicaNetwork, ShardAddress};
 pub use transport::rpc::RpcNetwork;

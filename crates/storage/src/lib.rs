@@ -61,6 +61,7 @@ pub use datadir::DataDir;
 pub use entry::{JournalTicket, LogEntry, LogId, StoredHardState};
 pub use error::{LogReadError, StorageError};
 pub use journal::JournalStats;
+pub use journal::recent::{EventSum, RecentSums};
 pub use log::aborts::{ABORTS_LISTED_MAX, AbortIndex, AbortedRange, Decided, Unlisted};
 pub use log::epochs::{EpochRow, EpochTable};
 pub use log::frontiers::Frontiers;

@@ -16,6 +16,7 @@ use crate::datadir::{self, OpenedSegments, RecoveredJournal};
 use crate::entry::LogId;
 use crate::journal::commit::CommitWriter;
 use crate::journal::format::EntryKind;
+use crate::journal::recent::RecentSums;
 use crate::journal::{Journal, JournalStats};
 use crate::log::epochs::EpochTable;
 use crate::logs::ShardLogs;
@@ -525,6 +526,12 @@ impl Storage {
     /// Notified when readers or the scrubber have found new damage.
     pub fn damage_noted(&self) -> &Notify {
         self.shared.segments.damages.changed()
+    }
+
+    /// Returns the recent commits of the journal, with the nanoseconds that the disk has taken for
+    /// them. The time for their bytes at 50 MB/s is subtracted, so a busy disk does not look slow.
+    pub fn commit_times(&self) -> RecentSums {
+        self.shared.journal.commit_times.borrow().clone()
     }
 
     /// Returns the statistics of this shard's storage. Counters begin at the start of the process.

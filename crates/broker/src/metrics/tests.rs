@@ -24,6 +24,7 @@ fn all_families() -> Vec<Family> {
     let api = (ApiKey::Produce, rt::Histogram::default());
     let metrics = KafkaMetrics {
         requests: [api].into(),
+        slow_requests: Default::default(),
         bytes_in: 0,
         bytes_fetched: 0,
         refused: 0,
@@ -61,6 +62,7 @@ fn all_families() -> Vec<Family> {
         brokers,
         modes: Default::default(),
         emptied: Default::default(),
+        delays: Default::default(),
         intermediaries: Default::default(),
         controller: None,
         voters: Vec::new(),

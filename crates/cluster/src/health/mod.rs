@@ -1,6 +1,9 @@
 //! Judges the cluster as one broker sees it: what is wrong, whether this broker can be restarted,
-//! and whether a partition needs a recovery. Pure; [`survey`] collects the facts.
+//! and whether a partition needs a recovery. Pure; [`survey`] collects the facts. [`delays`] finds
+//! the steady causes of slow requests.
 
+pub(crate) mod delay_reports;
+pub mod delays;
 pub mod survey;
 
 use std::collections::BTreeMap;
@@ -10,6 +13,7 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, TopicIdPartition};
 
+use crate::health::delays::{DelayReport, SlowPart};
 use crate::metadata::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
 use crate::shard::status::Presence;
@@ -39,6 +43,8 @@ pub struct Health {
     pub emptied: BTreeMap<TopicIdPartition, Duration>,
     /// The format level, and whether it can be raised.
     pub upgrade: UpgradeStatus,
+    /// The steady delays that brokers report, each with the time for which they have done so.
+    pub delays: BTreeMap<NodeId, (DelayReport, Duration)>,
 }
 
 /// One partition as a broker sees it.
@@ -139,6 +145,7 @@ impl Health {
             .chain(of_modes)
             .chain(of_controller)
             .chain(self.diagnose_upgrade().map(|diagnosis| diagnosis.finding(None)))
+            .chain(self.slow_parts())
             .chain(self.losses())
             .chain(of_partitions)
             .chain(of_single)
@@ -169,6 +176,12 @@ impl Health {
         };
         let what = format!("the upgrade to format level {newest} is not finalized");
         self.upgrade.is_open().then(|| Diagnosis::risk(&what, &why, next))
+    }
+
+    fn slow_parts(&self) -> impl Iterator<Item = Finding> {
+        let serves = |broker| matches!(self.brokers.get(&broker), Some((Presence::Serving, _)));
+        let finding = |SlowPart { what, why, next, age }| Diagnosis::risk(&what, &why, next).finding(Some(age));
+        delays::slow_parts(&self.delays, serves).into_iter().map(finding)
     }
 
     fn losses(&self) -> Vec<Finding> {
@@ -414,10 +427,10 @@ mod tests {
         let partitions =
             vec![PartitionHealth { id: AT, topic: "t".into(), replicas, in_sync_min, is_resumed: false, age: None }];
         let brokers = voters.iter().map(|broker| (*broker, (Presence::Serving, Duration::ZERO))).collect();
-        let (modes, intermediaries, emptied) = Default::default();
+        let (modes, intermediaries, emptied, delays) = Default::default();
         let (own, controller, level) = (NodeId(1), Some(NodeId(2)), FormatLevel::NEWEST);
         let upgrade = UpgradeStatus { level, newest: level, obstacles: vec![] };
-        Health { own, brokers, modes, intermediaries, controller, voters, partitions, emptied, upgrade }
+        Health { own, brokers, modes, intermediaries, controller, voters, partitions, emptied, upgrade, delays }
     }
 
     /// Returns the effects. Those of risks are in parentheses.

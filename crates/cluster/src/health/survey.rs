@@ -31,8 +31,10 @@ pub fn health(cluster: &ClusterShard) -> rt::BorrowingFuture<'_, Result<Health, 
             partitions.extend(partition(cluster, id));
             rt::yield_if_needed().await;
         }
-        let recent = |first: &Rc<ClusterShard>| Some(first.controller()?.emptied().recent(rt::unix_ms()));
-        let emptied = cluster.sharded().on(ShardId(0), Lane::Cluster, recent).await.ok_or(Unavailable)?;
+        let recent = |first: &Rc<ClusterShard>| {
+            Some((first.controller()?.emptied().recent(rt::unix_ms()), first.known_delays().current(rt::now())))
+        };
+        let (emptied, delays) = cluster.sharded().on(ShardId(0), Lane::Cluster, recent).await.ok_or(Unavailable)?;
         let brokers = cluster.state().nodes().map(|broker| (broker, presence(cluster, broker))).collect();
         Ok(Health {
             own: cluster.node(),
@@ -43,6 +45,7 @@ pub fn health(cluster: &ClusterShard) -> rt::BorrowingFuture<'_, Result<Health, 
             voters: quorum.voters,
             partitions,
             emptied,
+            delays,
             upgrade: UpgradeStatus::new(&cluster.state(), cluster.release()),
         })
     })

@@ -9,6 +9,7 @@ use ailurus_rt as rt;
 use ailurus_storage::{OfflineLog, Storage};
 
 use crate::balancing::{balancer, cores, members};
+use crate::health::delay_reports;
 use crate::metadata::change::CONTROLLER;
 use crate::metadata::state::ClusterState;
 use crate::peers::{gossip, invitations};
@@ -35,6 +36,7 @@ pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
             rt::spawn(rt::TaskClass::Cluster, invitations::check_membership(gateway.clone(), cluster.views().local())),
             rt::spawn(rt::TaskClass::Cluster, balancer::run(cluster.clone())),
             rt::spawn(rt::TaskClass::Cluster, cores::run(cluster.clone())),
+            rt::spawn(rt::TaskClass::Cluster, delay_reports::run(cluster.clone())),
             rt::spawn(rt::TaskClass::Cluster, upgrade::write_versions(cluster.clone())),
             rt::spawn(rt::TaskClass::Cluster, upgrade::undo_preparations(cluster.clone())),
         ]);

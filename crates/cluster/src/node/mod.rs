@@ -36,6 +36,7 @@ pub use error::{NodeStartError, RescuePlan};
 use crate::balancing::{balancer, cores, measuring};
 use crate::controller::events::{Event, events};
 use crate::controller::{emptied, features, membership};
+use crate::health::delay_reports;
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::state::ClusterState;
 use crate::node::options::ClusterOptions;
@@ -145,6 +146,7 @@ async fn serve(cluster: Rc<ClusterShard>, request: PeerRequest) -> Option<Conten
             Some(encode(&bytes_per_second))
         }
         PeerRequest::PrepareLevel(level) => Some(encode(&upgrade::prepare(&cluster, level).await)),
+        PeerRequest::Delays(broker, report) => Some(encode(&delay_reports::accept(&cluster, broker, report))),
         other => Some(cluster.store_server()?(store::requests::received(other)?).await),
     }
 }

@@ -182,6 +182,7 @@ impl Gateway {
             | PeerRequest::NeededObjects { .. }
             | PeerRequest::StoreConcerns
             | PeerRequest::Lists(_)
+            | PeerRequest::Delays(..)
             | PeerRequest::Tiers(_)) => {
                 let (_, service) = self.services()?.running.clone()?;
                 service(request).await?

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::controller::command::{Command, Reply};
 use crate::controller::membership;
+use crate::health::delays::DelayReport;
 use crate::metadata::brokers::{Address, Candidate, Founder, KnownBroker};
 use crate::node::identity::Identity;
 use crate::shard::status::{OwnerReport, Presence};
@@ -62,6 +63,9 @@ pub(crate) enum PeerRequest {
     /// Asks how far the lists of those partitions have come that the broker leads. The response is
     /// a list of partitions, each with its `LedList`.
     Lists(Vec<TopicIdPartition>),
+    /// Tells of the steady delays that the broker with this id observes. The response is a `bool`
+    /// that says whether the receiver knows this broker.
+    Delays(NodeId, DelayReport),
 }
 
 impl PeerRequest {
@@ -79,7 +83,9 @@ impl PeerRequest {
             PeerRequest::PrepareLevel(_) | PeerRequest::NeededObjects { .. } | PeerRequest::Tiers(_) => {
                 FormatLevel::SECOND
             }
-            PeerRequest::StoreDamage | PeerRequest::StoreConcerns | PeerRequest::Lists(_) => FormatLevel::THIRD,
+            PeerRequest::StoreDamage | PeerRequest::StoreConcerns | PeerRequest::Lists(_) | PeerRequest::Delays(..) => {
+                FormatLevel::THIRD
+            }
         }
     }
 
@@ -99,6 +105,7 @@ impl PeerRequest {
             | PeerRequest::NeededObjects { .. }
             | PeerRequest::StoreConcerns
             | PeerRequest::Lists(_)
+            | PeerRequest::Delays(..)
             | PeerRequest::Tiers(_) => is_member,
         }
     }

@@ -9,4 +9,5 @@ mod log_levels;
 pub(crate) mod metadata;
 pub(crate) mod quorum;
 pub(crate) mod reassignments;
+pub(crate) mod slow_requests;
 pub(crate) mod topics;

@@ -17,6 +17,7 @@
 //! also take from the allowance of their principal, so one principal cannot fill the queue.
 
 use std::io;
+use std::pin::pin;
 use std::rc::Rc;
 
 use ailurus_base::sync::Semaphore;
@@ -29,6 +30,8 @@ use crate::connection::liveness::Liveness;
 use crate::connection::refusals::{other_protocol, why_too_large};
 use crate::request::request_memory::{FrameMemory, Incomplete, SMALL};
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
+use crate::slow::trace::RequestTrace;
 
 /// Size of the parts in which a frame is received, in bytes. The kernel's receive buffer holds this
 /// much by default.
@@ -56,14 +59,14 @@ impl ReadEnd {
     }
 }
 
-/// Reads the next frame, as soon as the quotas of `client` allow it. Returns `None` at the end of
-/// the connection.
+/// Reads the next frame, as soon as the quotas of `client` allow it. Returns it with the trace of
+/// its request, or `None` at the end of the connection.
 pub(crate) async fn next_frame(
     shard: &KafkaShard,
     rx: &mut ConnRx,
     liveness: &Liveness,
-    client: &ClientContext,
-) -> Result<Option<RequestFrame>, ReadEnd> {
+    client: &Rc<ClientContext>,
+) -> Result<Option<(RequestFrame, RequestTrace)>, ReadEnd> {
     let Some(length) = liveness.reading(rx.read(LENGTH_BYTES)).await.map_err(ReadEnd::of)? else { return Ok(None) };
     let prefix: [u8; LENGTH_BYTES] = length[..].try_into().expect("as many bytes as were asked for");
     let length =
@@ -72,17 +75,22 @@ pub(crate) async fn next_frame(
         log_too_large(shard, length, prefix);
         return Err(ReadEnd::Refused(why_too_large(prefix)));
     }
+    let trace = RequestTrace::new(shard.slow_log(), client);
+    if length > rx.ahead() {
+        trace.enter(Stage::Receive);
+    }
     if shard.accounts().is_active() && client.throttle().may_delay(length) {
         // The frame may be charged in advance, so it must be more than an announcement.
         liveness.reading(rx.arrived(length.min(PART))).await.map_err(ReadEnd::of)?;
         let principal = client.principal().clone();
-        Box::pin(client.throttle().until_readable(shard.accounts(), principal, length)).await;
+        let readable = Box::pin(client.throttle().until_readable(shard.accounts(), principal, length));
+        trace.waiting_in(Stage::Quota, readable).await;
     }
-    let frame = read(shard, rx, length, liveness, client).await;
+    let frame = read(shard, rx, length, liveness, client, &trace).await;
     let frame = frame.inspect_err(|_| _ = client.throttle().release(shard.accounts(), length))?;
     let bytes_in = &shard.stats().bytes_in;
     bytes_in.set(bytes_in.get() + length as u64 + LENGTH_BYTES as u64);
-    Ok(Some(frame))
+    Ok(Some((frame, trace)))
 }
 
 /// Returns the size in bytes of the largest frame that is read.
@@ -106,12 +114,13 @@ async fn read(
     length: usize,
     liveness: &Liveness,
     client: &ClientContext,
+    trace: &RequestTrace,
 ) -> Result<RequestFrame, ReadEnd> {
     let memory = shard.admission().for_frame(length as u64);
     // A frame that takes more than the largest permit is charged with the largest permit.
     let bytes = (rt::net::footprint(length) as u64).min(memory.all().largest());
     if length <= rx.ahead() {
-        let permit = memory.all().acquire(bytes).await;
+        let permit = trace.waiting_in(Stage::Memory, pin!(memory.all().acquire(bytes))).await;
         return Ok((receive(rx, length, liveness).await?, permit));
     }
     // Without security, all clients have one principal, and an allowance would only slow them down.
@@ -127,11 +136,11 @@ async fn read(
         Some(allowance) => {
             // A client that only announces a frame must hold nothing.
             liveness.reading(rx.arrived(PART)).await.map_err(ReadEnd::of)?;
-            Some(allowance.acquire(bytes.min(memory.allowance_bytes())).await)
+            Some(trace.waiting_in(Stage::Memory, pin!(allowance.acquire(bytes.min(memory.allowance_bytes())))).await)
         }
         None => None,
     };
-    let frame = Box::pin(receive_in_parts(rx, length, bytes, memory, allowance.as_ref(), liveness)).await;
+    let frame = Box::pin(receive_in_parts(rx, length, bytes, memory, allowance.as_ref(), liveness, trace)).await;
     liveness.end_pace();
     frame
 }
@@ -149,6 +158,7 @@ async fn receive_in_parts(
     memory: &FrameMemory,
     allowance: Option<&Rc<Semaphore>>,
     liveness: &Liveness,
+    trace: &RequestTrace,
 ) -> Result<RequestFrame, ReadEnd> {
     // The buffer is allocated once memory for its first part is granted, because a client may
     // announce a frame and send nothing of it.
@@ -165,7 +175,7 @@ async fn receive_in_parts(
             // A frame that waits for memory is not received, so it cannot keep a pace.
             liveness.end_pace();
             let wanted = bytes - held.as_ref().map_or(0, |held| held.permit.bytes());
-            let mut permit = memory.all().acquire(wanted).await;
+            let mut permit = trace.waiting_in(Stage::Memory, pin!(memory.all().acquire(wanted))).await;
             if !(is_last && arrived) {
                 liveness.begin_pace(memory.all(), allowance);
             }
@@ -188,7 +198,6 @@ async fn receive_in_parts(
 #[cfg(test)]
 mod tests {
     use std::net::Ipv4Addr;
-    use std::pin::pin;
     use std::time::Duration;
 
     use ailurus_rt::sim::{NetworkFaults, Sim, SimConfig};
@@ -215,7 +224,8 @@ mod tests {
             let (mut rx, _tx) = rt::Conn::connect(addr).await.unwrap().split();
             let (admission, liveness) = (RequestMemory::of(64 << 20), Liveness::new(rx.closer()));
             let memory = admission.for_frame(2 * SMALL);
-            let mut frame = pin!(receive_in_parts(&mut rx, 2 * PART, 2 * SMALL, memory, None, &liveness));
+            let trace = RequestTrace::default();
+            let mut frame = pin!(receive_in_parts(&mut rx, 2 * PART, 2 * SMALL, memory, None, &liveness, &trace));
             assert!(rt::timeout(SECOND, &mut frame).await.is_err());
 
             let _other = memory.all().acquire(memory.all().largest()).await;

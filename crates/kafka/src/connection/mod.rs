@@ -67,6 +67,8 @@ use crate::dispatch;
 use crate::listener::ClientListener;
 use crate::request::{Answer, RequestContext, RequestOrder};
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
+use crate::slow::trace::RequestTrace;
 use crate::throttling::arrivals;
 
 /// Largest number of outstanding responses with which a connection still reads its next request.
@@ -105,9 +107,12 @@ struct Replies {
     ended: Cell<bool>,
 }
 
+/// The outcome of a request, and the trace that ends when the response is sent.
+type TracedAnswer = (Answer, RequestTrace);
+
 /// An outstanding response.
 struct PendingResponse {
-    task: Task<Answer>,
+    task: Task<TracedAnswer>,
     /// Size of the request in bytes if it is a produce request, otherwise 0.
     produced: usize,
     /// Dropped when all responses before this one have been sent.
@@ -135,7 +140,7 @@ impl Replies {
     ) -> oneshot::Receiver<()> {
         let produced = if request.header().api() == Some(ApiKey::Produce) { request.frame_bytes() } else { 0 };
         let earlier = (!self.are_sent()).then_some(earlier);
-        let task = rt::spawn_now(rt::TaskClass::Kafka, answer(self.clone(), request));
+        let task = rt::spawn_now(rt::TaskClass::Kafka, answer(self.clone(), request, earlier.is_some()));
         self.queue.borrow_mut().push_back(PendingResponse { task, produced, earlier });
         self.unanswered.set(self.unanswered.get() + produced);
         self.changed.notify_all();
@@ -149,7 +154,7 @@ impl Replies {
 
     /// Waits for the first response in the queue and removes it. Returns `None` if the queue is
     /// empty and no further request will come.
-    async fn first(&self) -> Option<Answer> {
+    async fn first(&self) -> Option<TracedAnswer> {
         let comes = || match self.queue.borrow().is_empty() {
             false => Some(true),
             true => self.ended.get().then_some(false),
@@ -164,7 +169,7 @@ impl Replies {
 
     /// Removes the first response if it is ready and answers a produce request. Other requests may
     /// wait until the responses before them are sent.
-    fn take_produced(&self) -> Option<Answer> {
+    fn take_produced(&self) -> Option<TracedAnswer> {
         let polled = {
             let mut queue = self.queue.borrow_mut();
             let first = queue.front_mut().filter(|first| first.produced > 0)?;
@@ -181,7 +186,7 @@ impl Replies {
         self.changed.notify_all();
     }
 
-    fn poll_first(&self, context: &mut Context<'_>) -> Poll<Answer> {
+    fn poll_first(&self, context: &mut Context<'_>) -> Poll<TracedAnswer> {
         let mut queue = self.queue.borrow_mut();
         let first = queue.front_mut().expect("only the writer removes answers");
         first.earlier = None;
@@ -350,9 +355,10 @@ async fn read(
     client: &Rc<ClientContext>,
 ) -> Result<Option<(ConnRx, ShardId)>, ReadEnd> {
     let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
-    while let Some((frame, permit)) = frame_reader::next_frame(shard, &mut rx, liveness, client).await? {
+    while let Some(((frame, permit), trace)) = frame_reader::next_frame(shard, &mut rx, liveness, client).await? {
         let turn_end = {
-            let request = RequestContext::new(shard.clone(), frame, permit, client.clone(), lasting_waits.clone());
+            let request =
+                RequestContext::new(shard.clone(), frame, permit, client.clone(), lasting_waits.clone(), trace);
             let (request, order) = request.map_err(|_| ReadEnd::Refused("the request header is malformed"))?;
             replies.start(request, order)
         };
@@ -377,14 +383,23 @@ async fn read(
     Ok(None)
 }
 
-async fn answer(replies: Rc<Replies>, request: RequestContext) -> Answer {
-    let answer = dispatch::answer(request).await;
-    replies.unsent.set(replies.unsent.get() + answer.len());
-    answer
+/// Handles a request. It `is_behind` if earlier responses were outstanding when it was read.
+async fn answer(replies: Rc<Replies>, request: RequestContext, is_behind: bool) -> TracedAnswer {
+    let (answer, mut trace) = dispatch::answer(request).await;
+    let bytes = answer.len();
+    replies.unsent.set(replies.unsent.get() + bytes);
+    trace.set_response_bytes(bytes);
+    if matches!(answer, Answer::Silence) {
+        std::mem::take(&mut trace).end_now();
+    } else if is_behind {
+        trace.rename(Stage::Earlier);
+    }
+    (answer, trace)
 }
 
 /// Sends responses, and returns `tx` after the last one.
 async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) -> Option<ConnTx> {
+    let mut traces = Vec::new();
     loop {
         let mut next = replies.first().await;
         if next.is_none() {
@@ -393,8 +408,15 @@ async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) -> 
         let (mut bytes, mut parts, mut held, mut closes) = (0, Vec::new(), Vec::new(), false);
         // One commit completes several produce requests, and a send costs more than their
         // responses.
-        while let Some(answer) = next {
+        let mut begun = None;
+        while let Some((answer, trace)) = next {
             bytes += answer.len();
+            if trace.stage() == Some(Stage::Earlier) {
+                trace.enter_at(Stage::Send, *begun.get_or_insert_with(rt::now));
+            }
+            if matches!(answer, Answer::Send(..)) && trace.stage().is_some() {
+                traces.push(trace);
+            }
             match answer {
                 Answer::Send(first, memory) if parts.is_empty() => (parts, held) = (first, memory),
                 Answer::Send(more, memory) => {
@@ -411,7 +433,12 @@ async fn write(replies: Rc<Replies>, mut tx: ConnTx, liveness: Rc<Liveness>) -> 
             next = if closes || parts.len() >= JOINED_PARTS_MAX { None } else { replies.take_produced() };
         }
         if !parts.is_empty() {
-            closes |= liveness.sending(!held.is_empty(), tx.write(parts)).await.is_err();
+            let has_failed = liveness.sending(!held.is_empty(), tx.write(parts)).await.is_err();
+            closes |= has_failed;
+            if !has_failed && !traces.is_empty() {
+                let now = rt::now();
+                traces.drain(..).for_each(|trace| trace.end(now));
+            }
             drop(held);
             replies.unsent.set(replies.unsent.get() - bytes);
             replies.changed.notify_all();

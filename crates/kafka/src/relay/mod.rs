@@ -10,7 +10,8 @@ mod abortable;
 mod calls;
 mod error;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
+use std::pin::pin;
 use std::rc::Rc;
 
 use ailurus_model::NodeId;
@@ -28,6 +29,8 @@ use crate::connection::client_context::ClientContext;
 use crate::listener::HttpListener;
 use crate::request::Answer;
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
+use crate::slow::trace::RequestTrace;
 use crate::{dispatch, in_process};
 
 /// Bytes of a response that are copied before the task may yield.
@@ -45,6 +48,34 @@ pub struct RelayedUser {
     pub address: IpAddr,
     /// The listener to which the user has connected.
     pub listener: HttpListener,
+}
+
+impl RelayedUser {
+    /// Returns the broker itself, which has all rights. No connection comes from its address.
+    pub fn broker() -> RelayedUser {
+        RelayedUser {
+            principal: Principal::broker(),
+            address: Ipv4Addr::UNSPECIFIED.into(),
+            listener: HttpListener::Admin,
+        }
+    }
+
+    /// Returns the user that a call names. The broker has the name of its whole principal, together
+    /// with its address. To an older release, that is a user without rights.
+    fn of_call(CallHead { user, address, listener }: CallHead) -> RelayedUser {
+        let principal = match user {
+            Some(name) if address.is_unspecified() && name == Principal::broker().as_str() => Principal::broker(),
+            Some(name) => Principal::user(&name),
+            None => Principal::ANONYMOUS,
+        };
+        RelayedUser { principal, address, listener }
+    }
+
+    fn to_call(&self) -> CallHead {
+        let name = if self.principal.is_broker() { self.principal.as_str() } else { self.principal.name() };
+        let user = (!self.principal.is_anonymous()).then(|| name.to_owned());
+        CallHead { user, address: self.address, listener: self.listener }
+    }
 }
 
 /// A [`RelayedUser`] in a call. The request follows, without its length.
@@ -126,16 +157,13 @@ impl Relay {
         if broker == this {
             return self.handle(user, request).await;
         }
-        let name = (!user.principal.is_anonymous()).then(|| user.principal.name().to_owned());
-        let call = calls::encode(&CallHead { user: name, address: user.address, listener: user.listener }, &request);
+        let call = calls::encode(&user.to_call(), &request);
         self.calls.call(broker, Channel::Relay, &call).await
     }
 
     async fn serve(&self, call: Bytes) -> Option<Bytes> {
-        let (CallHead { user, address, listener }, request) = postcard::take_from_bytes(&call).ok()?;
-        let user =
-            RelayedUser { principal: user.as_deref().map_or(Principal::ANONYMOUS, Principal::user), address, listener };
-        self.handle(&user, call.slice_ref(request)).await.ok()
+        let (head, request) = postcard::take_from_bytes(&call).ok()?;
+        self.handle(&RelayedUser::of_call(head), call.slice_ref(request)).await.ok()
     }
 
     async fn handle(&self, user: &RelayedUser, request: Bytes) -> Result<Bytes, RelayError> {
@@ -144,14 +172,18 @@ impl Relay {
             Rc::new(ClientContext::relayed((user.address, 0).into(), user.principal.clone(), user.listener, listener));
         let is_fetch = request.starts_with(&(ApiKey::Fetch as i16).to_be_bytes());
         let mut handled = Box::pin(async {
-            let accounts = self.shard.accounts();
+            let (accounts, trace) = (self.shard.accounts(), RequestTrace::new(self.shard.slow_log(), &client));
             if accounts.is_active() {
-                client.throttle().until_readable(accounts, user.principal.clone(), request.len()).await;
+                let readable = client.throttle().until_readable(accounts, user.principal.clone(), request.len());
+                trace.waiting_in(Stage::Quota, pin!(readable)).await;
                 // The request is here already, and is charged when it is dispatched.
                 client.throttle().release(accounts, request.len());
             }
-            let request = in_process::admit(client, self.shard.clone(), request).await.ok()?;
-            match dispatch::answer(request).await {
+            let request = in_process::admit(client, self.shard.clone(), request, trace).await.ok()?;
+            let (answer, trace) = dispatch::answer(request).await;
+            trace.set_response_bytes(answer.len());
+            trace.end_now();
+            match answer {
                 // The copy lets go of the memory that the shards have granted for the response.
                 Answer::Send(parts, _held) => Some(joined(&parts).await.slice(LENGTH_BYTES..)),
                 Answer::Silence | Answer::Close | Answer::Reset => None,
@@ -172,4 +204,19 @@ async fn joined(parts: &[Bytes]) -> Bytes {
         rt::yield_if_needed().await;
     }
     whole.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_user_with_the_name_of_the_broker_stays_a_user() {
+        let relayed = |user: &RelayedUser| RelayedUser::of_call(user.to_call()).principal;
+        assert!(relayed(&RelayedUser::broker()).is_broker());
+        for name in ["ailurus", "Node:ailurus"] {
+            let (principal, address) = (Principal::user(name), Ipv4Addr::LOCALHOST.into());
+            assert_eq!(relayed(&RelayedUser { principal, address, ..RelayedUser::broker() }), Principal::user(name));
+        }
+    }
 }

@@ -43,6 +43,8 @@ use crate::listener::ClientListener;
 use crate::routing::brokers::BrokerDirectory;
 use crate::routing::nodes::Nodes;
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
+use crate::slow::trace::RequestTrace;
 use crate::throttling::throttle::Throttled;
 
 /// The outcome of a request.
@@ -98,6 +100,7 @@ pub struct RequestContext {
     is_first: bool,
     frame_bytes: usize,
     throttled: Cell<Throttled>,
+    trace: RequestTrace,
 }
 
 /// The connection's side of a request, with which the connection and the request keep the order of
@@ -121,18 +124,21 @@ impl RequestContext {
         permit: Permit,
         client: Rc<ClientContext>,
         lasting_waits: Rc<LastingWaits>,
+        trace: RequestTrace,
     ) -> Result<(RequestContext, RequestOrder), WireError> {
         let (frame_bytes, mut body) = (frame.len(), frame);
         let header = RequestHeader::decode(&mut body)?;
         let (turn, turn_end) = oneshot::channel();
         let (earlier, next) = oneshot::channel();
         let is_first = client.on_request(header.api());
+        let received = rt::now();
+        trace.enter_at(Stage::Processing, received);
         let request = RequestContext {
             shard,
             header,
             client,
             lasting_waits,
-            received: rt::now(),
+            received,
             body,
             permit: Some(permit),
             decoded: None,
@@ -143,6 +149,7 @@ impl RequestContext {
             is_first,
             frame_bytes,
             throttled: Cell::default(),
+            trace,
         };
         Ok((request, RequestOrder { turn_end, earlier }))
     }
@@ -225,6 +232,16 @@ impl RequestContext {
     /// Returns the throttle time of the request.
     pub(crate) fn throttled(&self) -> &Cell<Throttled> {
         &self.throttled
+    }
+
+    /// Returns the trace that measures the request.
+    pub(crate) fn trace(&self) -> &RequestTrace {
+        &self.trace
+    }
+
+    /// Removes the trace, which lasts until the response is sent.
+    pub(crate) fn take_trace(&mut self) -> RequestTrace {
+        std::mem::take(&mut self.trace)
     }
 
     /// Ends the request's turn and releases its memory. Returns its shard and its client.
@@ -339,7 +356,8 @@ impl RequestContext {
     }
 
     async fn settle_pending_audits(&self) -> bool {
-        self.audit_handle().expect("only the audit log holds connections back").settle().await
+        let audit = self.audit_handle().expect("only the audit log holds connections back");
+        self.trace.waiting_in(Stage::Audit, pin!(audit.settle())).await
     }
 
     /// Sends a command to the controller, unless this broker is cut off.
@@ -347,12 +365,13 @@ impl RequestContext {
         if self.close_if_cut_off() {
             return Err(Unavailable);
         }
-        match self.shard.recorder() {
-            None => self.cluster().submit(command).await,
+        let submitted = match self.shard.recorder() {
+            None => self.cluster().submit(command),
             Some(recorder) => {
-                Box::pin(async { self.audit_handle_for(recorder).submit(command, self.shard.services()).await }).await
+                Box::pin(async { self.audit_handle_for(recorder).submit(command, self.shard.services()).await })
             }
-        }
+        };
+        self.trace.waiting_in(Stage::Controller, submitted).await
     }
 
     /// Like [`RequestContext::submit`], for orders that change the plan. Returns the result of
@@ -386,7 +405,7 @@ impl RequestContext {
 
     /// Waits until all responses before this one have been sent.
     pub(crate) async fn until_next(&mut self) {
-        let _dropped_is_the_message = (&mut self.next).await;
+        let _dropped_is_the_message = self.trace.waiting_in(Stage::Earlier, &mut self.next).await;
     }
 
     /// Releases the frame and all of its memory. Call this before a request waits: the requests
@@ -444,7 +463,7 @@ impl RequestContext {
         let mut body = std::mem::take(&mut self.body);
         let (len, most) = (body.len() as u64, Reader::budget_for(body.len()) as u64);
         let memory = self.shard.admission().for_decoded(most);
-        let mut permit = memory.acquire(most.min(memory.largest())).await;
+        let mut permit = self.trace.waiting_in(Stage::Memory, pin!(memory.acquire(most.min(memory.largest())))).await;
         let decoded = decode(&mut body, self.header.api_version, permit.bytes() as usize);
         let (message, spent) = decoded.inspect_err(|error| {
             if matches!(error, WireError::TooMuchMemory { .. }) && permit.bytes() < most {

@@ -26,7 +26,7 @@ const TURN_GROWTH: usize = 2;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Throttled {
     /// The value of `throttle_time_ms`.
-    pub(super) told: Duration,
+    pub(crate) told: Duration,
     /// Set if the client has reconnected to avoid waits. It gets its response after the wait.
     pub(super) is_evading: bool,
 }

@@ -2,8 +2,9 @@
 //!
 //! This file keeps the role and the `positions` current, and tells `waiters` and `status_changes`
 //! of their changes. The operations for the layer above are in `proposals` (appends and
-//! acknowledgements), `leadership`, `members`, `repairs` and `progress`.
+//! acknowledgements), `confirmations`, `leadership`, `members`, `repairs` and `progress`.
 
+mod confirmations;
 mod leadership;
 mod members;
 mod positions;
@@ -25,6 +26,7 @@ use ailurus_storage::{Log, StorageError};
 use crate::consensus::Consensus;
 use crate::inspection::Inspection;
 use crate::observer::ReplicaObserver;
+pub use confirmations::{FollowerWait, NAMED_FOLLOWERS_MAX};
 pub use leadership::LeadError;
 use positions::{LogEnd, Positions};
 pub use proposals::{AckOutcome, ProposeError, ProposedBatch, Receipt};

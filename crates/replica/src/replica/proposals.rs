@@ -30,6 +30,13 @@ pub struct Receipt {
     term: Option<Term>,
 }
 
+impl Receipt {
+    /// Returns the index of the entry.
+    pub fn index(&self) -> Index {
+        self.index
+    }
+}
+
 /// The reason why a proposal was refused. The log is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum ProposeError {

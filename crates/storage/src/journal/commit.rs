@@ -40,6 +40,8 @@ const MEAN_COMMITS: u64 = 16;
 /// The time after a provisional commit at which the next commit is due, even an empty one. With a
 /// much shorter time, a slow producer of large batches would cause twice as many commits.
 const PROOF_AFTER: Duration = Duration::from_secs(1);
+/// The time that a sound disk may need for each byte of a commit, which is a rate of 50 MB/s.
+const TRANSFER_NS_PER_BYTE: u64 = 20;
 
 /// The task that writes the commits of a journal. There is one per journal.
 pub(crate) struct CommitWriter {
@@ -74,9 +76,13 @@ impl CommitWriter {
             // Tasks that are ready to run now can still add entries to this commit.
             rt::yield_now().await;
             while let Some(commit) = self.take_due() {
-                journal.writing_since.set(Some(rt::now()));
+                let (begun, transfer_ns) = (rt::now(), commit.length() * TRANSFER_NS_PER_BYTE);
+                journal.writing_since.set(Some(begun));
                 let is_written = self.commit(commit).await;
-                journal.writing_since.set(None);
+                // The last progress of the disk is the end of the flush.
+                let ended = journal.writing_since.take().unwrap_or(begun);
+                let time_ns = (ended.as_nanos() - begun.as_nanos()).saturating_sub(transfer_ns);
+                journal.commit_times.borrow_mut().add(ended, time_ns);
                 if !is_written {
                     return;
                 }

@@ -20,7 +20,8 @@
 //! log; [`open_commit`] is a commit that collects entries; `deferred` orders its batches or
 //! replaces them by a [`mod@reference`], and [`commit`] writes and flushes it, if possible in one
 //! `synchronous` write; [`files`] has the files, and [`remnants`] their old content; `delay` slows
-//! producers, and [`pace`] background work. After a restart, [`crate::recovery`] reads the journal.
+//! producers, and [`pace`] background work; [`recent`] keeps the times of commits. After a restart,
+//! [`crate::recovery`] reads the journal.
 
 pub(crate) mod commit;
 mod deferred;
@@ -30,6 +31,7 @@ pub(crate) mod format;
 pub(crate) mod journaled_log;
 pub(crate) mod open_commit;
 pub(crate) mod pace;
+pub(crate) mod recent;
 pub(crate) mod reference;
 pub(crate) mod remnants;
 mod synchronous;
@@ -128,6 +130,8 @@ pub(crate) struct Journal {
     in_one_commit: Cell<bool>,
     /// The time at which the commit that is being written has begun, or has last made progress.
     writing_since: Cell<Option<rt::Instant>>,
+    /// See [`crate::Storage::commit_times`].
+    pub(crate) commit_times: RefCell<recent::RecentSums>,
     pub(crate) delay: CommitDelay,
     pub(crate) pace: DiskPace,
     opened: rt::Instant,
@@ -170,6 +174,7 @@ impl Journal {
             turned: Notify::new(),
             in_one_commit: Cell::new(false),
             writing_since: Cell::new(None),
+            commit_times: RefCell::default(),
             delay: CommitDelay::new(),
             pace: DiskPace::new(shards),
             opened: rt::now(),

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use ailurus_admin::Family;
 use ailurus_coordinator::transaction::TransactionCounts;
 use ailurus_kafka::KafkaShard;
+use ailurus_kafka::slow::{self, Stage};
 use ailurus_rt as rt;
 use ailurus_wire::ApiKey;
 
@@ -14,6 +15,7 @@ use crate::metrics::histogram::seconds;
 /// The numbers of the Kafka API on one shard.
 pub(crate) struct KafkaMetrics {
     pub(crate) requests: BTreeMap<ApiKey, rt::Histogram>,
+    pub(crate) slow_requests: [u64; Stage::ALL.len()],
     pub(crate) bytes_in: u64,
     pub(crate) bytes_fetched: u64,
     pub(crate) refused: u64,
@@ -31,6 +33,7 @@ pub(crate) fn ask_kafka(kafka: &Rc<KafkaShard>) -> KafkaMetrics {
     let stats = kafka.stats();
     KafkaMetrics {
         requests: stats.requests(),
+        slow_requests: slow::cause_counts(kafka),
         bytes_in: stats.bytes_in.get(),
         bytes_fetched: stats.bytes_fetched.get(),
         refused: stats.refused_connections.get(),
@@ -72,6 +75,7 @@ pub(crate) fn kafka_families(shards: Vec<KafkaMetrics>) -> Vec<Family> {
     vec![
         count,
         time,
+        slow_requests(&shards),
         Family::counter("ailurus_request_bytes_total", "Bytes of requests, including their length fields.")
             .count(&[], bytes_in),
         Family::counter("kafka_server_brokertopicmetrics_bytesout_total", "Bytes of records fetched.")
@@ -93,6 +97,14 @@ pub(crate) fn kafka_families(shards: Vec<KafkaMetrics>) -> Vec<Family> {
         memory_free(&shards),
         transactional_ids(&shards),
     ]
+}
+
+fn slow_requests(shards: &[KafkaMetrics]) -> Family {
+    let help = "Requests whose delay has reached `slow.request.threshold.ms`, by the stage that took longest.";
+    let causes = Stage::ALL.into_iter().filter(|stage| *stage != Stage::Wait);
+    causes.fold(Family::counter("ailurus_slow_requests_total", help), |family, stage| {
+        family.count(&[("cause", &stage.name())], shards.iter().map(|it| it.slow_requests[stage as usize]).sum())
+    })
 }
 
 /// Returns the second name of the connections. It has no type, because Prometheus reserves the

@@ -562,6 +562,7 @@ impl Builder<'_> {
                 let ops = vec![OpData { key: "producer_byte_rate".into(), value: 1000.0, remove: false }];
                 Box::new(AlterClientQuotasRequest { entries: vec![EntryData { entity, ops }], validate_only: false })
             }
+            ApiKey::DescribeSlowRequests => Box::new(describe_slow_requests::DescribeSlowRequestsRequest::default()),
             ApiKey::DescribeThrottling => Box::new(describe_throttling::DescribeThrottlingRequest::default()),
             _ => return None,
         })

@@ -27,6 +27,7 @@ pub(crate) mod lasting;
 pub(crate) mod owner;
 mod plan;
 pub(crate) mod session;
+mod times;
 pub(crate) mod waits;
 pub(crate) mod watcher;
 pub(crate) mod watchlist;
@@ -49,12 +50,14 @@ use crate::request::RequestContext;
 use crate::routing::brokers::{Node, Redirects};
 use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
 use calls::{OwnerCall, first_ends_the_others};
 use item::{FetchItem, OwnedPartitions};
 use lasting::FetchPart;
 use owner::{Advice, KEPT_PER_PARTITION, OwnerFetch, OwnerRead, PartitionRead};
 use plan::{TopicFinder, is_denial, plan};
 use session::{Fetchable, PartitionFetch, PartitionKey, SessionRequest, TopicKey};
+use times::ReadTimes;
 use waits::WaitingFetch;
 use watcher::{SessionWatcher, WatchBasis};
 use watchlist::WatchlistUpdate;
@@ -118,10 +121,14 @@ pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> O
     limits = limits.returning_at_most(allowance);
     loop {
         let (begun, relocations_before_read) = (rt::now(), shard.cluster().relocations());
-        let (mut reads, held) = read_at_owners(request, &mut items, watcher.as_mut(), limits, &locality).await;
+        request.trace().enter_wait(begun, begun + limits.wait);
+        let (mut reads, held, times) =
+            read_at_owners(request, &mut items, watcher.as_mut(), limits, &locality, begun).await;
+        measure(request, &items, &reads, times, begun + limits.wait);
         let not_led = items.iter().zip(&reads).filter(|(_, read)| read.error == ErrorCode::NotLeaderOrFollower);
         let not_led: Vec<_> = not_led.filter_map(|(item, _)| item.target.ok()).collect();
         if !not_led.is_empty() {
+            request.trace().enter(Stage::Leader);
             if Box::pin(has_relocated(shard.cluster(), &not_led, relocations)).await {
                 limits.wait = limits.wait.saturating_sub(begun.elapsed());
                 // A watched partition that has moved during this read is refused only in the next.
@@ -139,6 +146,22 @@ pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> O
         request.hold(held);
         return Some(respond(request, &fetchable, &items, trimmed(reads, limits.max_bytes), limits.read_committed));
     }
+}
+
+/// Enters the stages of a read into the trace of its request, with the partition that tells most:
+/// one in the object store, or else one with records.
+fn measure(
+    request: &RequestContext,
+    items: &[FetchItem],
+    reads: &[PartitionRead],
+    times: ReadTimes,
+    wait_end: Instant,
+) {
+    let Some(mut measured) = request.trace().measured() else { return };
+    let remote = reads.iter().position(|read| read.is_remote);
+    let named = remote.or_else(|| reads.iter().position(|read| !read.batches.is_empty())).unwrap_or(0);
+    (measured.partition, measured.partition_count) = (items.get(named).and_then(|it| it.target.ok()), items.len());
+    times.divide(&mut measured, wait_end, remote.is_some());
 }
 
 fn locality_of(request: &RequestContext, body: &FetchRequest) -> Locality {
@@ -283,14 +306,16 @@ fn by_owner(cluster: &ClusterShard, items: &[FetchItem]) -> BTreeMap<ShardId, Ow
 }
 
 /// Returns the result for each of `items`. With a watcher, `items` are first sent to the
-/// watchlists, and then replaced by the partitions that are due or have no owner.
+/// watchlists, and then replaced by the partitions that are due or have no owner. Also returns the
+/// times of the owner that has most delayed this read, which has `begun` at that time.
 async fn read_at_owners(
     request: &RequestContext,
     items: &mut Vec<FetchItem>,
     watcher: Option<&mut SessionWatcher>,
     mut limits: FetchLimits,
     locality: &Locality,
-) -> (Vec<PartitionRead>, Vec<Foreign<Permit>>) {
+    begun: Instant,
+) -> (Vec<PartitionRead>, Vec<Foreign<Permit>>, ReadTimes) {
     let (shard, is_watched) = (request.shard(), watcher.is_some());
     let mut owners = match watcher {
         Some(watcher) => watcher.place(items, |target| shard.cluster().shard_of(target)),
@@ -308,17 +333,19 @@ async fn read_at_owners(
         // A session without partitions still waits for the requested time. Otherwise its client
         // would ask without pause.
         rt::sleep(limits.wait).await;
-        return (reads, Vec::new());
+        return (reads, Vec::new(), ReadTimes::default());
     }
-    if owners.len() > 1 && limits.min_bytes > 1 {
+    let waits_first = owners.len() > 1 && limits.min_bytes > 1;
+    if waits_first {
         let deadline = rt::now() + limits.wait;
         wait_at_owners(shard, &mut owners, limits, deadline, locality).await;
         (limits.min_bytes, limits.wait) = (1, deadline - rt::now());
     }
     let count = unowned + owners.values().map(|owned| owned.count).sum::<usize>();
     let got = call_owners(request, &mut owners, count, limits, locality).await;
-    let mut held = Vec::new();
+    let (mut held, mut times) = (Vec::new(), ReadTimes::default());
     for (owned, read) in owners.into_values().zip(got) {
+        times = times.or_slower(read.times, begun);
         held.extend(read.held);
         if is_watched {
             items.extend(read.due.into_iter().map(|(target, wanted)| FetchItem { wanted, target: Ok(target) }));
@@ -332,7 +359,7 @@ async fn read_at_owners(
         results.sort_by_cached_key(|(item, _)| item.wanted.turn);
         (*items, reads) = results.into_iter().unzip();
     }
-    (reads, held)
+    (reads, held, if waits_first { ReadTimes { arrived: begun, ..times } } else { times })
 }
 
 /// Reads at each owner, as soon as one of them has `min_bytes`. The fetch has `count` partitions.

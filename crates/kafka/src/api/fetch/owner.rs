@@ -14,6 +14,7 @@ use ailurus_wire::ErrorCode;
 use bytes::Bytes;
 
 use super::session::{PartitionFetch, SentOffsets};
+use super::times::ReadTimes;
 use super::waits::WaitingFetch;
 use super::watchlist::{WatchedPartition, Watchlist, WatchlistUpdate};
 use crate::errors;
@@ -62,6 +63,8 @@ pub(crate) struct PartitionRead {
     pub(crate) batches: Vec<Bytes>,
     /// The aborted transactions among `batches`. Empty without `read_committed`.
     pub(crate) aborted: Vec<AbortedTransaction>,
+    /// Whether the wanted offset is only in the object store.
+    pub(crate) is_remote: bool,
 }
 
 /// The answer that a client gets in place of records.
@@ -81,6 +84,7 @@ pub(crate) struct OwnerRead {
     /// Set if there is something to report to the client at once, even if there are no records.
     pub(crate) urgent: bool,
     pub(crate) held: Option<Foreign<Permit>>,
+    pub(crate) times: ReadTimes,
 }
 
 /// The amount of data that a fetch could read at its owner.
@@ -135,6 +139,7 @@ impl OwnerFetch {
             Some(deadline) => _ = rt::timeout_at(deadline, waiting.waiter().notified()).await,
             None => waiting.waiter().notified().await,
         }
+        waiting.on_resumed();
     }
 }
 
@@ -148,6 +153,7 @@ impl PartitionRead {
             advice: None,
             batches: Vec::new(),
             aborted: Vec::new(),
+            is_remote: false,
         }
     }
 
@@ -166,6 +172,7 @@ impl PartitionRead {
             advice: None,
             batches: read.batches,
             aborted: read.aborted,
+            is_remote: false,
         }
     }
 
@@ -178,6 +185,7 @@ impl PartitionRead {
             advice,
             batches: Vec::new(),
             aborted: Vec::new(),
+            is_remote: false,
         }
     }
 }
@@ -191,7 +199,8 @@ impl OwnerRead {
             log_start,
             ..PartitionRead::failed(ErrorCode::None)
         };
-        OwnerRead { partitions: offsets.iter().map(read).collect(), due: Vec::new(), urgent: false, held: None }
+        let partitions = offsets.iter().map(read).collect();
+        OwnerRead { partitions, due: Vec::new(), urgent: false, held: None, times: ReadTimes::default() }
     }
 
     /// Returns whether there are neither records nor anything else to report to the client.
@@ -210,6 +219,9 @@ pub(crate) async fn fetch_here(
     waiting: &WaitingFetch,
     notice: Option<Notice<Vec<SentOffsets>>>,
 ) -> OwnerRead {
+    if shard.slow_log().is_enabled() {
+        waiting.on_arrived();
+    }
     if let Some(update) = &fetch.watchlist {
         let watchlist = shard.watchlists().apply(update, waiting.waiter());
         return fetch_due(shard, fetch, &watchlist, waiting, notice).await;
@@ -223,7 +235,7 @@ pub(crate) async fn fetch_here(
     }
     loop {
         standing = until_enough(cluster, fetch, waiting, standing, &mut registered).await;
-        let read = read_all(shard, fetch, standing).await;
+        let read = read_all(shard, fetch, standing, waiting).await;
         if fetch.min_bytes == 0 || !read.is_empty() || fetch.is_over(waiting) {
             return read;
         }
@@ -256,7 +268,7 @@ async fn fetch_due(
         // After a read that has found nothing, the next one is followed by a wait.
         let registered = (!reads || has_read_nothing).then(|| register(cluster, &fetch, waiting.waiter()));
         if reads {
-            let read = read_all(shard, &fetch, standing).await;
+            let read = read_all(shard, &fetch, standing, waiting).await;
             if fetch.min_bytes == 0 || !read.is_empty() || fetch.is_over(waiting) {
                 return OwnerRead { due, ..read };
             }
@@ -359,7 +371,12 @@ fn look(cluster: &ClusterShard, fetch: &OwnerFetch) -> ReadableAmount {
     standing
 }
 
-async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: ReadableAmount) -> OwnerRead {
+async fn read_all(
+    shard: &KafkaShard,
+    fetch: &OwnerFetch,
+    standing: ReadableAmount,
+    waiting: &WaitingFetch,
+) -> OwnerRead {
     let memory = shard.admission().for_answers();
     let wanted = (fetch.max_bytes as u64).min(shard.admission().answer_bytes_max());
     let mut permit = memory.try_acquire(wanted);
@@ -385,7 +402,7 @@ async fn read_all(shard: &KafkaShard, fetch: &OwnerFetch, standing: ReadableAmou
         drop(permit.split(permit.bytes().saturating_sub(total as u64)));
     }
     let held = permit.filter(|_| total > 0).map(Foreign::unawaited);
-    OwnerRead { partitions, due: Vec::new(), urgent: standing.urgent, held }
+    OwnerRead { partitions, due: Vec::new(), urgent: standing.urgent, held, times: waiting.read_times() }
 }
 
 async fn read_one(
@@ -408,11 +425,13 @@ async fn read_one(
     }
     let max_bytes = space.min(partition_fetch.max_bytes.max(0) as usize);
     let from = Offset(partition_fetch.offset);
-    match partition.read(from, fetch.isolation(), max_bytes, at_least_one).await {
+    let mut read = match partition.read(from, fetch.isolation(), max_bytes, at_least_one).await {
         Ok(ReadOutcome::Batches(read)) => PartitionRead::of(read),
         Ok(ReadOutcome::Waiting) => PartitionRead::without_batches(&partition, None),
         Err(error) => PartitionRead::failed(errors::of_read(error)),
-    }
+    };
+    read.is_remote = from < partition.local_start();
+    read
 }
 
 /// Checks whether this replica serves the wanted offset. If not, returns the response for the

@@ -6,7 +6,9 @@ use std::rc::Rc;
 use ailurus_base::HashMap;
 use ailurus_model::ShardId;
 use ailurus_partition::Waiter;
-use ailurus_rt as rt;
+use ailurus_rt::{self as rt, Instant};
+
+use super::times::ReadTimes;
 
 /// Identifies the part of a fetch that waits at another shard: the shard that asked, and a number
 /// that it chose.
@@ -17,12 +19,31 @@ pub(crate) type WaitKey = (ShardId, u64);
 pub(crate) struct WaitingFetch {
     waiter: Rc<Waiter>,
     ended: Cell<bool>,
+    /// The times at which the fetch has arrived, and has last stopped waiting. `None` if requests
+    /// are not measured.
+    times: Cell<Option<(Instant, Instant)>>,
 }
 
 impl WaitingFetch {
     /// Returns the waiter that the partitions of the fetch, or the end of the wait, notify.
     pub(crate) fn waiter(&self) -> &Rc<Waiter> {
         &self.waiter
+    }
+
+    /// Begins to measure the fetch, which has arrived now.
+    pub(super) fn on_arrived(&self) {
+        let now = rt::now();
+        self.times.set(Some((now, now)));
+    }
+
+    /// Notes that the fetch has stopped waiting.
+    pub(super) fn on_resumed(&self) {
+        self.times.update(|times| times.map(|(arrived, _)| (arrived, rt::now())));
+    }
+
+    /// Returns the times of a fetch whose read ends now.
+    pub(super) fn read_times(&self) -> ReadTimes {
+        self.times.get().map(|(arrived, resumed)| ReadTimes { arrived, resumed, ended: rt::now() }).unwrap_or_default()
     }
 
     /// Returns whether the shard that asked has ended the wait.

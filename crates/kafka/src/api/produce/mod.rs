@@ -13,6 +13,7 @@ mod add_partitions;
 mod owner;
 pub(super) mod recompress;
 mod response;
+mod times;
 mod verify;
 
 use std::pin::pin;
@@ -29,9 +30,11 @@ use crate::request::RequestContext;
 use crate::routing::brokers::{Leader, Node, Redirects};
 use crate::routing::leader_wait::until_succeeded;
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
 use crate::throttling::payer::paid_by;
-use owner::{append_all, before, late};
-use response::{AppendFailure, ItemResult, RequestPosition, errors, fill};
+use owner::{OwnerAppends, append_all, before, late};
+use response::{AppendFailure, RequestPosition, errors, fill};
+use times::AppendTimes;
 use verify::{ProduceItem, accept};
 
 /// The first version whose responses name leaders.
@@ -57,29 +60,51 @@ pub(crate) async fn produce(request: &mut RequestContext, mut body: ProduceReque
         return Produced::Close;
     }
     if items.iter().any(|item| item.batch.header.is_transactional()) {
-        items =
-            Box::pin(add_partitions::add_partitions(request, transactional_id.as_deref(), items, &mut response)).await;
+        let added =
+            Box::pin(add_partitions::add_partitions(request, transactional_id.as_deref(), items, &mut response));
+        items = request.trace().waiting_in(Stage::Coordinator, added).await;
     }
     // The id is a slice of the frame, which must not stay in memory until the response.
     drop(transactional_id);
     // As in Kafka, the client's timeout applies only to `acks=all`.
-    let deadline = (acks == Some(Acks::All)).then(|| rt::now() + timeout);
+    let mut now = rt::now();
+    let deadline = (acks == Some(Acks::All)).then(|| now + timeout);
     let policy = AckPolicy { acks: acks.unwrap_or(Acks::None), deadline };
     if request.cluster().paused_partition().is_some() {
-        Box::pin(request.cluster().until_relocated(|paused| items.iter().any(|item| item.target == paused))).await;
+        let relocated = request.cluster().until_relocated(|paused| items.iter().any(|item| item.target == paused));
+        request.trace().waiting_in(Stage::Leader, Box::pin(relocated)).await;
+        now = rt::now();
+    }
+    if let Some(mut measured) = request.trace().measured() {
+        (measured.partition, measured.partition_count) = (items.first().map(|item| item.target), items.len());
     }
     request.client().note_owners(items.iter().filter_map(|item| request.cluster().shard_of(item.target)));
     let permit = request.hand_over_permit();
     let calls = match items.iter().any(|item| item.has_own_codec) {
-        true => Box::pin(recompress_and_send(request.shard(), items, policy, permit, &mut response)).await,
+        true => {
+            let calls = Box::pin(recompress_and_send(request.shard(), items, policy, permit, &mut response)).await;
+            now = rt::now();
+            calls
+        }
         false => send_to_owners(request.shard(), items, policy, permit, &mut response),
     };
     request.end_turn();
+    request.trace().enter_at(Stage::Owner, now);
+    let (mut slowest, mut is_late) = (AppendTimes::default(), false);
     for (places, call) in calls {
         match before(deadline, call).await {
-            Some(results) => fill(&mut response, places.into_iter().zip(results)),
-            None => fill(&mut response, places.into_iter().map(|place| (place, Err(late())))),
+            Some((results, times)) => {
+                fill(&mut response, places.into_iter().zip(results));
+                slowest = if times.ended >= slowest.ended { times } else { slowest };
+            }
+            None => {
+                fill(&mut response, places.into_iter().map(|place| (place, Err(late()))));
+                is_late = true;
+            }
         }
+    }
+    if let Some(mut measured) = request.trace().measured().filter(|_| !is_late) {
+        slowest.divide(&mut measured);
     }
     match acks {
         // With `acks=0` the client reads no response, so only a failure matters.
@@ -87,7 +112,7 @@ pub(crate) async fn produce(request: &mut RequestContext, mut body: ProduceReque
         Some(Acks::None) => Produced::Silence,
         _ => {
             if errors(&response).any(|code| code == ErrorCode::NotLeaderOrFollower) {
-                Box::pin(name_leaders(request, &mut response)).await;
+                request.trace().waiting_in(Stage::Leader, Box::pin(name_leaders(request, &mut response))).await;
             }
             Produced::Reply(response)
         }
@@ -131,7 +156,7 @@ async fn recompress_and_send(
     policy: AckPolicy,
     frame: Option<Arc<Foreign<Permit>>>,
     response: &mut ProduceResponse,
-) -> Vec<(Vec<RequestPosition>, rt::Call<Vec<ItemResult>>)> {
+) -> Vec<(Vec<RequestPosition>, rt::Call<OwnerAppends>)> {
     let mut calls = Vec::new();
     for mut item in items {
         match recompress::recompress(shard.cluster(), &mut item).await {
@@ -154,8 +179,8 @@ fn send_to_owners(
     policy: AckPolicy,
     permit: Option<Arc<Foreign<Permit>>>,
     response: &mut ProduceResponse,
-) -> Vec<(Vec<RequestPosition>, rt::Call<Vec<ItemResult>>)> {
-    let (cluster, payer) = (shard.cluster(), shard.accounts().payer());
+) -> Vec<(Vec<RequestPosition>, rt::Call<OwnerAppends>)> {
+    let (cluster, payer, is_measured) = (shard.cluster(), shard.accounts().payer(), shard.slow_log().is_enabled());
     let owned = items.into_iter().filter_map(|item| match cluster.shard_of(item.target) {
         Some(owner) => Some((owner, item.place, item)),
         None => {
@@ -163,7 +188,8 @@ fn send_to_owners(
             None
         }
     });
-    let append =
-        move |owner, batches| async move { paid_by(payer, pin!(append_all(owner, batches, policy, permit))).await };
+    let append = move |owner, batches| async move {
+        paid_by(payer, pin!(append_all(owner, batches, policy, permit, is_measured))).await
+    };
     cluster.sharded().on_owners(Lane::Kafka, owned, append)
 }

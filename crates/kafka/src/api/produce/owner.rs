@@ -1,6 +1,7 @@
 //! Appends the batches of a produce request at the shard that owns their partitions, and waits for
 //! the acknowledgement.
 
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -14,8 +15,12 @@ use ailurus_service::ForProducer;
 use ailurus_wire::ErrorCode;
 
 use super::response::{AppendFailure, ItemResult, OwnerAppendResult};
+use super::times::AppendTimes;
 use super::verify::ProduceItem;
 use crate::errors;
+
+/// The result of each batch of a call, and the times of the call.
+pub(super) type OwnerAppends = (Vec<ItemResult>, AppendTimes);
 
 /// Runs `work`. Returns `None` if `deadline` passes before `work` ends.
 pub(crate) async fn before<F: Future>(deadline: Option<Instant>, work: F) -> Option<F::Output> {
@@ -32,13 +37,15 @@ pub(crate) fn late() -> AppendFailure {
 /// Runs at the owner: appends all batches in one step, then waits for their acknowledgements. If
 /// the shard cannot take more records before the deadline, none of the batches is appended. Batches
 /// whose followers are far behind are appended later, in order.
-pub(crate) async fn append_all(
+pub(super) async fn append_all(
     owner: Rc<ClusterShard>,
     batches: Vec<ProduceItem>,
     policy: AckPolicy,
     permit: Option<Arc<Foreign<Permit>>>,
-) -> Vec<ItemResult> {
-    let space = before(policy.deadline, owner.until_space()).await;
+    is_measured: bool,
+) -> OwnerAppends {
+    let mut times = AppendTimes::begin(is_measured);
+    let space = times.draining(pin!(before(policy.deadline, owner.until_space()))).await;
     let acks = policy.acks;
     let now = rt::unix_ms();
     if space.is_none() {
@@ -48,7 +55,7 @@ pub(crate) async fn append_all(
             }
             Err(late())
         };
-        return batches.iter().map(refuse).collect();
+        return (batches.iter().map(refuse).collect(), times.end());
     }
     let mut appended = Vec::with_capacity(batches.len());
     let (mut at_fault, mut delayed) = (Vec::new(), Vec::new());
@@ -72,6 +79,7 @@ pub(crate) async fn append_all(
     }
     for (place, item, slot) in delayed {
         appended[place] = Box::pin(append_when_due(&owner, &item, slot, policy)).await;
+        times.due = times.now();
     }
     for (place, batch) in at_fault {
         let lacking = without_key(&batch).await;
@@ -83,11 +91,17 @@ pub(crate) async fn append_all(
     let mut results = Vec::with_capacity(appended.len());
     for appended in appended {
         results.push(match appended {
+            Ok((partition, appended)) if is_measured && acks == Acks::All && partition.replica().voters_count() > 1 => {
+                let (replica, index) = (partition.replica(), appended.receipt.index());
+                let needs_flush = appended.is_transactional || !replica.log().caches();
+                let acked = pin!(until_acked(&owner, &partition, appended, acks));
+                replica.observe_ack(index, needs_flush, acked, &mut times.followers).await
+            }
             Ok((partition, appended)) => until_acked(&owner, &partition, appended, acks).await,
             Err(failure) => Err(failure),
         });
     }
-    results
+    (results, times.end())
 }
 
 async fn append_when_due(

@@ -31,6 +31,7 @@ use crate::errors::{self, Explained};
 use crate::request::RequestContext;
 use crate::routing::brokers::Node;
 use crate::shard::KafkaShard;
+use crate::slow::stage::Stage;
 
 /// Longest wait of a fetch. The connection is not read meanwhile, so this is also the longest time
 /// for which a client that is gone keeps its session.
@@ -98,6 +99,7 @@ async fn fetch(request: &mut RequestContext, body: ShareFetchRequest) -> Result<
                 .log_refusal("there are group.share.max.share.sessions sessions, or groups have used up their memory");
             request.let_go_of_frame();
             // Clients ask again at once.
+            request.trace().enter_wait(rt::now(), limits.deadline);
             rt::sleep(limits.deadline - rt::now()).await;
             return Err(refusal);
         }
@@ -121,7 +123,9 @@ async fn fetch(request: &mut RequestContext, body: ShareFetchRequest) -> Result<
         // A fetch that is throttled, or whose SASL session has expired, only acknowledges.
         None => limits.records_max = 0,
     }
+    request.trace().enter_wait(shard.slow_log().now(), limits.deadline);
     let mut deliveries = poll(request, &session, wanted, limits).await;
+    request.trace().enter(Stage::Coordinator);
     let outcomes = outcomes.await;
     // After this error, the locks of the records that were acquired meanwhile are gone.
     for (id, _) in failures(&outcomes).filter(|(_, code)| *code == ErrorCode::CoordinatorNotAvailable) {

@@ -119,6 +119,8 @@ pub struct SimNetwork {
     names: BTreeMap<String, Vec<IpAddr>>,
     /// The paths that deliver nothing, as pairs of sender and receiver.
     cuts: BTreeSet<(MachineId, MachineId)>,
+    /// The additional latency of slow paths, by their sender and receiver.
+    slow_paths: BTreeMap<(MachineId, MachineId), Duration>,
     listeners: BTreeMap<ListenerId, Listening>,
     connections: BTreeMap<u64, SimConnection>,
     /// Future events by time. Events of the same time happen in the order of their numbers.
@@ -171,6 +173,7 @@ impl SimNetwork {
             hosts: BTreeMap::new(),
             names: BTreeMap::new(),
             cuts: BTreeSet::new(),
+            slow_paths: BTreeMap::new(),
             listeners: BTreeMap::new(),
             connections: BTreeMap::new(),
             events: BTreeMap::new(),
@@ -218,6 +221,12 @@ impl SimNetwork {
     pub fn cut_one_way(&mut self, from: MachineId, to: MachineId) {
         assert_ne!(from, to, "a machine always reaches itself");
         self.cuts.insert((from, to));
+    }
+
+    /// Adds `delay` to the latency of later packets between two machines, in both directions. It
+    /// replaces the delay of an earlier call.
+    pub fn slow_down(&mut self, a: MachineId, b: MachineId, delay: Duration) {
+        self.slow_paths.extend([((a, b), delay), ((b, a), delay)]);
     }
 
     /// Ends all cuts. Packets that were held back are sent again after a random pause, which is at

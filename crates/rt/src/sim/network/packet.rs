@@ -18,7 +18,7 @@ impl SimNetwork {
             self.traffic.packets += 1;
             self.traffic.bytes += bytes.len() as u64;
         }
-        let delay = self.draw_delay();
+        let delay = self.draw_delay() + self.path_delay(from);
         let now_ns = self.now_ns;
         let latency_slow = self.faults.latency_slow;
         let end = self.end(from).expect("the sender has the connection");
@@ -34,6 +34,15 @@ impl SimNetwork {
             end.last_arrival_ns = arrival_ns;
         }
         self.at(arrival_ns, NetworkEvent::Arrival(Packet { from, content }));
+    }
+
+    /// Returns the additional latency on the path from the end `from` to the other one.
+    fn path_delay(&mut self, from: SocketId) -> Duration {
+        if self.slow_paths.is_empty() {
+            return Duration::ZERO;
+        }
+        let [sender, receiver] = [from, from.other()].map(|socket| self.end(socket).map(|end| end.machine));
+        sender.zip(receiver).and_then(|path| self.slow_paths.get(&path).copied()).unwrap_or_default()
     }
 
     fn draw_delay(&mut self) -> Duration {

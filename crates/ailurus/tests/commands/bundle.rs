@@ -72,6 +72,8 @@ fn a_bundle_has_all_parts_and_no_planted_secret() {
         ("cluster/moves.json", "\"moves\""),
         ("cluster/mirrors.json", "[]"),
         ("cluster/quotas.json", "producer_byte_rate"),
+        ("cluster/slow-requests.json", "\"threshold_ms\""),
+        ("cluster/sampled-requests.json", "\"requests\""),
         ("metrics/*", "kafka_server_socket_server_metrics_connections "),
         ("machine.json", "MemTotal"),
         ("logs/1-broker.log", "INFO"),

@@ -156,7 +156,8 @@ fn broker_of_node(cluster: &ClusterShard, node: i32) -> i32 {
     if cluster.state().broker(NodeId(owner)).is_some_and(is_direct) { owner } else { node }
 }
 
-fn first_node(cluster: &ClusterShard, id: i32) -> Option<i32> {
+/// Returns a Kafka node of a broker.
+pub(super) fn first_node(cluster: &ClusterShard, id: i32) -> Option<i32> {
     cluster.state().broker(NodeId(id)).map(|broker| if is_direct(broker) { id * i32::from(SHARDS_MAX) } else { id })
 }
 

@@ -11,6 +11,7 @@ mod offsets;
 mod overview;
 mod records;
 pub(crate) mod reports;
+mod requests;
 mod schemas;
 mod security;
 mod session;
@@ -63,6 +64,7 @@ fn routes() -> Vec<ApiRoute> {
         mirrors::routes(),
         overview::routes(),
         records::routes(),
+        requests::routes(),
         schemas::routes(),
         security::routes(),
         topics::routes(),

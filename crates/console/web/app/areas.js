@@ -6,6 +6,7 @@
 export const AREAS = [
   { id: "overview", label: "Overview" },
   { id: "cores", label: "Cores" },
+  { id: "requests", label: "Requests" },
   { id: "topics", label: "Topics" },
   { id: "schemas", label: "Schemas" },
   { id: "groups", label: "Groups" },

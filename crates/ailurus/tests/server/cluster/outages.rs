@@ -44,6 +44,7 @@ fn commands_name_the_missing_brokers_and_the_missing_majority() {
         says(&one, command, 0, "broker 3 is left out");
     }
     says(&one, "log-level", 0, "broker 3 is left out");
+    says(&one, "cluster slow-requests", 0, "broker 3 is left out");
     says(&one, "cluster moves", 0, "because broker 3 is unreachable");
     says(&one, "config describe broker 3", 1, "broker 3: it is unreachable");
     for command in ["produce single", "consume single -e", "topic trim single -o 0 --yes"] {

@@ -46,12 +46,22 @@ pub(super) async fn collect(session: &Session, contents: &mut BundleContents) ->
     contents.add_json("cluster/mirrors.json", mirrors(session).await);
     let quotas = client.describe_quotas().await.map(|quotas| quota::quotas_value(&quotas));
     contents.add_json("cluster/quotas.json", quotas.map_err(CommandError::from));
+    add_timed_requests(session, contents).await;
     // This comes last, because it keeps the client to its first broker.
     contents.add_json("cluster/health.json", cluster::health::examine(session).await.map(|(json, _)| json));
     for (broker, why) in client.take_left_out() {
         contents.fail("cluster/", &format!("broker {broker} is left out, because {why}"));
     }
     listeners
+}
+
+async fn add_timed_requests(session: &Session, contents: &mut BundleContents) {
+    for (part, sampled) in [("cluster/slow-requests.json", false), ("cluster/sampled-requests.json", true)] {
+        let choice = cluster::slow::SlowRequests::for_bundle(sampled);
+        let answers = choice.ask(session).await;
+        answers.iter().flat_map(|answers| &answers.left_out).for_each(|why| contents.fail(part, why));
+        contents.add_json(part, answers.map(|answers| choice.value(&answers)));
+    }
 }
 
 async fn moves(session: &Session) -> Result<Value, CommandError> {

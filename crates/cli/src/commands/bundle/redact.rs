@@ -72,7 +72,9 @@ fn is_secret_name(name: &str) -> bool {
     let is_of_file = name == "ailurus_tls_key";
     let has_word = SECRET_WORDS.iter().chain(&USER_LISTS).any(|word| name.contains(word))
         || ["key", "keys", "pass"].contains(&last)
-        || name.ends_with("_key_base64");
+        // The content may include Kubernetes Secrets.
+        || name == "ailurus_apply_text"
+        || ["_key_base64", "otlp.headers", "otlp_headers"].iter().any(|end| name.ends_with(end));
     has_word && !is_of_file && !HARMLESS_ENDS.contains(&last)
 }
 
@@ -84,6 +86,8 @@ pub(super) fn secrets_in(name: &str, value: &str) -> Vec<String> {
     let mut secrets = vec![value];
     if names_user_list(name) {
         secrets.extend(value.lines().filter_map(|line| Some(line.split_once('=')?.1)));
+    } else if name.to_ascii_lowercase().ends_with("headers") {
+        secrets.extend(value.split(',').filter_map(|header| Some(header.split_once('=')?.1.trim())));
     } else if name.ends_with("_PASSWORDS") || name == "KAFKA_BROKER_PASSWORD" {
         secrets.extend(value.split([',', ';']).flat_map(str::split_whitespace));
     }
@@ -393,6 +397,7 @@ mod tests {
         for (name, value) in [
             ("AILURUS_SASL_BOOTSTRAP_USERS", "ann=first\r\nbob=sec=ond"),
             ("KAFKA_CLIENT_PASSWORDS", "other;first, sec=ond"),
+            ("AILURUS_SLOW_REQUEST_OTLP_HEADERS", "a=first, b=sec=ond"),
         ] {
             assert_eq!(Redactor::new(secrets_in(name, value)).text("ann first sec=ond"), "ann [hidden] [hidden]");
         }

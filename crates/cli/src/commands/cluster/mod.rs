@@ -4,6 +4,7 @@ pub(crate) mod balance;
 mod decommission;
 pub(crate) mod health;
 mod maintenance;
+pub(crate) mod slow;
 pub(crate) mod upgrade;
 
 use ailurus_client::admin::LogDir;
@@ -30,6 +31,8 @@ pub(crate) enum Cluster {
     /// Show the cluster and its brokers.
     #[command(visible_alias = "describe", after_help = "Examples:\n  ailurus cluster info")]
     Info,
+    /// Show the slowest requests, and the stages in which they spent their time.
+    SlowRequests(slow::SlowRequests),
     /// Show the load of the brokers, and the partitions that move or are unable to.
     #[command(after_help = "Examples:\n  ailurus cluster moves")]
     Moves,
@@ -84,6 +87,7 @@ impl Cluster {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (json, sections) = match self {
             Cluster::Health => return health::run(session).await,
+            Cluster::SlowRequests(choice) => return choice.run(session).await,
             Cluster::Moves => balance::report(&session.client.describe_balance(None, false).await?),
             Cluster::Balance(balance) => return balance.run(session).await,
             Cluster::Drain(broker) => return broker.drain(session).await,

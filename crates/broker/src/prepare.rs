@@ -16,7 +16,7 @@ use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, Layer};
 use ailurus_storage::StorageConfig;
 
-use crate::admin::{AdminServer, RestListeners};
+use crate::admin::{AdminServer, RestListeners, SpanExport};
 use crate::data_dir::{self, disk_reserve};
 use crate::error::StartError;
 use crate::listen::certificates::Certificates;
@@ -41,6 +41,7 @@ pub struct Prepared {
     pub(crate) listeners: Vec<BoundListener>,
     pub(crate) admin: Option<AdminServer>,
     pub(crate) rest: RestListeners,
+    pub(crate) spans: SpanExport,
     pub(crate) cluster_ip: IpAddr,
     pub(crate) certificates: Certificates,
 }
@@ -68,6 +69,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
             peering.invitation_wait = Duration::ZERO;
         }
         let rest = RestListeners::start(options, &certificates).await?;
+        let spans = SpanExport::prepare(config)?;
         let cluster_ip = peering.listen.ip();
         let files = ailurus_kafka::audit::files::check(config).await;
         files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
@@ -84,7 +86,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
             endpoints: registration(&listeners, config.shard_direct),
         };
         (options.adjust)(&mut cluster_options);
-        Ok(Prepared { cluster_options, listeners, admin, rest, cluster_ip, certificates })
+        Ok(Prepared { cluster_options, listeners, admin, rest, spans, cluster_ip, certificates })
     })
 }
 
@@ -104,6 +106,7 @@ pub fn check(options: &BrokerOptions) -> rt::BorrowingFuture<'_, Result<Vec<Stri
             AdminServer::check(addr, settings, &certificates).await?;
         }
         RestListeners::check(options, &certificates).await?;
+        SpanExport::check(config)?;
         let warnings = [peering::check(config, &certificates).await?, store::check(config).await?];
         data_dir::check(config).await?;
         Ok(warnings.into_iter().flatten().collect())

@@ -17,6 +17,7 @@ use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 
 use crate::connection::{ConnectRules, HttpConnection, HttpOrigin};
+use crate::headers::SessionHeaders;
 use crate::progress::{AnyCause, ByteCounter};
 use crate::trust::document_tls;
 
@@ -39,9 +40,18 @@ pub struct Get {
 }
 
 /// Requests to one server, which are sent one after the other over a connection that stays open.
-/// They have no time limit. A request that the server never answers delays all later ones.
+/// Without a time limit, a request that the server never answers delays all later ones.
 pub struct HttpSession {
     calls: mpsc::Sender<SessionCall>,
+}
+
+/// The server of a session, and the rules for its requests.
+struct SessionServer {
+    server: Get,
+    tls: Option<Arc<ClientConfig>>,
+    headers: SessionHeaders,
+    bytes_max: usize,
+    time_max: Duration,
 }
 
 /// A request that waits for the thread of its session.
@@ -105,9 +115,11 @@ impl Get {
     }
 
     async fn in_time(&self, tls: Option<Arc<ClientConfig>>, bytes_max: usize) -> Result<Document, AnyCause> {
-        let late = |_| format!("no complete answer within {} s", TIME_MAX.as_secs());
-        let answer = async { self.ask(&mut self.connect(tls).await?, "GET", "", Bytes::new(), bytes_max).await };
-        tokio::time::timeout(TIME_MAX, answer).await.map_err(late)?
+        let answer = async {
+            let request = self.request("GET", "", Bytes::new())?;
+            exchange(&mut self.connect(tls).await?, request, bytes_max).await
+        };
+        within(TIME_MAX, answer).await
     }
 
     async fn connect(&self, tls: Option<Arc<ClientConfig>>) -> Result<HttpConnection, AnyCause> {
@@ -117,15 +129,8 @@ impl Get {
         HttpConnection::open(&origin, &rules, ByteCounter::default()).await
     }
 
-    /// Sends a request for the URL with `target` appended. `body` is JSON, or empty.
-    async fn ask(
-        &self,
-        connection: &mut HttpConnection,
-        method: &str,
-        target: &str,
-        body: Bytes,
-        bytes_max: usize,
-    ) -> Result<Document, AnyCause> {
+    /// Returns a request for the URL with `target` appended. `body` is JSON, or empty.
+    fn request(&self, method: &str, target: &str, body: Bytes) -> Result<Request<Full<Bytes>>, AnyCause> {
         let url: Uri = format!("{}{target}", self.url).parse()?;
         let request = Request::builder()
             .method(method)
@@ -135,10 +140,26 @@ impl Get {
             .header(USER_AGENT, "ailurus");
         let request = if body.is_empty() { request } else { request.header(CONTENT_TYPE, "application/json") };
         let request = self.authorization.iter().fold(request, |request, value| request.header(AUTHORIZATION, value));
-        let response = connection.send(request.body(Full::new(body))?).await?;
-        let status = response.status().as_u16();
-        Ok(Document { status, body: Limited::new(response.into_body(), bytes_max).collect().await?.to_bytes().into() })
+        Ok(request.body(Full::new(body))?)
     }
+}
+
+async fn exchange(
+    connection: &mut HttpConnection,
+    request: Request<Full<Bytes>>,
+    bytes_max: usize,
+) -> Result<Document, AnyCause> {
+    let response = connection.send(request).await?;
+    let status = response.status().as_u16();
+    Ok(Document { status, body: Limited::new(response.into_body(), bytes_max).collect().await?.to_bytes().into() })
+}
+
+async fn within(
+    time_max: Duration,
+    answer: impl Future<Output = Result<Document, AnyCause>>,
+) -> Result<Document, AnyCause> {
+    let late = |_| format!("no complete answer within {} s", time_max.as_secs());
+    tokio::time::timeout(time_max, answer).await.map_err(late)?
 }
 
 impl HttpSession {
@@ -150,15 +171,25 @@ impl HttpSession {
         tls: Option<Arc<ClientConfig>>,
         bytes_max: usize,
     ) -> io::Result<HttpSession> {
+        let (server, headers) = (Get { url, authorization, trusted: None }, SessionHeaders::default());
+        Self::start_for(SessionServer { server, tls, headers, bytes_max, time_max: Duration::MAX })
+    }
+
+    /// Like [`HttpSession::start`], for requests with these headers and a time limit for each.
+    pub fn with_headers(url: String, headers: SessionHeaders, time_max: Duration) -> io::Result<HttpSession> {
+        let server = Get { url, ..Get::default() };
+        Self::start_for(SessionServer { server, tls: None, headers, bytes_max: BYTES_MAX, time_max })
+    }
+
+    fn start_for(server: SessionServer) -> io::Result<HttpSession> {
         let (calls, waiting) = mpsc::channel(1);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let server = Get { url, authorization, trusted: None };
-        ailurus_rt::start_thread("http-client", move || runtime.block_on(send_all(server, tls, waiting, bytes_max)))?;
+        ailurus_rt::start_thread("http-client", move || runtime.block_on(send_all(server, waiting)))?;
         Ok(HttpSession { calls })
     }
 
     /// Sends a request, and waits for the response. `target` is appended to the session's URL, and
-    /// `body` is JSON or empty.
+    /// `body` is empty, or has the media type of the session, which is JSON by default.
     pub async fn send(&self, method: &'static str, target: &str, body: Bytes) -> Result<Document, GetError> {
         let ended = || GetError("the thread for HTTP has ended".into());
         let (response, answer) = oneshot::channel();
@@ -171,12 +202,8 @@ impl HttpSession {
 }
 
 /// Sends the requests of a session, and connects again whenever the server has closed.
-async fn send_all(
-    server: Get,
-    tls: Option<Arc<ClientConfig>>,
-    mut calls: mpsc::Receiver<SessionCall>,
-    bytes_max: usize,
-) {
+async fn send_all(session: SessionServer, mut calls: mpsc::Receiver<SessionCall>) {
+    let SessionServer { server, tls, headers, bytes_max, time_max } = session;
     let mut kept: Option<HttpConnection> = None;
     while let Some(SessionCall { method, target, body, response }) = calls.recv().await {
         let answer = async {
@@ -185,12 +212,14 @@ async fn send_all(
                 Some(connection) => connection,
                 None => server.connect(tls.clone()).await?,
             };
-            let document = server.ask(&mut connection, method, &target, body, bytes_max).await?;
+            let mut request = server.request(method, &target, body)?;
+            request.headers_mut().extend(headers.0.clone());
+            let document = exchange(&mut connection, request, bytes_max).await?;
             kept = Some(connection);
             Ok(document)
         };
         // The caller may have stopped waiting.
-        _ = response.send(answer.await);
+        _ = response.send(within(time_max, answer).await);
     }
 }
 
@@ -220,6 +249,19 @@ mod tests {
         _ = socket
             .write_all(format!("HTTP/1.1 {status}\r\nContent-Length: {bytes}\r\n\r\n{}", "x".repeat(bytes)).as_bytes());
         downloaded.await.unwrap().map(|document| document.len())
+    }
+
+    #[test]
+    fn a_session_with_a_time_limit_leaves_a_silent_server() {
+        tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+            let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let url = format!("http://{}", silent.local_addr().unwrap());
+            let session = HttpSession::with_headers(url, SessionHeaders::default(), Duration::from_millis(1)).unwrap();
+            for _ in 0..2 {
+                let error = session.send("POST", "/", "{}".into()).await.unwrap_err();
+                assert!(error.to_string().starts_with("no complete answer"), "{error}");
+            }
+        });
     }
 
     #[test]

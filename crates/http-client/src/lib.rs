@@ -11,16 +11,19 @@
 //! | `progress` | time limits that begin again whenever a byte passes |
 //! | `trust` | the certificates that are accepted |
 //! | `pool` | idle connections |
-//! | `document` | small documents, for key sets and the command line |
+//! | `document` | small documents, for key sets, spans and the command line |
+//! | `headers` | headers from a setting |
 
 mod connection;
 mod document;
+mod headers;
 mod pool;
 mod progress;
 mod trust;
 
 pub use connection::{ConnectRules, HttpConnection, HttpOrigin};
 pub use document::{Document, Get, GetError, HttpSession, download};
+pub use headers::SessionHeaders;
 pub use pool::HttpPool;
 pub use progress::{AnyCause, ByteCounter};
 pub use trust::store_tls;

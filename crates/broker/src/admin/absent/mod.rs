@@ -6,3 +6,5 @@ pub(super) mod console;
 pub(super) mod rest;
 #[cfg(not(feature = "monitoring"))]
 pub(super) mod server;
+#[cfg(not(feature = "monitoring"))]
+pub(super) mod spans;

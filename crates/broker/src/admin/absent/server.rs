@@ -12,7 +12,7 @@ use super::rest::NoRestListeners;
 use crate::error::StartError;
 use crate::listen::certificates::Certificates;
 
-const NO_HTTP: &str = "HTTP needs the feature `monitoring` of the crate ailurus-broker";
+pub(super) const NO_HTTP: &str = "HTTP needs the feature `monitoring` of the crate ailurus-broker";
 
 /// A server that cannot exist.
 pub(crate) enum NoAdminServer {}

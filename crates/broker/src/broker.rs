@@ -9,12 +9,12 @@ use ailurus_cluster::{ClusterShard, Rescue, node};
 use ailurus_coordinator::Groups;
 use ailurus_coordinator::transaction::Transactions;
 use ailurus_kafka::listener::HttpListener;
-use ailurus_kafka::relay::Relay;
+use ailurus_kafka::relay::{Relay, RelayedUser};
 use ailurus_kafka::{AuditLog, KafkaParts, KafkaServer};
 use ailurus_rt as rt;
 use ailurus_service::ServiceList;
 
-use crate::admin::{self, AdminServer, Console, RestListeners};
+use crate::admin::{self, AdminServer, Console, RestListeners, SpanExport};
 use crate::data_dir::{self, SegmentFileAccess};
 use crate::error::{StartError, cannot_listen};
 use crate::listen::certificates::Certificates;
@@ -48,6 +48,7 @@ pub struct Broker {
     companion: Option<rt::Task<()>>,
     admin: Option<AdminServer>,
     rest: RestListeners,
+    spans: SpanExport,
     relays: rt::Sharded<Relay>,
     console: Console,
     data_dir: PathBuf,
@@ -55,7 +56,7 @@ pub struct Broker {
     /// The address on which the broker listens for other brokers.
     cluster_ip: IpAddr,
     /// Reloads the certificates for as long as the broker runs.
-    _certificates: Certificates,
+    certificates: Certificates,
 }
 
 impl Broker {
@@ -66,7 +67,7 @@ impl Broker {
     /// for a controller, however long that takes.
     pub fn start(options: BrokerOptions) -> rt::LocalBoxFuture<Result<Broker, StartError>> {
         Box::pin(async move {
-            let Prepared { cluster_options, listeners, admin, mut rest, cluster_ip, certificates } =
+            let Prepared { cluster_options, listeners, admin, mut rest, mut spans, cluster_ip, certificates } =
                 prepare(&options, Rescue::No).await?;
             let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
             let cluster = node::start(cluster_options).await?;
@@ -94,10 +95,8 @@ impl Broker {
             let relays = Relay::start(kafka.shards()).await;
             let console = Console::start(kafka.shards(), relays).await;
             rest.attach(kafka.shards(), relays).await;
-            if let Some(admin) = &admin {
-                admin.attach(cluster, kafka.shards(), &certificates, &console, &rest);
-            }
-            Ok(Broker {
+            spans.attach(kafka.shards());
+            let broker = Broker {
                 cluster,
                 parts,
                 services,
@@ -105,14 +104,30 @@ impl Broker {
                 companion,
                 admin,
                 rest,
+                spans,
                 relays,
                 console,
                 data_dir,
                 files,
                 cluster_ip,
-                _certificates: certificates,
-            })
+                certificates,
+            };
+            broker.become_ready(&options).await
         })
+    }
+
+    /// Runs [`BrokerOptions::before_ready`], and then lets the probes succeed.
+    async fn become_ready(self, options: &BrokerOptions) -> Result<Broker, StartError> {
+        if let Some(task) = &options.before_ready
+            && let Err(error) = task(self.relays.local().transport(RelayedUser::broker())).await
+        {
+            self.stop().await;
+            return Err(error);
+        }
+        if let Some(admin) = &self.admin {
+            admin.attach(self.cluster, self.kafka.shards(), &self.certificates, &self.console, &self.rest);
+        }
+        Ok(self)
     }
 
     /// Stops all parts in reverse order. Acknowledged records are flushed, and the data directory
@@ -139,6 +154,7 @@ impl Broker {
         Relay::stop(self.relays).await;
         self.console.stop().await;
         self.kafka.close(GOODBYE).await;
+        self.spans.stop().await;
         self.parts.audit.stop(GOODBYE).await;
         self.services.stop().await;
         self.parts.transactions.stop().await;

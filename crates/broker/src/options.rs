@@ -7,6 +7,7 @@ use std::sync::Arc;
 use ailurus_base::text::show_bytes;
 use ailurus_cluster::{ClusterOptions, ClusterShard, Release};
 use ailurus_kafka::listener::HttpListener;
+use ailurus_kafka::relay::RelayTransport;
 use ailurus_rt as rt;
 use ailurus_settings::{BrokerConfig, BrokerSettings, IoBackend};
 
@@ -21,6 +22,9 @@ const SIMULATED_MEMORY_BYTES: u64 = 64 << 30;
 
 /// A function that creates the task of [`BrokerOptions::companion`].
 type Companion = fn(Rc<ClusterShard>) -> rt::LocalBoxFuture<()>;
+
+/// A function that gets a way to send requests with all rights, and prepares the cluster.
+type FirstTask = Arc<dyn Fn(RelayTransport) -> rt::LocalBoxFuture<Result<(), StartError>> + Send + Sync>;
 
 /// The checked input for starting a broker.
 #[derive(Clone)]
@@ -40,6 +44,9 @@ pub struct BrokerOptions {
     pub services: Vec<ServiceRow>,
     /// A task of the caller, which runs on shard 0 for as long as clients can be connected.
     pub companion: Option<Companion>,
+    /// A task of the caller that runs once the broker serves, and before it reports that it is
+    /// ready. Its failure is that of the start.
+    pub before_ready: Option<FirstTask>,
     /// Changes the options of the cluster service after they were derived from the settings. Tests
     /// use this for limits of storage and replication that are smaller than any setting allows.
     pub adjust: Arc<dyn Fn(&mut ClusterOptions) + Send + Sync>,
@@ -89,6 +96,7 @@ impl BrokerOptions {
             release,
             services: services::built_in(),
             companion: None,
+            before_ready: None,
             adjust: Arc::new(|_| ()),
         }
     }

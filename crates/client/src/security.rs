@@ -16,6 +16,9 @@ use crate::ClientError;
 /// rest allows for the time that a request takes to reach the broker.
 const SESSION_PERCENT_USED: u32 = 80;
 
+/// The beginning of the reason why a login fails before the broker has looked at its credentials.
+pub(crate) const NOT_OFFERED: &str = "this listener does not";
+
 /// The protection of a client's connections. By default there is none.
 #[derive(Clone, Debug, Default)]
 pub struct Security {
@@ -65,9 +68,9 @@ fn usable_time(lifetime_ms: i64) -> Option<Duration> {
 fn why_refused(mechanism: &str, response: &SaslHandshakeResponse) -> Option<String> {
     match response.error_code {
         ErrorCode::None => None,
-        ErrorCode::IllegalSaslState => Some("this listener does not use SASL".to_owned()),
+        ErrorCode::IllegalSaslState => Some(format!("{NOT_OFFERED} use SASL")),
         ErrorCode::UnsupportedSaslMechanism => {
-            Some(format!("this listener does not accept {mechanism}, only {}", listed(response)))
+            Some(format!("{NOT_OFFERED} accept {mechanism}, only {}", listed(response)))
         }
         code => Some(code.message().to_owned()),
     }

@@ -10,7 +10,9 @@ use ailurus_cluster::metadata::state::Topic;
 use ailurus_model::TopicIdPartition;
 use ailurus_rt as rt;
 use ailurus_wire::Str;
-use ailurus_wire::describe_mirrors::{CopyFigures, DescribedMirror, DescribedNote, MirroredPartition, MirroredTopic};
+use ailurus_wire::describe_mirrors::{
+    CopyFigures, DescribedMirror, DescribedMirrorSetting, DescribedNote, MirroredPartition, MirroredTopic,
+};
 
 use crate::messages::CopyStatus;
 use crate::service::MirrorService;
@@ -96,6 +98,7 @@ pub(crate) async fn describe(service: &MirrorService, id: MirrorId, with_partiti
         topics.push(MirroredTopic { name, is_promoted: false, figures: finished(&sums), partitions });
     }
     let texts = |all: &[String]| all.iter().map(Str::from).collect();
+    let setting = |(name, value): (&String, &String)| DescribedMirrorSetting { name: name.into(), value: value.into() };
     Some(DescribedMirror {
         name: (&definition.name).into(),
         state: definition.state().into(),
@@ -113,6 +116,10 @@ pub(crate) async fn describe(service: &MirrorService, id: MirrorId, with_partiti
             .collect(),
         total: finished(&total),
         topics,
+        settings: definition.settings.iter().map(setting).collect(),
+        skips_groups: !definition.copies_groups,
+        skips_acls: !definition.copies_acls,
+        skips_schemas: !definition.copies_schemas,
     })
 }
 

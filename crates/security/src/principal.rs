@@ -10,6 +10,11 @@ pub struct Principal(Option<Arc<str>>);
 const USER_PREFIX: &str = "User:";
 const ANONYMOUS_TEXT: &str = "User:ANONYMOUS";
 
+/// The principal with which a broker applies its own files. It is a super user. No client can have
+/// it, because the principal of each client begins with `User:`.
+pub(crate) const BROKER_TEXT: &str = "Node:ailurus";
+const _: () = assert!(BROKER_TEXT.as_bytes()[USER_PREFIX.len() - 1] == b':');
+
 impl Principal {
     /// The principal of a client that has not authenticated.
     pub const ANONYMOUS: Principal = Principal(None);
@@ -17,6 +22,16 @@ impl Principal {
     /// Returns the principal of an authenticated user.
     pub fn user(name: &str) -> Principal {
         Principal(Some(format!("{USER_PREFIX}{name}").into()))
+    }
+
+    /// Returns the principal of requests that a broker makes for itself. It has all rights.
+    pub fn broker() -> Principal {
+        Principal(Some(BROKER_TEXT.into()))
+    }
+
+    /// Returns whether this is [`Principal::broker`].
+    pub fn is_broker(&self) -> bool {
+        self.as_str() == BROKER_TEXT
     }
 
     /// Returns whether the client has not authenticated.

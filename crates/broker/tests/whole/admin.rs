@@ -188,7 +188,7 @@ fn unconfigured_features_are_answered_as_kafka_answers_them() {
 
         let all = broker.call(0, &DescribeUserScramCredentialsRequest::default()).await;
         assert_eq!((all.error_code, all.results.len()), (ErrorCode::None, 0));
-        let users = ["a", "b", "a"].map(|name| UserName { name: name.into() }).into();
+        let users = ["a", "b", "a"].map(|name| UserName { name: name.into(), ..Default::default() }).into();
         let named = broker.call(0, &DescribeUserScramCredentialsRequest { users: Some(users) }).await;
         let errors: Vec<_> = named.results.iter().map(|result| (&*result.user, result.error_code)).collect();
         assert_eq!(errors, [("a", ErrorCode::DuplicateResource), ("b", ErrorCode::ResourceNotFound)]);

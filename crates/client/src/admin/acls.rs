@@ -35,16 +35,21 @@ impl Client {
     /// Returns all ACLs. Only Ailurus is asked for those of subjects, because some versions of
     /// Kafka close the connection at a type that they do not know.
     pub async fn all_acls(&self) -> Result<Vec<Acl>, ClientError> {
+        match self.is_ailurus().await? {
+            true => self.describe_acls(AclFilter::default()).await,
+            false => self.describe_acls_once(AclFilter::default()).await,
+        }
+    }
+
+    /// Returns whether the brokers are those of Ailurus, and so know its own requests.
+    pub async fn is_ailurus(&self) -> Result<bool, ClientError> {
         let request = ApiVersionsRequest {
             client_software_name: "ailurus".into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
             ..Default::default()
         };
         let versions = self.retry("the features", async || self.call_in(Target::Any, 0..=3, &request).await).await?;
-        match versions.supported_features.iter().any(|feature| &*feature.name == "ailurus.version") {
-            true => self.describe_acls(AclFilter::default()).await,
-            false => self.describe_acls_once(AclFilter::default()).await,
-        }
+        Ok(versions.supported_features.iter().any(|feature| &*feature.name == "ailurus.version"))
     }
 
     async fn describe_acls_once(&self, filter: AclFilter<'_>) -> Result<Vec<Acl>, ClientError> {

@@ -11,10 +11,12 @@ pub mod damage;
 pub(crate) mod dry_run;
 pub mod groups;
 pub mod mirrors;
+pub mod passwords;
 pub mod quotas;
 pub mod registry;
 pub(crate) mod replicas;
 pub mod share_groups;
+mod slow;
 mod store;
 mod totals;
 pub mod transactions;
@@ -339,6 +341,29 @@ impl Client {
             Ok(result.configs.into_iter().map(entry).collect())
         })
         .await
+    }
+
+    /// Changes the configurations of several topics in one request.
+    pub async fn alter_topic_configs(
+        &self,
+        topics: &[(String, Vec<ConfigUpdate>)],
+        validate_only: bool,
+    ) -> Result<Vec<NamedResult<()>>, ClientError> {
+        let resource = |(topic, changes): &(String, Vec<ConfigUpdate>)| {
+            let (resource_type, name) = Resource::Topic(topic.clone()).wire();
+            let configs = changes.iter().map(alterable).collect();
+            AlterConfigsResource { resource_type, resource_name: name.into(), configs }
+        };
+        let request =
+            IncrementalAlterConfigsRequest { resources: topics.iter().map(resource).collect(), validate_only };
+        let attempt = async || self.call(Target::Any, &request).await;
+        let outcomes =
+            self.retry("changing the settings of topics", attempt).await?.responses.into_iter().map(|topic| {
+                let name = topic.resource_name.to_string();
+                let outcome = check(|| format!("topic {name}"), topic.error_code, topic.error_message.as_deref());
+                (name, outcome)
+            });
+        Ok(outcomes.collect())
     }
 
     /// Changes the given configurations of a resource and keeps the others (KIP-339).

@@ -30,8 +30,8 @@ pub struct User {
 impl Client {
     /// Returns all users, sorted. With `only`, returns that user if it exists.
     pub async fn users(&self, only: Option<&str>) -> Result<Vec<User>, ClientError> {
-        let request =
-            DescribeUserScramCredentialsRequest { users: only.map(|name| vec![UserName { name: name.into() }]) };
+        let named = |name: &str| vec![UserName { name: name.into(), ..Default::default() }];
+        let request = DescribeUserScramCredentialsRequest { users: only.map(named) };
         let what = "the users";
         self.retry(what, async || {
             let response = self.call(Target::Any, &request).await?;

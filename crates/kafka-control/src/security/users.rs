@@ -11,7 +11,7 @@ use ailurus_wire::alter_user_scram_credentials::{
     ScramCredentialUpsertion,
 };
 use ailurus_wire::describe_user_scram_credentials::{
-    CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
+    CredentialCandidate, CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
     DescribeUserScramCredentialsResult,
 };
 use ailurus_wire::{ErrorCode, Str};
@@ -33,15 +33,23 @@ pub(crate) async fn describe_user_scram_credentials(
         let error_code = ErrorCode::ClusterAuthorizationFailed;
         return DescribeUserScramCredentialsResponse { error_code, error_message: None, ..Default::default() };
     }
+    let asked = body.users.unwrap_or_default();
+    let mut names: Vec<Str> = asked.iter().map(|user| user.name.clone()).collect();
+    let mut candidates: HashMap<Str, Vec<CredentialCandidate>> =
+        asked.into_iter().filter(|user| !user.candidates.is_empty()).map(|user| (user.name, user.candidates)).collect();
+    // A comparison tests a guess, so it needs the right that could also replace the password.
+    if !candidates.is_empty() && !request.allows_cluster(Operation::Alter) {
+        candidates.clear();
+    }
     let state = request.cluster().state();
     let users = state.security().users();
-    let mut names: Vec<Str> = body.users.into_iter().flatten().map(|user| user.name).collect();
     if names.is_empty() {
         names = users.names().map(Str::from).collect();
     }
     let twice = repeated(names.iter().cloned());
     let describe = |user: Str| {
-        let (credential_infos, refused) = match credential_infos(users, &user, twice.contains(&user)) {
+        let candidates = candidates.get(&user).map_or(&[][..], Vec::as_slice);
+        let (credential_infos, refused) = match credential_infos(users, &user, candidates, twice.contains(&user)) {
             Ok(infos) => (infos, None),
             Err(refused) => (Vec::new(), Some(refused)),
         };
@@ -52,8 +60,21 @@ pub(crate) async fn describe_user_scram_credentials(
     DescribeUserScramCredentialsResponse { results, error_message: None, ..Default::default() }
 }
 
-fn credential_infos(users: &Users, user: &str, is_repeated: bool) -> Result<Vec<CredentialInfo>, Refused> {
-    let info = |of: &Credential| CredentialInfo { mechanism: of.hash().code(), iterations: of.iterations() as i32 };
+fn credential_infos(
+    users: &Users,
+    user: &str,
+    candidates: &[CredentialCandidate],
+    is_repeated: bool,
+) -> Result<Vec<CredentialInfo>, Refused> {
+    let info = |of: &Credential| {
+        let candidate = candidates.iter().find(|candidate| candidate.mechanism == of.hash().code());
+        CredentialInfo {
+            mechanism: of.hash().code(),
+            iterations: of.iterations() as i32,
+            salt: candidate.map(|_| of.salt().to_vec().into()).unwrap_or_default(),
+            is_equal: candidate.is_some_and(|candidate| of.has_stored_key(&candidate.stored_key)),
+        }
+    };
     match users.credentials(user) {
         _ if is_repeated => Err(refused(ErrorCode::DuplicateResource, "the user is named more than once")),
         [] => Err(refused(ErrorCode::ResourceNotFound, "the user has no SCRAM credentials")),

@@ -13,6 +13,7 @@ use super::network::AddressRange;
 use super::operation::{Operation, Operations, ResourceType};
 use super::rule::{Acl, Grantee, Pattern, WILDCARD};
 use super::store::Acls;
+use crate::principal::BROKER_TEXT;
 
 /// The settings of a broker that decide together with the ACLs.
 #[derive(Clone, Debug)]
@@ -112,7 +113,7 @@ impl Authorizer {
     }
 
     fn is_super_user(&self, caller: Caller<'_>) -> bool {
-        self.super_users.iter().any(|user| user == caller.principal)
+        self.super_users.iter().any(|user| user == caller.principal) || caller.principal == BROKER_TEXT
     }
 
     /// Returns whether some name of `pattern` is open to everyone because it has no ACL.

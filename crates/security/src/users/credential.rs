@@ -145,6 +145,21 @@ impl Credential {
         self.iterations
     }
 
+    /// Returns the salt. It is no secret, because each SCRAM exchange begins with it.
+    pub fn salt(&self) -> &[u8] {
+        &self.salt
+    }
+
+    /// Returns the value that a password must lead to. It suffices to test guesses of the password.
+    pub fn stored_key(&self) -> &[u8] {
+        &self.stored_key
+    }
+
+    /// Returns whether this is the stored key, in constant time.
+    pub fn has_stored_key(&self, candidate: &[u8]) -> bool {
+        candidate.ct_eq(&self.stored_key).into()
+    }
+
     /// Returns whether `client_key` belongs to this credential, in constant time.
     pub(crate) fn accepts(&self, client_key: &[u8]) -> bool {
         self.hash.digest(client_key).as_ref().ct_eq(&self.stored_key).into()

@@ -3,6 +3,7 @@ the answers. The output has all answers, and then all differences that differenc
 """
 
 import concurrent.futures
+import pathlib
 import sys
 import typing
 
@@ -12,7 +13,7 @@ from driver import cluster, secure, tools
 from driver.options import Options
 from driver.tools import Failed
 
-from . import conversation, differences
+from . import content, conversation, differences
 from .transcript import Java, Transcript, started_java
 
 #: Settings of both clusters. Only the plaintext listener has rights, and groups form without delays.
@@ -27,7 +28,8 @@ COMMON = {
 }
 KAFKA = servers.KAFKA | {"group.share.assignment.interval.ms": "0", "share.coordinator.state.topic.num.partitions": "1"}
 USERS = f'{secure.JAAS_PACKAGE}.plain.PlainLoginModule required user_{conversation.GUEST}="{conversation.PASSWORD}";'
-SASL = secure.Listener("SASL", "SASL_PLAINTEXT", {"sasl.enabled.mechanisms": "PLAIN", "plain.sasl.jaas.config": USERS})
+SCRAM = {"scram-sha-512.sasl.jaas.config": f"{secure.JAAS_PACKAGE}.scram.ScramLoginModule required;"}
+SASL = secure.Listener("SASL", "SASL_PLAINTEXT", {"sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512", "plain.sasl.jaas.config": USERS} | SCRAM)
 
 
 class KafkaWithOurLevels(servers.SmallKafka):
@@ -42,15 +44,15 @@ def main(options: Options) -> None:
         raise Failed(f"docs/protocol.md has no row for: {missing}")
     with started_java() as java, concurrent.futures.ThreadPoolExecutor(1) as thread:
         wish = cluster.Wish("features-kafka", COMMON | KAFKA)
-        theirs = thread.submit(lambda: converse("Kafka", cluster.of_kafka(wish, 1, sys.stdout, KafkaWithOurLevels), java))
-        ours = converse("Ailurus", options.cluster("features", COMMON), java)
+        theirs = thread.submit(lambda: converse("Kafka", cluster.of_kafka(wish, 1, sys.stdout, KafkaWithOurLevels), java, options.bin))
+        ours = converse("Ailurus", options.cluster("features", COMMON), java, options.bin)
     intended = {case: answer for it in differences.ALL for case, answer in it.answers.items()}
     if faults := list(compare(theirs.result(), ours, intended)):
         raise Failed("\n".join([*faults, f"{len(faults)} of {len(ours)} answers are wrong"]))
     print(f"result: {len(ours)} answers, of which {len(intended)} differ from Kafka's as intended")
 
 
-def converse(name: str, tested: cluster.Cluster, java: Java) -> dict[str, object]:
+def converse(name: str, tested: cluster.Cluster, java: Java, program: pathlib.Path) -> dict[str, object]:
     """Starts a cluster, and returns its answers."""
     listeners = [secure.add_listeners(member, [SASL]) for member in tested.members.values()]
     with cluster.started(tested):
@@ -58,7 +60,8 @@ def converse(name: str, tested: cluster.Cluster, java: Java) -> dict[str, object
         target = Target(name, [member.address for member in tested.members.values()])
         transcript = Transcript(target, tested.address, listeners[0][SASL.name], java)
         conversation.run(transcript)
-    return transcript.answers
+        exported = content.applied(program, tested.address, listeners[0][SASL.name])
+    return transcript.answers | {"the export after `ailurus apply`": exported}
 
 
 def compare(theirs: dict[str, object], ours: dict[str, object], intended: dict[str, object]) -> typing.Iterator[str]:

@@ -9,8 +9,8 @@ use crate::args::flags::Global;
 use crate::commands::cluster::balance;
 use crate::commands::start::redpanda::RedpandaStart;
 use crate::commands::{
-    acl, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, mirror, pages, partition, probe,
-    produce, profile, quota, role, schema, security, start, storage, topic, transaction, user,
+    acl, apply, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, mirror, pages, partition,
+    probe, produce, profile, quota, role, schema, security, start, storage, topic, transaction, user,
 };
 use crate::habits;
 use crate::output::report::tell;
@@ -120,6 +120,10 @@ pub(crate) enum CliCommand {
     /// List, register, check and compare schemas, and import another registry.
     #[command(subcommand, visible_alias = "schemas", arg_required_else_help = true)]
     Schema(Box<schema::SchemaCommand>),
+    /// Make topics, users, ACLs and more match YAML files.
+    Apply(Box<apply::ApplyArgs>),
+    /// Write topics, users, ACLs and more as a YAML file.
+    Export(Box<apply::export::ExportArgs>),
     /// Check the health of a cluster, show its moves, and drain or remove its brokers.
     #[command(subcommand, arg_required_else_help = true)]
     Cluster(cluster::Cluster),

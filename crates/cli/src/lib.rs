@@ -49,6 +49,8 @@ pub fn run() -> ExitCode {
         CliCommand::Produce(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Consume(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Schema(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Apply(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Export(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Storage(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Mirror(verb) => session::run(global, async move |session| verb.run(&session).await),

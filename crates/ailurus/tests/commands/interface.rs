@@ -107,6 +107,11 @@ fn json_fields_of_commands_are_listed() {
     Client::connect(broker.address()).produce("t", batch(&[&[0; 100_000]]));
     until("the shards have exchanged their ledgers", || json(&broker, "quota explain")[0].is_object());
     printed.insert("quota explain", vec![json(&broker, "quota explain")]);
+    let is_throttled = |request: &Value| request["cause"] == "quota";
+    let slow = || json(&broker, "cluster slow-requests --topic t --last 1h --broker 1");
+    Client::connect(broker.address()).produce("t", batch(&[b"a"]));
+    until("a request was slow", || slow()["requests"].as_array().unwrap().iter().any(is_throttled));
+    printed.insert("cluster slow-requests", vec![slow()]);
     let dir = fresh("interface-files");
     let dir = dir.to_str().unwrap();
     for (command, rest) in [
@@ -148,6 +153,9 @@ fn exit_codes_and_routes_are_listed() {
         "topic delete t",
     ] {
         add(line, broker.run(&words(line), "").status.code());
+    }
+    for (line, input) in [("apply -f - --dry-run", "topics: [{name: new}]"), ("apply -f - --prune", "")] {
+        add(&format!("{line}, with `{input}`"), broker.run(&words(line), input).status.code());
     }
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();

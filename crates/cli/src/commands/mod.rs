@@ -6,12 +6,14 @@
 //! - Records: [`topic`], [`partition`], [`produce`], [`consume`], [`group`], [`transaction`].
 //! - [`schema`] works with a schema registry.
 //! - The cluster: [`cluster`], [`config`], [`quota`], [`log_level`], [`storage`].
+//! - [`apply`] makes a cluster match files, and exports them.
 //! - [`profile`] stores the options for a cluster, and [`bundle`] collects facts for support.
 //! - Security: [`user`], [`acl`], [`role`], and [`security`] for certificates.
 //! - [`pages`] writes the manual and the completions. [`dry_run`] has the checks that `--dry-run`
 //!   makes for several verbs.
 
 pub(crate) mod acl;
+pub(crate) mod apply;
 pub(crate) mod bundle;
 pub(crate) mod cluster;
 pub(crate) mod config;

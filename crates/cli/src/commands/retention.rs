@@ -22,11 +22,11 @@ const PREDICTION_TIME: Duration = Duration::from_secs(5);
 
 /// The values of [`SETTINGS`]. A limit of `i64::MAX` is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct KeepingRules {
-    deletes: bool,
-    compacts: bool,
-    ms: i64,
-    bytes: i64,
+pub(super) struct KeepingRules {
+    pub(super) deletes: bool,
+    pub(super) compacts: bool,
+    pub(super) ms: i64,
+    pub(super) bytes: i64,
 }
 
 /// Warns of the records that `changes` let the brokers delete, and returns the topics concerned.
@@ -120,7 +120,8 @@ async fn losses(
     count_losses(client, topic, before, after).await
 }
 
-async fn count_losses(
+/// Returns a sentence for each way in which new rules delete records of a topic at once.
+pub(super) async fn count_losses(
     client: &Client,
     topic: &TopicMetadata,
     before: KeepingRules,

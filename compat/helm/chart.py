@@ -24,7 +24,7 @@ from .control_plane import (
     scratch,
     until,
 )
-from .examples import ACCEPTED, ADMIN, APART, AWKWARD, ISSUER, REFUSED, ROLE
+from .examples import ACCEPTED, ADMIN, APART, AWKWARD, CONTENT, ISSUER, REFUSED, ROLE
 from .pod_inputs import expand
 from .suites import KUBERNETES
 
@@ -89,6 +89,22 @@ def check_texts(plane: ControlPlane) -> None:
     rules = yaml.safe_load((CHART / "files" / "alerts.yml").read_text())["groups"][0]["rules"]
     rendered = of_kind(objects, "PrometheusRule")[0]["spec"]["groups"][0]["rules"]
     assert [rule["annotations"] for rule in rendered] == [rule["annotations"] for rule in rules]
+
+
+def check_content(plane: ControlPlane) -> None:
+    """The job gets the content unchanged, with each Secret once. Without content, there is no job."""
+    objects = render(plane, "a", ACCEPTED["everything"])
+    files, job = (one for one in objects if one["metadata"]["name"] == "a-ailurus-content")
+    assert yaml.safe_load(files["data"]["content.yaml"]) == CONTENT and "604800000" in files["data"]["content.yaml"]
+    assert yaml.safe_load(files["data"]["keep.yaml"]) == {"keep": {"users": ["prometheus", "true"]}}
+    pod = job["spec"]["template"]["spec"]
+    secrets = {it["name"]: it["secret"]["secretName"] for it in pod["volumes"] if it["name"].startswith("secret-")}
+    mounts = {it["mountPath"]: secrets[it["name"]] for it in pod["containers"][0]["volumeMounts"] if it["name"] in secrets}
+    assert mounts == {"/etc/ailurus/secrets/1": "1", "/etc/ailurus/secrets/till": "till"}, mounts
+    # With --reuse-values, the values of an older chart have neither key.
+    for values in ({"content": None, "apply": None}, {"apply": {"prune": True}}):
+        assert not [one for one in render(plane, "a", values) if one["metadata"]["name"].endswith("-content")]
+    assert len(of_kind(render(plane, "a", {"content": CONTENT, "apply": None}), "ConfigMap")) == 1
 
 
 def check_addresses(plane: ControlPlane) -> None:
@@ -288,7 +304,7 @@ def main(_: Options) -> None:
         plane = ControlPlane(KUBERNETES / "bin", folder, "127.0.0.1")
         define_custom_kinds(plane)
         plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "node"}, "spec": {"unschedulable": True}})
-        single = [check_upgrades, check_repair, check_texts, check_addresses, check_aliases]
+        single = [check_upgrades, check_repair, check_texts, check_content, check_addresses, check_aliases]
         single += [check_http, check_placement, check_reused_values]
         checks = [functools.partial(check, plane) for check in single]
         checks += [functools.partial(check_rendered, plane, release) for release in ACCEPTED]

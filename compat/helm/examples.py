@@ -8,6 +8,11 @@ ADMIN = {"enabled": True, "admin": {"existingSecret": "admin"}}
 ISSUER = {"enabled": True, "certManager": {"issuerName": "authority"}}
 ROLE = {"eks.amazonaws.com/role-arn": "arn:aws:iam::111122223333:role/brokers"}
 APART = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "database"}}}
+CONTENT = {
+    "topics": [{"name": "no", "partitions": 2, "settings": {"retention.ms": 604800000}}],
+    "users": [{"name": "till", "password": {"secret": "till"}}],
+    "acls": [{"allow": "User:till", "operations": ["read"], "groups": [AWKWARD]}],
+}
 
 #: The name of a release, and its values.
 ACCEPTED: dict[str, Json] = {
@@ -21,6 +26,7 @@ ACCEPTED: dict[str, Json] = {
         "podSecurityContext": {"runAsUser": None, "runAsGroup": None, "fsGroup": None},
         "networkPolicy": {"enabled": False},
         "rollout": {"strategy": "OnDelete"},
+        "content": {"topics": [{"name": "orders"}]},
         "config": {"registry.listener": "0.0.0.0:18081", "proxy.listener": "127.0.0.1:8082", "zookeeper.sync.time.ms": 1},
     },
     "everything": {
@@ -45,6 +51,8 @@ ACCEPTED: dict[str, Json] = {
         },
         "registry": {"enabled": True, "ingress": {"host": "schemas.example.com", "annotations": {"note": AWKWARD}}},
         "proxy": {"enabled": True},
+        "content": CONTENT,
+        "apply": {"configMaps": ["strimzi"], "secrets": ["till", "1"], "prune": True, "confirm": True},
         "console": {"tls": True, "broker": 1, "ingress": {"host": "c.example.com", "className": "a", "tlsSecret": "1"}},
         "serviceAccount": {"annotations": ROLE},
         "networkPolicy": {
@@ -80,6 +88,9 @@ REFUSED: list[tuple[Json, str]] = [
     ({"replicaCount": 3}, "replicaCount"),
     ({"tls": {"enable": True}}, "enable"),
     ({"replicas": 0}, "replicas"),
+    ({"content": {"topic": []}}, "topic"),
+    ({"content": {"topics": [{"name": False}]}}, "name"),
+    ({"content": {"users": [{"name": "a", "password": "in the values"}]}}, "password"),
     ({"storage": {"size": "20GB"}}, "size"),
     ({"config": {"a\nb": 1}}, "does not match"),
     ({"config": {"cluster": {"seeds": "a:1"}}}, "the seeds are the first three pods"),

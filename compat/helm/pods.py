@@ -116,6 +116,30 @@ def use_http(it: Installation, authority: str) -> None:
             assert expected in text if headers else response.status == 401, (port, response.status, text)
 
 
+def apply_content(it: Installation) -> None:
+    """Upgrades create and change content, and restart no broker. A loss of records needs a confirmation."""
+    before = it.brokers()
+    it.add_secret("till", {"password": "of the till\n"})
+    users = [{"name": "till", "password": {"secret": "till"}}]
+    acls = [{"allow": "User:till", "operations": ["describe"], "topics": ["bills"]}]
+
+    def content(partitions: int, retention: int) -> dict[str, object]:
+        topic = {"name": "bills", "partitions": partitions, "replicas": 3, "settings": {"retention.ms": retention}}
+        return {"topics": [topic], "users": users, "acls": acls}
+
+    finish(it.apply(content=content(1, 604800000)))
+    finish(it.apply(content=content(2, 86400000)), refusal="post-upgrade")
+    assert len(it.query("partition", "list", "bills")) == 1
+    finish(it.apply(apply={"confirm": True}))
+    admin = it.variables
+    it.variables = admin | {"AILURUS_SASL_USER": "till", "AILURUS_SASL_PASSWORD": "of the till"}
+    until("the user sees both partitions", lambda: len(it.query("partition", "list", "bills")) == 2)
+    it.variables = admin
+    assert it.brokers() == before
+    it.values |= {"content": {}}
+    it.say("applied its content")
+
+
 def secure(it: Installation) -> int:
     """TLS, users, ACLs, racks and the HTTP ports, with a client that comes through the external addresses."""
     authority, host = str(add_certificate(it, "*.kafka.test")), "broker-{id}.kafka.test"
@@ -154,6 +178,7 @@ def secure(it: Installation) -> int:
     login = ["--sasl-user", "admin", "--sasl-password-file", "/dev/stdin"]
     listed = it.pod(0).execute("ailurus", "user", "list", *login, text="123456\n")
     assert listed.returncode == 0 and user in listed.stdout, listed
+    apply_content(it)
     roll(it, traffic)
     scale(it, traffic, 5, 3, 5)
     finish(it.helm("test"))

@@ -100,6 +100,26 @@ auth:
   # Further principals with all rights, such as User:ops.
   superUsers: []
 
+# Topics, users, ACLs and more, as in a file for `ailurus apply` (docs/operations/apply.md). A job
+# applies them after each install and upgrade:
+#   topics:
+#     - {name: orders, partitions: 6, settings: {retention.ms: 30d}}
+#   users:
+#     - {name: shop, password: {secret: shop, key: password}}
+content: {}
+
+apply:
+  # Names of ConfigMaps with further files, such as Strimzi's.
+  configMaps: []
+  # Names of the Secrets that these files refer to.
+  secrets: []
+  # Whether the job deletes the objects that the content lacks. This also needs `confirm`.
+  prune: false
+  # Whether the job may delete objects and shorten retention. Otherwise such a plan fails the upgrade.
+  confirm: false
+  # Whether the job also sends the secrets that it cannot compare.
+  resendSecrets: false
+
 # The schema registry, on port 8081 of the service. It has TLS if tls.enabled is true.
 registry:
   enabled: false

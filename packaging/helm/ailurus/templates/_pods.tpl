@@ -142,7 +142,10 @@ volumes:
 {{- end }}
 {{- end -}}
 
-{{/* A container that runs a command as the first user. It ends with `env`, so that more can follow. */}}
+{{/*
+A container that runs a command as the first user. It ends with `env`, so that more can follow. The
+root may have further volume mounts under `mounts`.
+*/}}
 {{- define "ailurus.client" -}}
 {{ include "ailurus.container" . }}
 {{ include "ailurus.commandResources" . }}
@@ -152,8 +155,11 @@ command:
   {{- /* The broker drops a line end after the password. A command does so only for a file. */}}
   - --sasl-password-file=/etc/ailurus/admin/password
   {{- end }}
-{{- if or .Values.tls.enabled .Values.auth.enabled }}
+{{- if or .Values.tls.enabled .Values.auth.enabled (hasKey . "mounts") }}
 volumeMounts:
+{{- end }}
+{{- range get . "mounts" | default list }}
+  - {{ toJson . }}
 {{- end }}
 {{- if .Values.auth.enabled }}
   - {name: admin, mountPath: /etc/ailurus/admin, readOnly: true}

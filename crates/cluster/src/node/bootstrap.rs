@@ -21,7 +21,7 @@ use crate::metadata::state::ClusterState;
 use crate::node::housekeeping;
 use crate::node::identity::{self, Identity, IdentityError, PartialIdentity};
 use crate::node::options::{ClusterOptions, Peering, Rescue};
-use crate::peers::gateway::{Services, Stage};
+use crate::peers::gateway::{GatewayStage, Services};
 use crate::peers::joining::{self, Contacts, JoinRefused};
 use crate::peers::transport::Transport;
 use crate::upgrade::directory::DirectoryLevel;
@@ -313,7 +313,7 @@ impl Bootstrap<'_> {
         }
         identity::forget_pending_directory(dir).await?;
         let services = Rc::new(Services { identity: identity.clone(), controller: controller.clone(), running: None });
-        gateway.enter(Stage::Member(services.clone()));
+        gateway.enter(GatewayStage::Member(services.clone()));
         if !is_alone {
             joining::register(gateway, &services, &registration, self.seeds()).await?;
         }

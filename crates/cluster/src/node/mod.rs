@@ -40,7 +40,7 @@ use crate::health::delay_reports;
 use crate::metadata::change::{Change, Delta};
 use crate::metadata::state::ClusterState;
 use crate::node::options::ClusterOptions;
-use crate::peers::gateway::{ReplicaService, Services, Stage};
+use crate::peers::gateway::{GatewayStage, ReplicaService, Services};
 pub use crate::peers::joining::JoinRefused;
 use crate::peers::messages::{PeerRequest, encode};
 use crate::peers::transport::Transport;
@@ -117,7 +117,7 @@ async fn run(options: ClusterOptions, transport: Transport, entered: Bootstrappe
     local.view().set_open_shards((0..rt::active_shards().into()).collect());
     let service: ReplicaService = Rc::new(move |request| Box::pin(serve(cluster.local(), request)));
     let running = Some((views.local(), service));
-    gateway.enter(Stage::Member(Rc::new(Services { identity, controller: controller.clone(), running })));
+    gateway.enter(GatewayStage::Member(Rc::new(Services { identity, controller: controller.clone(), running })));
     local.share_controller_status(&controller);
     controller.start(move |delta| publish(cluster.local(), delta));
     cluster.map_async(Lane::Cluster, finish_opening).await;

@@ -50,7 +50,7 @@ pub(crate) struct Gateway {
     level_max: FormatLevel,
     /// Opens connections without an identity, which any broker accepts, even this one.
     visitor: Rpc,
-    stage: RefCell<Stage>,
+    stage: RefCell<GatewayStage>,
     /// The content of the latest [`PeerRequest::Invite`].
     invitation: RefCell<Option<(NodeId, Vec<Address>)>>,
     invited: Notify,
@@ -59,7 +59,7 @@ pub(crate) struct Gateway {
 
 /// How far the start of the broker has come.
 #[derive(Clone)]
-pub(crate) enum Stage {
+pub(crate) enum GatewayStage {
     /// The gateway answers nothing, because the broker reads its data directory or stops.
     Closed,
     /// See [`Standing::Seeking`].
@@ -87,7 +87,7 @@ impl Gateway {
             on_wait: peering.map(|peering| peering.on_wait.clone()).unwrap_or_default(),
             level_max: config.level_max,
             visitor: Rpc::new(config, anonymous()),
-            stage: RefCell::new(Stage::Closed),
+            stage: RefCell::new(GatewayStage::Closed),
             invitation: RefCell::default(),
             invited: Notify::new(),
             refusals: rt::LogLimit::new(1, |reason, repeated| {
@@ -103,15 +103,15 @@ impl Gateway {
         gateway
     }
 
-    pub(crate) fn enter(&self, stage: Stage) {
+    pub(crate) fn enter(&self, stage: GatewayStage) {
         self.stage.replace(stage);
     }
 
     /// Returns the parts of the broker, if it belongs to a cluster.
     pub(crate) fn services(&self) -> Option<Rc<Services>> {
         match &*self.stage.borrow() {
-            Stage::Member(services) => Some(services.clone()),
-            Stage::Closed | Stage::Seeking(..) => None,
+            GatewayStage::Member(services) => Some(services.clone()),
+            GatewayStage::Closed | GatewayStage::Seeking(..) => None,
         }
     }
 
@@ -122,7 +122,7 @@ impl Gateway {
 
     /// Answers no more requests, and closes the controller.
     pub(crate) async fn close(&self) {
-        if let Stage::Member(services) = self.stage.replace(Stage::Closed) {
+        if let GatewayStage::Member(services) = self.stage.replace(GatewayStage::Closed) {
             services.controller.close();
         }
         self.visitor.close().await;
@@ -204,9 +204,9 @@ impl Gateway {
 
     fn profile(&self) -> Option<ProbeResponse> {
         let standing = match self.stage.borrow().clone() {
-            Stage::Closed => return None,
-            Stage::Seeking(candidate, seeds) => Standing::Seeking { candidate, seeds },
-            Stage::Member(services) => Standing::Member(MemberBroker {
+            GatewayStage::Closed => return None,
+            GatewayStage::Seeking(candidate, seeds) => Standing::Seeking { candidate, seeds },
+            GatewayStage::Member(services) => Standing::Member(MemberBroker {
                 cluster_id: services.identity.cluster_id.clone(),
                 broker: services.identity.node,
                 founders: services.identity.founders.clone(),

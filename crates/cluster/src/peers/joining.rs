@@ -13,7 +13,7 @@ use ailurus_rpc::Peer;
 use ailurus_rt::{self as rt, TaskClass};
 
 use super::founding::{self, FoundingDecision};
-use super::gateway::{Gateway, PROBE_TIME_MAX, Services, Stage, send_command};
+use super::gateway::{Gateway, GatewayStage, PROBE_TIME_MAX, Services, send_command};
 use super::messages::{MemberBroker, PeerRequest, ProbeResponse, Standing, SubmitOutcome, call};
 use crate::controller::command::{Command, Reply};
 use crate::controller::membership;
@@ -122,7 +122,7 @@ pub(crate) async fn found_or_join(
 ) -> Result<Identity, JoinRefused> {
     let mut contacts = Contacts::new(gateway, seeds.iter().cloned());
     let seeds: Vec<Address> = contacts.contacts.keys().cloned().collect();
-    gateway.enter(Stage::Seeking(candidate.clone(), seeds.clone()));
+    gateway.enter(GatewayStage::Seeking(candidate.clone(), seeds.clone()));
     let identity = loop {
         if let Some(identity) = join(&contacts.members(gateway.process), &candidate).await? {
             break identity;
@@ -141,7 +141,7 @@ pub(crate) async fn found_or_join(
             None => contacts.pause("the seeds have not answered yet").await,
         }
     };
-    gateway.enter(Stage::Closed);
+    gateway.enter(GatewayStage::Closed);
     Ok(identity)
 }
 

@@ -110,3 +110,16 @@ fn a_user_without_the_rights_gets_the_lists() {
     broker.out(&words("acl add --allow User:ann --operation describe --group g"));
     assert_eq!(home.json(&as_ann("group list"))[0]["lag"], 1);
 }
+
+#[test]
+fn slow_requests_list_a_broker_once_whose_shards_are_nodes() {
+    for id in [0, 1] {
+        let flags = format!("--set shard.direct=true --set node.id={id}");
+        let broker = Broker::start(&crate::support::fresh("slow-direct"), &words(&flags));
+        for choice in [String::new(), format!("--broker {id}")] {
+            let report = broker.json(&words(format!("cluster slow-requests {choice}").trim()));
+            let brokers: Vec<_> = report["brokers"].as_array().unwrap().iter().map(|it| &it["broker"]).collect();
+            assert_eq!(brokers, [id]);
+        }
+    }
+}

@@ -305,7 +305,7 @@ fn a_wait_for_memory_is_named() {
 }
 
 #[test]
-fn a_wait_that_was_asked_for_is_not_slow_but_a_request_behind_it_is() {
+fn a_wait_that_was_asked_for_is_not_slow_but_a_write_behind_it_is() {
     on_shards_with(2, &[("offsets.topic.num.partitions", "1")], async |broker| {
         broker.create("t", 2, &[]).await;
         let client = connect("localhost").await;
@@ -329,7 +329,13 @@ fn a_wait_that_was_asked_for_is_not_slow_but_a_request_behind_it_is() {
         let (sharing, request) = (client.clone(), waiting(&[(0, 0)], 1));
         let _fetch = rt::spawn(rt::TaskClass::Kafka, async move { send(&sharing, 12, &request).await });
         rt::sleep(SECOND / 10).await;
-        explained(&client, 4, &ListGroupsRequest::default(), "earlier").await;
+        send(&client, 4, &ListGroupsRequest::default()).await;
+        assert_eq!(latest(&client, "ListGroups").await, None);
+
+        let (sharing, request) = (client.clone(), waiting(&[(0, 0)], 1));
+        let _fetch = rt::spawn(rt::TaskClass::Kafka, async move { send(&sharing, 12, &request).await });
+        rt::sleep(SECOND / 10).await;
+        explained(&client, 9, &record(1, 100, -1, 10_000), "earlier").await;
     });
 }
 
@@ -429,6 +435,16 @@ fn a_user_sees_only_the_names_that_its_rights_allow() {
             assert_eq!((timed.client_id.is_some(), timed.client_address.is_some()), (sees_client, sees_client));
             let of_topic = user.call(0, &DescribeSlowRequestsRequest { topic: Some("t".into()), ..all.clone() }).await;
             assert_eq!(of_topic.requests.len(), usize::from(sees_topic), "{name}");
+        }
+        let deleted = connect("localhost").await.delete_topics(&["t".to_owned()]).await.unwrap();
+        assert!(deleted[0].1.is_ok());
+        rt::sleep(SECOND).await;
+        let all_topics = (Operation::Describe, ResourceType::Topic, "*");
+        for (name, rights, sees_client) in [("dave", &[][..], false), ("fred", &[describe, configs, all_topics], true)]
+        {
+            let requests = User::with(broker, name, rights).await.call(0, &all).await.requests;
+            let timed = requests.into_iter().find(|it| &*it.api == "Produce").unwrap();
+            assert_eq!((timed.topic, timed.client_id.is_some()), (None, sees_client), "{name}");
         }
     });
 }

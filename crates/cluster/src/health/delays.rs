@@ -12,6 +12,9 @@ use ailurus_rt::Instant;
 use ailurus_storage::{EventSum, RecentSums};
 use serde::{Deserialize, Serialize};
 
+/// The least delay that health reports, however low the threshold for slow requests is. Sound disks
+/// and links come close to it.
+pub const STEADY_DELAY_MIN: Duration = Duration::from_millis(50);
 /// The number of followers that one shard observes at a time.
 const FOLLOWERS_MAX: usize = 64;
 /// A follower is named if at least one of this many produce requests is slow because of it.
@@ -49,7 +52,8 @@ impl DelayReport {
     /// Returns the report of one shard. `commits` has the times of its journal in nanoseconds.
     pub(crate) fn of_shard(now: Instant, threshold: Duration, commits: &RecentSums, delays: &FollowerDelays) -> Self {
         // A request waits for the rest of the current commit, and then for its own.
-        let is_slow = |sum: EventSum| 2 * Duration::from_nanos(sum.amount / sum.count) >= threshold;
+        let is_slow =
+            |sum: EventSum| 2 * Duration::from_nanos(sum.amount / sum.count) >= threshold.max(STEADY_DELAY_MIN);
         let slow = commits.steady(now, is_slow);
         let is_awaited = |sums: &RecentSums| sums.steady(now, |sum| SHARE_DIVISOR * sum.amount >= sum.count).is_some();
         DelayReport {
@@ -144,7 +148,7 @@ fn slow_disk(broker: NodeId, commit_time: Duration, leaders: &[NodeId], age: Dur
     if !leaders.is_empty() {
         why += &format!(", and requests to {} wait for it", brokers(leaders));
     }
-    let next = "check the disk and its other users; `ailurus cluster drain` moves the leaderships away meanwhile";
+    let next = "check the disk, its other users and the CPU load; `ailurus cluster drain` moves the leaderships away";
     SlowPart { what: format!("the disk of broker {broker} is slow"), why, next, age }
 }
 
@@ -152,11 +156,11 @@ fn slow_followers(leader: NodeId, awaited: &[NodeId], age: Duration) -> SlowPart
     let (why, next) = match awaited {
         [follower] => (
             format!("broker {follower} confirms records late, and reports no slow disk"),
-            "check the network between the two brokers, and the CPU load of the follower",
+            "check the network between the two brokers, and whether the CPU or the disk of the follower is at its limit",
         ),
         _ => (
             "these brokers confirm records late, and report no slow disk".to_owned(),
-            "check the network of the leader, and the CPU load of the followers",
+            "check the network of the leader, and whether the CPUs or the disks of the followers are at their limit",
         ),
     };
     SlowPart { what: format!("requests to broker {leader} wait for {}", brokers(awaited)), why, next, age }
@@ -205,6 +209,19 @@ mod tests {
             assert_eq!(DelayReport::of_shard(now, SECOND, &RecentSums::default(), &delays), expected);
             delays.expire(now + 40 * SECOND);
             assert!(delays.followers.is_empty());
+        }
+    }
+
+    #[test]
+    fn a_low_threshold_does_not_make_a_sound_disk_slow() {
+        for (commit_ms, is_slow) in [(8, false), (30, true)] {
+            let (mut commits, mut now) = (RecentSums::default(), Instant::ZERO);
+            for _ in 0..600 {
+                now = now + SECOND / 20;
+                commits.add(now, commit_ms * 1_000_000);
+            }
+            let report = DelayReport::of_shard(now, SECOND / 100, &commits, &FollowerDelays::default());
+            assert_eq!(report.commit_time.is_some(), is_slow);
         }
     }
 

@@ -58,7 +58,7 @@ struct ListedRequest {
     duration_us: i64,
     /// The time for which a quota makes the client wait after the response.
     throttle_us: i64,
-    /// The duration without the stage `wait`, plus `throttle_us`.
+    /// The duration without requested waits, plus `throttle_us`.
     delay_us: i64,
     /// The stage with the greatest part of the delay.
     cause: String,

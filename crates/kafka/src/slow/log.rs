@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_cluster::ClusterShard;
+use ailurus_cluster::health::delays::STEADY_DELAY_MIN;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_security::Principal;
 use ailurus_wire::ApiKey;
@@ -14,12 +15,12 @@ use ailurus_wire::ApiKey;
 use super::record::{Measurements, RecordedRequest};
 use super::stage::Stage;
 
-/// The numbers of the latest slow requests and of the latest samples that are kept.
+/// The maximum counts of the latest slow requests and of the latest samples.
 const SLOW_MAX: usize = 256;
 const SAMPLED_MAX: usize = 128;
 /// The number of the slowest requests that are kept, however many slow ones follow.
 const SLOWEST_MAX: usize = 32;
-/// After this time, one of the slowest requests gives way to any other slow one.
+/// After this time, one of the slowest requests is replaced by any other slow one.
 const SLOWEST_TIME: Duration = Duration::from_secs(3600);
 /// The number of unused measurements that are kept. If more requests run at once, each further one
 /// allocates its own.
@@ -154,7 +155,7 @@ impl SlowLog {
 #[cold]
 fn is_due_to_followers(measured: &Measurements, end: Instant, threshold: Duration) -> bool {
     let waited = measured.timeline.time_in(Stage::Follower, end);
-    waited >= threshold && 4 * waited >= 3 * measured.delay(end)
+    waited >= threshold.max(STEADY_DELAY_MIN) && 4 * waited >= 3 * measured.delay(end)
 }
 
 impl KeptRequests {

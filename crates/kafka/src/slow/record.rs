@@ -1,4 +1,4 @@
-//! What is known about a request, while it runs and once it has ended. Pure.
+//! The measurements of a request, while it runs and once it has ended. Pure.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -99,9 +99,16 @@ impl Measurements {
         self.throttle.saturating_sub(self.timeline.time_in(Stage::Quota, end))
     }
 
-    /// Returns the time for which the request has delayed its client against the client's wish.
+    /// Returns whether the time in `stage` is a part of the delay. Consumers send other requests
+    /// behind their own waiting fetches. An earlier request that is slow has its own record.
+    fn is_delayed_in(&self, stage: Stage) -> bool {
+        stage != Stage::Wait && (stage != Stage::Earlier || self.api == Some(ApiKey::Produce))
+    }
+
+    /// Returns the time of the request without the waits that its client has asked for.
     pub(crate) fn delay(&self, end: Instant) -> Duration {
-        (end - self.timeline.start()).saturating_sub(self.timeline.time_in(Stage::Wait, end)) + self.added_throttle(end)
+        let delays = self.timeline.spans(end).filter(|(stage, ..)| self.is_delayed_in(*stage));
+        delays.map(|(_, start, end)| end - start).sum::<Duration>() + self.added_throttle(end)
     }
 
     /// Returns the stage with the greatest part of the delay, and this part.
@@ -109,7 +116,8 @@ impl Measurements {
         let mut parts = [Duration::ZERO; Stage::ALL.len()];
         self.timeline.spans(end).for_each(|(stage, start, end)| parts[stage as usize] += end - start);
         parts[Stage::Quota as usize] += self.added_throttle(end);
-        let delays = Stage::ALL.into_iter().zip(parts).filter(|(stage, part)| *stage != Stage::Wait && !part.is_zero());
+        let delays =
+            Stage::ALL.into_iter().zip(parts).filter(|(stage, part)| self.is_delayed_in(*stage) && !part.is_zero());
         delays.max_by_key(|(_, part)| *part).unwrap_or_default()
     }
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use ailurus_cluster::ClusterShard;
 use ailurus_rt::{self as rt, Lane};
 use ailurus_security::acl::{CLUSTER_NAME, Operation, ResourceType};
-use ailurus_wire::Str;
 use ailurus_wire::describe_slow_requests::{
     DescribeSlowRequestsRequest, DescribeSlowRequestsResponse, RequestStage, SlowCause, TimedRequest,
 };
+use ailurus_wire::{ApiKey, Str};
 
 use super::record::RecordedRequest;
 use super::stage::Stage;
@@ -19,6 +19,9 @@ use crate::shard::KafkaShard;
 
 /// The greatest number of requests in a response.
 const LISTED_MAX: usize = 1000;
+
+/// A name that only an ACL for all topics matches.
+const WILDCARD: &str = "*";
 
 /// The requests that a shard has recorded after a sequence number.
 #[derive(Debug)]
@@ -99,14 +102,20 @@ fn slowest(shard: &KafkaShard, wanted: &DescribeSlowRequestsRequest, count: usiz
 fn hide_names(request: &RequestContext, requests: &mut [TimedRequest]) {
     // With this right, DescribeClientQuotas and DescribeThrottling name users and clients too.
     let may_see_clients = request.allows_quietly(Operation::DescribeConfigs, ResourceType::Cluster, CLUSTER_NAME);
-    let own = request.client().principal().to_string();
+    // Anonymous clients have nothing in common but their principal.
+    let caller = request.client().principal();
+    let own = (!caller.is_anonymous()).then(|| caller.to_string());
+    let may_see_any_topic = request.may_see(ResourceType::Topic, WILDCARD);
     for timed in requests {
-        let hides_topic = timed.topic.take_if(|topic| !request.may_see(ResourceType::Topic, topic)).is_some();
-        if hides_topic {
+        let is_unknown = timed.topic.is_none() && [ApiKey::Produce.name(), ApiKey::Fetch.name()].contains(&&*timed.api);
+        let is_denied = timed.topic.take_if(|topic| !request.may_see(ResourceType::Topic, topic)).is_some();
+        if is_denied {
             timed.partition_index = -1;
         }
-        // A client id often contains the name of the topic.
-        if timed.principal.as_deref() != Some(&own) && (hides_topic || !may_see_clients) {
+        // A client id often contains the name of the topic, which may have been deleted since.
+        let hides_topic = is_denied || (is_unknown && !may_see_any_topic);
+        let is_own = own.is_some() && timed.principal.as_deref() == own.as_deref();
+        if !is_own && (hides_topic || !may_see_clients) {
             (timed.client_id, timed.principal, timed.client_address) = (None, None, None);
         }
     }

@@ -1,4 +1,4 @@
-//! Finds out for whom an acknowledgement waits: the leader's own log, or a follower. This only
+//! Finds out whether an acknowledgement waits for the leader's own log or for a follower. This only
 //! observes, and has no effect on the acknowledgement.
 
 use std::future::poll_fn;
@@ -60,7 +60,7 @@ impl Replica {
             poll
         })
         .await;
-        // If it has succeeded without a further confirmation, only this replica's driver was late.
+        // If the wait has succeeded without a further confirmation, only the driver was late.
         if let Some(since) = since.filter(|_| last.is_some() || outcome.is_err()) {
             let broker = |voter: Option<ReplicaId>| Some(self.consensus.locate(voter?)?.node);
             let last = broker(last.filter(|_| outcome.is_ok()));

@@ -174,7 +174,7 @@ pub struct TimedRequest {
     pub duration_us: i64,
     /// The time for which a quota makes the client wait after the response.
     pub throttle_us: i64,
-    /// The duration without the stage `wait`, plus `throttle_us`.
+    /// The duration without requested waits, plus `throttle_us`.
     pub delay_us: i64,
     /// The stage with the greatest part of the delay. `throttle_us` counts for `quota`.
     pub cause: Str,

@@ -34,7 +34,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(1);
 /// The least time between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The statuses after which OTLP allows another attempt.
-const PASSING_STATUSES: [u16; 4] = [429, 502, 503, 504];
+const RETRIABLE_STATUSES: [u16; 4] = [429, 502, 503, 504];
 
 /// The export of spans, if the settings ask for one.
 pub(crate) struct SpanExport(Option<SpanExportState>);
@@ -158,7 +158,7 @@ impl SpanExporter {
             return Ok(());
         }
         let status = self.session.send("POST", "", body.into()).await.map_err(|error| error.to_string())?.status;
-        if !PASSING_STATUSES.contains(&status) {
+        if !RETRIABLE_STATUSES.contains(&status) {
             let (_, count) = self.batch.take();
             if (200..300).contains(&status) {
                 return Ok(());

@@ -83,7 +83,7 @@ impl SlowRequests {
         let (mut brokers, mut left_out, mut direct) = (Vec::new(), Vec::new(), BTreeSet::new());
         for node in session.client.present_brokers().await?.into_iter().map(|node| node.id) {
             let may_be_wanted = self.broker.is_none_or(|wanted| [node, node / NODES_PER_BROKER].contains(&wanted));
-            if !may_be_wanted || direct.contains(&(node / NODES_PER_BROKER)) {
+            if !may_be_wanted || (node >= NODES_PER_BROKER && direct.contains(&(node / NODES_PER_BROKER))) {
                 continue;
             }
             match session.client.describe_slow_requests(node, &request).await {
@@ -100,6 +100,8 @@ impl SlowRequests {
             }
         }
         brokers.sort_by_key(|answer| answer.broker_id);
+        // The shards of broker 0 have the ids of ordinary brokers, so each of them was asked.
+        brokers.dedup_by_key(|answer| answer.broker_id);
         Ok(SlowAnswers { brokers, left_out })
     }
 

@@ -148,7 +148,7 @@ pub(crate) async fn fetch(request: &mut RequestContext, body: FetchRequest) -> O
     }
 }
 
-/// Enters the stages of a read into the trace of its request, with the partition that tells most:
+/// Enters the stages of a read into the trace of its request, with the most relevant partition:
 /// one in the object store, or else one with records.
 fn measure(
     request: &RequestContext,
@@ -307,7 +307,7 @@ fn by_owner(cluster: &ClusterShard, items: &[FetchItem]) -> BTreeMap<ShardId, Ow
 
 /// Returns the result for each of `items`. With a watcher, `items` are first sent to the
 /// watchlists, and then replaced by the partitions that are due or have no owner. Also returns the
-/// times of the owner that has most delayed this read, which has `begun` at that time.
+/// times of the owner that has delayed the read most. `begun` is the start of the read.
 async fn read_at_owners(
     request: &RequestContext,
     items: &mut Vec<FetchItem>,

@@ -8,7 +8,7 @@ use crate::slow::record::Measurements;
 use crate::slow::stage::Stage;
 
 /// When an owner has reached each step of a fetch. All are zero if the owner was not asked, or if
-/// requests are not measured. A wait that an earlier fetch has left has arrived before this one.
+/// requests are not measured. `arrived` precedes a fetch that continues an earlier wait.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct ReadTimes {
     pub(super) arrived: Instant,
@@ -18,7 +18,7 @@ pub(crate) struct ReadTimes {
 }
 
 impl ReadTimes {
-    /// Returns the times of the owner that has more delayed a fetch that was sent at `sent`.
+    /// Returns the times of the owner that has delayed a fetch more. The fetch was sent at `sent`.
     pub(super) fn or_slower(self, other: ReadTimes, sent: Instant) -> ReadTimes {
         let is_slower = || other.ended != Instant::ZERO && other.delay(sent) > self.delay(sent);
         if self.ended == Instant::ZERO || is_slower() { other } else { self }

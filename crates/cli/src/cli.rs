@@ -66,6 +66,11 @@ impl Cli {
 
 /// Ends the process with the help, or with the reason why `words` are no command.
 fn refuse(words: &[OsString], error: &clap::Error) -> ! {
+    if error.kind() == clap::error::ErrorKind::DisplayVersion && chooses_a_version(words) {
+        let reason =
+            "--version shows the program's version, and takes no value; a schema's version follows its subject";
+        clap::Error::raw(clap::error::ErrorKind::TooManyValues, format!("{reason}\n")).exit();
+    }
     if !error.use_stderr() {
         error.exit();
     }
@@ -79,6 +84,12 @@ fn refuse(words: &[OsString], error: &clap::Error) -> ! {
     let Some(lines) = with_tips(words.get(1..).unwrap_or_default(), error) else { error.exit() };
     lines.iter().for_each(tell);
     std::process::exit(error.exit_code())
+}
+
+/// Returns whether `--version` is followed by the version of a schema.
+fn chooses_a_version(words: &[OsString]) -> bool {
+    let is_version = |word: &str| word == "latest" || word.parse::<i32>().is_ok();
+    words.windows(2).any(|pair| pair[0] == "--version" && pair[1].to_str().is_some_and(is_version))
 }
 
 /// Returns the lines of an error for arguments that follow another tool's habit. They lack clap's

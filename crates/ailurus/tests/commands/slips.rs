@@ -151,3 +151,10 @@ fn timestamps_in_seconds_keep_their_date() {
         assert_eq!(broker.out(&words("consume t -o -1 -e -f %T")), stored.to_string(), "{flags}");
     }
 }
+
+#[test]
+fn the_version_of_a_schema_is_not_taken_for_a_question_about_the_program() {
+    let home = super::secured::Home::new("slip-version");
+    home.says("schema delete money --version 1 --yes", 2, "a schema's version follows its subject");
+    home.says("schema delete --version", 0, env!("CARGO_PKG_VERSION"));
+}

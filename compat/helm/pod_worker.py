@@ -141,7 +141,11 @@ class PodWorker:
     def _report(self, phase: str) -> None:
         now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
         ready = {"type": "Ready", "status": str(self.is_ready), "lastTransitionTime": now}
-        status = {"phase": phase, "podIP": self.address, "podIPs": [{"ip": self.address}], "conditions": [ready]}
+        status: Json = {"phase": phase, "podIP": self.address, "podIPs": [{"ip": self.address}], "conditions": [ready]}
+        if phase == "Failed" and self.exit_codes:
+            # The policy of a job may depend on the exit code.
+            state = {"terminated": {"exitCode": self.exit_codes[-1]}}
+            status["containerStatuses"] = [{"name": self.spec["name"], "state": state}]
         self._call("PATCH", "/status", {"metadata": {"uid": self.uid}, "status": status})
 
     def _call(self, method: str, suffix: str, body: Json) -> None:

@@ -129,6 +129,8 @@ def apply_content(it: Installation) -> None:
 
     finish(it.apply(content=content(1, 604800000)))
     finish(it.apply(content=content(2, 86400000)), refusal="post-upgrade")
+    job = it.plane.call("GET", f"/apis/batch/v1/namespaces/{it.namespace}/jobs/{it.name}-content")
+    assert {one["reason"] for one in job["status"]["conditions"]} == {"PodFailurePolicy"}, job["status"]
     assert len(it.query("partition", "list", "bills")) == 1
     finish(it.apply(apply={"confirm": True}))
     admin = it.variables

@@ -22,6 +22,8 @@ pub struct ContentExport {
     sections: WrittenMapping,
     /// Sentences about what the document lacks.
     notes: Vec<String>,
+    /// Sentences about the parts that have another meaning in another cluster.
+    warnings: Vec<String>,
 }
 
 /// Returns a mapping without the fields that are `None`, or are empty collections.
@@ -80,13 +82,25 @@ impl ContentExport {
         ] {
             notes.extend(sections.iter().any(|(name, _)| name == section).then(|| note.to_owned()));
         }
-        ContentExport { sections, notes }
+        let warning = |(subject, version): &(String, i32)| {
+            format!(
+                "subject {subject} has deleted versions, so in another cluster a reference to its version {version} \
+                 means another schema or none; `ailurus schema import` keeps the numbers"
+            )
+        };
+        ContentExport { sections, notes, warnings: cluster.renumbered.iter().map(warning).collect() }
+    }
+
+    /// Returns sentences about the parts that have another meaning in another cluster.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 
     /// Returns the document as YAML.
     pub fn to_yaml(&self) -> String {
         let mut out = String::from("# The content of a cluster, for `ailurus apply`.\n");
         out.extend(self.notes.iter().map(|note| format!("# {}\n", escaped(note))));
+        out.extend(self.warnings.iter().map(|warning| format!("# Warning: {}.\n", escaped(warning))));
         for section in self.sections.chunks(1) {
             out.push('\n');
             write_mapping(&mut out, section, 0, false);

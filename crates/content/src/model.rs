@@ -98,7 +98,7 @@ pub struct ClusterContent {
     pub kept: KeptNames,
 }
 
-/// Names and patterns of objects that somebody else manages.
+/// Names and patterns of objects that another tool manages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeptNames {
     /// Topics.
@@ -224,6 +224,25 @@ pub struct MirrorContent {
     pub copies_acls: bool,
     /// Whether the topic of the schema registry is copied.
     pub copies_schemas: bool,
+    /// The fields that the file does not give. They have their defaults.
+    pub omitted: Vec<&'static str>,
+}
+
+impl MirrorContent {
+    /// Returns this definition, with the values of `present` in the omitted fields.
+    pub(crate) fn completed_by(&self, present: &MirrorContent) -> MirrorContent {
+        let source = |field| if self.omitted.contains(&field) { present } else { self };
+        MirrorContent {
+            topics: source("topics").topics.clone(),
+            exclude: source("exclude").exclude.clone(),
+            limit: source("limit").limit,
+            settings: source("settings").settings.clone(),
+            copies_groups: source("groups").copies_groups,
+            copies_acls: source("acls").copies_acls,
+            copies_schemas: source("schemas").copies_schemas,
+            ..self.clone()
+        }
+    }
 }
 
 impl ClusterContent {

@@ -19,19 +19,18 @@ pub(crate) const FACTOR_SETTING: &str = "replication.factor";
 /// The settings that Kafka's tools set while replicas move.
 const MOVE_SETTINGS: [&str; 2] = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 
-/// A cluster at one moment. The kinds that nobody has asked for are empty.
+/// A cluster at one moment. The kinds that were not read are empty.
 #[derive(Clone, Debug, Default)]
 pub struct ObservedCluster {
     /// Whether the brokers are those of Ailurus.
     pub is_ailurus: bool,
-    /// The name of the user who has asked. `None` if the client cannot know it.
+    /// The user name of the caller. `None` if the client cannot know it.
     pub caller: Option<String>,
     /// The kinds that the brokers do not have, each with the reason.
     pub unsupported: BTreeMap<ContentKind, String>,
     /// The dynamic settings of all brokers. The value of a secret one is `None`.
     pub settings: BTreeMap<String, Option<String>>,
-    /// The values of `cleanup.policy`, `retention.ms` and `retention.bytes` for topics without
-    /// their own, as far as they are known.
+    /// The defaults of the settings that decide what a topic keeps, as far as they are known.
     pub topic_defaults: Texts,
     /// The topics by name.
     pub topics: BTreeMap<String, ObservedTopic>,
@@ -51,8 +50,13 @@ pub struct ObservedCluster {
     pub standings: Vec<SchemaStanding>,
     /// For an export: all versions of all subjects.
     pub schemas: Vec<SchemaContent>,
+    /// For an export: the referenced versions that have another number in an empty cluster,
+    /// because their subject has deleted versions.
+    pub renumbered: BTreeSet<(String, i32)>,
     /// The mirrors by name.
     pub mirrors: BTreeMap<String, ObservedMirror>,
+    /// The topics that a mirror has copied until their promotion, each with that mirror.
+    pub promoted: BTreeMap<String, String>,
 }
 
 /// An existing topic.
@@ -106,13 +110,16 @@ pub struct ObservedMirror {
 impl ObservedCluster {
     /// Returns the part of the cluster that manages a topic, unless users do.
     pub(crate) fn manager_of(&self, topic: &str) -> Option<String> {
-        if BROKERS_TOPICS.contains(&topic)
-            || (self.is_ailurus && topic == SCHEMAS_TOPIC)
-            || self.topics.get(topic).is_some_and(|it| it.is_internal)
-        {
+        if self.belongs_to_brokers(topic) {
             return Some("the brokers".to_owned());
         }
         self.mirror_of(topic).map(|name| format!("mirror {name}"))
+    }
+
+    pub(crate) fn belongs_to_brokers(&self, topic: &str) -> bool {
+        BROKERS_TOPICS.contains(&topic)
+            || (self.is_ailurus && topic == SCHEMAS_TOPIC)
+            || self.topics.get(topic).is_some_and(|it| it.is_internal)
     }
 
     pub(crate) fn mirror_of(&self, topic: &str) -> Option<&str> {

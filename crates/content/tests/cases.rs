@@ -187,6 +187,18 @@ fn an_export_changes_nothing_and_recreates_everything_but_secrets() {
     }
 }
 
+#[test]
+fn the_examples_of_the_manual_are_valid() {
+    let blocks = include_str!("../../../docs/operations/apply.md").split("```yaml\n").skip(1);
+    let mut kinds = BTreeSet::new();
+    for example in blocks.map(|block| block.split_once("```").unwrap().0).filter(|it| !it.starts_with("environment:")) {
+        let read = read(&[("example", example.as_bytes())]).unwrap_or_else(|errors| panic!("{errors:?}"));
+        assert_eq!([read.doubts, read.notes].concat(), []);
+        kinds.extend(read.content.kinds());
+    }
+    assert_eq!(kinds, ContentKind::ALL.into());
+}
+
 /// Returns the paths of all mappings in a value.
 fn mappings(value: &serde_json::Value, path: &str) -> Vec<String> {
     let fields = value.as_object().into_iter().flatten().map(|(key, inner)| (key.clone(), inner));

@@ -343,7 +343,7 @@ impl Client {
         .await
     }
 
-    /// Changes the configurations of several topics in one request.
+    /// Changes the configurations of several topics in one request. It is repeated as a whole.
     pub async fn alter_topic_configs(
         &self,
         topics: &[(String, Vec<ConfigUpdate>)],
@@ -356,14 +356,18 @@ impl Client {
         };
         let request =
             IncrementalAlterConfigsRequest { resources: topics.iter().map(resource).collect(), validate_only };
-        let attempt = async || self.call(Target::Any, &request).await;
-        let outcomes =
-            self.retry("changing the settings of topics", attempt).await?.responses.into_iter().map(|topic| {
+        self.retry("changing the settings of topics", async || {
+            let mut outcomes = Vec::new();
+            for topic in self.call(Target::Any, &request).await?.responses {
                 let name = topic.resource_name.to_string();
-                let outcome = check(|| format!("topic {name}"), topic.error_code, topic.error_message.as_deref());
-                (name, outcome)
-            });
-        Ok(outcomes.collect())
+                match check(|| format!("topic {name}"), topic.error_code, topic.error_message.as_deref()) {
+                    Err(error) if may_pass(&error) => return Err(error),
+                    outcome => outcomes.push((name, outcome)),
+                }
+            }
+            Ok(outcomes)
+        })
+        .await
     }
 
     /// Changes the given configurations of a resource and keeps the others (KIP-339).

@@ -1,4 +1,4 @@
-//! A plan: the changes, what prevents others, and their form for people.
+//! A plan: the changes, the obstacles, and their form for people.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -8,7 +8,7 @@ use ailurus_security::users::ScramHash;
 
 use super::retention::TopicLoss;
 use crate::error::{ContentError, FilePlace};
-use crate::model::{ContentKind, LimitedClients, SettingContent};
+use crate::model::{ContentKind, LimitedClients, MirrorContent, SettingContent};
 
 /// The choices of the user that a plan depends on.
 #[derive(Clone, Copy, Debug, Default)]
@@ -17,8 +17,8 @@ pub struct PlanOptions {
     pub prunes: bool,
     /// Whether secrets that cannot be compared are sent.
     pub resends_secrets: bool,
-    /// Whether a broker applies the files at its start. Nobody can be asked then, so the plan has
-    /// no change that destroys, and resets nothing.
+    /// Whether a broker applies the files at its start. No confirmation is possible then, so the
+    /// plan has no change that destroys, and resets nothing.
     pub is_at_start: bool,
 }
 
@@ -115,8 +115,8 @@ pub enum ChangeOperation {
     DeleteSubject(String),
     /// Creates the mirror.
     CreateMirror(String),
-    /// Changes the mirror. With `true`, its addresses and credentials are replaced.
-    AlterMirror(String, bool),
+    /// Gives the mirror this definition. With `true`, its addresses and credentials are replaced.
+    AlterMirror(String, Box<MirrorContent>, bool),
 }
 
 impl FieldChange {

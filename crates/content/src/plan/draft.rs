@@ -17,7 +17,7 @@ pub(super) struct PlanDraft<'a> {
 }
 
 impl PlanDraft<'_> {
-    /// Adds a change, unless it destroys and nobody can be asked.
+    /// Adds a change, unless it destroys and no confirmation is possible.
     pub(super) fn add(&mut self, change: PlannedChange) {
         if change.destroys && self.options.is_at_start {
             let object = change.object();
@@ -29,6 +29,16 @@ impl PlanDraft<'_> {
 
     pub(super) fn note(&mut self, sentence: String) {
         self.plan.notes.push(sentence);
+    }
+
+    /// Says why pruning spares the objects of a promoted mirror, and how to proceed.
+    pub(super) fn spare_promoted(&mut self, objects: &str, mirror: &str) {
+        if self.options.prunes {
+            self.note(format!(
+                "{objects} are not pruned while mirror {mirror} exists; add the copied ones to the files \
+                 (`ailurus export` writes them) before you run `ailurus mirror remove {mirror}`"
+            ));
+        }
     }
 
     /// Counts an object that the files lack, and returns whether it is to be deleted.

@@ -5,6 +5,15 @@ use ailurus_settings::Texts;
 /// The settings of a topic that decide what it keeps. With `log.`, they are those of a broker.
 pub(super) const KEEPING_SETTINGS: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];
 
+/// The times for which compaction spares records, each with the effect of a shorter one. With
+/// `log.cleaner.`, they are settings of a broker.
+pub(super) const COMPACTION_DELAYS: [(&str, &str); 2] = [
+    ("min.compaction.lag.ms", "compaction may remove the older records of a key sooner"),
+    ("delete.retention.ms", "compaction may remove tombstones sooner"),
+];
+
+pub(super) const TIERED_SETTING: &str = "remote.storage.enable";
+
 /// The records that a topic keeps. A limit of `i64::MAX` is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetentionRules {
@@ -62,10 +71,33 @@ impl SettingLayers<'_> {
 
 /// Returns how a topic may lose records if its settings change.
 pub(super) fn loss(topic: &str, before: SettingLayers<'_>, after: SettingLayers<'_>) -> Option<TopicLoss> {
-    let is_tiered = |layers: SettingLayers<'_>| layers.get("remote.storage.enable") == Some("true");
+    let is_tiered = |layers: SettingLayers<'_>| layers.get(TIERED_SETTING) == Some("true");
     if is_tiered(before) && !is_tiered(after) {
         return Some(TopicLoss::Unknown(topic.to_owned(), "tiered storage is turned off"));
     }
+    retention_loss(topic, before, after).or_else(|| compaction_loss(topic, before, after))
+}
+
+/// Returns whether new defaults let any topic keep less, including one that the caller cannot see.
+pub(super) fn are_shorter(before: &Texts, after: &Texts) -> bool {
+    // A default may only take effect together with a topic's own policy or limit.
+    [None, Some(("cleanup.policy", "compact,delete")), Some(("retention.ms", "1"))].into_iter().any(|own| {
+        let own = &Texts::from_iter(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        loss("", SettingLayers { own, defaults: before }, SettingLayers { own, defaults: after }).is_some()
+    })
+}
+
+/// Finds a shorter delay of compaction. An unknown policy or delay counts as the worst one.
+fn compaction_loss(topic: &str, before: SettingLayers<'_>, after: SettingLayers<'_>) -> Option<TopicLoss> {
+    let compacts = after.get("cleanup.policy").is_none_or(|policy| policy.contains("compact"));
+    let ms = |layers: SettingLayers<'_>, name| layers.get(name).and_then(|text| text.parse::<i64>().ok());
+    let falls =
+        |name| before.get(name) != after.get(name) && ms(after, name).unwrap_or(0) < ms(before, name).unwrap_or(i64::MAX);
+    let (_, effect) = COMPACTION_DELAYS.into_iter().find(|(name, _)| compacts && falls(*name))?;
+    Some(TopicLoss::Unknown(topic.to_owned(), effect))
+}
+
+fn retention_loss(topic: &str, before: SettingLayers<'_>, after: SettingLayers<'_>) -> Option<TopicLoss> {
     if KEEPING_SETTINGS.iter().all(|name| before.get(name) == after.get(name)) {
         return None;
     }

@@ -3,7 +3,7 @@
 //! Invariant: pruning takes neither the login nor a right from the caller. If the client cannot
 //! know its principal, every right to alter the cluster stays, with which all others can be given.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_security::acl::{Acl, Operation, ResourceType, RoleMembership};
 use ailurus_security::quota::USER;
@@ -116,10 +116,24 @@ pub(super) fn acls(draft: &mut PlanDraft<'_>) {
         }
         return;
     }
+    let roles_with = |is_member: &dyn Fn(&str) -> bool| -> BTreeSet<&str> {
+        let memberships = cluster.roles.iter().chain(content.roles.keys());
+        memberships.filter(|it| is_member(&it.member)).map(|it| &it.role[..]).collect()
+    };
+    let kept_roles = roles_with(&|member| is_kept(draft, member));
+    let own_roles = roles_with(&|member| cluster.caller.as_deref().is_some_and(|it| member.strip_prefix("User:") == Some(it)));
+    let promoted = cluster.mirrors.iter().find(|(_, mirror)| mirror.has_acls);
     for acl in cluster.acls.iter().filter(|acl| !content.acls.contains_key(acl)) {
-        if !is_kept(draft, &acl.principal) {
-            draft.prune(change(ChangeVerb::Delete, acl), serves_caller(cluster, acl).then(|| OWN_RIGHTS.to_owned()));
+        let is_among = |roles: &BTreeSet<&str>| role_of(&acl.principal).is_some_and(|role| roles.contains(role));
+        if is_kept(draft, &acl.principal) || is_among(&kept_roles) {
+            continue;
         }
+        if let Some((mirror, _)) = promoted {
+            return draft.spare_promoted("ACLs", mirror);
+        }
+        let reason = serves_caller(cluster, acl).then_some(OWN_RIGHTS);
+        let reason = reason.or(is_among(&own_roles).then_some("the caller has this role"));
+        draft.prune(change(ChangeVerb::Delete, acl), reason.map(str::to_owned));
     }
 }
 
@@ -145,6 +159,10 @@ pub(super) fn quotas(draft: &mut PlanDraft<'_>) {
         if !change.fields.is_empty() {
             draft.add(PlannedChange { place: Some(place.clone()), ..change });
         }
+    }
+    // An entry without values, such as Strimzi's `quotas: {}`, says nothing about other clients.
+    if content.quotas.values().all(|quota| quota.value.is_empty()) {
+        return;
     }
     for (clients, before) in cluster.quotas.iter().filter(|(clients, _)| !content.quotas.contains_key(*clients)) {
         if !clients.get(USER).and_then(Option::as_ref).is_some_and(|user| matches_any(&content.kept.users, user)) {

@@ -33,10 +33,14 @@ pub(super) fn schemas(draft: &mut PlanDraft<'_>) {
         // The subjects of a kept topic belong to the manager of that topic.
         let topic = subject.strip_suffix("-value").or(subject.strip_suffix("-key"));
         let is_kept = topic.is_some_and(|topic| matches_any(&content.kept.topics, topic));
-        if !is_kept && !matches_any(&content.kept.subjects, subject) {
-            let operation = ChangeOperation::DeleteSubject(subject.clone());
-            draft.prune(PlannedChange::new(ChangeVerb::Delete, Schemas, subject, operation), None);
+        if is_kept || matches_any(&content.kept.subjects, subject) {
+            continue;
         }
+        if let Some(mirror) = cluster.promoted.get(SCHEMAS_TOPIC) {
+            return draft.spare_promoted("subjects", mirror);
+        }
+        let operation = ChangeOperation::DeleteSubject(subject.clone());
+        draft.prune(PlannedChange::new(ChangeVerb::Delete, Schemas, subject, operation), None);
     }
 }
 
@@ -44,14 +48,24 @@ pub(super) fn schemas(draft: &mut PlanDraft<'_>) {
 fn register(draft: &mut PlanDraft<'_>, new_levels: &BTreeSet<Option<&str>>) {
     let (content, cluster, mut growing) = (draft.content, draft.cluster, BTreeSet::new());
     assert_eq!(cluster.standings.len(), content.schemas.len(), "the registry was asked about each schema");
+    let entries = content.schemas.iter().enumerate().map(|(index, schema)| (&schema.value.subject, index));
+    let last: BTreeMap<&String, usize> = entries.clone().collect();
+    let last_registered: BTreeMap<&String, usize> =
+        entries.filter(|(_, index)| cluster.standings[*index] == SchemaStanding::Registered).collect();
     for index in registration_order(content) {
         let Declared { value: SchemaContent { subject, format, origin, references }, place } = &content.schemas[index];
         let follows = references.iter().any(|it| it.version.is_none() && growing.contains(&it.subject));
         let is_outdated =
             growing.contains(subject) || new_levels.contains(&None) || new_levels.contains(&Some(subject));
         let obstacle = match &cluster.standings[index] {
-            _ if follows => None,
+            SchemaStanding::Registered if follows && last[subject] == index => None,
             SchemaStanding::Registered => continue,
+            // A registration would make this old entry the latest version.
+            _ if last_registered.get(subject).is_some_and(|later| *later > index) => {
+                draft.note(format!("{place}: this entry is skipped, because subject {subject} has a later one"));
+                continue;
+            }
+            _ if follows => None,
             SchemaStanding::Invalid(why) => Some(format!("the schema of subject {subject} is invalid: {why}")),
             SchemaStanding::Incompatible(why) if !is_outdated => {
                 Some(format!("the schema is not compatible with subject {subject}: {why}"))
@@ -126,7 +140,9 @@ fn differences(before: Vec<(&str, String)>, after: Vec<(&str, String)>) -> Vec<F
 pub(super) fn mirrors(draft: &mut PlanDraft<'_>) {
     let (content, cluster) = (draft.content, draft.cluster);
     for (name, Declared { value: wanted, place }) in &content.mirrors {
-        let [changeable, fixed] = mirror_fields(wanted);
+        let present = cluster.mirrors.get(name).filter(|_| draft.options.is_at_start);
+        let wanted = present.map_or_else(|| wanted.clone(), |mirror| wanted.completed_by(&mirror.definition));
+        let [changeable, fixed] = mirror_fields(&wanted);
         let Some(mirror) = cluster.mirrors.get(name) else {
             let fields = changeable.into_iter().chain(fixed).map(|(name, value)| FieldChange::added(name, value));
             let operation = ChangeOperation::CreateMirror(name.clone());
@@ -149,8 +165,8 @@ pub(super) fn mirrors(draft: &mut PlanDraft<'_>) {
         let resends = draft.options.resends_secrets && wanted.client_properties.is_some();
         fields.extend(resends.then(|| FieldChange::new("client_properties", Some(HIDDEN), Some(HIDDEN))));
         if !fields.is_empty() {
-            let operation =
-                ChangeOperation::AlterMirror(name.clone(), resends || wanted.from != mirror.definition.from);
+            let with_source = resends || wanted.from != mirror.definition.from;
+            let operation = ChangeOperation::AlterMirror(name.clone(), Box::new(wanted), with_source);
             draft.add(PlannedChange::new(ChangeVerb::Change, Mirrors, name, operation).declared(place, fields));
         }
     }

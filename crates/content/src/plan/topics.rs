@@ -6,16 +6,23 @@ use ailurus_settings::{Texts, registry};
 
 use super::change::{ChangeOperation, ChangeVerb, FieldChange, PlannedChange};
 use super::draft::{HIDDEN, PlanDraft, is_same_value};
-use super::retention::{KEEPING_SETTINGS, SettingLayers, TopicLoss, loss};
+use super::retention::{COMPACTION_DELAYS, KEEPING_SETTINGS, SettingLayers, TIERED_SETTING, TopicLoss, are_shorter, loss};
 use crate::error::FilePlace;
 use crate::model::ContentKind::{Settings, Topics};
 use crate::model::{Declared, SettingContent, TopicContent, matches_any};
 use crate::observed::{FACTOR_SETTING, ObservedTopic};
 
-/// Returns the setting of topics whose default a setting of brokers is, if it decides what they
-/// keep.
+/// Returns the retention setting of topics for which this broker setting is the default.
 fn kept_by(broker_setting: &str) -> Option<&'static str> {
-    KEEPING_SETTINGS.into_iter().find(|name| broker_setting.strip_prefix("log.") == Some(name))
+    let mut delays = COMPACTION_DELAYS.into_iter().map(|(name, _)| name);
+    let delay = delays.find(|name| broker_setting.strip_prefix("log.cleaner.") == Some(name));
+    delay.or(KEEPING_SETTINGS.into_iter().find(|name| broker_setting.strip_prefix("log.") == Some(name)))
+}
+
+/// Returns whether the brokers may have given a new topic this setting, to make it tiered. Such a
+/// setting is never reset.
+fn is_set_by_brokers(name: &str, value: &str) -> bool {
+    name == TIERED_SETTING || (name.starts_with("local.retention.") && value == "-2")
 }
 
 /// Plans the settings of the cluster, and then the topics.
@@ -34,19 +41,26 @@ pub(super) fn plan(draft: &mut PlanDraft<'_>) {
         let before = SettingLayers { own: &topic.settings, defaults: &cluster.topic_defaults };
         !topic.is_internal && loss(name, before, SettingLayers { defaults: &defaults, ..before }).is_some()
     };
-    let shortens = cluster.topics.iter().any(loses);
+    // Only a broker knows that it sees all topics.
+    let is_new = draft.options.is_at_start && cluster.topics.keys().all(|name| cluster.belongs_to_brokers(name));
+    let shortens = (!is_new && are_shorter(&cluster.topic_defaults, &defaults)) || cluster.topics.iter().any(loses);
     let (risky, safe): (Vec<_>, Vec<_>) =
         updates.into_iter().partition(|(name, _)| shortens && kept_by(name).is_some());
     add_settings(draft, safe, false);
     if shortens && draft.options.is_at_start {
         defaults.clone_from(&cluster.topic_defaults);
+    } else if shortens {
+        draft.note("the new defaults also apply to topics that the caller cannot see, which may lose records".to_owned());
     }
+    let mut promoted_mirrors = BTreeSet::new();
     let changed = declared_topics(draft, &defaults);
     for (name, topic) in cluster.topics.iter().filter(|(name, topic)| !changed.contains(name) && !topic.is_internal) {
         let is_unlisted = !content.topics.is_empty() && !content.topics.contains_key(name);
         let is_spared =
             name.starts_with('_') || cluster.manager_of(name).is_some() || matches_any(&content.kept.topics, name);
-        if is_unlisted && !is_spared && draft.prunes(Topics) {
+        if let Some(mirror) = cluster.promoted.get(name).filter(|_| is_unlisted && !is_spared) {
+            promoted_mirrors.insert(mirror);
+        } else if is_unlisted && !is_spared && draft.prunes(Topics) {
             draft.add(PlannedChange::new(ChangeVerb::Delete, Topics, name, ChangeOperation::DeleteTopic(name.clone())));
             draft.plan.losses.push(TopicLoss::Deleted(name.clone()));
             continue;
@@ -54,6 +68,7 @@ pub(super) fn plan(draft: &mut PlanDraft<'_>) {
         let before = SettingLayers { own: &topic.settings, defaults: &cluster.topic_defaults };
         draft.plan.losses.extend(loss(name, before, SettingLayers { defaults: &defaults, ..before }));
     }
+    promoted_mirrors.into_iter().for_each(|mirror| draft.spare_promoted("promoted topics", mirror));
     add_settings(draft, risky, true);
 }
 
@@ -154,7 +169,7 @@ fn topic_settings(
         topic.settings.get(*key).is_none_or(|before| !is_same_value(registry::topic(key), before, after))
     };
     let set = wanted.settings.iter().filter(differs).map(|(key, value)| (key.clone(), Some(value.clone())));
-    let reset = topic.declarable_settings().filter(|(key, _)| !wanted.settings.contains_key(*key));
+    let reset = topic.declarable_settings().filter(|(key, value)| !wanted.settings.contains_key(*key) && !is_set_by_brokers(key, value));
     let reset = reset.filter(|_| !draft.options.is_at_start).map(|(key, _)| (key.clone(), None));
     let mut updates: Vec<(String, Option<String>)> = set.chain(reset).collect();
     let field =

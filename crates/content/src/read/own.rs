@@ -182,6 +182,7 @@ fn mirror(into: &mut ReadContent, mirror: &CheckedMapping<'_>) -> ReadResult<()>
         copies_groups: copies("groups")?,
         copies_acls: copies("acls")?,
         copies_schemas: copies("schemas")?,
+        omitted: fields::MIRROR.iter().map(|row| row.name).filter(|field| mirror.get(field).is_none()).collect(),
     };
     declare(&mut into.content.mirrors, name.to_owned(), &format!("mirror {name}"), value, mirror.place())
 }

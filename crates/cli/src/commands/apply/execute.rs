@@ -7,14 +7,17 @@ use std::mem::discriminant;
 
 use ailurus_client::ClientError;
 use ailurus_client::admin::{ConfigUpdate, NamedResult, Resource, TopicSpec};
-use ailurus_content::{ChangeOperation, ChangeVerb, ContentPlan, PlannedChange, SettingContent};
+use ailurus_content::{ChangeOperation, ChangeVerb, ContentPlan, MirrorContent, PlannedChange, SettingContent};
 use ailurus_registry_client::{RegistryFailure, RegistrySetting};
+use ailurus_settings::registry;
 use ailurus_wire::alter_mirror::{AlterMirrorRequest, MirrorSetting};
 use ailurus_wire::{ErrorCode, Str};
 
 use super::files::LoadedContent;
 use super::observe::{TargetCluster, is_forbidden};
+use crate::args::units::counted;
 use crate::output::error::CommandError;
+use crate::output::report::tell;
 
 /// The maximum number of topics in one request. Each request is a step of the progress.
 const TOPICS_PER_REQUEST: usize = 200;
@@ -29,7 +32,7 @@ const ACLS_PER_REQUEST: usize = 1000;
 #[error("{0}")]
 pub(super) struct ChangeFailure(RegistryFailure);
 
-/// The end of one change.
+/// The outcome of one change.
 #[derive(Clone, Debug)]
 pub(super) enum ChangeStatus {
     /// It was not sent.
@@ -107,9 +110,11 @@ impl PlanExecution<'_> {
     /// may only read gets no answer, which is no fault of the files.
     pub(super) async fn validate(&self) -> Vec<ChangeStatus> {
         use ChangeOperation::{AddPartitions, CreateTopic, Settings, TopicSettings};
-        // New settings of the cluster may allow what the present ones refuse.
-        let has_settings = self.plan.changes.iter().any(|change| matches!(change.operation, Settings(_)));
-        let mut statuses = Vec::new();
+        // New rules or defaults may allow a change that the present ones refuse.
+        let changes_rules = self.plan.changes.iter().any(|change| {
+            matches!(&change.operation, Settings(updates) if updates.iter().any(|(name, _)| affects_rules(name)))
+        });
+        let (mut statuses, mut excused) = (Vec::new(), Vec::new());
         while let Some(step) = self.step_at(statuses.len()) {
             let checked = match step[0].operation {
                 Settings(_) | CreateTopic(_) | AddPartitions(..) | TopicSettings(..) => {
@@ -117,14 +122,19 @@ impl PlanExecution<'_> {
                 }
                 _ => vec![ChangeStatus::Planned; step.len()],
             };
-            statuses.extend(checked.into_iter().map(|status| match status.failure() {
+            statuses.extend(checked.into_iter().zip(step).map(|(status, change)| match status.failure() {
                 Some(ChangeFailure(RegistryFailure::Client(error))) if is_forbidden(error) => ChangeStatus::Planned,
-                Some(failure) if has_settings && failure.code() == Some(ErrorCode::PolicyViolation) => {
+                Some(failure) if changes_rules && !matches!(change.operation, Settings(_)) && failure.code() == Some(ErrorCode::PolicyViolation) => {
+                    excused.push(failure.error(change));
                     ChangeStatus::Planned
                 }
                 Some(_) => status,
                 None => ChangeStatus::Planned,
             }));
+        }
+        if let Some(first) = excused.first() {
+            let (count, first) = (counted(excused.len() as i64, "change"), first.sentence());
+            tell(&format!("note: the present rules refuse {count}, and a dry run cannot check the new settings: {first}"));
         }
         statuses
     }
@@ -241,18 +251,18 @@ impl PlanExecution<'_> {
                 registry.add(&schema.subject, &source, false).await?;
             }
             ChangeOperation::CreateMirror(name) => {
-                _ = client.alter_mirror(&self.mirror_request("create", name, true)).await?
+                let mirror = &files.content.mirrors[name].value;
+                client.alter_mirror(&self.mirror_request("create", name, mirror, true)).await?;
             }
-            ChangeOperation::AlterMirror(name, with_source) => {
-                client.alter_mirror(&self.mirror_request("alter", name, *with_source)).await?;
+            ChangeOperation::AlterMirror(name, mirror, with_source) => {
+                client.alter_mirror(&self.mirror_request("alter", name, mirror, *with_source)).await?;
             }
             other => unreachable!("{other:?} is sent in a batch"),
         }
         Ok(())
     }
 
-    fn mirror_request(&self, action: &str, name: &str, with_source: bool) -> AlterMirrorRequest {
-        let mirror = &self.files.content.mirrors[name].value;
+    fn mirror_request(&self, action: &str, name: &str, mirror: &MirrorContent, with_source: bool) -> AlterMirrorRequest {
         let texts = |all: &[String]| Some(all.iter().map(Str::from).collect::<Vec<_>>());
         let setting = |(name, value): (&String, &String)| MirrorSetting { name: name.into(), value: value.into() };
         AlterMirrorRequest {
@@ -270,6 +280,13 @@ impl PlanExecution<'_> {
             ..Default::default()
         }
     }
+}
+
+/// Returns whether a setting of brokers is a rule for topics, or a default that rules may judge.
+fn affects_rules(name: &str) -> bool {
+    name.starts_with("topic.rules.")
+        || matches!(name, "num.partitions" | "default.replication.factor" | "remote.storage.new.topics.enable")
+        || registry::topic_settings().flat_map(|row| row.broker).any(|(default, _)| *default == name)
 }
 
 /// The arguments of a request with several changes. Only the list of their operation is filled.

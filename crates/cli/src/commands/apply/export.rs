@@ -12,7 +12,7 @@ use super::kinds::KindFlags;
 use super::observe::TargetCluster;
 use crate::args::registry::RegistryFlags;
 use crate::output::error::CommandError;
-use crate::output::report::print;
+use crate::output::report::{print, tell};
 use crate::session::Session;
 
 /// The file has no password and no other secret. Applying it to the same cluster changes nothing.
@@ -58,6 +58,7 @@ impl ExportArgs {
             return Err(CommandError::refused(format!("the {} cannot be exported: {why}", kind.name())));
         }
         let export = ContentExport::new(&cluster, &kinds);
+        export.warnings().iter().for_each(|warning| tell(&format!("warning: {warning}")));
         Ok(match session.output.is_json() {
             true => escaped_json(&format!("{:#}\n", export.to_json())).into_owned(),
             false => export.to_yaml(),

@@ -22,7 +22,7 @@ use crate::args::connection::variable;
 use crate::output::error::CommandError;
 
 /// The maximum number of errors that are shown.
-const ERRORS_MAX: usize = 20;
+pub(super) const ERRORS_MAX: usize = 20;
 
 /// The input of `apply`, as the user has named it.
 #[derive(Default)]

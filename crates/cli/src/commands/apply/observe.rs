@@ -1,6 +1,6 @@
 //! Reads the state of a cluster that a plan or an export needs. Only reads are sent.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ailurus_client::admin::{DescribedConfig, DescribedSource, Resource};
 use ailurus_client::{Client, ClientError, Metadata};
@@ -53,7 +53,7 @@ impl TargetCluster {
         kinds.extend(has(ContentKind::Settings).then_some(ContentKind::Topics));
         let is_wanted = |topic: &str| has(ContentKind::Settings) || files.content.topics.contains_key(topic);
         let mut cluster = self.read(&kinds, &is_wanted, prunes).await?;
-        if !cluster.topics.is_empty() {
+        if !cluster.topics.is_empty() || has(ContentKind::Settings) {
             // Without the defaults, a plan assumes the worst.
             cluster.topic_defaults = self.topic_defaults().await.unwrap_or_default();
         }
@@ -80,10 +80,12 @@ impl TargetCluster {
             return Ok(cluster);
         }
         self.read_levels(cluster.subjects.iter().cloned().map(Some).chain([None]).collect(), &mut cluster).await?;
+        let mut versions: BTreeMap<String, Vec<i32>> = BTreeMap::new();
         for subject in &cluster.subjects {
             activity::set(format!("reading subject {subject}"));
             for (version, _) in self.registry.versions(subject).await?.into_iter().filter(|(_, is_deleted)| !is_deleted)
             {
+                versions.entry(subject.clone()).or_default().push(version);
                 let SchemaSource { format, text, references, .. } =
                     self.registry.stored(subject, Some(version)).await?.source;
                 let reference = |SchemaReference { name, subject, version }| ReferenceContent {
@@ -99,6 +101,7 @@ impl TargetCluster {
                 });
             }
         }
+        unpin_references(&mut cluster, &versions);
         Ok(cluster)
     }
 
@@ -179,6 +182,10 @@ impl TargetCluster {
             ContentKind::Mirrors => {
                 let mirrors = client.describe_mirrors(None, false).await?;
                 cluster.mirrors = mirrors.iter().map(|it| (it.name.to_string(), observed_mirror(it))).collect();
+                for mirror in &mirrors {
+                    let promoted = mirror.topics.iter().filter(|topic| topic.is_promoted);
+                    cluster.promoted.extend(promoted.map(|topic| (topic.name.to_string(), mirror.name.to_string())));
+                }
             }
         }
         Ok(())
@@ -224,6 +231,8 @@ impl TargetCluster {
             ("retention.ms", time.into_iter().find_map(in_ms)),
             ("retention.bytes", value("log.retention.bytes")),
             ("cleanup.policy", value("log.cleanup.policy")),
+            ("min.compaction.lag.ms", value("log.cleaner.min.compaction.lag.ms")),
+            ("delete.retention.ms", value("log.cleaner.delete.retention.ms")),
         ];
         Ok(all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
     }
@@ -312,6 +321,23 @@ impl TargetCluster {
     }
 }
 
+/// Finds the references to versions that get another number in an empty cluster. One to the latest
+/// version loses its number, and the others are recorded. `versions` lacks the deleted ones.
+fn unpin_references(cluster: &mut ObservedCluster, versions: &BTreeMap<String, Vec<i32>>) {
+    for SchemaContent { subject, references, .. } in &mut cluster.schemas {
+        for reference in references {
+            let target = qualified(context_of(subject), &reference.subject);
+            let live = versions.get(&target).map_or(&[][..], Vec::as_slice);
+            let keeps_number = |version: &i32| live.binary_search(version).is_ok_and(|at| at as i32 + 1 == *version);
+            match reference.version.filter(|version| !keeps_number(version)) {
+                Some(version) if live.last() == Some(&version) => reference.version = None,
+                Some(version) => _ = cluster.renumbered.insert((target, version)),
+                None => {}
+            }
+        }
+    }
+}
+
 pub(super) fn is_forbidden(error: &ClientError) -> bool {
     matches!(error.code(), Some(ErrorCode::ClusterAuthorizationFailed | ErrorCode::TopicAuthorizationFailed))
 }
@@ -342,6 +368,7 @@ fn observed_mirror(mirror: &DescribedMirror) -> ObservedMirror {
             copies_groups: !mirror.skips_groups,
             copies_acls: !mirror.skips_acls,
             copies_schemas: !mirror.skips_schemas,
+            omitted: Vec::new(),
         },
         copies: mirror.topics.iter().filter(|topic| !topic.is_promoted).map(|topic| topic.name.to_string()).collect(),
         is_promoted: &*mirror.state == "promoted",

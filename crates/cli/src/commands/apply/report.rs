@@ -4,6 +4,7 @@ use ailurus_content::{ChangeVerb, ContentPlan, FieldChange, PlannedChange};
 use serde_json::{Map, Value, json};
 
 use super::execute::ChangeStatus;
+use super::files::ERRORS_MAX;
 use super::losses::MeasuredLoss;
 use crate::args::units::counted;
 use crate::output::error::CommandError;
@@ -48,9 +49,16 @@ pub(super) fn question(plan: &ContentPlan) -> Option<String> {
 pub(super) fn errors(plan: &ContentPlan, statuses: &[ChangeStatus]) -> Vec<CommandError> {
     let mut failures: Vec<_> =
         plan.changes.iter().zip(statuses).filter_map(|(change, it)| Some((change, it.failure()?))).collect();
-    failures.dedup_by(|(_, one), (_, other)| one.to_string() == other.to_string());
+    failures.dedup_by(|(_, one), (_, other)| {
+        (one.is_outage() && other.is_outage()) || one.to_string() == other.to_string()
+    });
     let failures = failures.into_iter().map(|(change, failure)| failure.error(change));
-    plan.obstacles.iter().map(CommandError::refused).chain(failures).collect()
+    let mut errors: Vec<CommandError> = plan.obstacles.iter().map(CommandError::refused).chain(failures).collect();
+    if errors.len() > ERRORS_MAX {
+        let rest = errors.drain(ERRORS_MAX..).count() as i64;
+        errors.push(CommandError::refused(counted(rest, "more error")).hint("--format json has all of them"));
+    }
+    errors
 }
 
 pub(super) fn change_value(change: &PlannedChange, status: &ChangeStatus) -> Value {

@@ -214,7 +214,8 @@ impl Start {
         let mut options = BrokerOptions {
             release: Release { name: crate::version::RELEASE.to_owned(), ..Release::default() },
             companion: Some(|cluster| Box::pin(secrets::protect_when_needed(cluster))),
-            ..BrokerOptions::new(settings.clone(), self.flags.mode(), available).map_err(|it| it.concealed(&settings))?
+            ..BrokerOptions::new(settings.clone(), self.flags.mode(), available)
+                .map_err(|it| it.concealed(&settings))?
         };
         if self.ephemeral {
             ailurus_broker::ephemeral::shorten_waits(&mut options);

@@ -44,9 +44,11 @@ class Release:
     def get(self, *words: str) -> Json:
         return json.loads(self.kubectl("get", *words, "--output=json"))
 
-    def helm(self, verb: str, *words: object, values: Json = None) -> None:
-        files = ["--values=-"] if values else []
-        run("helm", verb, "ailurus", *words, *files, "--namespace=kafka", "--timeout=9m", text=json.dumps(values))
+    def helm(self, verb: str, *words: object, values: Json = None, refusal: str = "") -> None:
+        """Runs Helm, which must succeed, or fail with the text `refusal`."""
+        command = ["helm", verb, "ailurus", *words, *(["--values=-"] if values else []), "--namespace=kafka"]
+        ended = attempt(*command, "--timeout=9m", text=json.dumps(values))
+        assert (ended.returncode != 0) == bool(refusal) and refusal in ended.stderr, ended
 
     def install(self, **values: Json) -> None:
         self.helm("install", CHART, "--wait", values={"image": {"repository": nodes.REPOSITORY, "tag": nodes.TAGS[0]}} | values)
@@ -92,17 +94,20 @@ class Release:
         until(f"{count} brokers have replicas in sync", is_in_sync)
         self.query("cluster", "health")
 
-    def require_orderly_stops(self) -> None:
-        failed = self.get("events", "--field-selector=reason=FailedPreStopHook")["items"]
-        assert not failed, [(event["involvedObject"]["name"], event["message"]) for event in failed]
+    def failed_hooks(self) -> list[str]:
+        """Returns the names of the pods whose `preStop` hook has failed."""
+        events = self.get("events", "--field-selector=reason=FailedPreStopHook")["items"]
+        return [event["involvedObject"]["name"] for event in events]
 
 
 def roll(it: Release, **values: Json) -> None:
     before = it.containers()
     it.upgrade(**values)
     assert not set(before) & set(it.containers()), "Helm must wait until all pods are replaced"
+    # The other brokers may still get the former address of the last pod from the DNS.
+    it.helm("test")
     it.settle()
-    it.require_orderly_stops()
+    checks.require_equal("the pods with a failed hook", it.failed_hooks(), [])
 
 
 def scale_up(it: Release) -> None:
@@ -150,6 +155,18 @@ def signal_broker(it: Release, signal: str) -> None:
     assert it.pods()["ailurus-2"]["metadata"]["uid"] == pod["metadata"]["uid"]
 
 
+def cut_node(it: Release, load: Load) -> None:
+    """Takes the last node off the network until Kubernetes has noticed. The client's route uses the first."""
+    node = list(nodes.RUNNING)[-1]
+    assert [pod["spec"]["nodeName"] for pod in it.pods().values()].count(node) == 1
+    run("ip", "link", "set", node, "down")
+    it.kubectl("wait", f"node/{node}", "--for=condition=Ready=Unknown", "--timeout=5m")
+    load.flows()
+    run("ip", "link", "set", node, "up")
+    it.kubectl("wait", f"node/{node}", "--for=condition=Ready", "--timeout=5m")
+    it.settle()
+
+
 def enlarge(it: Release) -> None:
     before = it.containers()
     follow("Enlarge the volumes")
@@ -184,8 +201,7 @@ def plain() -> None:
     load.during("larger claims", lambda: enlarge(it))
     load.during("a reinstall", lambda: reinstall(it))
     load.finish("plain")
-    it.helm("uninstall")
-    it.kubectl("delete", "namespace", "kafka", "--timeout=9m")
+    delete_namespace(it)
 
 
 def store_certificate(it: Release, folder: pathlib.Path) -> None:
@@ -274,11 +290,74 @@ def secured() -> None:
     load.during("the registry, the proxy and the console", lambda: use_http(it, str(keys / "ca.crt")))
     load.during("a renewed certificate", lambda: renew(it, keys))
     load.during("another setting", lambda: roll(it, config={"num.partitions": 6}))
+    load.during("a node without network", lambda: cut_node(it, load))
     load.finish("secured")
-    checks.run_step("a deleted namespace", lambda: delete_namespace(it))
+    delete_namespace(it)
 
 
-SCENARIOS = {"plain": plain, "secured": secured}
+def refuse_scale_down(it: Release) -> None:
+    before = it.containers()
+    it.helm("upgrade", CHART, "--reuse-values", "--set=replicas=2", refusal="pre-upgrade")
+    reason = it.kubectl("logs", "job/ailurus-decommission")
+    print(reason)
+    assert TOPIC in reason, reason
+    it.settle()
+    assert it.containers() == before
+
+
+def undo_wrong_setting(it: Release) -> None:
+    def has_refused() -> bool:
+        statuses = it.pods().get("ailurus-2", {}).get("status", {}).get("containerStatuses", [])
+        return any("num.partitions" in status["lastState"].get("terminated", {}).get("message", "") for status in statuses)
+
+    before = it.containers()
+    it.helm("upgrade", CHART, "--reuse-values", "--set=config.num.partitions=many")
+    until("the status of the new pod names the wrong setting", has_refused)
+    it.helm("rollback", 1, "--wait")
+    it.settle()
+    assert it.containers()[:2] == before[:2], "the rollout must stop at the first pod"
+
+
+def exceed_wait(it: Release) -> None:
+    """Keeps one broker down, so that the hook of another broker waits in vain."""
+    it.kubectl("cordon", *nodes.RUNNING)
+    it.kubectl("delete", "pod", "ailurus-1")
+    it.kubectl("delete", "pod", "ailurus-2")
+    until("the pod has the event of a failed hook", lambda: "ailurus-2" in it.failed_hooks())
+    it.kubectl("uncordon", *nodes.RUNNING)
+    it.settle()
+
+
+def delete_all_pods(it: Release) -> None:
+    it.kubectl("delete", "pods", *it.pods())
+    it.settle()
+
+
+def scale_to_zero(it: Release) -> None:
+    it.kubectl("scale", "statefulset", "ailurus", "--replicas=0")
+    it.kubectl("delete", "service", "ailurus-brokers")
+    until("the pods have ended", lambda: not it.pods())
+    it.helm("upgrade", CHART, "--reuse-values", "--wait", "--force-conflicts")
+    it.settle()
+
+
+def mistakes() -> None:
+    """The manual's remedies for wrong values and wrong commands."""
+    it = Release()
+    it.kubectl("create", "namespace", "kafka")
+    it.install(rollout={"waitSeconds": 45})
+    it.query("topic", "create", TOPIC, f"--partitions={PARTITIONS}")
+    load = Load({"bootstrap.servers": f"{it.host}:9092"})
+    load.during("too few brokers", lambda: refuse_scale_down(it))
+    load.during("a wrong setting", lambda: undo_wrong_setting(it))
+    load.during("a wait that expires", lambda: exceed_wait(it))
+    load.during("all pods at once", lambda: delete_all_pods(it))
+    load.during("no replicas", lambda: scale_to_zero(it))
+    load.finish("mistakes")
+    delete_namespace(it)
+
+
+SCENARIOS = {"plain": plain, "secured": secured, "mistakes": mistakes}
 
 
 def describe() -> None:

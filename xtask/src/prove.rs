@@ -123,6 +123,20 @@ const STEPS: &[Step] = &[
         summary: last_suite,
     },
     Step {
+        name: "kubelet",
+        about: "the chart's manual is followed under a client, on three nodes with real kubelets",
+        command: "compat/run helm-kubelet",
+        minutes_max: 90,
+        summary: last_suite,
+    },
+    Step {
+        name: "compose",
+        about: "the Compose files run under Docker's engine, with restarts, kills and removed volumes",
+        command: "compat/run compose",
+        minutes_max: 60,
+        summary: last_suite,
+    },
+    Step {
         name: "aarch64",
         about: "the program and the images are built for aarch64, and a broker restarts under qemu-user",
         command: "compat/run aarch64",

@@ -133,6 +133,17 @@ pub enum Brokers {
     All,
 }
 
+/// Refuses a rule for topics that is meant for one broker, unless it changes nothing. Tools write
+/// back all settings that they have read. Such a rule is not stored, because it would hide later
+/// rules of the cluster.
+fn check_keeps_rule(change: &Alteration, in_force: Option<String>) -> Result<(), AlterError> {
+    let is_same = change.operation == AlterOperation::Set && change.value == Some(in_force.unwrap_or_default());
+    match is_same || change.operation == AlterOperation::Delete {
+        true => Ok(()),
+        false => Err(AlterError::InvalidRequest(format!("{} can be set only for all brokers", change.name))),
+    }
+}
+
 /// Returns the dynamic settings of `brokers` after applying `changes` to `current`. `broker` holds
 /// the settings of this broker before the changes. As in Kafka, an invalid value is an invalid
 /// request.
@@ -156,12 +167,6 @@ pub fn alter_broker(
                 change.name
             )));
         }
-        if brokers == Brokers::This
-            && row.name.starts_with(topic_rules::PREFIX)
-            && change.operation != AlterOperation::Delete
-        {
-            return Err(AlterError::InvalidRequest(format!("{} can be set only for all brokers", row.name)));
-        }
         // The result would reveal the value, and the controller would store it.
         let is_relative = matches!(change.operation, AlterOperation::Append | AlterOperation::Subtract);
         if is_relative && !altered.contains_key(&change.name) && behind.is_provided(row.name) {
@@ -172,6 +177,10 @@ pub fn alter_broker(
             Some(value) => Some(value.clone()),
             None => behind.candidates(&chain(row)).into_iter().next().map(|candidate| candidate.value),
         };
+        if brokers == Brokers::This && row.name.starts_with(topic_rules::PREFIX) {
+            check_keeps_rule(change, in_force())?;
+            continue;
+        }
         checked.push((&change.name, apply(row, change, in_force)?.map(|value| row.check(&value))));
     }
     let refused = |reason: &dyn ToString| AlterError::InvalidRequest(reason.to_string());

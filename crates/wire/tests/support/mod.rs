@@ -102,7 +102,7 @@ impl Maker<'_> {
         let number = |text: &Option<String>| text.as_deref().unwrap_or("0").parse::<i128>().expect("a number");
         let default = &field.default;
         match &field.ty {
-            Type::Str | Type::Array(_) => vec![u8::from(default.is_none())],
+            Type::Str | Type::Bytes | Type::Array(_) => vec![u8::from(default.is_none())],
             Type::Bool => vec![0],
             Type::I8 => (number(default) as i8).to_be_bytes().into(),
             Type::I16 | Type::Error => (number(default) as i16).to_be_bytes().into(),

@@ -30,6 +30,8 @@ fn cluster_with(content: &ClusterContent) -> ObservedCluster {
     let mut cluster = ObservedCluster { is_ailurus: true, caller: Some("me".into()), ..Default::default() };
     let defaults = [("cleanup.policy", "delete"), ("retention.ms", "604800000"), ("retention.bytes", "-1")];
     cluster.topic_defaults = defaults.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+    let delays = [("min.compaction.lag.ms", "0"), ("delete.retention.ms", "86400000")];
+    cluster.topic_defaults.extend(delays.map(|(name, value)| (name.to_owned(), value.to_owned())));
     for (name, setting) in &content.settings {
         let value = if let SettingContent::Plain(text) = &setting.value { Some(text.clone()) } else { None };
         cluster.topic_defaults.extend(name.strip_prefix("log.").map(str::to_owned).zip(value.clone()));
@@ -70,6 +72,10 @@ fn plan_lines(wanted: &ClusterContent, present: &ClusterContent, options: &str) 
     cluster.unsupported.extend(has("kafka").then(|| (ContentKind::Roles, "only Ailurus has them".to_owned())));
     for (name, user) in cluster.users.iter_mut().filter(|_| !has("kafka")) {
         user.has_password = wanted.users.get(name).map(|it| it.value.password == present.users[name].value.password);
+    }
+    for (name, mirror) in cluster.mirrors.iter_mut().filter(|_| has("promoted")) {
+        mirror.is_promoted = true;
+        cluster.promoted.extend(std::mem::take(&mut mirror.copies).into_iter().map(|topic| (topic, name.clone())));
     }
     let standing = |schema| match cluster.schemas.contains(schema) {
         true => SchemaStanding::Registered,
@@ -172,6 +178,15 @@ fn aliases_and_nesting_have_limits() {
         let error = read(&[("f", text.as_bytes())]).err().unwrap()[0].to_string();
         assert!(error.contains(part), "{error}");
     }
+}
+
+#[test]
+fn repeated_values_count_against_the_limit_of_acls() {
+    let list = |value: &str| vec![value; 2000].join(", ");
+    let (principals, topics, hosts) = (list("User:a"), list("a"), list("10.0.0.1"));
+    let text = format!("acls: {{allow: [{principals}], operations: read, topics: [{topics}], hosts: [{hosts}]}}");
+    let errors = read(&[("f", text.as_bytes())]).err().unwrap();
+    assert_eq!(errors[0].to_string(), "f:1: the files stand for more than 1000000 ACLs");
 }
 
 #[test]

@@ -91,8 +91,9 @@ pub(super) fn are_shorter(before: &Texts, after: &Texts) -> bool {
 fn compaction_loss(topic: &str, before: SettingLayers<'_>, after: SettingLayers<'_>) -> Option<TopicLoss> {
     let compacts = after.get("cleanup.policy").is_none_or(|policy| policy.contains("compact"));
     let ms = |layers: SettingLayers<'_>, name| layers.get(name).and_then(|text| text.parse::<i64>().ok());
-    let falls =
-        |name| before.get(name) != after.get(name) && ms(after, name).unwrap_or(0) < ms(before, name).unwrap_or(i64::MAX);
+    let falls = |name| {
+        before.get(name) != after.get(name) && ms(after, name).unwrap_or(0) < ms(before, name).unwrap_or(i64::MAX)
+    };
     let (_, effect) = COMPACTION_DELAYS.into_iter().find(|(name, _)| compacts && falls(*name))?;
     Some(TopicLoss::Unknown(topic.to_owned(), effect))
 }

@@ -121,7 +121,8 @@ pub(super) fn acls(draft: &mut PlanDraft<'_>) {
         memberships.filter(|it| is_member(&it.member)).map(|it| &it.role[..]).collect()
     };
     let kept_roles = roles_with(&|member| is_kept(draft, member));
-    let own_roles = roles_with(&|member| cluster.caller.as_deref().is_some_and(|it| member.strip_prefix("User:") == Some(it)));
+    let own_roles =
+        roles_with(&|member| cluster.caller.as_deref().is_some_and(|it| member.strip_prefix("User:") == Some(it)));
     let promoted = cluster.mirrors.iter().find(|(_, mirror)| mirror.has_acls);
     for acl in cluster.acls.iter().filter(|acl| !content.acls.contains_key(acl)) {
         let is_among = |roles: &BTreeSet<&str>| role_of(&acl.principal).is_some_and(|role| roles.contains(role));

@@ -6,7 +6,9 @@ use ailurus_settings::{Texts, registry};
 
 use super::change::{ChangeOperation, ChangeVerb, FieldChange, PlannedChange};
 use super::draft::{HIDDEN, PlanDraft, is_same_value};
-use super::retention::{COMPACTION_DELAYS, KEEPING_SETTINGS, SettingLayers, TIERED_SETTING, TopicLoss, are_shorter, loss};
+use super::retention::{
+    COMPACTION_DELAYS, KEEPING_SETTINGS, SettingLayers, TIERED_SETTING, TopicLoss, are_shorter, loss,
+};
 use crate::error::FilePlace;
 use crate::model::ContentKind::{Settings, Topics};
 use crate::model::{Declared, SettingContent, TopicContent, matches_any};
@@ -50,7 +52,9 @@ pub(super) fn plan(draft: &mut PlanDraft<'_>) {
     if shortens && draft.options.is_at_start {
         defaults.clone_from(&cluster.topic_defaults);
     } else if shortens {
-        draft.note("the new defaults also apply to topics that the caller cannot see, which may lose records".to_owned());
+        draft.note(
+            "the new defaults also apply to topics that the caller cannot see, which may lose records".to_owned(),
+        );
     }
     let mut promoted_mirrors = BTreeSet::new();
     let changed = declared_topics(draft, &defaults);
@@ -169,7 +173,9 @@ fn topic_settings(
         topic.settings.get(*key).is_none_or(|before| !is_same_value(registry::topic(key), before, after))
     };
     let set = wanted.settings.iter().filter(differs).map(|(key, value)| (key.clone(), Some(value.clone())));
-    let reset = topic.declarable_settings().filter(|(key, value)| !wanted.settings.contains_key(*key) && !is_set_by_brokers(key, value));
+    let reset = topic
+        .declarable_settings()
+        .filter(|(key, value)| !wanted.settings.contains_key(*key) && !is_set_by_brokers(key, value));
     let reset = reset.filter(|_| !draft.options.is_at_start).map(|(key, _)| (key.clone(), None));
     let mut updates: Vec<(String, Option<String>)> = set.chain(reset).collect();
     let field =

@@ -11,9 +11,9 @@ use ailurus_settings::{ConfigType, Scope, Setting, Texts, Unit, Valid, registry}
 use super::fields::OPERATIONS;
 use super::object::{CheckedMapping, ReadResult, excerpt, nearest, secret_of, text_of};
 use crate::error::{ContentError, FilePlace};
-use crate::model::{ClusterContent, Declared, SettingContent, TopicContent, show_clients};
+use crate::model::{ClusterContent, ContentKind, Declared, SettingContent, TopicContent, show_clients};
 use crate::observed::FACTOR_SETTING;
-use crate::yaml::scalar::{boolean, plain_digits};
+use crate::yaml::scalar::{boolean, is_too_large, plain_digits};
 use crate::yaml::tree::{YamlEntry, YamlNode, YamlValue, key_excerpt};
 
 /// The longest name that the protocol carries. Brokers apply their own limits.
@@ -36,7 +36,7 @@ impl ManifestSecrets {
 /// The result of reading files.
 #[derive(Default)]
 pub struct ReadContent {
-    /// What the files declare.
+    /// The declared content.
     pub content: ClusterContent,
     /// The settings that Ailurus refuses. Another broker may know them.
     pub doubts: Vec<ContentError>,
@@ -46,6 +46,12 @@ pub struct ReadContent {
     pub empty_files: Vec<String>,
     /// The Secrets among the files.
     pub secrets: ManifestSecrets,
+    /// The settings whose values are numbers without a unit, with these values.
+    pub plain_numbers: Vec<Declared<(&'static Setting, String)>>,
+    /// The kinds that are not applied. Their settings cause no doubts.
+    pub(super) left_out: Vec<ContentKind>,
+    /// The number of ACLs that the entries so far stand for, including repeated ones.
+    acl_count: usize,
 }
 
 /// Adds an object that must not be declared twice.
@@ -97,17 +103,41 @@ impl ReadContent {
         let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
         if name.len() > TOPIC_NAME_BYTES_MAX || !name.chars().all(is_legal) || name == "." || name == ".." {
             let rule = format!("1 to {TOPIC_NAME_BYTES_MAX} letters, digits, `.`, `_` and `-`");
-            return Err(place.error(format!("`{}` is no name for a topic, which has {rule}", excerpt(name))));
+            return Err(place.error(format!("`{}` is not a valid topic name, which has {rule}", excerpt(name))));
         }
         let (partitions, replicas) = (topic.count("partitions")?, topic.count("replicas")?);
         if let Some(factor) = topic.get(settings).and_then(|all| all.get(FACTOR_SETTING)) {
             return Err(factor.place.error(format!("write the field `replicas` in place of `{FACTOR_SETTING}`")));
         }
-        let value = TopicContent { partitions, replicas, settings: self.topic_settings(topic.get(settings))? };
+        let value = TopicContent {
+            partitions,
+            replicas,
+            settings: self.topic_settings(ContentKind::Topics, topic.get(settings))?,
+        };
         declare(&mut self.content.topics, name.to_owned(), &format!("topic {name}"), value, place)
     }
 
-    pub(super) fn topic_settings(&mut self, node: Option<&YamlNode>) -> ReadResult<Texts> {
+    /// Reads the settings of an object of this kind with `read`. If the kind is left out, only
+    /// errors count.
+    fn settings_of<T>(&mut self, kind: ContentKind, read: impl FnOnce(&mut Self) -> T) -> T {
+        let (doubts, numbers) = (self.doubts.len(), self.plain_numbers.len());
+        let result = read(self);
+        if self.left_out.contains(&kind) {
+            self.doubts.truncate(doubts);
+            self.plain_numbers.truncate(numbers);
+        }
+        result
+    }
+
+    pub(super) fn topic_settings(&mut self, kind: ContentKind, node: Option<&YamlNode>) -> ReadResult<Texts> {
+        self.settings_of(kind, |this| this.read_topic_settings(node))
+    }
+
+    pub(super) fn add_cluster_settings(&mut self, node: Option<&YamlNode>) -> ReadResult<()> {
+        self.settings_of(ContentKind::Settings, |this| this.read_cluster_settings(node))
+    }
+
+    fn read_topic_settings(&mut self, node: Option<&YamlNode>) -> ReadResult<Texts> {
         let mut settings = Texts::new();
         for entry in setting_entries(node)? {
             let row = registry::topic(&entry.key);
@@ -119,7 +149,7 @@ impl ReadContent {
         Ok(settings)
     }
 
-    pub(super) fn add_cluster_settings(&mut self, node: Option<&YamlNode>) -> ReadResult<()> {
+    fn read_cluster_settings(&mut self, node: Option<&YamlNode>) -> ReadResult<()> {
         for entry @ YamlEntry { key, place, node } in setting_entries(node)? {
             let (row, name) = (broker_row(key), key_excerpt(key));
             if row.is_none() {
@@ -145,7 +175,11 @@ impl ReadContent {
     }
 
     /// Returns the value of a setting in the form that brokers take.
-    fn setting_text(&mut self, YamlEntry { key, node, .. }: &YamlEntry, row: Option<&Setting>) -> ReadResult<String> {
+    fn setting_text(
+        &mut self,
+        YamlEntry { key, node, .. }: &YamlEntry,
+        row: Option<&'static Setting>,
+    ) -> ReadResult<String> {
         let name = key_excerpt(key);
         let text = match &node.value {
             YamlValue::Scalar(text) => text.to_string(),
@@ -158,7 +192,16 @@ impl ReadContent {
         let text = match row.kind {
             ConfigType::Boolean => boolean(&text).map_or(text, |is| is.to_string()),
             ConfigType::Int | ConfigType::Short | ConfigType::Long => {
-                plain_digits(&text).map_err(|why| node.place.error(format!("`{name}` {why}")))?
+                let digits = plain_digits(&text).map_err(|why| node.place.error(format!("`{name}` {why}")))?;
+                if is_too_large(&digits) {
+                    return Err(node
+                        .place
+                        .error(format!("`{name}` is too large; write plain digits up to {}", i64::MAX)));
+                }
+                if digits.parse::<i64>().is_ok() {
+                    self.plain_numbers.push(Declared { value: (row, digits.clone()), place: node.place.clone() });
+                }
+                digits
             }
             _ => text,
         };
@@ -174,12 +217,19 @@ impl ReadContent {
         }))
     }
 
-    /// Adds an ACL. Several entries may stand for the same one.
-    pub(super) fn add_acl(&mut self, acl: Acl, place: &FilePlace) -> ReadResult<()> {
-        acl.validate(NAME_LIMIT).map_err(|why| place.error(why))?;
-        if self.content.acls.len() == ACLS_MAX {
+    /// Counts the combinations of lists with these lengths against the limit of ACLs.
+    pub(super) fn count_acls(&mut self, lengths: &[usize], place: &FilePlace) -> ReadResult<()> {
+        let combinations = lengths.iter().copied().fold(1, usize::saturating_mul);
+        if combinations > ACLS_MAX - self.acl_count {
             return Err(place.error(format!("the files stand for more than {ACLS_MAX} ACLs")));
         }
+        self.acl_count += combinations;
+        Ok(())
+    }
+
+    /// Adds an ACL that was counted. Several entries may stand for the same one.
+    pub(super) fn add_acl(&mut self, acl: Acl, place: &FilePlace) -> ReadResult<()> {
+        acl.validate(NAME_LIMIT).map_err(|why| place.error(why))?;
         self.content.acls.entry(acl).or_insert_with(|| place.clone());
         Ok(())
     }

@@ -12,7 +12,8 @@ mod strimzi;
 pub use self::collected::{ManifestSecrets, ReadContent};
 use self::strimzi::StrimziCluster;
 use crate::error::ContentError;
-use crate::yaml::tree;
+use crate::model::ContentKind;
+use crate::yaml::tree::{self, YamlNode};
 
 /// The reader of a set of files.
 #[derive(Default)]
@@ -28,6 +29,21 @@ impl ContentReader {
         let mut reader = ContentReader::default();
         reader.cluster.chosen = name;
         reader
+    }
+
+    /// Leaves a kind out of the result. Call it before the first file is added.
+    pub fn leave_out(&mut self, kind: ContentKind) {
+        self.read.left_out.push(kind);
+    }
+
+    /// Returns whether a JSON file seems to declare objects, unlike a schema or other data.
+    pub fn recognizes(json: &[u8]) -> bool {
+        let words = || fields::DOCUMENT.iter().map(|row| row.name).chain(["apiVersion"]);
+        let declares = |document: &YamlNode| words().any(|word| document.get(word).is_some());
+        match tree::parse("", json) {
+            Ok(documents) => documents.iter().any(declares),
+            Err(_) => words().any(|word| String::from_utf8_lossy(json).contains(&format!("\"{word}\""))),
+        }
     }
 
     /// Reads the documents of one file.
@@ -54,6 +70,10 @@ impl ContentReader {
     /// The first error of each entry, and the doubts.
     pub fn finish(mut self) -> Result<ReadContent, Vec<ContentError>> {
         if self.errors.is_empty() {
+            self.errors.extend(self.cluster.wrong_choice());
+        }
+        if self.errors.is_empty() {
+            self.read.left_out.iter().for_each(|kind| self.read.content.leave_out(*kind));
             return Ok(self.read);
         }
         self.errors.append(&mut self.read.doubts);

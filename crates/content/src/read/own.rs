@@ -9,7 +9,7 @@ use super::collected::{NAME_LIMIT, ReadContent, declare, operations};
 use super::fields::{self, FieldRow};
 use super::object::{CheckedMapping, ReadResult};
 use crate::error::{ContentError, FilePlace};
-use crate::model::{Declared, MirrorContent, ReferenceContent, SchemaContent, SchemaOrigin, UserContent};
+use crate::model::{ContentKind, Declared, MirrorContent, ReferenceContent, SchemaContent, SchemaOrigin, UserContent};
 use crate::yaml::tree::YamlNode;
 
 /// The fields of an ACL that list resources.
@@ -106,10 +106,11 @@ fn acl(into: &mut ReadContent, entry: &CheckedMapping<'_>) -> ReadResult<()> {
         return Err(place.error("an ACL needs an operation, and a resource like `topics: [orders]` or `cluster: true`"));
     }
     let hosts = entry.some_texts("hosts")?.unwrap_or(vec![WILDCARD.to_owned()]);
+    into.count_acls(&[resources.len(), principals.len(), hosts.len(), operations.len()], place)?;
     for (resource_type, name, is_prefix) in resources {
         if name.ends_with('*') && (name.len() > 1 || is_prefix) {
             let advice = "an ACL takes * only as a whole name; for the beginning of names, write `prefixed: true`";
-            into.notes.push(place.error(format!("`{name}` is no pattern: {advice} without *")));
+            into.notes.push(place.error(format!("`{name}` is not a pattern: {advice} without *")));
         }
         for (principal, host) in principals.iter().flat_map(|it| hosts.iter().map(move |host| (it, host))) {
             for &operation in &operations {
@@ -171,6 +172,12 @@ fn schema(into: &mut ReadContent, entry: &CheckedMapping<'_>) -> ReadResult<()> 
 
 fn mirror(into: &mut ReadContent, mirror: &CheckedMapping<'_>) -> ReadResult<()> {
     let (name, addresses) = (mirror.name("name")?, mirror.some_texts("from")?.unwrap_or_default());
+    // The error quotes nothing, because the address may contain a password.
+    if addresses.iter().any(|address| address.contains('@')) {
+        return Err(mirror
+            .place_of("from")
+            .error("`from` takes HOST:PORT without `@`; put a login into `client_properties`"));
+    }
     let copies = |field| mirror.boolean(field).map(|is| is.unwrap_or(true));
     let value = MirrorContent {
         from: addresses.iter().flat_map(|text| text.split(',')).map(|address| address.trim().to_owned()).collect(),
@@ -178,7 +185,7 @@ fn mirror(into: &mut ReadContent, mirror: &CheckedMapping<'_>) -> ReadResult<()>
         topics: mirror.some_texts("topics")?.unwrap_or(vec!["*".to_owned()]),
         exclude: mirror.texts("exclude")?,
         limit: mirror.amount("limit", Unit::Bytes)?.map_or(0, |limit| limit.ceil() as i64),
-        settings: into.topic_settings(mirror.get("settings"))?,
+        settings: into.topic_settings(ContentKind::Mirrors, mirror.get("settings"))?,
         copies_groups: copies("groups")?,
         copies_acls: copies("acls")?,
         copies_schemas: copies("schemas")?,

@@ -3,6 +3,8 @@
 //! A resource of another kind is skipped with a note. One that looks like a misspelt topic or user
 //! is an error, because `--prune` would otherwise delete what it declares.
 
+use std::collections::BTreeMap;
+
 use ailurus_security::acl::{Acl, CLUSTER_NAME, ResourceType, WILDCARD};
 use ailurus_security::quota::USER;
 use ailurus_security::users::ScramHash;
@@ -24,6 +26,8 @@ pub(super) struct StrimziCluster {
     /// The resources of other clusters are skipped.
     pub(super) chosen: Option<String>,
     first_seen: Option<String>,
+    /// With a chosen cluster: each value of the label, with the first resource that has it.
+    labels: BTreeMap<String, FilePlace>,
 }
 
 /// Returns whether a document is meant for Kubernetes.
@@ -46,7 +50,7 @@ fn resource(into: &mut ReadContent, cluster: &mut StrimziCluster, node: &YamlNod
     let (Some(version), Some(kind)) = (node.scalar_at(&["apiVersion"]), node.scalar_at(&["kind"])) else {
         return Err(place.error("a Kubernetes resource needs the fields `apiVersion` and `kind`"));
     };
-    match nearest(kind, &KINDS) {
+    match nearest(kind, &KINDS).filter(|near| *near == kind || version.starts_with(API_GROUP)) {
         Some(near) if near != kind => {
             return Err(place.error(format!("the kind `{kind}` is unknown; did you mean `{near}`?")));
         }
@@ -89,9 +93,18 @@ fn resource(into: &mut ReadContent, cluster: &mut StrimziCluster, node: &YamlNod
 }
 
 impl StrimziCluster {
+    /// Returns an error if the choice has skipped all resources that have the label.
+    pub(super) fn wrong_choice(&self) -> Option<ContentError> {
+        let chosen = self.chosen.as_ref().filter(|chosen| !self.labels.contains_key(*chosen))?;
+        let seen = Vec::from_iter(self.labels.keys().map(|label| excerpt(label))).join(", ");
+        let message = format!("--strimzi-cluster {chosen} matches no resource; their labels name {seen}");
+        Some(self.labels.values().next()?.error(message))
+    }
+
     fn includes(&mut self, label: Option<&str>, place: &FilePlace) -> ReadResult<bool> {
         let Some(label) = label else { return Ok(true) };
         if let Some(chosen) = &self.chosen {
+            self.labels.entry(label.to_owned()).or_insert_with(|| place.clone());
             return Ok(chosen == label);
         }
         match self.first_seen.get_or_insert_with(|| label.to_owned()) {
@@ -103,12 +116,14 @@ impl StrimziCluster {
     }
 }
 
-/// Takes the values of a Secret. Those that SOPS has encrypted are no passwords.
+/// Takes the values of a Secret. A Secret that SOPS has encrypted is skipped.
 fn secret(into: &mut ReadContent, node: &YamlNode) -> ReadResult<()> {
     let Some(name) = node.scalar_at(&["metadata", "name"]).filter(|_| node.get("sops").is_none()) else {
         into.notes.push(node.place.error("a Secret that is encrypted or has no name is skipped"));
         return Ok(());
     };
+    // Within one Secret, `stringData` replaces `data`.
+    let mut values = BTreeMap::new();
     for (field, is_encoded) in [("data", true), ("stringData", false)] {
         for entry in node.get(field).map_or(&[][..], YamlNode::entries) {
             let text = entry.node.scalar().unwrap_or_default();
@@ -117,10 +132,12 @@ fn secret(into: &mut ReadContent, node: &YamlNode) -> ReadResult<()> {
                 false => Ok(text.into()),
             };
             let value = value.map_err(|_| entry.place.error("a value in the `data` of a Secret must be in Base64"))?;
-            let before = into.secrets.0.insert((name.to_owned(), entry.key.to_string()), value.clone());
-            if is_encoded && before.is_some_and(|before| before != value) {
-                return Err(entry.place.error(format!("another Secret with the name {name} has another value")));
-            }
+            values.insert(entry.key.to_string(), (value, &entry.place));
+        }
+    }
+    for (key, (value, place)) in values {
+        if *into.secrets.0.entry((name.to_owned(), key)).or_insert_with(|| value.clone()) != value {
+            return Err(place.error(format!("another Secret with the name {name} has another value")));
         }
     }
     Ok(())
@@ -193,6 +210,7 @@ fn rule(into: &mut ReadContent, user: &str, rule: &CheckedMapping<'_>) -> ReadRe
         (several, one) => [several, one].concat(),
     };
     let (allows, host) = (rule.word("type")? != Some("deny"), rule.text("host")?.unwrap_or(WILDCARD));
+    into.count_acls(&[operations.len()], place)?;
     for operation in operations {
         let (name, principal, host) = (name.to_owned(), format!("User:{user}"), host.to_owned());
         into.add_acl(Acl { resource_type, name, is_prefix, principal, host, operation, allows }, place)?;

@@ -98,7 +98,7 @@ fn nothing_is_destroyed_without_consent() {
     write(&home, "files/a.yaml", listed);
     home.says(&format!("{apply} files --prune"), 2, "deleting topic old deletes 3 records");
     assert_eq!(topics(&broker), ["kept", "old"]);
-    home.says(&format!("{apply} files"), 0, "the cluster has more than the files (topics: 1)");
+    home.says(&format!("{apply} files"), 0, "the cluster has objects that the files lack (topics: 1)");
 
     for (content, code, part) in [("", 2, "b.yaml is empty"), ("topics: [", 2, "b.yaml:2: this is not valid YAML")] {
         write(&home, "files/b.yaml", content);
@@ -152,6 +152,7 @@ fn a_mounted_config_map_with_resources_of_strimzi_is_read_once() {
     write(&home, "secrets/till/password", "XYZZY-till\r\n");
     let apply = format!("apply -f map --secrets secrets -b {}", broker.address());
     home.says(&apply, 2, "choose with --strimzi-cluster");
+    home.says(&format!("{apply} --strimzi-cluster mian --dry-run"), 2, "their labels name main, test");
     home.says(&format!("{apply} --strimzi-cluster main"), 0, "made 3 changes");
     home.says(&format!("{apply} --strimzi-cluster main"), 0, MATCHES);
     let login = "--sasl-user till --sasl-mechanism SCRAM-SHA-512";
@@ -203,7 +204,66 @@ fn a_mirror_is_created_changed_and_exported() {
     assert!(text(&exported).contains("    acls: false\n"), "{}", text(&exported));
     assert!(broker.feed(&words("apply -f - --prune"), text(&exported)).contains(MATCHES));
 
+    broker.out(&words("mirror promote old --now --yes"));
+    home.says(&format!("{apply} --yes"), 0, "promoted topics are not pruned while mirror old exists");
+
     write(&home, "a.yaml", "topics: [{name: more}]\nacls: [{allow: User:a, operations: read, topics: a}]");
     home.says(&format!("{apply} --yes"), 1, "a.yaml:2: the acls cannot be applied: the brokers have no authorizer");
-    assert_eq!(topics(&broker), ["more", "own"]);
+    assert_eq!(topics(&broker), ["copy", "more", "own"]);
+}
+
+#[test]
+fn doubtful_input_is_named() {
+    let home = Home::new("apply-doubtful");
+    let broker = Broker::start(&home.dir.join("data"), &[]);
+    let apply = format!("apply -b {} -f", broker.address());
+    write(&home, "f/sub/b.yaml", "topics: [{name: b, settings: {retention.ms: 7}}]");
+    write(&home, "f/schema.json", r#"{"$schema": "x", "properties": {"topics": {}}}"#);
+    home.says(&format!("{apply} f/sub/b.yaml -f f/sub -f f --prune"), 0, "b.yaml:1: retention.ms=7 is 7 ms");
+    write(&home, "f/c.json", r#"{"topics": [{"name": "c"}]}"#);
+    home.says(&format!("{apply} f"), 0, "warning: f/c.json is skipped");
+    home.says(&format!("{apply} f --prune --yes"), 2, "f/c.json is not read");
+    home.says(&format!("{apply} f -f f/c.json --prune"), 0, "+ topic c");
+
+    write(&home, "a.yaml", "topics: [{name: b, settings: {nonsense: 1}}]\nquotas: [{user: a, request_percentage: 9}]");
+    home.says(&format!("{apply} a.yaml --only quotas"), 0, "made 1 change");
+    write(&home, "a.yaml", "{}");
+    home.says(&format!("{apply} a.yaml --prune"), 2, "--prune needs at least one object of a kind");
+
+    write(&home, "a.yaml", "settings: {topic.rules.partitions.max: 2}");
+    home.says(&format!("{apply} a.yaml"), 0, "made 1 change");
+    for (setting, code, part) in [
+        ("log.cleaner.backoff.ms: 20s", 1, "topic wide: "),
+        ("topic.rules.partitions.max: 3", 6, "rules refuse 1 change"),
+    ] {
+        write(&home, "a.yaml", &format!("settings: {{{setting}}}\ntopics: [{{name: wide, partitions: 3}}]"));
+        home.says(&format!("{apply} a.yaml --dry-run"), code, part);
+    }
+}
+
+#[test]
+fn an_export_does_not_rely_on_the_numbers_of_deleted_versions() {
+    let home = Home::new("apply-deleted-version");
+    let broker = Broker::start(&home.dir.join("data"), &[WITH_REGISTRY]);
+    let at = format!("-b {}", broker.address());
+    let money = |size: i32| {
+        format!(
+            "  - {{subject: money, type: avro, text: '{{\"type\": \"fixed\", \"name\": \"M\", \"size\": {size}}}'}}\n"
+        )
+    };
+    let order = r#"  - subject: order
+    type: avro
+    references: [{name: M, subject: money, version: 2}]
+    text: '{"type": "array", "items": "M"}'
+"#;
+    let content = format!("schema_compatibility: NONE\nschemas:\n{}{}{order}", money(1), money(2));
+    write(&home, "a.yaml", &content);
+    home.says(&format!("apply -f a.yaml {at}"), 0, "made 4 changes");
+    home.says(&format!("schema delete money 1 --yes {at}"), 0, "");
+    home.says(&format!("apply -f a.yaml --dry-run {at}"), 0, "a.yaml:3: this entry is skipped");
+    assert!(!broker.out(&words("export")).contains("version"));
+    write(&home, "a.yaml", &(content + &money(3)));
+    home.says(&format!("apply -f a.yaml {at}"), 0, "made 1 change");
+    home.says(&format!("export --out b.yaml {at}"), 0, "warning: subject money has deleted versions");
+    assert!(std::fs::read_to_string(home.dir.join("b.yaml")).unwrap().contains("`ailurus schema import`"));
 }

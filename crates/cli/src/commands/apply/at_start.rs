@@ -106,6 +106,7 @@ impl StartContent {
             Client::over(Rc::new(transport), ClientConfig { client_id: "ailurus-start".into(), ..Default::default() });
         let target = TargetCluster { registry: Registry::of(client.clone()), client, has_other_registry: false };
         self.files.notes.iter().for_each(|note| tracing::info!("{note}"));
+        self.files.remarks.iter().for_each(|remark| tracing::warn!("{remark}"));
         self.files.empty_files.iter().for_each(|file| tracing::warn!(file, "the file to apply is empty"));
         let (deadline, mut refusals, mut has_waited) = (rt::now() + WAIT_MAX, 0, false);
         let mut logged = BTreeSet::new();

@@ -124,7 +124,11 @@ impl PlanExecution<'_> {
             };
             statuses.extend(checked.into_iter().zip(step).map(|(status, change)| match status.failure() {
                 Some(ChangeFailure(RegistryFailure::Client(error))) if is_forbidden(error) => ChangeStatus::Planned,
-                Some(failure) if changes_rules && !matches!(change.operation, Settings(_)) && failure.code() == Some(ErrorCode::PolicyViolation) => {
+                Some(failure)
+                    if changes_rules
+                        && !matches!(change.operation, Settings(_))
+                        && failure.code() == Some(ErrorCode::PolicyViolation) =>
+                {
                     excused.push(failure.error(change));
                     ChangeStatus::Planned
                 }
@@ -134,7 +138,9 @@ impl PlanExecution<'_> {
         }
         if let Some(first) = excused.first() {
             let (count, first) = (counted(excused.len() as i64, "change"), first.sentence());
-            tell(&format!("note: the present rules refuse {count}, and a dry run cannot check the new settings: {first}"));
+            tell(&format!(
+                "note: the present rules refuse {count}, and a dry run cannot check the new settings: {first}"
+            ));
         }
         statuses
     }
@@ -262,7 +268,13 @@ impl PlanExecution<'_> {
         Ok(())
     }
 
-    fn mirror_request(&self, action: &str, name: &str, mirror: &MirrorContent, with_source: bool) -> AlterMirrorRequest {
+    fn mirror_request(
+        &self,
+        action: &str,
+        name: &str,
+        mirror: &MirrorContent,
+        with_source: bool,
+    ) -> AlterMirrorRequest {
         let texts = |all: &[String]| Some(all.iter().map(Str::from).collect::<Vec<_>>());
         let setting = |(name, value): (&String, &String)| MirrorSetting { name: name.into(), value: value.into() };
         AlterMirrorRequest {

@@ -10,13 +10,15 @@ use std::path::{Path, PathBuf};
 
 use ailurus_client::error::plain;
 use ailurus_content::{
-    ClusterContent, ContentError, ContentKind, ContentReader, FILE_BYTES_MAX, FilePlace, ManifestSecrets, ReadContent,
-    SchemaOrigin, SecretSource, SettingContent,
+    ClusterContent, ContentError, ContentKind, ContentReader, Declared, FILE_BYTES_MAX, FilePlace, ManifestSecrets,
+    ReadContent, SchemaOrigin, SecretSource, SettingContent,
 };
 use ailurus_rt as rt;
+use ailurus_settings::Setting;
 use ailurus_settings::files::text;
 use ailurus_wire::alter_mirror::SourceCredentials;
 
+use crate::args::amounts;
 use crate::args::client_options::{ClientProperties, without_line_end};
 use crate::args::connection::variable;
 use crate::output::error::CommandError;
@@ -45,7 +47,11 @@ pub(crate) struct LoadedContent {
     /// The settings that Ailurus refuses. Another broker may know them.
     pub(super) doubts: Vec<ContentError>,
     pub(super) notes: Vec<ContentError>,
+    /// Warnings about parts of the input that were probably meant otherwise.
+    pub(super) remarks: Vec<String>,
     pub(super) empty_files: Vec<String>,
+    /// The JSON files in folders that seem to declare objects. They are not read.
+    pub(super) skipped_files: Vec<PathBuf>,
     /// The password of each user that has one.
     pub(super) passwords: BTreeMap<String, String>,
     pub(super) secret_settings: BTreeMap<String, String>,
@@ -87,9 +93,9 @@ pub(super) async fn replace(path: &Path, text: &str) -> Result<(), CommandError>
     written.map_err(|error| CommandError::local(format!("cannot write {}: {}", path.display(), plain(&error))))
 }
 
-/// Adds the YAML files in and below a folder. Hidden names are left out, such as `.git` and the
-/// `..data` of a mounted ConfigMap. `seen` has the real paths so far, because links may repeat
-/// them.
+/// Adds the YAML and JSON files in and below a folder. Hidden names are left out, such as `.git`
+/// and the `..data` of a mounted ConfigMap. `seen` has the real paths of the folders so far,
+/// because links may repeat them.
 fn walk(folder: &Path, seen: &mut BTreeSet<PathBuf>, files: &mut Vec<PathBuf>) -> Result<(), CommandError> {
     let entries = folder.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
     let mut entries: Vec<PathBuf> = entries.map_err(|error| unreadable(folder, &error))?;
@@ -101,10 +107,10 @@ fn walk(folder: &Path, seen: &mut BTreeSet<PathBuf>, files: &mut Vec<PathBuf>) -
         }
         // A broken link is an error whatever its name is, because it may have led to a folder.
         let real = path.canonicalize().map_err(|error| unreadable(&path, &error))?;
-        let (is_folder, is_yaml) = (real.is_dir(), name.ends_with(".yaml") || name.ends_with(".yml"));
-        if is_folder && seen.insert(real.clone()) {
+        let is_folder = real.is_dir();
+        if is_folder && seen.insert(real) {
             walk(&path, seen, files)?;
-        } else if !is_folder && is_yaml && seen.insert(real) {
+        } else if !is_folder && [".yaml", ".yml", ".json"].iter().any(|ending| name.ends_with(ending)) {
             files.push(path);
         }
     }
@@ -115,38 +121,68 @@ impl ContentInput {
     /// Reads everything. A failure has at least one error.
     pub(crate) fn load(&self) -> Result<LoadedContent, Vec<CommandError>> {
         let mut reader = ContentReader::for_strimzi_cluster(self.strimzi_cluster.clone());
-        for path in self.files().map_err(|error| vec![error])? {
+        let left_out = ContentKind::ALL.into_iter().filter(|kind| !self.only.is_empty() && !self.only.contains(kind));
+        left_out.for_each(|kind| reader.leave_out(kind));
+        let (files, mut skipped_files) = self.files().map_err(|error| vec![error])?;
+        for path in files {
             let name = if path == Path::new("-") { "standard input".into() } else { path.to_string_lossy() };
             reader.add(&name, &read(&path).map_err(|error| vec![unreadable(&path, &error)])?);
         }
         self.text.iter().for_each(|(name, text)| reader.add(name, text.as_bytes()));
-        let ReadContent { mut content, doubts, notes, empty_files, secrets } =
+        let ReadContent { content, doubts, notes, empty_files, secrets, plain_numbers, .. } =
             reader.finish().map_err(|errors| shown(&errors))?;
-        let left_out = ContentKind::ALL.into_iter().filter(|kind| !self.only.is_empty() && !self.only.contains(kind));
-        left_out.for_each(|kind| content.leave_out(kind));
-        let mut loaded = LoadedContent { content, doubts, notes, empty_files, ..LoadedContent::default() };
+        // A JSON file that cannot be read may declare objects.
+        skipped_files.retain(|path| read(path).ok().is_none_or(|bytes| ContentReader::recognizes(&bytes)));
+        let skipped =
+            |path: &PathBuf| format!("{} is skipped: a JSON file is only read if it is named itself", path.display());
+        let remarks = skipped_files.iter().map(skipped).chain(unit_remarks(&content, &plain_numbers)).collect();
+        let mut loaded =
+            LoadedContent { content, doubts, notes, remarks, empty_files, skipped_files, ..LoadedContent::default() };
         let errors = loaded.follow(&SecretReader { folder: self.secrets.as_deref(), among_files: &secrets });
         if errors.is_empty() { Ok(loaded) } else { Err(shown(&errors)) }
     }
 
-    fn files(&self) -> Result<Vec<PathBuf>, CommandError> {
-        let (mut seen, mut files) = (BTreeSet::new(), Vec::new());
+    /// Returns the files to read, and the other JSON files in the folders. Each occurs once.
+    fn files(&self) -> Result<(Vec<PathBuf>, Vec<PathBuf>), CommandError> {
+        // A pipe has no real path. A missing file fails when it is read.
+        let real = |path: &PathBuf| path.canonicalize().unwrap_or_else(|_| path.clone());
+        let is_json = |path: &PathBuf| path.extension().is_some_and(|ending| ending.eq_ignore_ascii_case("json"));
+        let (mut files, mut others) = (Vec::new(), Vec::new());
         for path in &self.paths {
-            let before = files.len();
-            // A pipe has no real path. A missing file fails when it is read.
-            if !seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone())) {
-                continue;
-            } else if !path.is_dir() {
+            if !path.is_dir() {
                 files.push(path.clone());
                 continue;
             }
-            walk(path, &mut seen, &mut files)?;
-            if files.len() == before {
+            let mut found = Vec::new();
+            walk(path, &mut BTreeSet::from([real(path)]), &mut found)?;
+            let (json, yaml): (Vec<_>, Vec<_>) = found.into_iter().partition(is_json);
+            if yaml.is_empty() {
                 return Err(CommandError::usage(format!("{} has no file that ends in .yaml or .yml", path.display())));
             }
+            files.extend(yaml);
+            others.extend(json);
         }
-        Ok(files)
+        let mut seen = BTreeSet::new();
+        files.retain(|path| seen.insert(real(path)));
+        others.retain(|path| seen.insert(real(path)));
+        Ok((files, others))
     }
+}
+
+/// Returns remarks on the numbers that were probably meant in another unit. A repeated remark is
+/// only made for its first line.
+fn unit_remarks(content: &ClusterContent, numbers: &[Declared<(&'static Setting, String)>]) -> Vec<String> {
+    let settings = numbers.iter().map(|it| (&it.place, amounts::on_setting(it.value.0, &it.value.1)));
+    let quotas = content.quotas.values().flat_map(|quota| {
+        let rates = quota.value.iter().filter(|(key, _)| key.ends_with("byte_rate"));
+        rates.map(|(key, rate)| (&quota.place, amounts::on_rate(key, &rate.to_string())))
+    });
+    let mirrors =
+        content.mirrors.values().map(|it| (&it.place, amounts::on_rate("limit", &it.value.limit.to_string())));
+    let mut seen = BTreeSet::new();
+    let remarks = settings.chain(quotas).chain(mirrors).filter_map(|(place, remark)| Some((place, remark?)));
+    let first = remarks.filter(|(_, remark)| seen.insert(remark.clone()));
+    first.take(ERRORS_MAX).map(|(place, remark)| format!("{place}: {remark}")).collect()
 }
 
 /// Returns the path of a file that is named at `place`.

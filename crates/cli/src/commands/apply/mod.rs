@@ -102,14 +102,23 @@ impl ApplyArgs {
         activity::set("reading the files");
         let files = rt::run_blocking(move || input.load()).await?;
         files.notes.iter().for_each(|note| tell(&format!("note: {note}")));
+        files.remarks.iter().for_each(|remark| tell(&format!("warning: {remark}")));
+        if let Some(file) = files.skipped_files.first().filter(|_| self.prune) {
+            let error = CommandError::usage(format!("{} is not read, so nothing is pruned or changed", file.display()));
+            return Err(vec![error.hint("name it with -f, let its name end in .yaml, or move it out of the folder")]);
+        }
         // A dry run must not report that a cluster matches an input that was lost.
         let is_lost = !files.empty_files.is_empty() && files.content.kinds().is_empty();
         let empty = files.empty_files.first().map(|file| format!("{file} is empty"));
         match empty.or_else(|| files.content.kinds().is_empty().then(|| "the files declare nothing".to_owned())) {
             Some(why) if self.prune || is_lost => {
-                Err(vec![CommandError::usage(format!("{why}, so nothing is pruned or changed")).hint(
-                    "a step that writes the files may have failed; a file that is meant to be empty contains {}",
-                )])
+                let hint = match files.empty_files.is_empty() {
+                    true => "--prune needs at least one object of a kind; delete the last one by hand",
+                    false => {
+                        "a step that writes the files may have failed; a file that is meant to be empty contains {}"
+                    }
+                };
+                Err(vec![CommandError::usage(format!("{why}, so nothing is pruned or changed")).hint(hint)])
             }
             why => {
                 why.iter().for_each(|why| tell(&format!("warning: {why}")));
@@ -190,6 +199,7 @@ fn summary(plan: &ContentPlan, statuses: &[ChangeStatus]) -> Option<Section> {
     let made = format!("made {}", counted(done as i64, "change"));
     match plan.changes.len() - done {
         0 => (done > 0).then_some(Section::Line(made)),
+        rest if rest == failed => Some(Section::Line(format!("{made}; {failed} failed"))),
         rest => {
             Some(Section::Line(format!("{made}; {failed} failed, and {} were not tried after an error", rest - failed)))
         }

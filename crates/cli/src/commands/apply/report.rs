@@ -29,7 +29,7 @@ pub(super) fn sections(plan: &ContentPlan) -> Vec<Section> {
 pub(super) fn notes(plan: &ContentPlan) -> Vec<String> {
     let counts: Vec<String> = plan.unlisted.iter().map(|(kind, count)| format!("{}: {count}", kind.name())).collect();
     let unlisted = (!counts.is_empty())
-        .then(|| format!("the cluster has more than the files ({}); --prune deletes that", counts.join(", ")));
+        .then(|| format!("the cluster has objects that the files lack ({}); --prune deletes them", counts.join(", ")));
     plan.notes.iter().cloned().chain(unlisted).collect()
 }
 

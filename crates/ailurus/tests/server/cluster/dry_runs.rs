@@ -1,4 +1,5 @@
 //! Every `--dry-run` changes nothing, and ends with the exit code of the real run that follows it.
+//! Only `apply` differs: its dry run ends with 6 where the real run succeeds with changes.
 #![allow(clippy::disallowed_types, reason = "the scenes run on threads, beside the brokers")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,7 @@ fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
             rights,
             schemas,
             mirrors,
+            content,
             a_restore,
             an_upgrade,
             a_lost_broker,
@@ -84,11 +86,13 @@ impl Scene<'_> {
         self.broker.out(&words(line));
     }
 
-    /// Compares the runs of each line, which begins with the expected exit code.
+    /// Compares the runs of each line, which begins with the expected exit code. `6/0` has that of
+    /// the dry run first.
     fn compare(&self, cases: &[&str]) {
         for case in cases {
             let (code, line) = case.split_once(' ').unwrap();
-            let run = |line: &str| {
+            let (dry_code, code) = code.split_once('/').unwrap_or((code, code));
+            let run = |line: &str, code: &str| {
                 let output = self.broker.run(&words(line), "");
                 let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
                 assert_eq!(output.status.code(), code.parse().ok(), "{line}: {said}");
@@ -99,11 +103,11 @@ impl Scene<'_> {
             // the first dry run makes shows in the state.
             until(&format!("`{line} --dry-run` changes no byte"), || {
                 let bytes = files(self.dir);
-                foreseen = run(&format!("{line} --dry-run"));
+                foreseen = run(&format!("{line} --dry-run"), dry_code);
                 files(self.dir) == bytes
             });
             assert_eq!(self.state(), before, "{line}");
-            let done = run(line);
+            let done = run(line, code);
             if line.starts_with("topic create") && code == "0" {
                 assert_eq!(foreseen.replace("could create", "created"), done);
             }
@@ -143,6 +147,26 @@ fn schemas(compared: &Compared) {
             scene.compare(&["0 schema delete s", &format!("1 {import}")]);
             scene.compare(&["0 schema take-over --give-back --yes", "0 schema take-over --yes"]);
         });
+    });
+}
+
+fn content(compared: &Compared) {
+    let inputs = fresh("dry-run-content-files");
+    std::fs::create_dir_all(&inputs).unwrap();
+    let apply = |name: &str, topics: &str| {
+        std::fs::write(
+            inputs.join(name),
+            format!("topics: [{topics}]\nquotas: [{{user: a, producer_byte_rate: 1MiB}}]"),
+        )
+        .unwrap();
+        format!("apply -f {}", inputs.join(name).display())
+    };
+    let (two, fewer) =
+        (apply("two", "{name: t, partitions: 2}, {name: u}"), apply("fewer", "{name: t, partitions: 1}"));
+    let (wide, one) = (apply("wide", "{name: v, replicas: 3}"), apply("one", "{name: t}"));
+    alone("content", "", compared, |scene| {
+        scene.compare(&[&format!("6/0 {two}"), &format!("0 {two}"), &format!("1 {fewer}"), &format!("1 {wide}")]);
+        scene.compare(&[&format!("6/0 {one} --prune --yes")]);
     });
 }
 

@@ -217,7 +217,7 @@ impl Banner {
         let open = open.filter_map(|it| it.address.parse::<SocketAddr>().ok()).find(|it| it.ip().is_unspecified())?;
         Some(format!(
             "listens on all addresses, so other machines can connect without authentication; \
-             --kafka-addr 127.0.0.1:{} prevents this",
+             --kafka-addr 127.0.0.1:{} prevents this. In a container, publish the port only on 127.0.0.1 instead",
             open.port()
         ))
     }

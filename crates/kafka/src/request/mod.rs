@@ -445,8 +445,10 @@ impl RequestContext {
     }
 
     /// Adds memory that is held until the response is written.
-    pub(crate) fn hold(&mut self, held: Vec<Foreign<Permit>>) {
-        self.held.extend(held);
+    pub(crate) fn hold(&mut self, mut held: Vec<Foreign<Permit>>) {
+        // Usually nothing is held yet, so this order needs no allocation.
+        held.append(&mut self.held);
+        self.held = held;
     }
 
     /// Decodes the request. Memory for this is granted first, and decoding fails if it would take

@@ -322,13 +322,16 @@ async fn read_at_owners(
         None => by_owner(shard.cluster(), items),
     };
     let refused = |item: &FetchItem| item.target.err().unwrap_or(ErrorCode::NotLeaderOrFollower);
-    let mut reads: Vec<PartitionRead> = items.iter().map(|item| PartitionRead::failed(refused(item))).collect();
     request.client().note_owners(owners.keys().copied());
     // If there is an error to report already, the fetch does not wait.
     let unowned = items.len() - owners.values().map(|owned| owned.places.len()).sum::<usize>();
     if unowned > 0 {
         limits.wait = Duration::ZERO;
     }
+    // The results of the only owner are in the order of `items` already.
+    let has_one_owner = !is_watched && unowned == 0 && owners.len() == 1;
+    let unanswered = if has_one_owner { &[] } else { &items[..] };
+    let mut reads: Vec<PartitionRead> = unanswered.iter().map(|item| PartitionRead::failed(refused(item))).collect();
     if owners.is_empty() {
         // A session without partitions still waits for the requested time. Otherwise its client
         // would ask without pause.
@@ -350,6 +353,8 @@ async fn read_at_owners(
         if is_watched {
             items.extend(read.due.into_iter().map(|(target, wanted)| FetchItem { wanted, target: Ok(target) }));
             reads.extend(read.partitions);
+        } else if has_one_owner {
+            reads = read.partitions;
         } else {
             owned.places.into_iter().zip(read.partitions).for_each(|(place, read)| reads[place] = read);
         }

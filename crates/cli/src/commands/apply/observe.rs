@@ -117,8 +117,7 @@ impl TargetCluster {
         let mut cluster = ObservedCluster { is_ailurus, caller: self.caller(), ..ObservedCluster::default() };
         let owned = [ContentKind::Topics, ContentKind::Acls, ContentKind::Schemas];
         let has_owners = owned.iter().any(|kind| kinds.contains(kind));
-        // Topics are read before the settings, in the reverse order of a concurrent apply.
-        for kind in ContentKind::ALL.into_iter().rev() {
+        for kind in reading_order() {
             if !(kinds.contains(&kind) || (kind == ContentKind::Mirrors && has_owners)) {
                 continue;
             }
@@ -355,6 +354,12 @@ fn lacking_feature(kind: ContentKind, failure: &RegistryFailure) -> Option<Strin
     }
 }
 
+/// Returns the kinds in the reverse order of a concurrent apply, so that topics precede settings.
+/// Mirrors are last, so that each copy that was seen is known as a copy, and is not pruned.
+fn reading_order() -> impl Iterator<Item = ContentKind> {
+    ContentKind::ALL.into_iter().rev().filter(|kind| *kind != ContentKind::Mirrors).chain([ContentKind::Mirrors])
+}
+
 fn observed_mirror(mirror: &DescribedMirror) -> ObservedMirror {
     let texts = |all: &[Str]| all.iter().map(ToString::to_string).collect();
     ObservedMirror {
@@ -373,5 +378,17 @@ fn observed_mirror(mirror: &DescribedMirror) -> ObservedMirror {
         copies: mirror.topics.iter().filter(|topic| !topic.is_promoted).map(|topic| topic.name.to_string()).collect(),
         is_promoted: &*mirror.state == "promoted",
         has_acls: mirror.acls > 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mirrors_are_read_after_everything_that_they_may_own() {
+        let order: Vec<_> = reading_order().collect();
+        assert_eq!(order.last(), Some(&ContentKind::Mirrors));
+        assert_eq!(order.iter().collect::<BTreeSet<_>>().len(), ContentKind::ALL.len());
     }
 }

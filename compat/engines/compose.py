@@ -1,6 +1,6 @@
 """Runs the Compose files with `docker compose` and Docker's engine, while a client writes and reads.
 
-No image can be pulled. An image with this machine's Prometheus takes the name of the published one,
+The suite pulls no image. An image with Debian's Prometheus takes the name of the published one,
 and the service `grafana` is not started.
 """
 

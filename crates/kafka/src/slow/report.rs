@@ -20,7 +20,7 @@ use crate::shard::KafkaShard;
 /// The greatest number of requests in a response.
 const LISTED_MAX: usize = 1000;
 
-/// A name that only an ACL for all topics matches.
+/// The name that stands for an unknown topic. Only ACLs for all topics match it.
 const WILDCARD: &str = "*";
 
 /// The requests that a shard has recorded after a sequence number.

@@ -247,6 +247,28 @@ def use_http(it: Release, authority: str) -> None:
             forward.terminate()
 
 
+def apply_content(it: Release) -> None:
+    """Applies values and a Strimzi file in a mounted ConfigMap. Pruning needs a confirmation, and spares `auth.users`."""
+
+    def topics() -> set[str]:
+        return {each["topic"] for each in it.query("topic", "list")}
+
+    before = it.containers()
+    resource = {"apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": {"name": "bills"}, "spec": {"partitions": 2}}
+    it.kubectl("create", "configmap", "strimzi", f"--from-literal=bills.yaml={json.dumps(resource)}")
+    it.kubectl("create", "secret", "generic", "till", "--from-literal=password=till-secret")
+    content = {"users": [{"name": "till", "password": {"secret": "till"}}], "keep": {"topics": [TOPIC]}}
+    it.upgrade(content=content | {"topics": [{"name": "drafts"}]}, apply={"configMaps": ["strimzi"]})
+    until("the topics exist", lambda: topics() == {TOPIC, "bills", "drafts"})
+    pruning = {"content": {"topics": []}, "apply": {"prune": True}}
+    it.helm("upgrade", CHART, "--reuse-values", values=pruning, refusal="post-upgrade")
+    assert "drafts" in it.kubectl("logs", "job/ailurus-content") and "drafts" in topics()
+    it.upgrade(content={"topics": []}, apply={"prune": True, "confirm": True})
+    until("the topic is pruned", lambda: topics() == {TOPIC, "bills"})
+    checks.require_equal("the users", {each["user"] for each in it.query("user", "list")}, {"admin", "shop", "till"})
+    assert it.containers() == before, "the content has restarted a broker"
+
+
 def delete_namespace(it: Release) -> None:
     it.kubectl("delete", "namespace", "kafka", "--wait=false")
     it.kubectl("delete", "service", "ailurus-brokers", "--ignore-not-found")
@@ -288,6 +310,7 @@ def secured() -> None:
     settings |= {"security.protocol": "SASL_SSL", "ssl.ca.location": str(keys / "ca.crt")}
     load = Load(settings | {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "shop", "sasl.password": "shop-secret"})
     load.during("the registry, the proxy and the console", lambda: use_http(it, str(keys / "ca.crt")))
+    load.during("content from files", lambda: apply_content(it))
     load.during("a renewed certificate", lambda: renew(it, keys))
     load.during("another setting", lambda: roll(it, config={"num.partitions": 6}))
     load.during("a node without network", lambda: cut_node(it, load))

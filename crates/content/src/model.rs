@@ -195,11 +195,11 @@ pub enum SchemaOrigin {
 /// A schema that another one uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReferenceContent {
-    /// The name by which the text refers to it.
+    /// The name by which the text refers to the other schema.
     pub name: String,
-    /// Its subject.
+    /// The subject of the other schema.
     pub subject: String,
-    /// Its version. `None` is the latest one.
+    /// The version of the other schema. `None` means the latest version.
     pub version: Option<i32>,
 }
 

@@ -2,7 +2,7 @@
 
 use ailurus_wire::ApiKey;
 
-/// What a request does or waits for.
+/// A part of a request's time: one kind of work, or one kind of wait.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Stage {
     /// The frame arrives from the client.

@@ -301,7 +301,7 @@ impl TargetCluster {
     ) -> Result<SchemaStanding, RegistryFailure> {
         let (registry, subject) = (&self.registry, &schema.subject);
         let source = match self.source(schema, text).await {
-            // The same plan may register the reference.
+            // A missing reference is no error yet, because this run may register it.
             Err(failure) if failure.status() == 404 => return Ok(SchemaStanding::Missing),
             source => source?,
         };

@@ -326,6 +326,7 @@ Ailurus {RELEASE} is running in dev mode, started in 34 ms
             let mut banner = banner(mode, "127.0.0.1:9092");
             banner.listeners[0].address = address.into();
             assert_eq!(banner.text(false).contains("warning   listens on all addresses"), warns, "{address}");
+            assert_eq!(banner.exposure().is_some_and(|text| text.contains("In a container, publish")), warns);
         }
     }
 

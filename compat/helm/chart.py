@@ -185,6 +185,15 @@ def check_aliases(plane: ControlPlane) -> None:
         assert selected == [service["metadata"]["name"].removesuffix("-brokers")], selected
 
 
+def check_kafka_names(plane: ControlPlane) -> None:
+    """The chart accepts each setting of Kafka that brokers ignore."""
+    known = yaml.safe_load((CHART / "files" / "settings.yaml").read_text())
+    names = (REPOSITORY / "crates/settings/testdata/kafka-4-broker-names.txt").read_text().splitlines()
+    ignored = [name for name in names if name.startswith(tuple(known["ignoredPrefixes"])) and name not in known["settings"]]
+    assert ignored
+    render(plane, "a", {"config": dict.fromkeys(ignored, 1)})
+
+
 def check_refused(plane: ControlPlane, values: Json, reason: str) -> None:
     finish(plane.helm("brokers", "template", "kafka", CHART, values=values), refusal=reason)
 
@@ -305,7 +314,7 @@ def main(_: Options) -> None:
         define_custom_kinds(plane)
         plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "node"}, "spec": {"unschedulable": True}})
         single = [check_upgrades, check_repair, check_texts, check_content, check_addresses, check_aliases]
-        single += [check_http, check_placement, check_reused_values]
+        single += [check_http, check_placement, check_reused_values, check_kafka_names]
         checks = [functools.partial(check, plane) for check in single]
         checks += [functools.partial(check_rendered, plane, release) for release in ACCEPTED]
         checks += [functools.partial(check_installed, plane, release) for release in ACCEPTED]

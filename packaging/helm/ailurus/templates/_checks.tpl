@@ -1,9 +1,14 @@
 {{/*
-Refuses the names in `config` with which a broker would not start. `settings` is the flat map. A
-name may begin like one of Kafka's settings without effect, unless it is nearly one of ours.
+Refuses the names in `config` that are misspelt, or with which a broker would not start. `settings` is
+the flat map. A name may begin like one of Kafka's settings without effect, unless it is nearly one of ours.
 */}}
 {{- define "ailurus.checkNames" -}}
 {{- $known := .root.Files.Get "files/settings.yaml" | fromYaml -}}
+{{- $ignored := (.root.Files.Get "files/kafka-settings.yaml" | fromYaml).prefixes -}}
+{{- $all := printf " %s" (join " " $known.settings) -}}
+{{- range $known.ignoredPrefixes -}}
+  {{- if not (contains (printf " %s" .) $all) }}{{ $ignored = append $ignored . }}{{ end -}}
+{{- end -}}
 {{- range $name, $value := .settings -}}
   {{- $isOverride := false -}}
   {{- if regexMatch "^listener\\.name\\.(?i:internal|external|cluster|admin|registry|proxy)\\." $name -}}
@@ -17,7 +22,7 @@ name may begin like one of Kafka's settings without effect, unless it is nearly 
     {{- end -}}
     {{- /* Brokers ignore some unknown names without a value. */ -}}
     {{- $isIgnored := eq (toString $value) "" -}}
-    {{- range $known.ignoredPrefixes }}{{ if hasPrefix . $name }}{{ $isIgnored = true }}{{ end }}{{ end -}}
+    {{- range $ignored }}{{ if hasPrefix . $name }}{{ $isIgnored = true }}{{ end }}{{ end -}}
     {{- /* Kafka has no setting that begins like those of our store. */ -}}
     {{- if or (not $isIgnored) (hasPrefix "remote.st" $name) -}}
       {{- fail (printf "config has the unknown setting %s; docs/reference/settings.md lists the names" $name) -}}

@@ -70,6 +70,7 @@ pub(crate) enum TextForm {
 pub(crate) struct RegistryQuery {
     pub(crate) aliases: bool,
     pub(crate) deleted: bool,
+    pub(crate) deleted_as_negative: bool,
     pub(crate) deleted_only: bool,
     pub(crate) default_to_global: bool,
     pub(crate) fetch_max_id: bool,
@@ -87,6 +88,7 @@ pub(crate) struct RegistryQuery {
     pub(crate) subject: String,
     /// The beginning of qualified names. `:*:` stands for any context.
     pub(crate) subject_prefix: Option<String>,
+    pub(crate) context_prefix: String,
     pub(crate) keys: Vec<String>,
     pub(crate) values: Vec<String>,
 }
@@ -101,6 +103,7 @@ impl RegistryQuery {
             let is_set = value.eq_ignore_ascii_case("true");
             match name {
                 "deleted" => query.deleted = is_set,
+                "deletedAsNegative" => query.deleted_as_negative = is_set,
                 "deletedOnly" => query.deleted_only = is_set,
                 "defaultToGlobal" => query.default_to_global = is_set,
                 "fetchMaxId" => query.fetch_max_id = is_set,
@@ -115,6 +118,8 @@ impl RegistryQuery {
                 "referenceFormat" | "findTags" | "ruleType" if !value.is_empty() => {
                     return Err(unsupported(name, &value));
                 }
+                "recursive" if is_set => return Err(unsupported(name, &value)),
+                "contextPrefix" => query.context_prefix = value,
                 "offset" => query.offset = count(name, &value)?.unwrap_or(0),
                 "limit" => query.limit = count(name, &value)?.filter(|limit| *limit > 0),
                 "subject" => query.subject = qualified(prefix, &value),

@@ -148,5 +148,6 @@ pub(super) async fn contexts(session: &RegistrySession, query: &RegistryQuery) -
         ControlFlow::Continue(())
     };
     scan(session, ANY_CONTEXT, Operation::Describe, &mut visit).await?;
+    names.retain(|name| name.starts_with(&query.context_prefix));
     Ok(to_json(&query.page(names)))
 }

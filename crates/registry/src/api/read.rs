@@ -20,6 +20,10 @@ pub(super) fn versions(
     let deleted = query.deleted || query.deleted_only;
     session.ask(|state| {
         state.find(subject, VersionChoice::Latest, deleted)?;
+        if query.deleted_as_negative {
+            let signed = state.versions(subject, true).map(|(number, it)| if it.is_deleted { -number } else { number });
+            return Ok(to_json(&query.page(signed)));
+        }
         let shown = state.versions(subject, deleted).filter(|(_, it)| it.is_deleted || !query.deleted_only);
         Ok(to_json(&query.page(shown.map(|(number, _)| number))))
     })

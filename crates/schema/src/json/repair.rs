@@ -36,7 +36,7 @@ pub(super) fn repair(documents: &mut SchemaDocuments) -> bool {
     for document in &mut all {
         let before = (**document).clone();
         let ignores_siblings = document["$schema"].as_str().is_none_or(|uri| uri.contains("/draft-0"));
-        SchemaRepair { used: &used, ignores_siblings }.schema(document);
+        SchemaRepair { original: &before, used: &used, ignores_siblings }.schema(document);
         has_changed |= **document != before;
     }
     has_changed
@@ -80,6 +80,8 @@ fn is_used(name: &str, definition: &Value, used: &BTreeSet<String>) -> bool {
 }
 
 struct SchemaRepair<'a> {
+    /// The document before its repair.
+    original: &'a Value,
     used: &'a BTreeSet<String>,
     /// Whether the draft ignores the keywords beside a `$ref`.
     ignores_siblings: bool,
@@ -93,6 +95,7 @@ impl SchemaRepair<'_> {
             _ => return,
         };
         self.remove_unread(keywords);
+        self.repair_targets(keywords);
         repair_lists(keywords);
         repair_numbers(keywords);
         for (key, value) in keywords {
@@ -105,6 +108,27 @@ impl SchemaRepair<'_> {
                 _ if has(SUBSCHEMAS, key) => self.schema(value),
                 _ => {}
             }
+        }
+    }
+
+    /// Lets a `$ref` find the targets that have the keywords of an older draft.
+    fn repair_targets(&self, keywords: &mut Map<String, Value>) {
+        // Connect's converter names a recursive type with `id`, and declares no draft.
+        if let Some(Value::String(id)) = keywords.get("id").cloned()
+            && self.ignores_siblings
+            && id.starts_with('#')
+            && self.used.contains(&id)
+        {
+            keywords.entry("$id").or_insert(Value::String(id));
+        }
+        // Confluent's registry also offers the `definitions` of a document as its `$defs`.
+        let exists = |target: &str| self.original.pointer(&target[1..]).is_some();
+        if let Some(Value::String(target)) = keywords.get_mut("$ref")
+            && let Some(older) = target.strip_prefix("#/$defs/").map(|path| format!("#/definitions/{path}"))
+            && !exists(target)
+            && exists(&older)
+        {
+            *target = older;
         }
     }
 

@@ -161,7 +161,9 @@ impl<'a> ProtoLinker<'a> {
     /// the imports that it really gets.
     fn prepare<'s>(&mut self, path: &str, source: &'s mut ProtoSource) -> Checked<PreparedFile<'s>> {
         let declared = source.descriptor.dependency.clone();
-        let missing = declared.iter().find(|import| !self.exports.contains_key(*import));
+        // These files come with `protoc`, and declare options for the code of one language.
+        let has_features = |path: &str| path.starts_with("google/protobuf/") && path.ends_with("_features.proto");
+        let missing = declared.iter().find(|import| !self.exports.contains_key(*import) && !has_features(import));
         let missing = missing.map(|it| format!("the import `{}` is neither a reference nor built in", excerpt(it)));
         // Confluent's registry ignores a missing import. That is of use only if it declares
         // options.

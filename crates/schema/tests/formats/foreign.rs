@@ -91,6 +91,7 @@ fn protobuf_that_protoc_compiles_is_accepted() {
     stable(Protobuf, set, &[]);
     kept(&format!("{} extend Row {{ optional Row a = 1000000000; }}", set.replace("max", "2000000000")), &[]);
     assert!(stable(Protobuf, "message Row { optional double a = 1 [default = -0]; }", &[]).text().contains("= -0"));
+    kept("edition = '2023'; import 'google/protobuf/java_features.proto'; message Row {}", &[]);
     let go = "import 'google/protobuf/descriptor.proto'; extend google.protobuf.FeatureSet { optional Go go = 1002; }";
     stable(Protobuf, &format!("{go} message Go {{}}"), &[]);
     stable(Protobuf, "import '../a.proto'; message M { optional A a = 1; }", &[("../a.proto", "message A {}")]);
@@ -146,6 +147,8 @@ fn json_schemas_may_have_the_faults_that_everit_overlooks() {
             "2",
         ),
         (r#"{"pattern":"(?i)^[\\w-.&&[^b]]$"}"#, r#""A""#, r#""B""#),
+        (r##"{"id":"#id1","type":"object","properties":{"a":{"$ref":"#id1"}}}"##, r#"{"a":{}}"#, r#"{"a":1}"#),
+        (r##"{"items":{"$ref":"#/$defs/a"},"definitions":{"a":{"type":"null"}}}"##, "[null]", "[1]"),
         (r#"{"allOf":[],"items":{"anyOf":[]}}"#, "[]", "[1]"),
         (r#"{"pattern":"^\\p{Alnum}+[\\p{Punct}\\h]$"}"#, r#""a1!""#, r#""é!""#),
         (r#"{"pattern":"\\A\\Q1.5\\E\\p{IsLatin}*+(?>x)\\z"}"#, r#""1.5éx""#, r#""125x""#),

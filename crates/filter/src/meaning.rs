@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
-use jiff::civil::{DateTime, Time};
+use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::temporal::Pieces;
-use jiff::{SignedDuration, Span, SpanRelativeTo};
+use jiff::{SignedDuration, Span};
 
 use crate::number::DecimalNumber;
 
@@ -13,14 +13,16 @@ const TEXT_BYTES_MAX: usize = 64;
 
 /// Compares the JSON of a decoded field with a text of the filter, if both are of one kind.
 ///
-/// Unless the field `is_logical`, it may be an ordinary string. Then only Protobuf's forms count,
-/// which are the same in both notations: a time in UTC, and a number of seconds.
+/// Unless the field `is_logical`, it may be an ordinary string. Then only the forms count that
+/// are the same in both notations: a time with an offset, a number of seconds, and a UUID.
 pub(crate) fn compare(json: &str, wanted: &str, is_logical: bool) -> Option<Ordering> {
     let Some(text) = json.strip_prefix('"').and_then(|text| text.strip_suffix('"')) else {
         return is_logical.then_some(DecimalNumber::parse(json)?.compare(&DecimalNumber::parse(wanted)?.into_owned()));
     };
-    let is_of_protobuf = text.ends_with('Z') || text.strip_suffix('s').and_then(DecimalNumber::parse).is_some();
-    if text.len() > TEXT_BYTES_MAX || !(is_logical || is_of_protobuf) {
+    let has_offset = matches!(text.as_bytes(), [.., b'Z'] | [_, _, _, _, b'-', .., b'+' | b'-', _, _, b':', _, _]);
+    let is_evident = has_offset || text.strip_suffix('s').and_then(DecimalNumber::parse).is_some();
+    let is_logical = is_logical || is_uuid(text);
+    if text.len() > TEXT_BYTES_MAX || !(is_logical || is_evident) {
         return None;
     }
     let by = |parse: fn(&str) -> Option<SignedDuration>| Some(parse(text)?.cmp(&parse(wanted)?));
@@ -28,6 +30,10 @@ pub(crate) fn compare(json: &str, wanted: &str, is_logical: bool) -> Option<Orde
         .or_else(|| by(time_of_day))
         .or_else(|| by(duration))
         .or_else(|| (is_logical && text.eq_ignore_ascii_case(wanted)).then_some(Ordering::Equal))
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(|it| it == b'-' || it.is_ascii_hexdigit())
 }
 
 /// Returns the time since 1970. A date is its midnight, and a time without an offset is in UTC.
@@ -39,10 +45,15 @@ fn instant(text: &str) -> Option<SignedDuration> {
 }
 
 fn time_of_day(text: &str) -> Option<SignedDuration> {
-    let time: Time = text.parse().ok().filter(|_| text.as_bytes().get(2) == Some(&b':'))?;
+    let time: Time = match text.find(':')? {
+        1 => format!("0{text}").parse().ok()?,
+        2 => text.parse().ok()?,
+        _ => return None,
+    };
     Some(time.duration_since(Time::midnight()))
 }
 
+/// Months and years have the lengths of those from January 1970 on.
 fn duration(text: &str) -> Option<SignedDuration> {
-    text.parse().ok().or_else(|| text.parse::<Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok())
+    text.parse().ok().or_else(|| text.parse::<Span>().ok()?.to_duration(Date::constant(1970, 1, 1)).ok())
 }

@@ -74,6 +74,20 @@ fn logical_types_are_compared_in_either_notation() {
 }
 
 #[test]
+fn times_durations_and_uuids_are_not_compared_as_texts() {
+    let (zoned, uuid) = (r#""2026-01-31T12:00:00+02:00""#, r#""123e4567-e89b-12d3-a456-426614174000""#);
+    for (standard, readable, filter) in [
+        (zoned, zoned, "value < '2026-01-31T11:00Z' and value = '2026-01-31T10:00Z'"),
+        (uuid, uuid, "value = '123E4567-E89B-12D3-A456-426614174000'"),
+        ("1", r#""10:00:00.000""#, "value > '9:00'"),
+        ("1", r#""P12M""#, "value = 'P1Y' and value > 'P2M' and value > 'P2D'"),
+    ] {
+        let record = record(None, Some(standard.as_bytes()));
+        assert!(Filter::parse(filter).unwrap().matches_decoded(0, &record, [None, Some(readable)]), "{filter}");
+    }
+}
+
+#[test]
 fn json_fields() {
     let value = r#" {"user": {"id": 7, "name": "Zo\u00eb"}, "items": [{"sku": "a-1"}, 5], "a.b": null, "ok": true,
         "big": 18446744073709551615, "price": 1.50, "twice": {"x": 1}, "twice": {"y": 2}, "\u006e": "7"} "#;

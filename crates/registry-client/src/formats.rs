@@ -43,6 +43,11 @@ impl FieldFormat {
         matches!(self, FieldFormat::Schema)
     }
 
+    /// Returns the standard notation of a key or a value that is converted to the readable one.
+    pub(crate) fn standard(self, bytes: Option<&[u8]>) -> Option<String> {
+        if let FieldFormat::Plain(format) = self { format.standard(bytes?) } else { None }
+    }
+
     /// Converts the key (`place` 0) or the value (1), unless it is null or the format needs a
     /// schema.
     pub(crate) fn convert(self, record: &Record, place: usize) -> Option<Result<String, String>> {

@@ -39,6 +39,8 @@ pub struct DecodedField {
     pub json: Result<String, String>,
     /// The JSON in the readable notation, if that was asked for and differs.
     pub readable: Option<String>,
+    /// The standard notation for a filter, if the format puts the readable one into `json`.
+    pub standard: Option<String>,
 }
 
 /// The key and the value of a record, as far as they were decoded.
@@ -130,6 +132,17 @@ impl DecodedRecord {
         Record { key: replaced(&self.key, &record.key), value: replaced(&self.value, &record.value), ..record.clone() }
     }
 
+    /// Returns `record` in the standard notation, for a filter.
+    pub fn standard(&self, record: &Record) -> Record {
+        let standard = |field: Option<&DecodedField>| field?.standard.clone().map(Bytes::from);
+        let shown = self.applied_to(record, ValueNotation::Standard);
+        Record {
+            key: standard(self.key.as_ref()).or(shown.key),
+            value: standard(self.value.as_ref()).or(shown.value),
+            ..shown
+        }
+    }
+
     /// Returns the JSON of the key and of the value in the readable notation, for a filter.
     pub fn readable(&self) -> [Option<&str>; 2] {
         [&self.key, &self.value]
@@ -154,7 +167,10 @@ impl SchemaDecoder {
         let (mut all, mut bytes) = (Vec::new(), 0);
         for record in &records[..self.records] {
             let [key, value] = [0, 1].map(|place| self.field(place, record, with_readable));
-            let texts = key.iter().chain(&value).flat_map(|field| field.json.iter().chain(&field.readable));
+            let texts = key
+                .iter()
+                .chain(&value)
+                .flat_map(|field| field.json.iter().chain(&field.readable).chain(&field.standard));
             bytes += texts.map(String::len).sum::<usize>();
             all.push(DecodedRecord { key, value });
             if bytes >= DECODED_BYTES_MAX {
@@ -167,10 +183,13 @@ impl SchemaDecoder {
     /// Decodes the key (`place` 0) or the value (1).
     fn field(&self, place: usize, record: &Record, with_readable: bool) -> Option<DecodedField> {
         if !self.formats[place].is_schema() {
+            let json = self.formats[place].convert(record, place)?;
+            let bytes = [&record.key, &record.value][place].as_deref().filter(|_| with_readable && json.is_ok());
             return Some(DecodedField {
                 schema: None,
-                json: self.formats[place].convert(record, place)?,
+                json,
                 readable: None,
+                standard: self.formats[place].standard(bytes),
             });
         }
         let (key, payload) = SchemaSide::BOTH[place].split(record)?;
@@ -179,7 +198,12 @@ impl SchemaDecoder {
         let json = schema.as_ref().map_err(String::clone).and_then(decode);
         let logical = schema.as_ref().ok().filter(|schema| with_readable && json.is_ok() && schema.has_logical_types());
         let readable = logical.and_then(|schema| schema.decode(&payload, JsonStyle::Readable).ok());
-        Some(DecodedField { schema: Some(key), readable: readable.filter(|it| json.as_ref() != Ok(it)), json })
+        Some(DecodedField {
+            schema: Some(key),
+            readable: readable.filter(|it| json.as_ref() != Ok(it)),
+            json,
+            standard: None,
+        })
     }
 }
 

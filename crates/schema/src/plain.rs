@@ -62,6 +62,14 @@ impl PlainFormat {
         };
         contained(json).map(|json| json.compact()).map_err(DataError)
     }
+
+    /// Returns the JSON of valid `bytes` in the standard notation, if the format has one.
+    pub fn standard(self, bytes: &[u8]) -> Option<String> {
+        if self != Self::Connect {
+            return None;
+        }
+        JsonTree::parse_data(utf8(bytes).ok()?).ok()?.get("payload").map(JsonTree::compact)
+    }
 }
 
 fn sized<const N: usize>(bytes: &[u8]) -> Checked<[u8; N]> {

@@ -326,6 +326,12 @@ fn formats_without_a_schema_are_decoded() {
     let line = "consume counts -e --key-as long --value-as msgpack -f %k=%s --filter key=42";
     assert_eq!(broker.out(&words(line)), r#"42={"n":7}"#);
     says(&broker, "consume counts -e --key-as int -f %o", "", 1, "expected 4 bytes, but found 8");
+    let hour = r#"{"schema":{"type":"int64","name":"io.debezium.time.MicroDuration"},"payload":3600000000}"#;
+    broker.feed(&["produce", "waits"], hour);
+    for filter in ["value>'PT2M'", "value<'2h'", "value=3600000000"] {
+        let line = format!("consume waits -e --value-as connect -f %s --filter {filter}");
+        assert_eq!(broker.out(&words(&line)), r#""PT1H""#, "{filter}");
+    }
     broker.out(&words("group reset readers --topic counts --to-latest"));
     let commit = broker.out(&words("consume __consumer_offsets -e --decode --filter key.topic='counts'"));
     assert_eq!(serde_json::from_str::<Value>(&commit).unwrap()["offset"], 1);

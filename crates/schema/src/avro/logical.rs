@@ -89,8 +89,8 @@ impl LogicalBytes {
             (_, JsonTree::Text(text), Ok(bytes)) if is_like_readable(self.logical, text) => {
                 match (self.is_doubtful(text), notation) {
                     (false, _) => self.readable(value),
-                    (true, Some(_)) => Ok(bytes),
-                    (true, None) => refuse!(
+                    (true, Some(_)) if !self.is_likely_amount(text) => Ok(bytes),
+                    (true, _) => refuse!(
                         "\"{text}\" could be a value as people write it, or bytes in Avro's JSON encoding: write an \
                          amount without quotes, or say whether the values are readable or standard"
                     ),
@@ -106,6 +106,14 @@ impl LogicalBytes {
         let has_point = text.split_once('.').is_some_and(|(whole, fraction)| !whole.is_empty() && !fraction.is_empty());
         let has_scale = has_point && Decimal::parse(text).is_some_and(|amount| amount.scale() == wanted.scale);
         !has_scale && (text.chars().count() < EVIDENT_AMOUNT_BYTES || text.bytes().all(|it| it.is_ascii_digit()))
+    }
+
+    /// Returns whether a doubtful `text` is as rare among stored bytes as `1.50` and `12.34` are.
+    fn is_likely_amount(&self, text: &str) -> bool {
+        let has_point = text.trim_matches('.').contains('.');
+        matches!(self.logical, LogicalType::Decimal(_))
+            && Decimal::parse(text).is_some()
+            && text.len() + usize::from(has_point) >= EVIDENT_AMOUNT_BYTES
     }
 
     fn standard(&self, value: &JsonTree) -> Checked<Vec<u8>> {

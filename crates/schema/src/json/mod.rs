@@ -98,11 +98,11 @@ impl JsonSchema {
 
     pub(crate) fn encode(&self, json: &str, notation: Option<ValueNotation>) -> Checked<Vec<u8>> {
         let mut payload = minified(json);
-        if let Some(logical) = self.logical.as_ref().filter(|_| notation != Some(ValueNotation::Standard)) {
+        if let Some(logical) = &self.logical {
             let given = JsonTree::parse_data(json)?;
             let mut standard = given.clone();
             logical.make_standard(&mut standard, notation, InputBudget::of_replacements(json))?;
-            if standard != given {
+            if standard != given && notation != Some(ValueNotation::Standard) {
                 payload = standard.compact();
                 return self.check(payload.as_bytes()).map(|()| payload.into_bytes());
             }

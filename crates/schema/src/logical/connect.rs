@@ -47,22 +47,32 @@ pub(crate) struct LogicalPlaces {
     members: BTreeMap<String, LogicalPlaces>,
     /// The items of an array, or the values of a map.
     others: Option<Box<LogicalPlaces>>,
+    /// The key and the value of a map's entry that is written as an array. Otherwise it is empty.
+    pair: Vec<LogicalPlaces>,
 }
 
 impl LogicalPlaces {
     /// Reads a JSON Schema of Confluent's `JsonSchemaConverter`, which names types in `title`.
     pub(crate) fn of_json_schema(schema: &JsonTree) -> Option<LogicalPlaces> {
+        let optional_any_of = schema.get("anyOf").filter(|_| schema.get("type").or(schema.get("properties")).is_none());
         // An optional value is one of null and its type.
-        if let Some(JsonTree::Array(branches)) = schema.get("oneOf") {
+        if let Some(JsonTree::Array(branches)) = schema.get("oneOf").or(optional_any_of) {
             let mut others = branches.iter().filter(|it| it.get("type").and_then(JsonTree::as_str) != Some("null"));
             return others.next().filter(|_| others.next().is_none()).and_then(Self::of_json_schema);
         }
         let properties = schema.get("properties").map_or(&[][..], JsonTree::members);
+        let is_map = properties.is_empty() && schema.get("patternProperties").is_none();
+        let others = schema.get("items").or(schema.get("additionalProperties").filter(|_| is_map));
+        let is_numeric = match schema.get("type") {
+            Some(JsonTree::Array(types)) => types.iter().any(|it| it.as_str() == Some("number")),
+            only => only.and_then(JsonTree::as_str) == Some("number"),
+        };
         let places = LogicalPlaces {
             own: named(schema, ["title", "connect.parameters"]),
-            is_numeric: schema.get("type").and_then(JsonTree::as_str) == Some("number"),
+            is_numeric,
             members: properties.iter().filter_map(|(key, it)| Some((key.clone(), Self::of_json_schema(it)?))).collect(),
-            others: schema.get("items").and_then(Self::of_json_schema).map(Box::new),
+            others: others.and_then(Self::of_json_schema).map(Box::new),
+            pair: Vec::new(),
         };
         places.unless_empty()
     }
@@ -72,12 +82,20 @@ impl LogicalPlaces {
         let fields = if let Some(JsonTree::Array(fields)) = schema.get("fields") { &fields[..] } else { &[] };
         let member = |field: &JsonTree| Some((field.get("field")?.as_str()?.to_owned(), Self::of_envelope(field)?));
         let has_text_keys = schema.get("keys").and_then(|keys| keys.get("type")?.as_str()) == Some("string");
-        let others = schema.get("items").or(schema.get("values").filter(|_| has_text_keys));
+        let others = match schema.get("keys").zip(schema.get("values")) {
+            None => schema.get("items").and_then(Self::of_envelope),
+            Some((_, values)) if has_text_keys => Self::of_envelope(values),
+            Some((keys, values)) => {
+                let pair = [keys, values].map(|it| Self::of_envelope(it).unwrap_or_default()).into();
+                Some(LogicalPlaces { pair, ..LogicalPlaces::default() })
+            }
+        };
         let places = LogicalPlaces {
             own: named(schema, ["name", "parameters"]),
             is_numeric: false,
             members: fields.iter().filter_map(member).collect(),
-            others: others.and_then(Self::of_envelope).map(Box::new),
+            others: others.map(Box::new),
+            pair: Vec::new(),
         };
         places.unless_empty()
     }
@@ -110,7 +128,8 @@ impl LogicalPlaces {
             JsonTree::Null => {}
             _ if self.own.is_some() => *json = convert(self, json)?.unwrap_or_else(|| json.clone()),
             JsonTree::Array(items) => {
-                for ((index, item), place) in items.iter_mut().enumerate().zip(self.others.iter().cycle()) {
+                let places = self.pair.iter().chain(self.others.as_deref().into_iter().cycle());
+                for ((index, item), place) in items.iter_mut().enumerate().zip(places) {
                     place.rewrite(item, convert).map_err(|fault| fault.at_index(index))?;
                 }
             }
@@ -141,6 +160,9 @@ impl LogicalPlaces {
                     value.describe()
                 ),
                 Some(bytes) => wanted.check(&bytes).map(|()| None)?,
+                None if notation == Some(ValueNotation::Standard) && !self.is_numeric => {
+                    refuse!("expected a decimal in base64, but found {}", value.describe())
+                }
                 None => {
                     let decimal = Decimal::of_json(value)?.fitted(wanted)?;
                     Some(if self.is_numeric { decimal.to_json() } else { base64(&decimal) })

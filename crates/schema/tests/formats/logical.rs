@@ -123,6 +123,9 @@ fn a_string_in_both_notations_needs_the_name_of_one() {
         assert_eq!(schema.decode(&payload, Readable).unwrap(), field(meant));
     }
     assert_refused(schema.encode_from(&field("12"), None, Some(ValueNotation::Standard)), "a string of bytes");
+    for amount in [r#""12.5""#, r#""-1.5""#, r#""25000""#].map(field) {
+        assert_refused(schema.encode_from(&amount, None, Some(ValueNotation::MostlyStandard)), "without quotes");
+    }
 }
 
 #[test]
@@ -219,16 +222,29 @@ fn json_of_kafka_connect_has_both_notations() {
     for (property, spellings) in [
         (format!(r#"{{"type":"string",{decimal}}}"#), [r#""12.34""#, "12.34", r#""BNI=""#]),
         (format!(r#"{{"type":"number",{decimal}}}"#), [r#""12.3""#, "12.30", "12.30"]),
+        (format!(r#"{{"type":["null","number"],{decimal}}}"#), [r#""12.3""#, "12.30", "12.30"]),
+        (
+            format!(r#"{{"additionalProperties":{{"type":"string",{decimal}}}}}"#),
+            [r#"{"k":"12.34"}"#, r#"{"k":12.34}"#, r#"{"k":"BNI="}"#],
+        ),
+        (date.replace("oneOf", "anyOf"), [r#""1970-01-02""#, r#""1970-01-02""#, "1"]),
         (date.to_owned(), [r#""1970-01-02""#, r#""1970-01-02""#, "1"]),
     ] {
         assert_notations(&parse(Json, &format!(r#"{{"properties":{}}}"#, field(&property))), spellings);
     }
+    let schema = parse(Json, &format!(r#"{{"type":"string",{decimal}}}"#));
+    let standard = |json: &str| schema.encode_from(json, None, Some(ValueNotation::Standard));
+    assert_eq!(standard(r#""1000""#).unwrap(), br#""1000""#);
+    assert_refused(standard(r#""12.34""#), "in base64");
 }
 
 #[test]
 fn plain_formats_are_decoded() {
     let envelope = br#"{"schema":{"type":"struct","fields":[{"field":"v","type":"bytes",
         "name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"2"}}]},"payload":{"v":"BNI=","n":1.0}}"#;
+    let pairs = br#"{"schema":{"type":"map","keys":{"type":"int32"},
+        "values":{"type":"int32","name":"org.apache.kafka.connect.data.Date"}},"payload":[[1,1]]}"#;
+    assert_eq!(PlainFormat::Connect.standard(pairs).unwrap(), "[[1,1]]");
     let packed = b"\x83\xa1a\x93\xc0\xc3\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x01\xc4\x01\xff\xa1t\xd6\xff\0\0\0\x01";
     for (format, bytes, json) in [
         (PlainFormat::Short, &b"\xff\xfe"[..], "-2"),
@@ -241,6 +257,7 @@ fn plain_formats_are_decoded() {
             packed,
             r#"{"a":[null,true,18446744073709551615],"1":"/w==","t":"1970-01-01T00:00:01.000Z"}"#,
         ),
+        (PlainFormat::Connect, pairs, r#"[[1,"1970-01-02"]]"#),
         (PlainFormat::Connect, envelope, r#"{"v":12.34,"n":1.0}"#),
     ] {
         assert_eq!(format.decode(bytes).unwrap(), json);

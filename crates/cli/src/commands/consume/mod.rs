@@ -20,7 +20,6 @@ use ailurus_filter::Filter;
 use ailurus_record::Record;
 use ailurus_registry_client::DecodedRecord;
 use ailurus_rt as rt;
-use ailurus_schema::ValueNotation;
 use ailurus_wire::ErrorCode;
 use clap::{Args, ValueEnum};
 use indicatif::ProgressBar;
@@ -488,9 +487,7 @@ impl ConsumeState<'_> {
                 decoding.note(&place, record.offset.0, decoded);
             }
             let is_match = |filter: &Filter| match &decoded {
-                Some(it) => {
-                    filter.matches_decoded(place.1, &it.applied_to(&record, ValueNotation::Standard), it.readable())
-                }
+                Some(it) => filter.matches_decoded(place.1, &it.standard(&record), it.readable()),
                 None => filter.matches(place.1, &record),
             };
             if !self.filter.as_ref().is_none_or(is_match) {

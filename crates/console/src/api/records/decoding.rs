@@ -9,7 +9,6 @@ use ailurus_filter::Filter;
 use ailurus_record::Record;
 use ailurus_registry_client::{FieldFormat, Registry, RegistryFailure, SchemaDecoder, context_of_topic};
 use ailurus_rt as rt;
-use ailurus_schema::ValueNotation;
 
 use super::pool::PoolThread;
 use super::shown::{ShownExtent, ShownRecord};
@@ -87,7 +86,7 @@ impl DecodedSelection {
         for (record, decoded) in records.drain(..decoded.len()).zip(decoded) {
             if let Some(filter) = &self.filter {
                 matches.failure = matches.failure.take().or_else(|| decoded.failure());
-                let standard = decoded.applied_to(&record, ValueNotation::Standard);
+                let standard = decoded.standard(&record);
                 if !filter.matches_decoded(self.partition, &standard, decoded.readable()) {
                     continue;
                 }

@@ -116,7 +116,7 @@ impl ShownRecord {
     /// Adds the JSON that the schemas have made of the key and the value.
     pub(super) fn with(mut self, decoded: DecodedRecord, extent: ShownExtent) -> ShownRecord {
         let bytes_max = if extent == ShownExtent::Listed { LISTED_FIELD_BYTES_MAX } else { usize::MAX };
-        let shown = |DecodedField { schema, json, readable }| {
+        let shown = |DecodedField { schema, json, readable, .. }| {
             let schema_id = if let Some(SchemaKey::Id(id)) = schema { Some(id) } else { None };
             let field = json.as_ref().ok().map(|json| RecordField::new(json.as_bytes(), bytes_max));
             let readable = readable.map(|json| RecordField::new(json.as_bytes(), bytes_max));

@@ -72,6 +72,18 @@ fn a_trim_refuses_the_future_and_counts_the_records() {
 }
 
 #[test]
+fn the_conditions_of_a_rule_do_not_become_settings_of_the_brokers() {
+    let (broker, conditions) = (start("slips-rule"), "retention.ms<=30d,compression.type=zstd,write.caching=false");
+    for typed in [conditions.to_owned(), format!("[{conditions}]")] {
+        broker.out(&words(&format!(
+            "config alter broker all --set topic.rules.configs={typed},topic.rules.replicas.max=3"
+        )));
+        let expected = json!({ "topic.rules.configs": conditions, "topic.rules.replicas.max": 3 });
+        assert_eq!(broker.json(&words("export --only settings"))["settings"], expected);
+    }
+}
+
+#[test]
 fn a_change_of_retention_says_what_it_deletes() {
     let (broker, _) = with_orders("slips-retention");
     for (line, part) in [

@@ -131,7 +131,8 @@ impl ConfigEdits {
 type Lookup = fn(&str) -> Option<&'static Setting>;
 
 /// Reads values as `kafka-configs --add-config` does: `a=1,b=[x,y]` is two settings. A comma
-/// separates only if the name of a setting follows, and never within a secret.
+/// separates only if the name of a setting follows, and never within a secret, within brackets, or
+/// between the conditions of a rule.
 pub(crate) fn split_lists(lookup: Lookup, pairs: &[(String, String)]) -> Vec<(String, String)> {
     let mut all: Vec<(String, String)> = Vec::new();
     for (name, value) in pairs {
@@ -139,7 +140,11 @@ pub(crate) fn split_lists(lookup: Lookup, pairs: &[(String, String)]) -> Vec<(St
         let mut pair = (name.clone(), pieces.next().unwrap_or_default().to_owned());
         for piece in pieces {
             let may_end = lookup(&pair.0).is_some_and(|setting| !setting.is_sensitive());
-            match parse_pair(piece).ok().filter(|(next, _)| may_end && lookup(next).is_some()) {
+            let continues = |next: &str| match pair.1.starts_with('[') {
+                true => !pair.1.contains(']'),
+                false => pair.0 == "topic.rules.configs" && registry::topic(next).is_some(),
+            };
+            match parse_pair(piece).ok().filter(|(next, _)| may_end && lookup(next).is_some() && !continues(next)) {
                 Some(next) => all.push(std::mem::replace(&mut pair, next)),
                 None => pair.1 += &format!(",{piece}"),
             }

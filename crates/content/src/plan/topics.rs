@@ -96,7 +96,9 @@ fn setting_updates(draft: &mut PlanDraft<'_>) -> Vec<(String, Option<SettingCont
     for (name, _) in
         cluster.settings.iter().filter(|(name, value)| value.is_some() && !content.settings.contains_key(*name))
     {
-        if !content.settings.is_empty() && draft.prunes(Settings) {
+        // Kafka sets this default by itself, and refuses to remove it (KIP-966).
+        let is_required = !cluster.is_ailurus && name == "min.insync.replicas";
+        if !content.settings.is_empty() && !is_required && draft.prunes(Settings) {
             updates.push((name.clone(), None));
         }
     }

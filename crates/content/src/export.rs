@@ -88,7 +88,13 @@ impl ContentExport {
                  means another schema or none; `ailurus schema import` keeps the numbers"
             )
         };
-        ContentExport { sections, notes, warnings: cluster.renumbered.iter().map(warning).collect() }
+        let contracts = cluster.with_contracts.iter().map(|subject| {
+            format!(
+                "the metadata and rules of subject {subject} are left out, so in another cluster versions that differ \
+                 only in them become one; `ailurus schema import` keeps them"
+            )
+        });
+        ContentExport { sections, notes, warnings: cluster.renumbered.iter().map(warning).chain(contracts).collect() }
     }
 
     /// Returns sentences about the parts that have another meaning in another cluster.

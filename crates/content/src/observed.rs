@@ -53,6 +53,8 @@ pub struct ObservedCluster {
     /// For an export: the referenced versions that have another number in an empty cluster,
     /// because their subject has deleted versions.
     pub renumbered: BTreeSet<(String, i32)>,
+    /// For an export: the subjects that have a version with metadata or rules.
+    pub with_contracts: BTreeSet<String>,
     /// The mirrors by name.
     pub mirrors: BTreeMap<String, ObservedMirror>,
     /// The topics that a mirror has copied until their promotion, each with that mirror.

@@ -123,7 +123,7 @@ impl CreateUserArgs {
 }
 
 /// Returns why a valid name is probably not the one that was meant.
-fn doubt(name: &str) -> Option<String> {
+pub(super) fn doubt(name: &str) -> Option<String> {
     match name.split_once(':') {
         Some((kind, meant)) if kind.eq_ignore_ascii_case("User") => Some(format!(
             "`{kind}:` is part of this user's name, so ACLs for User:{meant} do not apply to it; for the principal \

@@ -109,6 +109,10 @@ fn retention_loss(topic: &str, before: SettingLayers<'_>, after: SettingLayers<'
     if KEEPING_SETTINGS.into_iter().any(|name| is_unknown(name) && matters(name)) {
         return Some(TopicLoss::Unknown(topic.to_owned(), "the retention that applies afterwards is unknown"));
     }
+    // The topic may only have been compacted so far, so that no limit has applied.
+    if new.deletes && before.get("cleanup.policy").is_none() && after.get("cleanup.policy").is_some() {
+        return Some(TopicLoss::Unknown(topic.to_owned(), "its present cleanup.policy is unknown"));
+    }
     let keeps_less = new.ms < old.ms || new.bytes < old.bytes || (new.compacts && !old.compacts);
     keeps_less.then(|| TopicLoss::Shortened(topic.to_owned(), old, new))
 }

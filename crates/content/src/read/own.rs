@@ -7,7 +7,7 @@ use ailurus_settings::Unit;
 
 use super::collected::{NAME_LIMIT, ReadContent, declare, operations};
 use super::fields::{self, FieldRow};
-use super::object::{CheckedMapping, ReadResult};
+use super::object::{CheckedMapping, ReadResult, excerpt, text_of};
 use crate::error::{ContentError, FilePlace};
 use crate::model::{ContentKind, Declared, MirrorContent, ReferenceContent, SchemaContent, SchemaOrigin, UserContent};
 use crate::yaml::tree::YamlNode;
@@ -59,11 +59,35 @@ fn single_sections(into: &mut ReadContent, document: &CheckedMapping<'_>) -> Rea
         compatibility(into, None, level, document.place_of("schema_compatibility"))?;
     }
     if let Some(keep) = document.mapping("keep")? {
-        into.content.kept.topics.extend(keep.texts("topics")?);
-        into.content.kept.users.extend(keep.texts("users")?.iter().map(|it| it.trim_start_matches("User:").to_owned()));
-        into.content.kept.subjects.extend(keep.texts("subjects")?);
+        into.content.kept.topics.extend(kept_patterns(&keep, "topics")?);
+        into.content
+            .kept
+            .users
+            .extend(kept_patterns(&keep, "users")?.iter().map(|it| it.trim_start_matches("User:").to_owned()));
+        into.content.kept.subjects.extend(kept_patterns(&keep, "subjects")?);
     }
     Ok(())
+}
+
+/// Reads a list of `keep`. An entry that was meant as a list or as a regular expression is an
+/// error, because `--prune` would delete the objects that it should protect.
+fn kept_patterns(keep: &CheckedMapping<'_>, field: &str) -> ReadResult<Vec<String>> {
+    let pattern = |node: &YamlNode| {
+        let text = text_of(node, field)?;
+        let is_wrong = |c: char| match field {
+            "topics" => !c.is_ascii_alphanumeric() && !"._-*?".contains(c),
+            // The subject of a certificate has commas.
+            _ => c == '^' || (c == ',' && !text.contains('=')),
+        };
+        if text.contains(is_wrong) || text.starts_with(".*") || text.contains("-.*") || text.contains("_.*") {
+            let rule = "each entry is one name, in which `*` matches any characters and `?` matches one";
+            return Err(node
+                .place
+                .error(format!("`{}` looks like a list or a regular expression; {rule}", excerpt(text))));
+        }
+        Ok(text.to_owned())
+    };
+    keep.items(field).iter().map(pattern).collect()
 }
 
 fn topic(into: &mut ReadContent, topic: &CheckedMapping<'_>) -> ReadResult<()> {

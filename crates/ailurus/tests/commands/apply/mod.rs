@@ -2,8 +2,10 @@
 //! of the reader and the planner.
 
 mod at_start;
+mod losses;
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::symlink;
 
 use serde_json::Value;
@@ -239,6 +241,42 @@ fn doubtful_input_is_named() {
         write(&home, "a.yaml", &format!("settings: {{{setting}}}\ntopics: [{{name: wide, partitions: 3}}]"));
         home.says(&format!("{apply} a.yaml --dry-run"), code, part);
     }
+}
+
+#[test]
+fn names_and_settings_that_miss_their_goal_are_named() {
+    let home = Home::new("apply-slips");
+    let broker = Broker::start(&home.dir.join("data"), &WITH_ACLS);
+    for (content, code, part) in [
+        ("keep: {topics: 'a, b'}", 2, "a.yaml:1: `a, b` looks like a list or a regular expression"),
+        ("keep: {topics: '.*-changelog'}", 2, "a regular expression"),
+        ("keep: {topics: 'a|b'}", 2, "a regular expression"),
+        ("keep: {subjects: 'connect-.*'}", 2, "a regular expression"),
+        ("keep: {users: 'a,b'}", 2, "a list"),
+        ("keep: {users: 'CN=a,O=b', topics: ['shop.*', 'a?']}", 0, MATCHES),
+        ("acls: {deny: user:a, operations: read, topics: a}", 6, "a.yaml:1: `user:a` has the type `user`"),
+        ("acls: {deny: User:a, operations: read, topics: 'a,b'}", 6, "`a,b` is one name, not a list\n"),
+        ("roles: {name: r, members: 'User:a, User:b'}", 6, "is one principal, not a list"),
+        ("quotas: {user: User:a, request_percentage: 9}", 6, "does not match the user a\n"),
+        ("users: {name: User:a}", 0, "create the user a"),
+        ("topics: {name: a, settings: {unclean.leader.election.enable: true}}", 6, "has no effect in Ailurus"),
+    ] {
+        write(&home, "a.yaml", content);
+        home.says(&format!("apply -f a.yaml --dry-run -b {}", broker.address()), code, part);
+    }
+}
+
+#[test]
+fn an_export_names_the_rules_that_it_lacks() {
+    let home = Home::new("export-contract");
+    let broker = Broker::start(&home.dir.join("data"), &[WITH_REGISTRY]);
+    let body = r#"{"schema": "\"int\"", "metadata": {"properties": {"owner": "shop"}}}"#;
+    let mut socket = TcpStream::connect(broker.banner["registry"].as_str().unwrap()).unwrap();
+    let headers = format!("host: localhost\r\ncontent-type: application/json\r\ncontent-length: {}", body.len());
+    write!(socket, "POST /subjects/a/versions HTTP/1.1\r\n{headers}\r\n\r\n{body}").unwrap();
+    assert_eq!(BufReader::new(socket).lines().next().unwrap().unwrap(), "HTTP/1.1 200 OK");
+    home.says(&format!("export -b {}", broker.address()), 0, "warning: the metadata and rules of subject a");
+    home.says(&format!("export -o yaml -b {}", broker.address()), 2, "--out names a file, not a format");
 }
 
 #[test]

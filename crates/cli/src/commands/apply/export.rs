@@ -36,12 +36,21 @@ pub(crate) struct ExportArgs {
 
 impl ExportArgs {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        // With `-o yaml > FILE`, as for kubectl, that file would be empty.
+        if let Some(word) = ["yaml", "json"].into_iter().find(|word| self.out.as_deref() == Some(Path::new(word))) {
+            let hint = format!("YAML is the default, and --format json prints JSON; for a file, write ./{word}");
+            return Err(CommandError::usage("--out names a file, not a format").hint(hint));
+        }
         let text = match self.json_schema {
             true => format!("{:#}\n", json_schema()),
             false => Box::pin(self.export(session)).await?,
         };
         match self.out.as_deref().filter(|path| *path != Path::new("-")) {
-            Some(path) => replace(path, &text).await,
+            Some(path) => {
+                replace(path, &text).await?;
+                session.output.conclude(&format!("wrote the file {}", path.display()));
+                Ok(())
+            }
             None => print(text.as_bytes()),
         }
     }

@@ -10,15 +10,14 @@ use std::path::{Path, PathBuf};
 
 use ailurus_client::error::plain;
 use ailurus_content::{
-    ClusterContent, ContentError, ContentKind, ContentReader, Declared, FILE_BYTES_MAX, FilePlace, ManifestSecrets,
-    ReadContent, SchemaOrigin, SecretSource, SettingContent,
+    ClusterContent, ContentError, ContentKind, ContentReader, FILE_BYTES_MAX, FilePlace, ManifestSecrets, ReadContent,
+    SchemaOrigin, SecretSource, SettingContent,
 };
 use ailurus_rt as rt;
-use ailurus_settings::Setting;
 use ailurus_settings::files::text;
 use ailurus_wire::alter_mirror::SourceCredentials;
 
-use crate::args::amounts;
+use super::remarks;
 use crate::args::client_options::{ClientProperties, without_line_end};
 use crate::args::connection::variable;
 use crate::output::error::CommandError;
@@ -135,7 +134,8 @@ impl ContentInput {
         skipped_files.retain(|path| read(path).ok().is_none_or(|bytes| ContentReader::recognizes(&bytes)));
         let skipped =
             |path: &PathBuf| format!("{} is skipped: a JSON file is only read if it is named itself", path.display());
-        let remarks = skipped_files.iter().map(skipped).chain(unit_remarks(&content, &plain_numbers)).collect();
+        let slips = remarks::on_slips(&content, &plain_numbers).into_iter().take(ERRORS_MAX);
+        let remarks = skipped_files.iter().map(skipped).chain(slips).collect();
         let mut loaded =
             LoadedContent { content, doubts, notes, remarks, empty_files, skipped_files, ..LoadedContent::default() };
         let errors = loaded.follow(&SecretReader { folder: self.secrets.as_deref(), among_files: &secrets });
@@ -167,22 +167,6 @@ impl ContentInput {
         others.retain(|path| seen.insert(real(path)));
         Ok((files, others))
     }
-}
-
-/// Returns remarks on the numbers that were probably meant in another unit. A repeated remark is
-/// only made for its first line.
-fn unit_remarks(content: &ClusterContent, numbers: &[Declared<(&'static Setting, String)>]) -> Vec<String> {
-    let settings = numbers.iter().map(|it| (&it.place, amounts::on_setting(it.value.0, &it.value.1)));
-    let quotas = content.quotas.values().flat_map(|quota| {
-        let rates = quota.value.iter().filter(|(key, _)| key.ends_with("byte_rate"));
-        rates.map(|(key, rate)| (&quota.place, amounts::on_rate(key, &rate.to_string())))
-    });
-    let mirrors =
-        content.mirrors.values().map(|it| (&it.place, amounts::on_rate("limit", &it.value.limit.to_string())));
-    let mut seen = BTreeSet::new();
-    let remarks = settings.chain(quotas).chain(mirrors).filter_map(|(place, remark)| Some((place, remark?)));
-    let first = remarks.filter(|(_, remark)| seen.insert(remark.clone()));
-    first.take(ERRORS_MAX).map(|(place, remark)| format!("{place}: {remark}")).collect()
 }
 
 /// Returns the path of a file that is named at `place`.

@@ -7,7 +7,7 @@ use ailurus_wire::ErrorCode;
 
 use crate::args::resolve::bounds;
 use crate::args::units::{counted, show_bytes};
-use crate::commands::retention::{KeepingRules, count_losses};
+use crate::commands::retention::{KeepingRules, count_losses, partition_sizes};
 use crate::output::activity;
 
 /// The effect of a plan on the records of one topic.
@@ -15,7 +15,7 @@ pub(super) struct MeasuredLoss {
     pub(super) topic: String,
     /// The number of records that the topic has, if that is known.
     pub(super) records: Option<i64>,
-    /// The size of the topic in bytes, if that is known.
+    /// The size of the topic in bytes, in both tiers, if that is known.
     pub(super) bytes: Option<i64>,
     pub(super) sentence: String,
 }
@@ -29,11 +29,12 @@ pub(super) async fn measure(client: &Client, losses: &[TopicLoss]) -> Vec<Measur
     activity::set(format!("measuring {}", counted(losses.len() as i64, "topic")));
     let names: Vec<String> = losses.iter().map(|loss| loss.topic().to_owned()).collect();
     let topics = client.metadata(Some(&names), false).await.map(|metadata| metadata.topics).unwrap_or_default();
-    let (counts, sizes) = (count_records(client, &topics).await, client.topic_sizes(&topics).await);
+    let (counts, sizes) = (count_records(client, &topics).await, partition_sizes(client, &topics).await);
     for loss in losses {
         let name = loss.topic();
         let index = topics.binary_search_by(|topic| topic.name[..].cmp(name)).ok();
-        let (records, bytes) = (index.and_then(|at| counts[at]), index.and_then(|at| sizes[at].clone().ok()));
+        let (records, bytes) =
+            (index.and_then(|at| counts[at]), index.and_then(|at| Some(sizes[at].as_ref()?.iter().sum::<i64>())));
         let size = bytes.map(|bytes| format!(" ({})", show_bytes(bytes.unsigned_abs()))).unwrap_or_default();
         let all =
             format!("{}{size}", records.map_or("an unknown number of records".to_owned(), |it| counted(it, "record")));

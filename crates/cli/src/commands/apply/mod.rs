@@ -1,6 +1,7 @@
 //! `ailurus apply`: makes a cluster match files. The crate `content` reads them and plans.
 //!
 //! - `files`: reads the files and their secrets; `observe`: reads the cluster.
+//! - `remarks`: finds valid input that was probably meant otherwise.
 //! - `losses`: measures what a plan deletes; `report`: shows the plan; `execute`: carries it out.
 //! - [`export`]: the reverse direction; `kinds`: the flag that both have.
 //! - [`at_start`]: the same steps inside a broker.
@@ -12,6 +13,7 @@ mod files;
 mod kinds;
 mod losses;
 mod observe;
+mod remarks;
 mod report;
 
 use std::path::PathBuf;
@@ -26,6 +28,7 @@ use self::execute::{ChangeStatus, PlanExecution};
 use self::files::{ContentInput, LoadedContent};
 use self::kinds::KindFlags;
 use self::observe::TargetCluster;
+use crate::args::names::remarks::warn;
 use crate::args::registry::RegistryFlags;
 use crate::args::units::counted;
 use crate::output::activity;
@@ -138,7 +141,11 @@ impl ApplyArgs {
         let (mut changes, mut plans) = (Vec::new(), 0);
         loop {
             plans += 1;
-            let plan = plan(&files.content, &Box::pin(target.observe(files, self.prune)).await?, options);
+            let cluster = Box::pin(target.observe(files, self.prune)).await?;
+            let plan = plan(&files.content, &cluster, options);
+            if cluster.is_ailurus {
+                warn(remarks::on_ignored_settings(&plan));
+            }
             let losses = Box::pin(losses::measure(&target.client, &plan.losses)).await;
             if !output.is_json() {
                 output.show(&Value::Null, &report::sections(&plan))?;

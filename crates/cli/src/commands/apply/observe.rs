@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ailurus_client::admin::{DescribedConfig, DescribedSource, Resource};
-use ailurus_client::{Client, ClientError, Metadata};
+use ailurus_client::admin::{DescribedSource, Resource};
+use ailurus_client::{Client, ClientError};
 use ailurus_content::{
     ContentKind, MirrorContent, ObservedCluster, ObservedMirror, ObservedTopic, ObservedUser, ReferenceContent,
     SchemaContent, SchemaOrigin, SchemaStanding,
@@ -20,6 +20,7 @@ use ailurus_wire::{ErrorCode, Str};
 
 use super::files::LoadedContent;
 use crate::args::registry::RegistryFlags;
+use crate::commands::retention::topic_defaults;
 use crate::output::activity;
 use crate::output::error::CommandError;
 use crate::session::Session;
@@ -55,7 +56,7 @@ impl TargetCluster {
         let mut cluster = self.read(&kinds, &is_wanted, prunes).await?;
         if !cluster.topics.is_empty() || has(ContentKind::Settings) {
             // Without the defaults, a plan assumes the worst.
-            cluster.topic_defaults = self.topic_defaults().await.unwrap_or_default();
+            cluster.topic_defaults = topic_defaults(&self.client).await.unwrap_or_default();
         }
         for (name, password) in &files.passwords {
             let Some(user) = cluster.users.get_mut(name) else { continue };
@@ -86,8 +87,9 @@ impl TargetCluster {
             for (version, _) in self.registry.versions(subject).await?.into_iter().filter(|(_, is_deleted)| !is_deleted)
             {
                 versions.entry(subject.clone()).or_default().push(version);
-                let SchemaSource { format, text, references, .. } =
+                let SchemaSource { format, text, references, contract } =
                     self.registry.stored(subject, Some(version)).await?.source;
+                cluster.with_contracts.extend((!contract.is_empty()).then(|| subject.clone()));
                 let reference = |SchemaReference { name, subject, version }| ReferenceContent {
                     name,
                     subject,
@@ -215,25 +217,6 @@ impl TargetCluster {
             }
         }
         Ok(())
-    }
-
-    /// Returns the settings that decide what a topic keeps if it has none of its own.
-    async fn topic_defaults(&self) -> Result<Texts, ClientError> {
-        let Metadata { controller, .. } = self.client.metadata(Some(&[]), false).await?;
-        let entries = self.client.describe_configs(&Resource::Broker(controller), false).await?;
-        let value =
-            |name: &str| entries.iter().find(|it| it.name == name).and_then(|it: &DescribedConfig| it.value.clone());
-        let in_ms =
-            |(name, ms): (&str, i64)| Some(value(name)?.parse::<i64>().ok()?.saturating_mul(ms).max(-1).to_string());
-        let time = [("log.retention.ms", 1), ("log.retention.minutes", 60_000), ("log.retention.hours", 3_600_000)];
-        let all = [
-            ("retention.ms", time.into_iter().find_map(in_ms)),
-            ("retention.bytes", value("log.retention.bytes")),
-            ("cleanup.policy", value("log.cleanup.policy")),
-            ("min.compaction.lag.ms", value("log.cleaner.min.compaction.lag.ms")),
-            ("delete.retention.ms", value("log.cleaner.delete.retention.ms")),
-        ];
-        Ok(all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect())
     }
 
     /// Returns the name of the client's user. A certificate or a token gets its name from rules

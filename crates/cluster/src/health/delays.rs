@@ -44,8 +44,21 @@ pub struct FollowerDelays {
 /// The latest reports of all brokers that have something to report.
 #[derive(Default)]
 pub(crate) struct KnownDelays {
-    /// Each report, with the times of the broker's first and latest report.
-    reports: BTreeMap<NodeId, (DelayReport, Instant, Instant)>,
+    /// Each report, with the ages at its arrival, and the time of its arrival.
+    reports: BTreeMap<NodeId, (DelayReport, DelayAges, Instant)>,
+}
+
+/// The times for which a broker has reported each kind of delay without a break.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct DelayAges {
+    disk: Duration,
+    followers: Duration,
+}
+
+impl DelayAges {
+    fn after(self, time: Duration) -> Self {
+        DelayAges { disk: self.disk + time, followers: self.followers + time }
+    }
 }
 
 impl DelayReport {
@@ -102,16 +115,25 @@ impl KnownDelays {
     /// Replaces the report of `broker`, and forgets the outdated ones.
     pub(crate) fn insert(&mut self, now: Instant, broker: NodeId, report: DelayReport) {
         self.reports.retain(|_, (_, _, latest)| now - *latest < REPORT_LIFETIME);
-        let first = self.reports.remove(&broker).map_or(now, |(_, first, _)| first);
+        let mut ages = DelayAges::default();
+        if let Some((earlier, earlier_ages, latest)) = self.reports.remove(&broker) {
+            let continued = earlier_ages.after(now - latest);
+            if earlier.commit_time.is_some() {
+                ages.disk = continued.disk;
+            }
+            if earlier.awaited.iter().any(|follower| report.awaited.contains(follower)) {
+                ages.followers = continued.followers;
+            }
+        }
         if !report.is_empty() {
-            self.reports.insert(broker, (report, first, now));
+            self.reports.insert(broker, (report, ages, now));
         }
     }
 
-    /// Returns the reports that still count, each with the time for which its broker has reported.
-    pub(crate) fn current(&self, now: Instant) -> BTreeMap<NodeId, (DelayReport, Duration)> {
+    /// Returns the reports that still count, each with the ages of its delays.
+    pub(crate) fn current(&self, now: Instant) -> BTreeMap<NodeId, (DelayReport, DelayAges)> {
         let current = self.reports.iter().filter(|(_, (_, _, latest))| now - *latest < REPORT_LIFETIME);
-        current.map(|(broker, (report, first, _))| (*broker, (report.clone(), now - *first))).collect()
+        current.map(|(broker, (report, ages, latest))| (*broker, (report.clone(), ages.after(now - *latest)))).collect()
     }
 }
 
@@ -127,18 +149,18 @@ pub(super) struct SlowPart {
 /// Returns the slow disks, and then the followers that are slow for another reason. Brokers that do
 /// not serve are left out, because they have their own finding.
 pub(super) fn slow_parts(
-    reports: &BTreeMap<NodeId, (DelayReport, Duration)>,
+    reports: &BTreeMap<NodeId, (DelayReport, DelayAges)>,
     serves: impl Fn(NodeId) -> bool,
 ) -> Vec<SlowPart> {
     let serving = || reports.iter().filter(|(broker, _)| serves(**broker));
-    let disks = serving().filter_map(|(broker, (report, age))| {
+    let disks = serving().filter_map(|(broker, (report, ages))| {
         let leaders = serving().filter(|(_, (other, _))| other.awaited.contains(broker)).map(|(leader, _)| *leader);
-        Some(slow_disk(*broker, report.commit_time?, &leaders.collect::<Vec<_>>(), *age))
+        Some(slow_disk(*broker, report.commit_time?, &leaders.collect::<Vec<_>>(), ages.disk))
     });
     let has_slow_disk = |broker: &NodeId| reports.get(broker).is_some_and(|(report, _)| report.was_disk_slow);
-    let followers = serving().filter_map(|(leader, (report, age))| {
+    let followers = serving().filter_map(|(leader, (report, ages))| {
         let awaited: Vec<_> = report.awaited.iter().copied().filter(|it| serves(*it) && !has_slow_disk(it)).collect();
-        (!awaited.is_empty()).then(|| slow_followers(*leader, &awaited, *age))
+        (!awaited.is_empty()).then(|| slow_followers(*leader, &awaited, ages.followers))
     });
     disks.chain(followers).collect()
 }
@@ -192,7 +214,8 @@ mod tests {
             (report(false, &[2]), report(true, &[]), 2, ""),
             (report(false, &[2]), DelayReport { commit_time: None, ..report(true, &[]) }, 0, ""),
         ] {
-            let reports = BTreeMap::from([(NodeId(1), (first, SECOND)), (NodeId(2), (second, SECOND))]);
+            let ages = DelayAges::default();
+            let reports = BTreeMap::from([(NodeId(1), (first, ages)), (NodeId(2), (second, ages))]);
             let parts = slow_parts(&reports, |broker| broker.0 != down);
             assert_eq!(parts.into_iter().map(|part| part.what).collect::<String>(), expected);
         }
@@ -229,7 +252,7 @@ mod tests {
     fn a_report_ends_unless_it_is_repeated() {
         let (mut known, at) = (KnownDelays::default(), |seconds: u32| Instant::ZERO + seconds * SECOND);
         [0, 5].into_iter().for_each(|seconds| known.insert(at(seconds), NodeId(1), report(true, &[])));
-        assert_eq!(known.current(at(15))[&NodeId(1)].1, 15 * SECOND);
+        assert_eq!(known.current(at(15))[&NodeId(1)].1.disk, 15 * SECOND);
         assert!(known.current(at(20)).is_empty());
         known.insert(at(10), NodeId(1), DelayReport::default());
         assert!(known.current(at(10)).is_empty());

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use ailurus_model::{NodeId, TopicIdPartition};
 
-use crate::health::delays::{DelayReport, SlowPart};
+use crate::health::delays::{DelayAges, DelayReport, SlowPart};
 use crate::metadata::moves::BrokerMode;
 use crate::peers::messages::ReplicaPosition;
 use crate::shard::status::Presence;
@@ -44,7 +44,7 @@ pub struct Health {
     /// The format level, and whether it can be raised.
     pub upgrade: UpgradeStatus,
     /// The steady delays that brokers report, each with the time for which they have done so.
-    pub delays: BTreeMap<NodeId, (DelayReport, Duration)>,
+    pub delays: BTreeMap<NodeId, (DelayReport, DelayAges)>,
 }
 
 /// One partition as a broker sees it.

@@ -15,6 +15,7 @@ use ailurus_wire::alter_client_quotas::{AlterClientQuotasRequest, EntityData, En
 use ailurus_wire::describe_slow_requests::{DescribeSlowRequestsRequest, DescribeSlowRequestsResponse, TimedRequest};
 use ailurus_wire::fetch::FetchRequest;
 use ailurus_wire::list_groups::ListGroupsRequest;
+use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ailurus_wire::{ErrorCode, Request};
 
 use super::cluster::{FAILOVER, NEWS, create};
@@ -93,6 +94,13 @@ async fn produce_explained(client: &Client, cause: &str) -> TimedRequest {
     let timed = explained(client, 9, &record(0, 100, -1, 10_000), cause).await;
     assert_eq!((timed.topic.as_deref(), timed.partition_index, timed.partition_count), (Some("t"), 0, 1));
     timed
+}
+
+/// Returns a request for the offset at `timestamp` in the first `count` partitions.
+fn lookup(count: i32, timestamp: i64) -> ListOffsetsRequest {
+    let partition = |partition_index| ListOffsetsPartition { partition_index, current_leader_epoch: -1, timestamp };
+    let topics = vec![ListOffsetsTopic { name: "t".into(), partitions: (0..count).map(partition).collect() }];
+    ListOffsetsRequest { replica_id: -1, topics, ..Default::default() }
 }
 
 fn set_latency(disk: &mut SimDisk, latency: Duration) {
@@ -200,6 +208,26 @@ fn a_slow_link_is_named() {
 }
 
 #[test]
+fn a_finding_does_not_inherit_the_age_of_another_one() {
+    on_three(&[], async |trio| {
+        create("t", &[1, 2]).await;
+        let client = connect("b1").await;
+        slow_link(&trio, [1, 2], SLOW / 3).await;
+        let changed = rt::now() + NOTICED;
+        while rt::now() < changed {
+            send(&client, 9, &record(0, 100, -1, 10_000)).await;
+        }
+        slow_disk(&trio, 1, SLOW / 3).await;
+        while changed.elapsed() < NOTICED {
+            send(&client, 9, &record(0, 100, -1, 10_000)).await;
+        }
+        let findings = client.describe_health(None).await.unwrap().unwrap().findings;
+        let disk = findings.iter().find(|it| &*it.what == "the disk of broker 1 is slow").unwrap();
+        assert!((1..=changed.elapsed().as_millis() as i64).contains(&disk.age_ms), "{disk:?}");
+    });
+}
+
+#[test]
 fn a_follower_that_is_down_lags_and_the_slow_one_is_the_cause() {
     on_three(&[], async |trio| {
         create("t", &[1, 2, 3]).await;
@@ -252,14 +280,14 @@ fn a_quota_is_named_whether_the_client_waits_or_not() {
     });
 }
 
-#[test]
-fn a_slow_store_is_named() {
+/// Runs `test` with a topic whose only record is in a slow store.
+fn with_slow_store(test: impl AsyncFn(Client) + Copy + 'static) {
     const STORE: &[(&str, &str)] = &[
         ("remote.storage.url", "file:///simulated"),
         ("remote.storage.upload.interval.ms", "1000"),
         ("log.retention.check.interval.ms", "200"),
     ];
-    on_shards_with(2, STORE, async |broker| {
+    on_shards_with(2, STORE, move |broker| async move {
         broker.create("t", 1, &[("remote.storage.enable", "true"), ("local.retention.bytes", "0")]).await;
         broker.produce("t", 0, &[(None, b"value")]).await;
         let deadline = rt::now() + 60 * SECOND;
@@ -268,8 +296,15 @@ fn a_slow_store_is_named() {
             rt::sleep(SECOND).await;
         }
         with_store(|store| store.set_faults(StoreFaults { latency: SLOW, ..Default::default() }));
+        test(connect("localhost").await).await;
+    });
+}
+
+#[test]
+fn a_slow_store_is_named() {
+    with_slow_store(async |client| {
         let request = FetchRequest { max_wait_ms: 10_000, ..fetch(&[(0, 0)], 1) };
-        let timed = explained(&connect("localhost").await, 12, &request, "store").await;
+        let timed = explained(&client, 12, &request, "store").await;
         assert_eq!((timed.topic.as_deref(), timed.delay_us), (Some("t"), timed.duration_us));
     });
 }
@@ -286,6 +321,38 @@ fn a_slow_read_is_named_although_another_owner_waits() {
         with_disk(|disk| set_latency(disk, SLOW));
         let request = FetchRequest { max_wait_ms: 60_000, max_bytes: 10_000, ..fetch(&[(0, 0), (1, 0)], 1) };
         assert_eq!(explained(&client, 12, &request, "read").await.partition_index, 1);
+    });
+}
+
+#[test]
+fn a_lookup_of_offsets_names_a_slow_store() {
+    with_slow_store(async |client| {
+        assert_eq!(explained(&client, 7, &lookup(1, 0), "store").await.topic.as_deref(), Some("t"));
+    });
+}
+
+#[test]
+fn a_lookup_of_offsets_names_a_slow_link() {
+    on_three(&[], async |trio| {
+        create("t", &[1, 2]).await;
+        let client = connect("b1").await;
+        slow_link(&trio, [1, 2], SLOW / 3).await;
+        assert_eq!(explained(&client, 7, &lookup(1, -1), "follower").await.topic.as_deref(), Some("t"));
+    });
+}
+
+#[test]
+fn a_lookup_of_offsets_names_the_partition_on_a_slow_disk() {
+    on_shards(1, async |broker| {
+        broker.create("t", 3, &[]).await;
+        for _ in 0..100 {
+            broker.produce("t", 1, &[(None, &[7; 4000])]).await;
+        }
+        rt::sleep(60 * SECOND).await;
+        let client = connect("localhost").await;
+        with_disk(|disk| set_latency(disk, SLOW));
+        let timed = explained(&client, 7, &lookup(3, 0), "read").await;
+        assert_eq!((timed.partition_index, timed.partition_count), (1, 3));
     });
 }
 

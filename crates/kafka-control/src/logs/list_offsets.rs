@@ -21,6 +21,7 @@ use ailurus_kafka::errors;
 use ailurus_kafka::request::duplicates::repeated_numbers;
 use ailurus_kafka::request::{RequestContext, enqueued};
 use ailurus_kafka::routing::partitions::{self, ask_leaders};
+use ailurus_kafka::slow::{LookupTimes, measure_lookups};
 
 /// The end of the log for consumers: the high watermark, or the last stable offset with
 /// `read_committed`.
@@ -43,6 +44,12 @@ struct OffsetQuery {
     /// The leader epoch that the client knows.
     epoch: i32,
     read_committed: bool,
+}
+
+/// A leader's answer to an [`OffsetQuery`].
+struct OffsetLookup {
+    found: Result<Option<OffsetAt>, ErrorCode>,
+    times: LookupTimes,
 }
 
 pub(crate) async fn list_offsets(request: &mut RequestContext, body: ListOffsetsRequest) -> ListOffsetsResponse {
@@ -69,7 +76,10 @@ pub(crate) async fn list_offsets(request: &mut RequestContext, body: ListOffsets
             rt::yield_if_needed().await;
         }
     }
-    let mut found = enqueued(request, ask_leaders(&cluster, wanted, None, confirm_and_locate)).await.into_iter();
+    let sent = rt::now();
+    let lookups = enqueued(request, ask_leaders(&cluster, wanted, None, confirm_and_locate)).await;
+    measure_lookups(request, sent, lookups.iter().flatten().map(|lookup| lookup.times));
+    let mut found = lookups.into_iter().map(|lookup| lookup?.found);
     let mut response = ListOffsetsResponse::default();
     for topic in body.topics {
         let partitions = topic.partitions.iter().zip(&mut found);
@@ -120,22 +130,28 @@ fn check_time(timestamp: i64, version: i16) -> Result<(), ErrorCode> {
 fn confirm_and_locate(
     partition: Rc<Partition>,
     query: OffsetQuery,
-) -> impl Future<Output = Result<Option<OffsetAt>, ErrorCode>> {
+) -> impl Future<Output = Result<OffsetLookup, ErrorCode>> {
     let (replica, has_remote_part) = (partition.replica().clone(), partition.log_start() < partition.local_start());
+    let is_remote = has_remote_part && (query.timestamp >= 0 || query.timestamp == MAX_TIMESTAMP);
+    let (id, arrived) = (partition.id(), rt::now());
     let barrier = (replica.voters_count() > 1)
-        .then(|| rt::spawn(rt::TaskClass::Kafka, async move { replica.read_barrier().await }));
+        .then(|| rt::spawn(rt::TaskClass::Kafka, async move { (replica.read_barrier().await.is_ok(), rt::now()) }));
     let located = async move {
-        if let Some(barrier) = barrier {
-            barrier.await.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
-        }
-        locate(partition, query).await
+        let (leads, confirmed) = match barrier {
+            Some(barrier) => barrier.await,
+            None => (true, arrived),
+        };
+        let begun = rt::now();
+        let found = if leads { locate(partition, query).await } else { Err(ErrorCode::NotLeaderOrFollower) };
+        let times = LookupTimes { partition: id, arrived, confirmed, begun, ended: rt::now(), is_remote };
+        OffsetLookup { found, times }
     };
     // Searches in the object store run side by side, so that their waits do not add up.
     let begun = if has_remote_part { Ok(rt::spawn(rt::TaskClass::Kafka, located)) } else { Err(located) };
     async move {
         match begun {
-            Ok(task) => task.await,
-            Err(located) => located.await,
+            Ok(task) => Ok(task.await),
+            Err(located) => Ok(located.await),
         }
     }
 }

@@ -10,14 +10,17 @@
 //! - Nothing of a request's records is kept, and nothing here changes how a request is handled.
 //!
 //! Reading order: `stage`; `timeline` (the stages of one request); `record` (all that is known of
-//! it); `log` (the records of a shard); `trace` (a request's handle); `report` (the readers).
+//! it); `log` (the records of a shard); `trace` (a request's handle); `lookup` (the stages of
+//! ListOffsets); `report` (the readers).
 
 pub(crate) mod log;
+mod lookup;
 pub(crate) mod record;
 mod report;
 pub(crate) mod stage;
 mod timeline;
 pub(crate) mod trace;
 
+pub use lookup::{LookupTimes, measure_lookups};
 pub use report::{RecordedSince, cause_counts, describe, recorded_after};
 pub use stage::Stage;

@@ -23,6 +23,9 @@ const LISTED_MAX: usize = 1000;
 /// The name that stands for an unknown topic. Only ACLs for all topics match it.
 const WILDCARD: &str = "*";
 
+/// The APIs whose recorded requests name a topic.
+const WITH_TOPIC: [ApiKey; 3] = [ApiKey::Produce, ApiKey::Fetch, ApiKey::ListOffsets];
+
 /// The requests that a shard has recorded after a sequence number.
 #[derive(Debug)]
 pub struct RecordedSince {
@@ -107,7 +110,7 @@ fn hide_names(request: &RequestContext, requests: &mut [TimedRequest]) {
     let own = (!caller.is_anonymous()).then(|| caller.to_string());
     let may_see_any_topic = request.may_see(ResourceType::Topic, WILDCARD);
     for timed in requests {
-        let is_unknown = timed.topic.is_none() && [ApiKey::Produce.name(), ApiKey::Fetch.name()].contains(&&*timed.api);
+        let is_unknown = timed.topic.is_none() && WITH_TOPIC.iter().any(|api| api.name() == &*timed.api);
         let is_denied = timed.topic.take_if(|topic| !request.may_see(ResourceType::Topic, topic)).is_some();
         if is_denied {
             timed.partition_index = -1;

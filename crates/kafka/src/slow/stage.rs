@@ -23,7 +23,8 @@ pub enum Stage {
     Backlog,
     /// The batches are appended, and written and flushed on this broker.
     Flush,
-    /// The batches are stored here, and wait for a follower.
+    /// The batches are stored here, and wait for a follower. A lookup of offsets waits for
+    /// followers to confirm the leader.
     Follower,
     /// The request is at an owner whose answer has not come. Without it, the time cannot be
     /// divided.
@@ -32,7 +33,7 @@ pub enum Stage {
     Wait,
     /// The owner reads records from memory or from the disk.
     Read,
-    /// A fetch waits for the object store.
+    /// A fetch or a lookup of offsets waits for the object store.
     Store,
     /// The request waits for a new leader, or for a partition that moves between shards.
     Leader,

@@ -112,6 +112,14 @@ fn a_user_without_the_rights_gets_the_lists() {
 }
 
 #[test]
+fn slow_requests_of_an_unknown_topic_are_refused() {
+    let broker = Broker::start(&crate::support::fresh("slow-unknown-topic"), &[]);
+    let output = broker.run(&words("cluster slow-requests --topic ordres"), "");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(1) && said.contains("does not exist"), "{output:?}");
+}
+
+#[test]
 fn slow_requests_list_a_broker_once_whose_shards_are_nodes() {
     for id in [0, 1] {
         let flags = format!("--set shard.direct=true --set node.id={id}");

@@ -60,6 +60,10 @@ impl SlowRequests {
 
     /// Shows the requests of all brokers that answer. Fails afterwards if one did not.
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
+        if let Some(topic) = &self.topic {
+            // Otherwise a misspelt or hidden topic would seem to have no slow request.
+            session.client.topic(topic, false).await?;
+        }
         let answers = self.ask(session).await?;
         answers.left_out.iter().for_each(tell);
         if let Some(broker) = self.broker.filter(|_| answers.brokers.is_empty() && answers.left_out.is_empty()) {

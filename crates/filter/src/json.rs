@@ -1,5 +1,6 @@
 //! Finds several fields of a JSON document in one pass, without building its tree.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
@@ -59,6 +60,13 @@ impl PathTree {
     fn child(&self, is_wanted: impl Fn(&PathStep) -> bool) -> Option<&PathTree> {
         self.children.iter().find(|(step, _)| is_wanted(step)).map(|(_, child)| child)
     }
+}
+
+/// Returns the value in `json`, if that is an object with one member.
+pub(crate) fn only_member(json: &str) -> Option<&str> {
+    json.strip_prefix('{')?;
+    let mut members: BTreeMap<String, &RawValue> = serde_json::from_str(json).ok()?;
+    members.pop_first().filter(|_| members.is_empty()).map(|(_, value)| value.get())
 }
 
 /// The search in one JSON value. It recurses only along the paths, and `serde_json` skips all other

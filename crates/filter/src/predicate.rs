@@ -7,6 +7,7 @@ use memchr::memmem::Finder;
 use regex_lite::Regex;
 
 use crate::escapes::in_any_spelling;
+use crate::json::only_member;
 use crate::meaning;
 use crate::number::DecimalNumber;
 
@@ -137,12 +138,16 @@ impl Predicate {
     /// Tests a part of a decoded record, given in the standard and in the readable notation. A
     /// notation in which the part is missing does not count.
     pub(crate) fn accepts_decoded(&self, standard: Option<FilterOperand<'_>>, readable: Option<&str>) -> bool {
+        // An object that only the readable notation has is the tag of a branch of an Avro union.
+        let is_bare = standard.and_then(FilterOperand::written).is_some_and(|json| !json.starts_with(b"{"));
+        let untagged = readable.filter(|_| is_bare).and_then(only_member);
         let is_logical = readable.map(str::as_bytes) != standard.and_then(FilterOperand::written);
-        if let (Predicate::Compare(comparator, FilterConstant::Text(text)), Some(json)) = (self, readable)
+        if let (Predicate::Compare(comparator, FilterConstant::Text(text)), Some(json)) = (self, untagged.or(readable))
             && let Some(order) = meaning::compare(json, text, is_logical)
         {
             return comparator.accepts(Some(order));
         }
+        let readable = readable.into_iter().chain(untagged);
         let mut verdicts =
             standard.into_iter().chain(readable.map(FilterOperand::of_json)).map(|it| self.accepts(it)).peekable();
         match self {

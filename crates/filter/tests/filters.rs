@@ -88,6 +88,24 @@ fn times_durations_and_uuids_are_not_compared_as_texts() {
 }
 
 #[test]
+fn the_tag_of_a_logical_type_in_a_union_is_optional() {
+    let (amount, day) = ([r#""OK""#, r#"{"bytes":1.50}"#], ["1", r#"{"int":"1970-01-02"}"#]);
+    for (notations, filter) in [
+        (amount, "@ = 1.5 and @ > 1 and @ = '1.5' and @ != 2 and not @ != 1.5"),
+        (amount, "@.bytes = 1.5 and @ contains 'bytes'"),
+        (day, "@ = 1 and @ = '1970-01-02T00:00Z' and @ matches '^1970' and @.int = '1970-01-02'"),
+        // This is a record with one field.
+        ([r#"{"bytes":"OK"}"#, amount[1]], "not @ = 1.5 and @.bytes = 1.5"),
+    ] {
+        for (path, around) in [("value.v", r#"{"v":@}"#), ("value", "@")] {
+            let [standard, readable] = notations.map(|it| around.replace('@', it));
+            let (record, filter) = (record(None, Some(standard.as_bytes())), filter.replace('@', path));
+            assert!(Filter::parse(&filter).unwrap().matches_decoded(0, &record, [None, Some(&readable)]), "{filter}");
+        }
+    }
+}
+
+#[test]
 fn json_fields() {
     let value = r#" {"user": {"id": 7, "name": "Zo\u00eb"}, "items": [{"sku": "a-1"}, 5], "a.b": null, "ok": true,
         "big": 18446744073709551615, "price": 1.50, "twice": {"x": 1}, "twice": {"y": 2}, "\u006e": "7"} "#;

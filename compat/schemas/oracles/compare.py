@@ -138,7 +138,13 @@ def outline(file: descriptor_pb2.FileDescriptorProto) -> list[Json]:
 
 def check_protobuf(site: Site, sample: Sample, files: list[descriptor_pb2.FileDescriptorProto]) -> None:
     as_descriptor = dataclasses.replace(sample, text=base64.b64encode(files[-1].SerializeToString()).decode())
-    for given in (sample, as_descriptor):
+    forms = [sample, as_descriptor]
+    if files[-1].options.features.HasField("enforce_naming_style"):
+        # The descriptors in generated code lack this option.
+        generated = descriptor_pb2.FileDescriptorProto.FromString(files[-1].SerializeToString())
+        generated.options.features.ClearField("enforce_naming_style")
+        forms.insert(0, dataclasses.replace(sample, text=base64.b64encode(generated.SerializeToString()).decode()))
+    for given in forms:
         version = site.register(given)
         stored = compiled(version["schema"], sample.references)
         expect(bool(stored), f"protoc refuses the stored text {version['schema']}")

@@ -80,5 +80,6 @@ pub enum CompatibilityPolicy {
     #[default]
     Strict,
     /// Writers are assumed not to use the properties that an open object leaves undeclared.
+    /// Readers are assumed to use defaults, and to ignore properties that a closed object lacks.
     Lenient,
 }

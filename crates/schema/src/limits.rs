@@ -55,7 +55,10 @@ pub const MESSAGE_LEVELS_MAX: usize = 31;
 /// Protobuf: the ranges of extensions that share one list of options, which each range copies.
 pub const SHARING_RANGES_MAX: usize = 4;
 
-/// Protobuf: the parts of a package name or an option name, and the levels of an option's value.
+/// Protobuf: the parts of a package name, as in `protoc`.
+pub const PACKAGE_PARTS_MAX: usize = 101;
+
+/// Protobuf: the parts of an option name, and the levels of an option's value.
 pub const PARTS_MAX: usize = 24;
 
 /// Protobuf: the levels of groups, and of `Any` messages. Each level reads its content again.

@@ -21,7 +21,7 @@ type ShapeSearch = GoalSearch<ShapeGoal>;
 /// Returns the reasons why `reader` may refuse a value that `writer` allows.
 pub(super) fn problems(reader: &CompiledSchema, writer: &CompiledSchema, policy: CompatibilityPolicy) -> Vec<String> {
     let (graphs, patterns) = ([&reader.graph, &writer.graph], [&reader.patterns, &writer.patterns]);
-    if graphs[0] == graphs[1] {
+    if graphs[0].nodes == graphs[1].nodes && graphs[0].has_dynamic_targets == graphs[1].has_dynamic_targets {
         return Vec::new();
     }
     let empty = Subschema::default();
@@ -78,8 +78,8 @@ impl<'a> ShapeRules<'a> {
             }
             (Any(parts), _) => {
                 search.spend(parts.len());
-                let possible = parts.iter().filter(|part| !self.are_disjoint(**part, writer, types));
-                let options = possible.map(|part| goal(*part, writer)).collect();
+                let possible = self.possible_branches(parts, writer, types);
+                let options = possible.into_iter().map(|at| goal(parts[at], writer)).collect();
                 self.any_branch(reader, writer, types, options, search);
             }
             (One(_), _) => self.one_of(reader, writer, None, types, search),
@@ -168,8 +168,7 @@ impl<'a> ShapeRules<'a> {
         if types == 0 || !search.spend(branches.len()) {
             return;
         }
-        let mut possible: Vec<usize> =
-            (0..branches.len()).filter(|at| !self.are_disjoint(branches[*at], source, types)).collect();
+        let mut possible = self.possible_branches(branches, source, types);
         if let Some(at) = written.filter(|_| possible.len() > TRIED_BRANCHES_MAX) {
             possible = self.counterparts(at, writer, reader).collect();
         }
@@ -180,6 +179,17 @@ impl<'a> ShapeRules<'a> {
         // A branch of the writer with several types can be read by several branches.
         options.extend((written.is_some() && options.len() > 1).then_some(ShapeGoal::Reads(reader, source, types)));
         self.any_branch(reader, writer, types, options, search);
+    }
+
+    /// Returns the positions of the `branches` that may read `writer`.
+    fn possible_branches(&mut self, branches: &[usize], writer: usize, types: TypeMask) -> Vec<usize> {
+        let mut possible: Vec<usize> =
+            (0..branches.len()).filter(|at| !self.are_disjoint(branches[*at], writer, types)).collect();
+        // Leniently, an object can read another one with which it shares no value.
+        if possible.is_empty() && self.structures.is_lenient {
+            possible.extend((0..branches.len()).filter(|at| self.shapes.types[branches[*at]] & types & OBJECT != 0));
+        }
+        possible
     }
 
     fn reads_only(

@@ -1,7 +1,7 @@
 //! The subschemas that the root of a schema can reach, with all references resolved.
 //!
 //! A subschema has only the keywords that take part in validation under its draft. Annotations are
-//! left out, and so are the siblings of a `$ref` before draft 2019-09.
+//! kept apart, and the siblings of a `$ref` are left out before draft 2019-09.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,6 +13,8 @@ use serde_json::{Map, Value};
 use super::documents::reference_fault;
 use crate::error::{Checked, refuse};
 use crate::limits::{CHAIN_MAX, DYNAMIC_LOOKUPS_MAX, SUBSCHEMAS_MAX};
+use crate::logical::LogicalType;
+use crate::logical::connect::logical_type_with;
 
 /// The keywords that have no subschemas.
 const ASSERTIONS: &str = "const dependentRequired enum exclusiveMaximum exclusiveMinimum maxContains maxItems \
@@ -28,11 +30,19 @@ const DESCENDING: &str = "additionalItems additionalProperties contains items pa
     properties propertyNames unevaluatedItems unevaluatedProperties";
 
 /// The subschemas of a schema. The first one is the root.
-#[derive(PartialEq)]
 pub(super) struct SubschemaGraph {
     pub(super) nodes: Vec<Subschema>,
     /// Whether the result of a subschema can depend on the path that led to it.
     pub(super) has_dynamic_targets: bool,
+    /// The annotations of each of the `nodes`.
+    pub(super) annotations: Vec<SubschemaAnnotations>,
+}
+
+/// The annotations that have an effect outside of validation.
+pub(super) struct SubschemaAnnotations {
+    pub(super) has_default: bool,
+    /// The type that Confluent's `JsonSchemaConverter` names in `title`.
+    pub(super) logical: Option<LogicalType>,
 }
 
 #[derive(Default, PartialEq)]
@@ -104,6 +114,13 @@ impl Subschema {
     }
 }
 
+impl SubschemaAnnotations {
+    fn of(schema: &Value) -> Self {
+        let named = |title| logical_type_with(title, |key| schema["connect.parameters"][key].as_str());
+        Self { has_default: schema.get("default").is_some(), logical: schema["title"].as_str().and_then(named) }
+    }
+}
+
 impl SubschemaEdge {
     fn is_dynamic(&self) -> bool {
         matches!(self.keyword, "$dynamicRef" | "$recursiveRef")
@@ -128,7 +145,8 @@ impl SubschemaGraph {
         }
         let mut chains = vec![0; nodes.len()];
         (0..nodes.len()).try_for_each(|id| chain(&nodes, id, 1, &mut chains).map(drop))?;
-        Ok(Self { nodes, has_dynamic_targets: builder.anchors.values().any(Option::is_some) })
+        let annotations = builder.places.iter().map(|place| SubschemaAnnotations::of(place.value)).collect();
+        Ok(Self { nodes, has_dynamic_targets: builder.anchors.values().any(Option::is_some), annotations })
     }
 }
 

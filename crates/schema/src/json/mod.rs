@@ -4,7 +4,8 @@
 //! it into a table of subschemas. `validation` applies that table to data, with compiled
 //! `assertions` and `patterns`, and reports a `mismatch`. For a comparison, `shape` reduces two
 //! tables to a few kinds of nodes with `constraints`. `compatibility` and `structures` have the
-//! rules. `repair` removes harmless faults, and `dialects` translates patterns.
+//! rules. `repair` removes harmless faults, and `dialects` translates patterns. `logical` finds the
+//! types of Kafka Connect.
 
 mod assertions;
 mod compatibility;
@@ -12,6 +13,7 @@ mod constraints;
 mod dialects;
 mod documents;
 mod graph;
+mod logical;
 mod metaschemas;
 mod mismatch;
 mod patterns;
@@ -46,7 +48,6 @@ impl JsonSchema {
         let (text, mut values) = (without_comments(text, CommentSyntax::Json)?, InputBudget::of_values());
         let tree = JsonTree::parse(&text, &mut values)?;
         let title = tree.get("title").and_then(JsonTree::as_str).map(str::to_owned);
-        let logical = LogicalPlaces::of_json_schema(&tree);
         let mut documents = SchemaDocuments::new(tree, references, &mut values)?;
         let compile = |documents: &SchemaDocuments| {
             metaschemas::check(&documents.root, text.len())?;
@@ -56,6 +57,7 @@ impl JsonSchema {
             true => compile(&documents),
             false => Err(fault),
         })?;
+        let logical = logical::places(&compiled.graph);
         Ok(Self { text: minified(&text), title, compiled, logical })
     }
 

@@ -70,6 +70,12 @@ impl<'a> SchemaShapes<'a> {
         (&self.graphs[side].nodes[id - self.roots()[side]], self.roots()[side])
     }
 
+    /// Returns whether the subschema of the shape `id` has a `default`.
+    pub(super) fn has_default(&self, id: usize) -> bool {
+        let side = usize::from(id >= self.roots()[1]);
+        self.graphs[side].annotations[id - self.roots()[side]].has_default
+    }
+
     /// Skips the conjunctions that have at most one part, such as references.
     pub(super) fn resolved(&self, mut id: usize) -> usize {
         while let SchemaShape::All(parts) = &self.all[id]

@@ -28,7 +28,7 @@ pub(super) struct StructureRules<'a> {
     shapes: &'a SchemaShapes<'a>,
     /// The patterns of the reader and of the writer.
     patterns: [&'a CompiledPatterns; 2],
-    is_lenient: bool,
+    pub(super) is_lenient: bool,
 }
 
 /// Returns the goal that `reader` reads all values of `writer`.
@@ -47,7 +47,9 @@ impl<'a> StructureRules<'a> {
 
     pub(super) fn objects(&self, reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
         for name in reader.constraints.required.difference(&writer.constraints.required) {
-            search.fail(name, "the reader requires the property, but the writer does not".to_owned());
+            if !(self.is_lenient && reader.keyed("properties", name).is_some_and(|it| self.shapes.has_default(it))) {
+                search.fail(name, "the reader requires the property, but the writer does not".to_owned());
+            }
         }
         let names = [reader, writer].into_iter().flat_map(|shape| shape.children("properties").map(|(name, _)| name));
         for name in names.collect::<BTreeSet<_>>() {
@@ -57,6 +59,10 @@ impl<'a> StructureRules<'a> {
         let declares_others = writer.children("patternProperties").next().is_some()
             || self.shapes.resolved(writer.other_properties) != ANYTHING;
         if !self.is_lenient || declares_others {
+            pattern_properties(reader, writer, search);
+        }
+        // Leniently, a closed reader ignores the properties that it lacks.
+        if !self.is_lenient || (declares_others && self.shapes.types[reader.other_properties] != 0) {
             other_properties(reader, writer, search);
         }
         if let Some(expected) = reader.child("propertyNames") {
@@ -80,7 +86,8 @@ impl<'a> StructureRules<'a> {
         };
         let is_undeclared = |shape: &PlainShape<'_>| shape.keyed("properties", name).is_none();
         let is_open = is_undeclared(writer) && written.iter().all(|it| self.shapes.resolved(*it) == ANYTHING);
-        if self.is_lenient && is_open {
+        let is_dropped = expected == [reader.other_properties] && self.shapes.types[reader.other_properties] == 0;
+        if self.is_lenient && (is_open || is_dropped) {
             return;
         }
         for expected in expected {
@@ -154,9 +161,8 @@ impl<'a> StructureRules<'a> {
     }
 }
 
-/// Compares the rules for the properties that neither object names. Two different patterns are
-/// assumed to overlap.
-fn other_properties(reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
+/// Compares the reader's patterns for properties. Two different patterns are assumed to overlap.
+fn pattern_properties(reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
     for (pattern, expected) in reader.children("patternProperties") {
         let step = format!("[pattern {}]", excerpt(pattern));
         if let Some(written) = writer.keyed("patternProperties", pattern) {
@@ -166,6 +172,10 @@ fn other_properties(reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &m
         let written = writer.children("patternProperties").map(|(_, shape)| shape).chain([writer.other_properties]);
         written.for_each(|written| search.need(&step, reads(expected, written)));
     }
+}
+
+/// Compares the rules for the properties that have neither a name nor a pattern in the reader.
+fn other_properties(reader: &PlainShape<'_>, writer: &PlainShape<'_>, search: &mut GoalSearch<ShapeGoal>) {
     let unmatched = writer.children("patternProperties").filter(|it| reader.keyed("patternProperties", it.0).is_none());
     for written in unmatched.map(|(_, shape)| shape).chain([writer.other_properties]) {
         search.need("[additionalProperties]", reads(reader.other_properties, written));

@@ -14,7 +14,11 @@ use crate::text::JsonTree;
 
 /// Returns the type with this name. `parameters` are those of Connect's schema.
 pub(crate) fn logical_type(name: &str, parameters: Option<&JsonTree>) -> Option<LogicalType> {
-    let parameter = |name: &str| parameters?.get(name)?.as_str();
+    logical_type_with(name, |key| parameters?.get(key)?.as_str())
+}
+
+/// Like [`logical_type`], with a function that looks up a parameter.
+pub(crate) fn logical_type_with<'a>(name: &str, parameter: impl Fn(&str) -> Option<&'a str>) -> Option<LogicalType> {
     let time = match name.strip_prefix("org.apache.kafka.connect.data.").or(name.strip_prefix("io.debezium."))? {
         "Decimal" => {
             let precision = parameter("connect.decimal.precision").and_then(|text| text.parse().ok());
@@ -38,76 +42,42 @@ pub(crate) fn logical_type(name: &str, parameters: Option<&JsonTree>) -> Option<
     Some(LogicalType::Time(time))
 }
 
-/// The logical types in the documents of one schema. It has only the parts that lead to one.
+/// The logical types in the documents of one schema. The first place is the whole document. Places
+/// name each other by their positions, because a schema can be recursive.
+pub(crate) struct LogicalPlaces(Vec<LogicalPlace>);
+
+/// The logical type of one value, or the places of its parts.
 #[derive(Default)]
-pub(crate) struct LogicalPlaces {
-    own: Option<LogicalType>,
+pub(crate) struct LogicalPlace {
+    pub(crate) own: Option<LogicalType>,
     /// Whether a decimal is stored as a number, and not in base64.
-    is_numeric: bool,
-    members: BTreeMap<String, LogicalPlaces>,
-    /// The items of an array, or the values of a map.
-    others: Option<Box<LogicalPlaces>>,
-    /// The key and the value of a map's entry that is written as an array. Otherwise it is empty.
-    pair: Vec<LogicalPlaces>,
+    pub(crate) is_numeric: bool,
+    /// Another place that describes the same value. These links form no cycle.
+    pub(crate) base: Option<usize>,
+    pub(crate) members: BTreeMap<String, usize>,
+    /// The first items of an array, such as the key and the value of a map's entry.
+    pub(crate) tuple: Vec<usize>,
+    /// The other items of an array, or the values of a map.
+    pub(crate) others: Option<usize>,
 }
 
 impl LogicalPlaces {
-    /// Reads a JSON Schema of Confluent's `JsonSchemaConverter`, which names types in `title`.
-    pub(crate) fn of_json_schema(schema: &JsonTree) -> Option<LogicalPlaces> {
-        let optional_any_of = schema.get("anyOf").filter(|_| schema.get("type").or(schema.get("properties")).is_none());
-        // An optional value is one of null and its type.
-        if let Some(JsonTree::Array(branches)) = schema.get("oneOf").or(optional_any_of) {
-            let mut others = branches.iter().filter(|it| it.get("type").and_then(JsonTree::as_str) != Some("null"));
-            return others.next().filter(|_| others.next().is_none()).and_then(Self::of_json_schema);
-        }
-        let properties = schema.get("properties").map_or(&[][..], JsonTree::members);
-        let is_map = properties.is_empty() && schema.get("patternProperties").is_none();
-        let others = schema.get("items").or(schema.get("additionalProperties").filter(|_| is_map));
-        let is_numeric = match schema.get("type") {
-            Some(JsonTree::Array(types)) => types.iter().any(|it| it.as_str() == Some("number")),
-            only => only.and_then(JsonTree::as_str) == Some("number"),
-        };
-        let places = LogicalPlaces {
-            own: named(schema, ["title", "connect.parameters"]),
-            is_numeric,
-            members: properties.iter().filter_map(|(key, it)| Some((key.clone(), Self::of_json_schema(it)?))).collect(),
-            others: others.and_then(Self::of_json_schema).map(Box::new),
-            pair: Vec::new(),
-        };
-        places.unless_empty()
+    /// Returns `None` if no place has a logical type.
+    pub(crate) fn new(places: Vec<LogicalPlace>) -> Option<Self> {
+        places.iter().any(|place| place.own.is_some()).then_some(Self(places))
     }
 
     /// Reads the schema that Connect's `JsonConverter` writes beside each payload.
-    pub(crate) fn of_envelope(schema: &JsonTree) -> Option<LogicalPlaces> {
-        let fields = if let Some(JsonTree::Array(fields)) = schema.get("fields") { &fields[..] } else { &[] };
-        let member = |field: &JsonTree| Some((field.get("field")?.as_str()?.to_owned(), Self::of_envelope(field)?));
-        let has_text_keys = schema.get("keys").and_then(|keys| keys.get("type")?.as_str()) == Some("string");
-        let others = match schema.get("keys").zip(schema.get("values")) {
-            None => schema.get("items").and_then(Self::of_envelope),
-            Some((_, values)) if has_text_keys => Self::of_envelope(values),
-            Some((keys, values)) => {
-                let pair = [keys, values].map(|it| Self::of_envelope(it).unwrap_or_default()).into();
-                Some(LogicalPlaces { pair, ..LogicalPlaces::default() })
-            }
-        };
-        let places = LogicalPlaces {
-            own: named(schema, ["name", "parameters"]),
-            is_numeric: false,
-            members: fields.iter().filter_map(member).collect(),
-            others: others.map(Box::new),
-            pair: Vec::new(),
-        };
-        places.unless_empty()
-    }
-
-    fn unless_empty(self) -> Option<Self> {
-        (self.own.is_some() || !self.members.is_empty() || self.others.is_some()).then_some(self)
+    pub(crate) fn of_envelope(schema: &JsonTree) -> Option<Self> {
+        let mut places = Vec::new();
+        add_envelope(schema, &mut places);
+        Self::new(places)
     }
 
     /// Rewrites `json` in the readable notation. Values that have none stay as they are.
     pub(crate) fn make_readable(&self, json: &mut JsonTree) {
-        let mut convert = |place: &LogicalPlaces, value: &JsonTree| Ok(place.own.and_then(|own| readable(own, value)));
-        self.rewrite(json, &mut convert).expect("no value is refused");
+        let mut convert = |place: &LogicalPlace, value: &JsonTree| Ok(place.own.and_then(|own| readable(own, value)));
+        self.rewrite(0, json, &mut convert).expect("no value is refused");
     }
 
     /// Rewrites `json` in the standard notation, and checks its logical types.
@@ -117,33 +87,37 @@ impl LogicalPlaces {
         notation: Option<ValueNotation>,
         mut bytes: InputBudget,
     ) -> Checked<()> {
-        self.rewrite(json, &mut |place, value| {
+        self.rewrite(0, json, &mut |place, value| {
             let standard = place.standard(value, notation)?;
             bytes.spend(standard.as_ref().map_or(0, |it| it.compact().len())).map(|()| standard)
         })
     }
 
-    fn rewrite(&self, json: &mut JsonTree, convert: &mut Conversion<'_>) -> Checked<()> {
-        match json {
-            JsonTree::Null => {}
-            _ if self.own.is_some() => *json = convert(self, json)?.unwrap_or_else(|| json.clone()),
-            JsonTree::Array(items) => {
-                let places = self.pair.iter().chain(self.others.as_deref().into_iter().cycle());
-                for ((index, item), place) in items.iter_mut().enumerate().zip(places) {
-                    place.rewrite(item, convert).map_err(|fault| fault.at_index(index))?;
+    fn rewrite(&self, id: usize, json: &mut JsonTree, convert: &mut Conversion<'_>) -> Checked<()> {
+        let places = || std::iter::successors(Some(&self.0[id]), |place| place.base.map(|base| &self.0[base]));
+        match (places().find(|place| place.own.is_some()), &mut *json) {
+            (_, JsonTree::Null) => {}
+            (Some(place), _) => *json = convert(place, json)?.unwrap_or_else(|| json.clone()),
+            (None, JsonTree::Array(items)) => {
+                for (index, item) in items.iter_mut().enumerate() {
+                    let id = places().find_map(|place| place.tuple.get(index).copied().or(place.others));
+                    id.map_or(Ok(()), |id| self.rewrite(id, item, convert)).map_err(|fault| fault.at_index(index))?;
                 }
             }
-            JsonTree::Object(members) => {
+            (None, JsonTree::Object(members)) => {
                 for (key, value) in members {
-                    let place = self.members.get(key).or(self.others.as_deref());
-                    place.map_or(Ok(()), |place| place.rewrite(value, convert)).map_err(|fault| fault.inside(key))?;
+                    let id = places().find_map(|place| place.members.get(key).copied());
+                    let id = id.or_else(|| places().find_map(|place| place.others));
+                    id.map_or(Ok(()), |id| self.rewrite(id, value, convert)).map_err(|fault| fault.inside(key))?;
                 }
             }
             _ => {}
         }
         Ok(())
     }
+}
 
+impl LogicalPlace {
     fn standard(&self, value: &JsonTree, notation: Option<ValueNotation>) -> Checked<Option<JsonTree>> {
         let base64 = |decimal: &Decimal| JsonTree::Text(STANDARD.encode(decimal.to_bytes()));
         let is_amount = self.is_numeric || notation == Some(ValueNotation::Readable);
@@ -179,10 +153,27 @@ impl LogicalPlaces {
 }
 
 /// Returns the replacement of a value, or `None` if it stays.
-type Conversion<'a> = dyn FnMut(&LogicalPlaces, &JsonTree) -> Checked<Option<JsonTree>> + 'a;
+type Conversion<'a> = dyn FnMut(&LogicalPlace, &JsonTree) -> Checked<Option<JsonTree>> + 'a;
 
-fn named(schema: &JsonTree, [name, parameters]: [&str; 2]) -> Option<LogicalType> {
-    logical_type(schema.get(name)?.as_str()?, schema.get(parameters))
+/// Adds the places of a schema of `JsonConverter`, and returns the position of the first one.
+fn add_envelope(schema: &JsonTree, places: &mut Vec<LogicalPlace>) -> usize {
+    let id = places.len();
+    let own = schema.get("name").and_then(|name| logical_type(name.as_str()?, schema.get("parameters")));
+    places.push(LogicalPlace { own, ..LogicalPlace::default() });
+    let fields = if let Some(JsonTree::Array(fields)) = schema.get("fields") { &fields[..] } else { &[] };
+    let member = |field: &JsonTree| Some((field.get("field")?.as_str()?.to_owned(), add_envelope(field, places)));
+    places[id].members = fields.iter().filter_map(member).collect();
+    let has_text_keys = schema.get("keys").and_then(|keys| keys.get("type")?.as_str()) == Some("string");
+    places[id].others = match schema.get("keys").zip(schema.get("values")) {
+        None => schema.get("items").map(|items| add_envelope(items, places)),
+        Some((_, values)) if has_text_keys => Some(add_envelope(values, places)),
+        Some((keys, values)) => {
+            let tuple = [keys, values].map(|it| add_envelope(it, places)).into();
+            places.push(LogicalPlace { tuple, ..LogicalPlace::default() });
+            Some(places.len() - 1)
+        }
+    };
+    id
 }
 
 fn readable(logical: LogicalType, value: &JsonTree) -> Option<JsonTree> {

@@ -150,15 +150,21 @@ fn json_name(field: &FieldDescriptorProto) -> String {
 
 /// Gives a file from [`describe`] the data of its `syntax`, in the terms of proto2 or proto3.
 pub(super) fn lower(file: &mut FileDescriptorProto, syntax: ProtoSyntax) {
-    // A closed enum may begin with another number than 0, which proto3 does not allow. Then fields
-    // with implicit presence are left out of JSON if they have their default value.
-    let begin_with_zero =
-        |all: &[EnumDescriptorProto]| all.iter().all(|it| it.value.first().is_some_and(|it| it.number() == 0));
-    let mut is_proto3 = syntax != ProtoSyntax::Proto2 && begin_with_zero(&file.enum_type);
+    // The library allows only enums that begin with 0 in proto3. A file with another enum becomes
+    // proto2, so its fields with implicit presence are left out of JSON unless they are stored.
+    let begin_with_zero = |all: &mut [EnumDescriptorProto]| {
+        // The default of proto3 is 0, wherever that value is declared.
+        for declared in all.iter_mut().filter(|_| syntax == ProtoSyntax::Proto3) {
+            let zero = declared.value.iter().position(|value| value.number() == 0);
+            declared.value[..=zero.unwrap_or(0)].rotate_right(1);
+        }
+        all.iter().all(|it| it.value.first().is_some_and(|it| it.number() == 0))
+    };
+    let mut is_proto3 = syntax != ProtoSyntax::Proto2 && begin_with_zero(&mut file.enum_type);
     let defaults = file.options.clone().unwrap_or_default().uninterpreted_option;
     let defaults = FEATURES.map(|name| feature(&defaults, name));
     each_message(&mut file.message_type, &mut |message| {
-        is_proto3 &= begin_with_zero(&message.enum_type);
+        is_proto3 &= begin_with_zero(&mut message.enum_type);
         separate_similar_names(&mut message.field);
         if syntax.is_edition() && !message.options.as_ref().is_some_and(|options| options.map_entry()) {
             let entries = message.nested_type.iter().filter(|it| it.options.as_ref().is_some_and(|it| it.map_entry()));
@@ -168,7 +174,7 @@ pub(super) fn lower(file: &mut FileDescriptorProto, syntax: ProtoSyntax) {
         }
     });
     file.extension.iter_mut().filter(|_| syntax.is_edition()).for_each(|field| apply_features(field, &defaults));
-    file.syntax = (is_proto3 || syntax == ProtoSyntax::Proto3).then(|| "proto3".to_owned());
+    file.syntax = is_proto3.then(|| "proto3".to_owned());
 }
 
 /// `defaults` are the file's values of the [`FEATURES`].

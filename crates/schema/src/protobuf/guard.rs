@@ -13,7 +13,7 @@ use prost_reflect::{DescriptorPool, Kind, MessageDescriptor};
 use super::names::{is_identifier, scoped};
 use crate::budget::InputBudget;
 use crate::error::{Checked, excerpt, refuse};
-use crate::limits::{LIST_ITEMS_MAX, NAME_BYTES_MAX, PARTS_MAX};
+use crate::limits::{LIST_ITEMS_MAX, NAME_BYTES_MAX, PACKAGE_PARTS_MAX, PARTS_MAX};
 use crate::text::string_end;
 
 /// The numbers below this one are for the standard options.
@@ -49,8 +49,8 @@ impl DescriptorGuard {
 
     pub(super) fn file(&mut self, file: &FileDescriptorProto) -> Checked<()> {
         let package = file.package();
-        if package.len() > NAME_BYTES_MAX || package.split('.').count() > PARTS_MAX {
-            refuse!("the name of the package exceeds the limit of {NAME_BYTES_MAX} bytes or {PARTS_MAX} parts");
+        if package.len() > NAME_BYTES_MAX || package.split('.').count() > PACKAGE_PARTS_MAX {
+            refuse!("the name of the package exceeds the limit of {NAME_BYTES_MAX} bytes or {PACKAGE_PARTS_MAX} parts");
         }
         if !package.is_empty() {
             package.split('.').try_for_each(check_identifier)?;

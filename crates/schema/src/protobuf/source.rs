@@ -57,11 +57,9 @@ impl ProtoSource {
 /// Reads `text`, and spends its declarations before a library builds them.
 pub(super) fn read(text: &str, declarations: &mut InputBudget) -> Checked<ProtoSource> {
     let content = text.trim_start_matches('\u{feff}').trim();
-    if content.is_empty() {
-        refuse!("the text is empty");
-    }
-    // Each statement of a text has a `;` or a `{`.
-    if content.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\r\n".contains(&byte)) {
+    // Each statement of a text has a `;` or a `{`. No descriptor begins like a comment.
+    let is_text = content.is_empty() || content.starts_with("//");
+    if !is_text && content.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\r\n".contains(&byte)) {
         read_base64(content, declarations)
     } else {
         read_text(without_comments(text, CommentSyntax::Protobuf)?, declarations)

@@ -178,3 +178,76 @@ fn the_lenient_policy_lets_open_objects_gain_properties() {
     let with_text = object(added);
     assert!(!is_lenient(&object(&added.replace("string", "number")), &with_text));
 }
+
+#[test]
+fn the_lenient_policy_allows_what_confluent_allows() {
+    let closed = r#""additionalProperties":false"#;
+    let required = r#""properties":{"a":{"type":"string","default":""}},"required":["a"]"#;
+    let (both, integers) = (format!("{closed},{required}"), r#""additionalProperties":{"type":"integer"}"#);
+    for (reader, writer, is_allowed) in [
+        (closed, both.as_str(), true),
+        (&both, closed, true),
+        (required, r#""properties":{}"#, true),
+        (required, r#""properties":{"a":{"type":"string"}}"#, true),
+        (closed, integers, true),
+        (&both.replace("default", "title"), closed, false),
+        (required, r#""properties":{"a":{"type":"integer"}}"#, false),
+        (integers, &both, false),
+    ] {
+        for around in ["@", r#"{"oneOf":[{"type":"null"},@]}"#, r#"{"anyOf":[{"type":"null"},@]}"#] {
+            let [reader, writer] =
+                [reader, writer].map(|it| parse(Json, &around.replace('@', &format!(r#"{{"type":"object",{it}}}"#))));
+            let problems = reader.problems_reading_by(&writer, CompatibilityPolicy::Lenient);
+            assert_eq!(problems.is_empty(), is_allowed, "{} reads {}: {problems:?}", reader.text(), writer.text());
+            assert!(!reader.problems_reading(&writer).is_empty());
+        }
+    }
+}
+
+#[test]
+fn protobuf_files_may_be_empty() {
+    for text in ["// No types.", "//empty\n", "\u{feff}", "", " \n"] {
+        assert_eq!(stable(Protobuf, text, &[]).text(), "syntax = \"proto2\";\n");
+        stable(Protobuf, "import 'a'; message M {}", &[("a", text)]);
+    }
+}
+
+#[test]
+fn packages_have_as_many_parts_as_in_protoc() {
+    proto3(&format!("package a{}; message M {{ M m = 1; }}", ".a".repeat(100)));
+}
+
+#[test]
+fn enums_of_proto3_may_begin_with_any_number() {
+    let late = kept("syntax = 'proto3'; message M { enum E { A = 1; B = 0; } E e = 1; int32 n = 2; }", &[]);
+    assert_eq!(round_trip(&late, "{}", Plain), r#"{"e":"B","n":0}"#);
+    let without = kept("syntax = 'proto3'; enum E { A = 1; } message M { E e = 1; optional int32 n = 2; }", &[]);
+    assert_eq!(round_trip(&without, "{}", Plain), "{}");
+    for schema in [late, without] {
+        assert_eq!(schema.encode(r#"{"e":"A"}"#, None).unwrap(), b"\0\x08\x01");
+        assert_eq!(round_trip(&schema, r#"{"e":7,"n":1}"#, Plain), r#"{"e":7,"n":1}"#);
+    }
+}
+
+#[test]
+fn a_descriptor_gets_the_naming_style_that_its_names_need() {
+    let option = "option features.enforce_naming_style = STYLE_LEGACY;";
+    let of_protoc = "CgFhIh0KA3JvdxIWCgZ1c2VySWQYASABKAVSBnVzZXJJZEIDkgMAYghlZGl0aW9uc3DpBw==";
+    assert!(parse(Protobuf, of_protoc).text().contains(option));
+    let has_option = |body: &str| {
+        let descriptor = parse(Protobuf, &format!("edition = '2024'; {option} {body}")).serialized().unwrap();
+        parse(Protobuf, &descriptor).text().contains(option)
+    };
+    for body in [
+        "package a.B;",
+        "message M { message A_B {} }",
+        "message M { int32 a_1 = 1; }",
+        "message M { oneof O { int32 a = 1; } }",
+        "message M { extensions 1; } extend M { int32 a_ = 1; }",
+        "enum E { a = 0; }",
+        "message M {} service S { rpc get(M) returns (M); }",
+    ] {
+        assert!(has_option(body), "{body}");
+    }
+    assert!(!has_option("package a.v1; message M { map<int32, M> a1_b = 1; } enum E { A_B = 0; }"));
+}

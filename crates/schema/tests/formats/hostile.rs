@@ -120,7 +120,7 @@ fn protobuf_texts_are_bounded() {
         (nested(5000, ["message M {", "", "}"]), "nest"),
         ("message M {}".repeat(DECLARATIONS_MAX + 1), "30000 declarations"),
         (format!("extend {} {{}}", "a . ".repeat(600)), "limit of 1024 bytes"),
-        (format!("package a{};", ".a".repeat(PARTS_MAX)), "24 parts"),
+        (format!("package a{};", ".a".repeat(PACKAGE_PARTS_MAX)), "101 parts"),
         (format!("{OPTIONS} option (x) = {};", nested(5000, ["{ o ", "{}", "}"])), "levels of its value"),
         (format!("{OPTIONS} option (x){} = {{}};", ".o".repeat(200)), "parts of its name"),
         (format!("message M {{ reserved {}; }}", joined(1001, ",", |at| (at + 1).to_string())), "1000 ranges"),

@@ -5,7 +5,7 @@ use ailurus_schema::SchemaFormat::{Avro, Json};
 use ailurus_schema::{PlainFormat, Schema, ValueNotation};
 use proptest::prelude::*;
 
-use crate::calls::{assert_refused, parse, round_trip};
+use crate::calls::{assert_refused, parse, round_trip, stable};
 use crate::protobuf::proto3;
 
 const PRICE: &str = r#""type":"bytes","logicalType":"decimal","precision":18,"scale":2"#;
@@ -236,6 +236,31 @@ fn json_of_kafka_connect_has_both_notations() {
     let standard = |json: &str| schema.encode_from(json, None, Some(ValueNotation::Standard));
     assert_eq!(standard(r#""1000""#).unwrap(), br#""1000""#);
     assert_refused(standard(r#""12.34""#), "in base64");
+}
+
+#[test]
+fn types_of_kafka_connect_are_found_behind_references() {
+    let title = r#""title":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"2"}"#;
+    let price = format!(r#"{{"type":"string",{title}}}"#);
+    let schema = |property: &str| {
+        let definitions = format!(r#"{{"price":{price},"none":{{"type":"null"}},"number":{{"type":"number"}}}}"#);
+        let text =
+            format!(r##"{{"properties":{{"v":{property},"next":{{"$ref":"#"}}}},"definitions":{definitions}}}"##);
+        stable(Json, &text, &[("price.json", &price)])
+    };
+    for property in [
+        r##"{"$ref":"#/definitions/price"}"##,
+        r#"{"$ref":"price.json"}"#,
+        r#"{"allOf":[{"$ref":"price.json"}]}"#,
+        r##"{"oneOf":[{"$ref":"#/definitions/none"},{"$ref":"#/$defs/price"}]}"##,
+    ] {
+        let schema = schema(property);
+        assert_notations(&schema, [r#""12.34""#, "12.34", r#""BNI=""#]);
+        assert_eq!(round_trip(&schema, r#"{"next":{"next":{"v":12.34}}}"#, Plain), r#"{"next":{"next":{"v":"BNI="}}}"#);
+        assert_refused(schema.encode(r#"{"next":{"v":"1.234"}}"#, None), "decimal places");
+    }
+    let numeric = schema(&format!(r##"{{"$ref":"#/definitions/number",{title}}}"##));
+    assert_notations(&numeric, [r#""12.3""#, "12.30", "12.30"]);
 }
 
 #[test]

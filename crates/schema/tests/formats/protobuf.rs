@@ -72,7 +72,6 @@ fn imports_are_references_or_built_in() {
 #[test]
 fn invalid_schemas_are_refused() {
     for (text, part) in [
-        (" ", "empty"),
         ("message M {\n  optional int32 = 1; }", "at line 2 column 18"),
         ("message M {\n  optional N n = 1; }", "name 'N' is not defined at line 2 column 12"),
         ("edition = \"2077\";", "the edition `2077` is unknown"),

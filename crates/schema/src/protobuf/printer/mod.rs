@@ -2,10 +2,12 @@
 //!
 //! The text depends only on the descriptor, so it has no comments. Messages keep their order,
 //! because records name them by their indexes. `messages` prints messages and fields, this module
-//! prints the file, and `output` holds the lines and prints what has no fields.
+//! prints the file, and `output` holds the lines and prints what has no fields. `style` checks
+//! the style of names.
 
 mod messages;
 mod output;
+mod style;
 
 use prost_reflect::ServiceDescriptor;
 
@@ -14,6 +16,7 @@ pub(super) use self::output::DeclarationOrder;
 use self::output::ProtoOutput;
 use super::linker::LinkedFile;
 use super::options::quoted;
+use super::syntax::ProtoSyntax;
 use crate::error::Checked;
 
 /// Returns the text of `linked`.
@@ -28,6 +31,14 @@ pub(super) fn print(linked: &LinkedFile, order: DeclarationOrder) -> Checked<Str
     print_imports(&mut out, linked)?;
     out.paragraph();
     out.option_lines(&file.options(), package)?;
+    // `protoc` leaves this option out of descriptors, but refuses the text without it.
+    let sets_style = |option: &String| option.starts_with("features ") && option.contains("enforce_naming_style");
+    if linked.syntax == ProtoSyntax::Edition2024
+        && !style::file_conforms(file.file_descriptor_proto())
+        && !out.assignments(&file.options(), package)?.iter().any(sets_style)
+    {
+        out.line("option features.enforce_naming_style = STYLE_LEGACY;")?;
+    }
     print_scope(&mut out, ScopeContent::of_file(file))?;
     file.services().try_for_each(|service| print_service(&mut out, &service))?;
     Ok(out.into_text())

@@ -73,6 +73,7 @@ pub(crate) struct RegistryQuery {
     pub(crate) deleted_as_negative: bool,
     pub(crate) deleted_only: bool,
     pub(crate) default_to_global: bool,
+    pub(crate) recursive: bool,
     pub(crate) fetch_max_id: bool,
     pub(crate) force: bool,
     pub(crate) latest_only: bool,
@@ -118,7 +119,7 @@ impl RegistryQuery {
                 "referenceFormat" | "findTags" | "ruleType" if !value.is_empty() => {
                     return Err(unsupported(name, &value));
                 }
-                "recursive" if is_set => return Err(unsupported(name, &value)),
+                "recursive" => query.recursive = is_set,
                 "contextPrefix" => query.context_prefix = value,
                 "offset" => query.offset = count(name, &value)?.unwrap_or(0),
                 "limit" => query.limit = count(name, &value)?.filter(|limit| *limit > 0),

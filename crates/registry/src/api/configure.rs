@@ -134,12 +134,22 @@ pub(super) async fn put_mode(
     Ok(shown(mode))
 }
 
-/// Removes a mode, and returns it.
-pub(super) async fn delete_mode(session: &RegistrySession, subject: &str) -> Result<Bytes, RegistryError> {
+/// Removes a mode, and returns it. With `recursive`, the subjects of a context lose theirs too.
+pub(super) async fn delete_mode(
+    session: &RegistrySession,
+    subject: &str,
+    query: &RegistryQuery,
+) -> Result<Bytes, RegistryError> {
+    let is_recursive = query.recursive && bare(subject).is_empty();
     let _turn = session.turn().await?;
-    session.decide(|state, records| match state.own_mode(subject) {
-        None if !subject.is_empty() => Err(no_subject(subject)),
-        own => state.set_mode(subject, None, false, records).map(|()| shown(own.unwrap_or_default())),
+    session.decide(|state, records| {
+        let own = state.own_mode(subject);
+        if is_recursive {
+            state.subjects_with_mode(subject).try_for_each(|name| state.set_mode(name, None, false, records))?;
+        } else if own.is_none() && !subject.is_empty() {
+            return Err(no_subject(subject));
+        }
+        state.set_mode(subject, None, false, records).map(|()| shown(own.unwrap_or_default()))
     })
 }
 

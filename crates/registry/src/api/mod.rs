@@ -61,7 +61,7 @@ pub(crate) async fn handle(
         DeleteConfig => configure::delete_config(session, subject).await,
         GetMode => configure::mode(session, subject, query),
         PutMode => configure::put_mode(session, subject, query, &body).await,
-        DeleteMode => configure::delete_mode(session, subject).await,
+        DeleteMode => configure::delete_mode(session, subject, query).await,
     }
 }
 

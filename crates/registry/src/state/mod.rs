@@ -316,6 +316,11 @@ impl RegistryState {
         self.modes.get(subject).copied()
     }
 
+    /// Returns the subjects in `context` that have their own mode.
+    pub(crate) fn subjects_with_mode(&self, context: &str) -> impl Iterator<Item = &str> {
+        self.modes.keys().map(String::as_str).filter(move |name| *name != context && context_of(name) == context)
+    }
+
     /// Returns the mode that applies to a subject.
     pub(crate) fn mode(&self, subject: &str) -> RegistryMode {
         let set = || scopes(subject).filter_map(|scope| self.own_mode(scope));

@@ -1,0 +1,62 @@
+"""Tests with Cargo itself which crates a second checkout compiles."""
+
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+
+from cache import Workspace
+
+PUBLISHED = {
+    "Cargo.toml": 'package = { name = "the-other", version = "1.0.0", edition = "2021" }',
+    ".cargo-checksum.json": '{"files": {}}',
+    "build.rs": 'fn main() { std::fs::write(std::env::var("OUT_DIR").unwrap() + "/n", "7").unwrap() }',
+    "src/lib.rs": 'pub const N: u8 = include!(concat!(env!("OUT_DIR"), "/n"));',
+}
+OWN = {
+    "Cargo.toml": 'package = { name = "own", version = "1.0.0", edition = "2021" }\ndependencies.the-other = "1"\n[workspace]',
+    "src/lib.rs": "const _: () = assert!(the_other::N == 7);",
+}
+
+
+def write(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+
+
+class Checkouts(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        write(self.root / "registry/the-other", PUBLISHED)
+        self.assertEqual(self.run_in("first"), ["the-other", "own"])
+
+    def cargo(self, checkout, *words):
+        registry = ["--config", 'source.crates-io.replace-with="here"', "--config", f'source.here.directory="{self.root}/registry"']
+        command = ["cargo", *words, *registry, "--offline", "--color=never", "--manifest-path", checkout / "Cargo.toml"]
+        return subprocess.run(command, capture_output=True, text=True, check=True).stderr
+
+    def run_in(self, name, tools=b""):
+        """Builds a checkout between `restore` and `save`, and returns the compiled crates."""
+        checkout = self.root / name
+        if not checkout.exists():
+            write(checkout, OWN)
+            self.cargo(checkout, "generate-lockfile")
+        workspace = Workspace(checkout, checkout / "target", self.root / "cache", tools)
+        workspace.restore()
+        printed = self.cargo(checkout, "build", "--target-dir", workspace.target)
+        workspace.save()
+        return re.findall(r"Compiling (\S+)", printed)
+
+    def test_only_published_crates_are_kept(self):
+        (self.root / "first").rename(self.root / "gone")
+        self.assertEqual(self.run_in("second"), ["own"])
+        self.assertEqual(list((self.root / "cache").rglob("*own-*")), [])
+
+    def test_a_checkout_keeps_its_own_build(self):
+        self.assertEqual(self.run_in("first"), [])
+
+    def test_other_compilers_replace_the_entry(self):
+        self.assertEqual(self.run_in("second", b"newer"), ["the-other", "own"])
+        self.assertEqual(len(list((self.root / "cache").iterdir())), 1)

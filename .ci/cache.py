@@ -1,20 +1,23 @@
-"""Keeps the compiled crates of other projects between runs of `.ci/run` in different checkouts.
+"""Keeps compiled crates between runs of `.ci/run` in different checkouts.
 
     python3 .ci/cache.py restore|save
 
-The project's own crates are never kept, so each checkout compiles all of them. Cargo checks a restored
-crate like any other in its target folder, and compiles it again if its inputs differ.
+Cargo checks the options and dependencies of a restored crate like those of any other in its target
+folder. It judges sources by their times, which mean nothing in another checkout. So a crate of this
+project is restored only if each file that the compiler read has the same content.
 """
 
 import dataclasses
 import fcntl
 import hashlib
+import json
 import os
 import pathlib
 import re
 import shutil
 import subprocess
 import sys
+import time
 import tomllib
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -24,6 +27,11 @@ WORKSPACES = [("ailurus", ".", "target"), ("fuzz", "fuzz", "fuzz/target"), ("rdk
 C_SETTINGS = [".ci/bin/cc", "compat/librdkafka/quick.mk"]
 #: Cargo names all files and folders of one compilation with the same hash.
 UNIT = re.compile(r"(?P<name>.+)-(?P<hash>[0-9a-f]{16})(\..+)?")
+#: The file in a cached profile that has the `Units`.
+INDEX = "units.json"
+
+#: For the hash of each compilation, the checksum of each of its sources. A published crate lists none.
+Units = dict[str, dict[str, str]]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -41,13 +49,16 @@ class Workspace:
         entry = self._entry()
         for profile in profiles_in(entry):
             if not (self.target / profile).exists():
-                self._copy(entry / profile, self.target / profile)
+                units: Units = json.loads((entry / profile / INDEX).read_text())
+                equal = {unit: sums for unit, sums in units.items() if all(checksum(self.source / path) == sums[path] for path in sums)}
+                copy(entry / profile, self.target / profile, equal)
+                renew(self.target / profile)
 
     def save(self) -> None:
         """Replaces the profiles that this checkout has built, and removes the entries of other versions."""
         entry = self._entry()
         for profile in profiles_in(self.target):
-            self._copy(self.target / profile, entry / profile)
+            copy(self.target / profile, entry / profile, self._units(self.target / profile))
         for other in self.cache.glob("[0-9a-f]" * len(entry.name)):
             if other != entry:
                 shutil.rmtree(other)
@@ -57,23 +68,61 @@ class Workspace:
         manifests = b"".join((self.source / name).read_bytes() for name in ("Cargo.toml", "Cargo.lock"))
         return self.cache / hashlib.sha256(self.tools + manifests).hexdigest()[:16]
 
-    def _copy(self, profile: pathlib.Path, to: pathlib.Path) -> None:
-        """Replaces `to` by the published crates of `profile`. An interrupted copy is never used."""
+    def _units(self, profile: pathlib.Path) -> Units:
+        """Returns the compilations that another checkout can use."""
         packages = tomllib.loads((self.source / "Cargo.lock").read_text())["package"]
         published = {each["name"] for each in packages} - {each["name"] for each in packages if "source" not in each}
-        hashes = {unit["hash"] for _, unit in units_in(profile / ".fingerprint") if unit["name"] in published}
-        partial, replaced = to.with_suffix(".partial"), to.with_suffix(".replaced")
-        for leftover in (partial, replaced):
-            shutil.rmtree(leftover, ignore_errors=True)
-        for part in ("deps", "build", ".fingerprint"):
-            (partial / part).mkdir(parents=True)
-            # Cargo compares the times of the files, so the copies keep them.
-            if paths := [path for path, unit in units_in(profile / part) if unit["hash"] in hashes]:
-                subprocess.run(["cp", "--archive", "--target-directory", partial / part, *paths], check=True)
-        if to.exists():
-            to.rename(replaced)
-        partial.rename(to)
-        shutil.rmtree(replaced, ignore_errors=True)
+        lists = {unit["hash"]: path for path, unit in units_in(profile / "deps") if path.suffix == ".d"}
+        units: Units = {}
+        for fingerprint, unit in units_in(profile / ".fingerprint"):
+            if unit["name"] in published:
+                units[unit["hash"]] = {}
+            elif unit["hash"] in lists and (sums := self._sources(lists[unit["hash"]], fingerprint)):
+                units[unit["hash"]] = sums
+        return units
+
+    def _sources(self, dep_info: pathlib.Path, fingerprint: pathlib.Path) -> dict[str, str] | None:
+        """Returns the checksums of the files in rustc's `dep_info`.
+
+        Returns `None` if the compilation is out of date, or may contain the path of this checkout.
+        """
+        lines = dep_info.read_text().splitlines()
+        paths = [line.removesuffix(":") for line in lines if line.endswith(":")]
+        if any(os.path.isabs(path) for path in paths) or any(line.startswith("# env-dep:") and "=/" in line for line in lines):
+            return None
+        # Cargo gives this file the time at which the last successful compilation began.
+        began = min((each.stat().st_mtime_ns for each in fingerprint.glob("dep-*")), default=0)
+        sums = {path: checksum(self.source / path) for path in paths}
+        return sums if all(sums[path] and (self.source / path).stat().st_mtime_ns <= began for path in paths) else None
+
+
+def checksum(path: pathlib.Path) -> str:
+    """Returns the checksum of a file, or an empty text if it is missing."""
+    return hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
+
+
+def copy(profile: pathlib.Path, to: pathlib.Path, units: Units) -> None:
+    """Replaces `to` by some compilations of `profile`, with their times. An interrupted copy is never used."""
+    partial, replaced = to.with_suffix(".partial"), to.with_suffix(".replaced")
+    for leftover in (partial, replaced):
+        shutil.rmtree(leftover, ignore_errors=True)
+    for part in ("deps", "build", ".fingerprint"):
+        (partial / part).mkdir(parents=True)
+        if paths := [path for path, unit in units_in(profile / part) if unit["hash"] in units and path.suffix != ".o"]:
+            subprocess.run(["cp", "--archive", "--target-directory", partial / part, *paths], check=True)
+    (partial / INDEX).write_text(json.dumps(units))
+    if to.exists():
+        to.rename(replaced)
+    partial.rename(to)
+    shutil.rmtree(replaced, ignore_errors=True)
+
+
+def renew(profile: pathlib.Path) -> None:
+    """Makes the files newer than the checkout. They keep their order, from which Cargo sees outdated dependents."""
+    times = {path: path.lstat().st_mtime_ns for path in profile.rglob("*")}
+    renewed = {old: new for new, old in enumerate(sorted(set(times.values())), time.time_ns())}
+    for path, old in times.items():
+        os.utime(path, ns=(renewed[old], renewed[old]), follow_symlinks=False)
 
 
 def profiles_in(target: pathlib.Path) -> list[pathlib.Path]:

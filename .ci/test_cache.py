@@ -16,7 +16,8 @@ PUBLISHED = {
 }
 OWN = {
     "Cargo.toml": 'package = { name = "own", version = "1.0.0", edition = "2021" }\ndependencies.the-other = "1"\n[workspace]',
-    "src/lib.rs": "const _: () = assert!(the_other::N == 7);",
+    "src/lib.rs": "const _: () = assert!(the_other::N == 7); pub const TEXT: &str = include_str!(\"../text\");",
+    "text": "one",
 }
 
 
@@ -37,11 +38,11 @@ class Checkouts(unittest.TestCase):
         command = ["cargo", *words, *registry, "--offline", "--color=never", "--manifest-path", checkout / "Cargo.toml"]
         return subprocess.run(command, capture_output=True, text=True, check=True).stderr
 
-    def run_in(self, name, tools=b""):
+    def run_in(self, name, tools=b"", changes=None):
         """Builds a checkout between `restore` and `save`, and returns the compiled crates."""
         checkout = self.root / name
         if not checkout.exists():
-            write(checkout, OWN)
+            write(checkout, OWN | (changes or {}))
             self.cargo(checkout, "generate-lockfile")
         workspace = Workspace(checkout, checkout / "target", self.root / "cache", tools)
         workspace.restore()
@@ -49,13 +50,27 @@ class Checkouts(unittest.TestCase):
         workspace.save()
         return re.findall(r"Compiling (\S+)", printed)
 
-    def test_only_published_crates_are_kept(self):
+    def test_only_changed_crates_are_compiled(self):
         (self.root / "first").rename(self.root / "gone")
-        self.assertEqual(self.run_in("second"), ["own"])
-        self.assertEqual(list((self.root / "cache").rglob("*own-*")), [])
+        self.assertEqual(self.run_in("second"), [])
+        self.assertEqual(self.run_in("third", changes={"text": "two"}), ["own"])
 
-    def test_a_checkout_keeps_its_own_build(self):
-        self.assertEqual(self.run_in("first"), [])
+    def test_a_file_that_changed_after_the_build_is_compiled(self):
+        first = self.root / "first"
+        write(first, {"text": "two"})
+        Workspace(first, first / "target", self.root / "cache", b"").save()
+        self.assertEqual(self.run_in("second", changes={"text": "two"}), ["own"])
+
+    def test_a_crate_that_knows_its_checkout_is_compiled(self):
+        changes = {"src/lib.rs": 'pub const HOME: &str = env!("CARGO_MANIFEST_DIR");'}
+        self.assertEqual([self.run_in(name, changes=changes) for name in ("second", "third")], [["own"], ["own"]])
+
+    def test_a_crate_that_is_older_than_its_dependency_is_compiled(self):
+        first = self.root / "first"
+        for library in first.glob("target/debug/deps/libthe_other-*"):
+            library.touch()
+        Workspace(first, first / "target", self.root / "cache", b"").save()
+        self.assertEqual(self.run_in("second"), ["own"])
 
     def test_other_compilers_replace_the_entry(self):
         self.assertEqual(self.run_in("second", b"newer"), ["the-other", "own"])

@@ -18,6 +18,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 PUSH_SECONDS = 3 * 3600
 #: Tests and benchmarks, which the suites of `compat/run` do not use.
 NOT_IN_PROGRAM = re.compile(r"bench/|sim/|crates/[^/]+/tests/")
+#: The chart's lists of settings. Like the settings themselves, they are tested without `release`.
+SETTINGS_LISTS = ["packaging/helm/ailurus/files/settings.yaml", "packaging/helm/ailurus/files/kafka-settings.yaml"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,7 +49,7 @@ def causes_of(suites: list[Suite], changed: list[str]) -> dict[str, str | None]:
     causes = {suite.name: suite.cause(changed) for suite in suites if suite.paths}
     for suite in suites:
         if suite.needs:
-            causes[suite.needs] = causes[suite.needs] or causes[suite.name]
+            causes[suite.needs] = causes[suite.needs] or suite.cause([path for path in changed if path not in SETTINGS_LISTS])
     return causes
 
 

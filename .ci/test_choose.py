@@ -39,6 +39,7 @@ class Table(unittest.TestCase):
         self.assertEqual(chosen_by("crates/mirror/src/lib.rs"), {"mirror"})
         self.assertEqual(chosen_by("crates/broker/tests/whole/mirror/mod.rs"), set())
         self.assertEqual(chosen_by("packaging/helm/ailurus/values.yaml"), {"helm", "release"})
+        self.assertEqual(chosen_by("packaging/helm/ailurus/files/settings.yaml"), {"helm"})
         self.assertLessEqual({"helm", "mirror", "small"}, chosen_by("compat/driver/tools.py"))
 
     def test_a_page_chooses_only_the_suites_that_follow_it(self):

@@ -46,13 +46,13 @@ class Workspace:
 
     def restore(self) -> None:
         """Fills the folders of those profiles that this checkout has not built yet."""
-        entry = self._entry()
+        # A source that changes after its checksum is taken must be newer than the crates.
+        entry, now = self._entry(), time.time_ns()
         for profile in profiles_in(entry):
             if not (self.target / profile).exists():
                 units: Units = json.loads((entry / profile / INDEX).read_text())
                 equal = {unit: sums for unit, sums in units.items() if all(checksum(self.source / path) == sums[path] for path in sums)}
-                copy(entry / profile, self.target / profile, equal)
-                renew(self.target / profile)
+                copy(entry / profile, self.target / profile, equal, renewed_at=now)
 
     def save(self) -> None:
         """Replaces the profiles that this checkout has built, and removes the entries of other versions."""
@@ -93,7 +93,8 @@ class Workspace:
         # Cargo gives this file the time at which the last successful compilation began.
         began = min((each.stat().st_mtime_ns for each in fingerprint.glob("dep-*")), default=0)
         sums = {path: checksum(self.source / path) for path in paths}
-        return sums if all(sums[path] and (self.source / path).stat().st_mtime_ns <= began for path in paths) else None
+        # Unlike the time of modification, this one also advances when an older file is put back.
+        return sums if all(sums[path] and (self.source / path).stat().st_ctime_ns <= began for path in paths) else None
 
 
 def checksum(path: pathlib.Path) -> str:
@@ -101,8 +102,8 @@ def checksum(path: pathlib.Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
 
 
-def copy(profile: pathlib.Path, to: pathlib.Path, units: Units) -> None:
-    """Replaces `to` by some compilations of `profile`, with their times. An interrupted copy is never used."""
+def copy(profile: pathlib.Path, to: pathlib.Path, units: Units, renewed_at: int | None = None) -> None:
+    """Replaces `to` by some compilations of `profile`. An interrupted copy is never used."""
     partial, replaced = to.with_suffix(".partial"), to.with_suffix(".replaced")
     for leftover in (partial, replaced):
         shutil.rmtree(leftover, ignore_errors=True)
@@ -111,18 +112,22 @@ def copy(profile: pathlib.Path, to: pathlib.Path, units: Units) -> None:
         if paths := [path for path, unit in units_in(profile / part) if unit["hash"] in units and path.suffix != ".o"]:
             subprocess.run(["cp", "--archive", "--target-directory", partial / part, *paths], check=True)
     (partial / INDEX).write_text(json.dumps(units))
+    if renewed_at is not None:
+        renew(partial, renewed_at)
     if to.exists():
         to.rename(replaced)
     partial.rename(to)
     shutil.rmtree(replaced, ignore_errors=True)
 
 
-def renew(profile: pathlib.Path) -> None:
+def renew(profile: pathlib.Path, now_ns: int) -> None:
     """Makes the files newer than the checkout. They keep their order, from which Cargo sees outdated dependents."""
     times = {path: path.lstat().st_mtime_ns for path in profile.rglob("*")}
-    renewed = {old: new for new, old in enumerate(sorted(set(times.values())), time.time_ns())}
+    renewed = {old: new for new, old in enumerate(sorted(set(times.values())), now_ns)}
     for path, old in times.items():
         os.utime(path, ns=(renewed[old], renewed[old]), follow_symlinks=False)
+        if path.lstat().st_mtime_ns != renewed[old]:
+            sys.exit(f"error: the file system of {profile} rounds times, so it would lose the order of the crates")
 
 
 def profiles_in(target: pathlib.Path) -> list[pathlib.Path]:

@@ -1,5 +1,6 @@
 """Tests with Cargo itself which crates a second checkout compiles."""
 
+import os
 import pathlib
 import re
 import subprocess
@@ -58,6 +59,7 @@ class Checkouts(unittest.TestCase):
     def test_a_file_that_changed_after_the_build_is_compiled(self):
         first = self.root / "first"
         write(first, {"text": "two"})
+        os.utime(first / "text", (0, 0))
         Workspace(first, first / "target", self.root / "cache", b"").save()
         self.assertEqual(self.run_in("second", changes={"text": "two"}), ["own"])
 

@@ -46,7 +46,7 @@ fn between_brokers(kinds: &[ItemKind]) -> Vec<u8> {
 }
 
 /// Returns one exchange of each mechanism, as the events of the fuzz target.
-fn exchanges() -> [Vec<u8>; 4] {
+fn exchanges() -> [Vec<u8>; 5] {
     let testdata = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/security/testdata");
     let read = |name| fs::read_to_string(testdata.join(name)).expect("the file is checked in");
     // The broker's nonce is made of zero bytes.
@@ -56,6 +56,7 @@ fn exchanges() -> [Vec<u8>; 4] {
     [
         join(&["\x02", "\0PLAIN", "\x01alice\0alice\0password"]),
         join(&["\0SCRAM-SHA-256", "\x01n,a=alice,n=alice,r=n,x=y", &proof]),
+        join(&["\0SCRAM-SHA-256", "\x01n,,n=AAAAAAAAAAAAAAAAAAAAAA,r=n,tokenauth=true", &proof]),
         join(&["\0OAUTHBEARER", &bearer, "\0OAUTHBEARER", &bearer, "\x01\x01"]),
         join(&[&format!("\x03{}", read("jwks.json"))]),
     ]
@@ -74,7 +75,12 @@ fn main() {
     }
     if target == "frames" {
         let request = ItemKind::Request { channel: 2, id: 3, response_bytes_max: 100 };
-        let all = [ItemKind::Message { channel: 1 }, request, ItemKind::Response { id: 4, outcome: 0 }, ItemKind::Cancel { id: 5 }];
+        let all = [
+            ItemKind::Message { channel: 1 },
+            request,
+            ItemKind::Response { id: 4, outcome: 0 },
+            ItemKind::Cancel { id: 5 },
+        ];
         return fs::write(Path::new(folder).join("seed-0"), between_brokers(&all)).expect("the corpus can be written");
     }
     let captured = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/wire/testdata/captured");

@@ -8,10 +8,14 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use ailurus_security::delegation::{
+    DelegationChange, DelegationKey, DelegationToken, DelegationTokenId, DelegationTokens,
+};
 use ailurus_security::sasl::{
     Failure, Grant, KeySet, Mechanism, PasswordCheck, Proof, RequestKind, SaslSession, SaslStep, TokenRules,
+    verify_delegation,
 };
-use ailurus_security::users::{UserChange, Credential, ScramHash, Users};
+use ailurus_security::users::{Credential, ScramHash, UserChange, Users};
 use ailurus_security::{self as security, SecurityState};
 
 const TOKEN: &str = include_str!("../../crates/security/testdata/rs256.jwt").trim_ascii();
@@ -26,9 +30,24 @@ static STATE: LazyLock<SecurityState> = LazyLock::new(|| {
     state
 });
 
+/// A key and one delegation token, whose id is 22 times `A`.
+static DELEGATION: LazyLock<(DelegationKey, DelegationTokens)> = LazyLock::new(|| {
+    let (key, id) = (DelegationKey::new("key"), DelegationTokenId::new([0; 16]));
+    let (parties, verifiers) = (Default::default(), key.verifiers(id));
+    let token = DelegationToken { id, parties, issued_ms: 0, expiry_ms: 1, max_timestamp_ms: 1, verifiers };
+    let mut tokens = DelegationTokens::default();
+    tokens.apply(&DelegationChange::Set(token.into()));
+    (key, tokens)
+});
+
 fn verify(proof: Proof, users: &Users) -> Result<Grant, Failure> {
     match proof {
         Proof::Verified(_) => panic!("a made-up SCRAM proof is accepted"),
+        Proof::Delegation(id, proof) => {
+            let verified = verify_delegation(&id, &proof, &DELEGATION.1, &DELEGATION.0, 0);
+            assert!(verified.is_err(), "a made-up proof for a delegation token is accepted");
+            verified
+        }
         // The hashing itself is left out. It would make the fuzzer a hundred times slower.
         Proof::Password { user, password } => Err(PasswordCheck::new(users, &user, &password).failure()),
         Proof::Token(token) => {
@@ -42,7 +61,7 @@ fn verify(proof: Proof, users: &Users) -> Result<Grant, Failure> {
             };
             let (user, valid_for) = rules.verify(&token, &KEYS, 0)?;
             assert_eq!(*token, TOKEN, "a changed token is accepted");
-            Ok(Grant { user, valid_for: Some(valid_for), message: Vec::new() })
+            Ok(Grant { user, valid_for: Some(valid_for), ..Grant::default() })
         }
     }
 }

@@ -247,10 +247,10 @@ fn a_file_of_apache_kafka_configures_a_broker() {
     assert_eq!(broker.json(&["config", "describe", "broker", "1", "num.partitions"])["configs"][0]["value"], "5");
     drop(broker);
 
-    std::fs::write(&file, "num.partitions=5\ndelegation.token.secret.key=x\n").unwrap();
+    std::fs::write(&file, "num.partitions=5\nssl.engine.unknown=x\n").unwrap();
     let dir = fresh("properties");
     let (code, said) = failed_start(&dir, &["--config", file.to_str().unwrap()]);
-    assert!(code == 64 && said.contains("server.properties:2: delegation.token.secret.key: Ailurus lacks"), "{said}");
+    assert!(code == 64 && said.contains("server.properties:2: ssl.engine.unknown: Ailurus lacks"), "{said}");
     std::fs::create_dir_all(&dir).unwrap();
     std::fs::write(dir.join("meta.properties"), "version=1\n").unwrap();
     let (code, said) = failed_start(&dir, &[]);

@@ -5,11 +5,15 @@ use ailurus_kafka::handler;
 use ailurus_kafka::request::{Handling, RequestContext};
 use ailurus_wire::ApiKey;
 
-use crate::cluster::{balance, configs, features, health, metadata, quorum, reassignments, slow_requests, topics};
-use crate::coordinator::{consumer_groups, find_coordinator, groups, offsets, producers, transactions};
+use crate::cluster::{
+    balance, configs, features, health, metadata, quorum, reassignments, slow_requests, topics, unregister,
+};
+use crate::coordinator::{
+    consumer_groups, find_coordinator, groups, offsets, producers, topology_descriptions, transactions,
+};
 use crate::logs::{damage, delete_records, list_offsets, log_dirs};
-use crate::security::{acls, quotas, users};
-use crate::share;
+use crate::security::{acls, quotas, tokens, users};
+use crate::{share, streams};
 
 /// Handles a request that `kafka` does not handle itself. A request without a handler here goes to
 /// the services of the broker.
@@ -36,6 +40,7 @@ pub fn handle(api: ApiKey, request: &mut RequestContext) -> Handling<'_> {
         ApiKey::RecoverPartition => handler!(request, health::recover_partition),
         ApiKey::DescribeBalance => handler!(request, balance::describe_balance),
         ApiKey::AlterBalance => handler!(request, balance::alter_balance),
+        ApiKey::UnregisterBroker => handler!(request, unregister::unregister_broker),
         ApiKey::UpdateFeatures => handler!(request, features::update_features),
         ApiKey::DescribeUpgrade => handler!(request, features::describe_upgrade),
         ApiKey::SkipDamage => handler!(request, damage::skip_damage),
@@ -62,6 +67,17 @@ pub fn handle(api: ApiKey, request: &mut RequestContext) -> Handling<'_> {
         ApiKey::DescribeThrottling => handler!(request, quotas::describe_throttling),
         ApiKey::DescribeUserScramCredentials => handler!(request, users::describe_user_scram_credentials),
         ApiKey::AlterUserScramCredentials => handler!(request, users::alter_user_scram_credentials),
+        ApiKey::CreateDelegationToken => handler!(request, tokens::create_delegation_token),
+        ApiKey::RenewDelegationToken => handler!(request, tokens::renew_delegation_token),
+        ApiKey::ExpireDelegationToken => handler!(request, tokens::expire_delegation_token),
+        ApiKey::DescribeDelegationToken => handler!(request, tokens::describe_delegation_token),
+        _ => handle_groups(api, request),
+    }
+}
+
+/// Continues the table of [`handle`] with the APIs of groups.
+fn handle_groups(api: ApiKey, request: &mut RequestContext) -> Handling<'_> {
+    match api {
         ApiKey::FindCoordinator => handler!(request, find_coordinator::find_coordinator),
         ApiKey::JoinGroup => handler!(request, groups::join_group),
         ApiKey::SyncGroup => handler!(request, groups::sync_group),
@@ -72,6 +88,9 @@ pub fn handle(api: ApiKey, request: &mut RequestContext) -> Handling<'_> {
         ApiKey::DeleteGroups => handler!(request, groups::delete_groups),
         ApiKey::ConsumerGroupHeartbeat => handler!(request, consumer_groups::consumer_group_heartbeat),
         ApiKey::ConsumerGroupDescribe => handler!(request, consumer_groups::consumer_group_describe),
+        ApiKey::StreamsGroupHeartbeat => handler!(request, streams::heartbeat::streams_group_heartbeat),
+        ApiKey::StreamsGroupDescribe => handler!(request, streams::describe::streams_group_describe),
+        ApiKey::StreamsGroupTopologyDescriptionUpdate => handler!(request, topology_descriptions::update),
         ApiKey::OffsetCommit => handler!(request, offsets::offset_commit),
         ApiKey::OffsetFetch => handler!(request, offsets::offset_fetch),
         ApiKey::OffsetDelete => handler!(request, offsets::offset_delete),

@@ -254,6 +254,18 @@ pub fn of_security(refusal: &ailurus_security::SecurityRefusal) -> Explained {
     (code, refusal.to_string())
 }
 
+/// Returns the code for a refused change of delegation tokens.
+pub fn of_delegation(refusal: &ailurus_security::delegation::DelegationRefusal) -> ErrorCode {
+    use ailurus_security::delegation::DelegationRefusal::*;
+    match refusal {
+        NotFound => ErrorCode::DelegationTokenNotFound,
+        NotRenewer => ErrorCode::DelegationTokenOwnerMismatch,
+        Expired => ErrorCode::DelegationTokenExpired,
+        ClusterFull | RequesterFull => ErrorCode::PolicyViolation,
+        Level(_) => ErrorCode::UnsupportedVersion,
+    }
+}
+
 /// Returns the code and the reason for a refused change of settings.
 pub fn of_config(refusal: ConfigRefusal) -> Explained {
     match refusal {

@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use crate::connection::client_context::ClientContext;
 use crate::in_process::answer_for;
-use crate::listener::ClientListener;
+use crate::listener::{ClientListener, HttpListener};
 use crate::shard::KafkaShard;
 use crate::telemetry::effective::EffectiveSubscription;
 use crate::telemetry::{Report, Unreadable, otlp};
@@ -35,6 +35,12 @@ impl InProcessClient {
         let client = ClientContext::new((Ipv4Addr::LOCALHOST, 0).into(), rt::now(), ClientListener::plaintext().into());
         client.set_principal(principal);
         InProcessClient(Rc::new(client))
+    }
+
+    /// Creates a caller of an HTTP listener.
+    pub fn relayed(principal: Principal, by: HttpListener) -> Self {
+        let address = (Ipv4Addr::LOCALHOST, 0).into();
+        InProcessClient(Rc::new(ClientContext::relayed(address, principal, by, ClientListener::plaintext().into())))
     }
 
     /// Returns the principal as ACLs name it.

@@ -107,9 +107,9 @@ impl Format {
             Format::SegmentCheckpoint => &[(FIRST, 1)],
             Format::IndexFile => &[(FIRST, 1)],
             Format::ProducerState => &[(FIRST, 4)],
-            Format::ControllerLog => &[(FIRST, 5), (SECOND, 9), (THIRD, 11)],
+            Format::ControllerLog => &[(FIRST, 5), (SECOND, 9), (THIRD, 12)],
             Format::GroupRecord => &[(FIRST, 4)],
-            Format::ShareGroupRecord => &[(FIRST, 0)],
+            Format::ShareGroupRecord => &[(FIRST, 0), (THIRD, 1)],
             Format::TransactionRecord => &[(FIRST, 1)],
             Format::Connection => &[(FIRST, 2)],
             Format::Tier | Format::Manifest => &[(SECOND, 1)],
@@ -200,7 +200,7 @@ mod tests {
 
     #[test]
     fn a_version_holds_until_the_next_row() {
-        assert_eq!([1, 2, 3, 4].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 9, 11, 11]);
+        assert_eq!([1, 2, 3, 4].map(|level| Format::ControllerLog.version_at(FormatLevel(level))), [5, 9, 12, 12]);
         assert_eq!(Format::Segment.newest(), Format::Segment.only_version());
     }
 

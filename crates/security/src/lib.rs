@@ -9,6 +9,8 @@
 //! Reading order:
 //! - `principal`: the identity of a client; `protocol`: the protection of a listener.
 //! - [`users`]: credentials; [`sasl`]: authentication; [`acl`]: rights; [`quota`]: limits.
+//! - [`delegation`]: tokens that act for a user.
+//! - [`login`]: the logins of this program's own clients, and their sources of tokens.
 //! - [`tls`]: keys, certificates and the configurations of rustls.
 //! - [`audit`]: the records of who did what.
 //! - `state`: all stored rules, and the commands that change them; `refusal`: why a command fails.
@@ -17,7 +19,9 @@
 pub mod acl;
 pub mod audit;
 mod capacity;
+pub mod delegation;
 pub mod http;
+pub mod login;
 mod principal;
 mod protocol;
 pub mod quota;

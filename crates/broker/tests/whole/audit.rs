@@ -64,7 +64,7 @@ async fn values(host: &str, topic: &str) -> Vec<Bytes> {
     }
 }
 
-async fn log(host: &str) -> Vec<Value> {
+pub(super) async fn log(host: &str) -> Vec<Value> {
     values(host, TOPIC).await.iter().map(|value| serde_json::from_slice(value).unwrap()).collect()
 }
 
@@ -74,7 +74,7 @@ fn matching<'a>(log: &'a [Value], pattern: &Value) -> Vec<&'a Value> {
     log.iter().filter(|record| fields.iter().all(|(name, value)| record[name] == *value)).collect()
 }
 
-fn count(log: &[Value], pattern: &Value) -> u64 {
+pub(super) fn count(log: &[Value], pattern: &Value) -> u64 {
     matching(log, pattern).iter().map(|record| record["count"].as_u64().unwrap()).sum()
 }
 

@@ -17,6 +17,8 @@ mod compression;
 mod connection_moves;
 #[cfg(feature = "console")]
 mod console;
+mod dead_letters;
+mod delegation;
 mod denials;
 mod denials_in_groups;
 mod empty_batches;
@@ -26,6 +28,7 @@ mod fetch;
 mod groups;
 mod harness;
 mod health;
+mod issuer;
 mod lasting;
 mod levels;
 mod limits;
@@ -48,6 +51,7 @@ mod share_failover;
 mod share_member;
 mod slow;
 mod sockets;
+mod streams;
 mod telemetry;
 mod tiering;
 mod topic_rules;
@@ -161,7 +165,7 @@ impl Broker {
         peering: Option<Peering>,
         level_max: FormatLevel,
     ) -> Result<Broker, StartError> {
-        let broker = ailurus_broker::Broker::start(options(host, settings, peering, level_max)).await?;
+        let broker = ailurus_broker::Broker::start(issuer::attach(options(host, settings, peering, level_max))).await?;
         let (cluster, parts, shards) = (broker.cluster(), broker.parts(), broker.kafka().shards());
         rt::spawn(rt::TaskClass::Admin, async move {
             let _serves_until_the_machine_ends = broker;

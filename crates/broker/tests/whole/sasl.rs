@@ -1,7 +1,7 @@
 //! Tests of authentication and of the administration of users. The listener on [`PORT`] is open,
 //! and the one on the next port has SASL.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use ailurus_kafka::sasl::Counted;
@@ -78,11 +78,15 @@ fn with_empty_keys<F: Future<Output = ()>>(shards: u16, is_lost: bool, test: imp
 const FAILED: ErrorCode = ErrorCode::SaslAuthenticationFailed;
 
 /// A connection to the listener with SASL.
-struct Wire(ConnRx, ConnTx);
+pub(super) struct Wire(ConnRx, ConnTx);
 
 impl Wire {
-    async fn open() -> Wire {
-        let (rx, tx) = Conn::connect((Ipv4Addr::LOCALHOST, PORT + 1).into()).await.unwrap().split();
+    pub(super) async fn open() -> Wire {
+        Wire::to((Ipv4Addr::LOCALHOST, PORT + 1).into()).await
+    }
+
+    pub(super) async fn to(address: SocketAddr) -> Wire {
+        let (rx, tx) = Conn::connect(address).await.unwrap().split();
         Wire(rx, tx)
     }
 
@@ -92,7 +96,7 @@ impl Wire {
         self.0.read(u32::from_be_bytes(length[..].try_into().unwrap()) as usize).await.ok()?
     }
 
-    async fn call<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
+    pub(super) async fn call<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
         self.1.write(frame(version, request)).await.ok()?;
         Some(decode_response(&mut self.receive().await?, version).unwrap().1)
     }
@@ -102,17 +106,17 @@ impl Wire {
         self.receive().await
     }
 
-    async fn handshake(&mut self, version: i16, mechanism: &str) -> ErrorCode {
+    pub(super) async fn handshake(&mut self, version: i16, mechanism: &str) -> ErrorCode {
         self.call(version, &SaslHandshakeRequest { mechanism: mechanism.into() }).await.unwrap().error_code
     }
 
-    async fn send_message(&mut self, message: Vec<u8>) -> SaslAuthenticateResponse {
+    pub(super) async fn send_message(&mut self, message: Vec<u8>) -> SaslAuthenticateResponse {
         self.call(2, &SaslAuthenticateRequest { auth_bytes: message.into() }).await.unwrap()
     }
 
     /// Authenticates, and returns the lifetime of the session in milliseconds. After a failure, the
     /// broker must close the connection.
-    async fn log_in(&mut self, login: &Login) -> Result<i64, ErrorCode> {
+    pub(super) async fn log_in(&mut self, login: &Login) -> Result<i64, ErrorCode> {
         let mut code = self.handshake(1, login.mechanism().name()).await;
         let (mut exchange, mut message) = ClientExchange::start(login, rt::secret_bytes());
         while code == ErrorCode::None {
@@ -129,7 +133,7 @@ impl Wire {
         Err(code)
     }
 
-    async fn is_served(&mut self) -> bool {
+    pub(super) async fn is_served(&mut self) -> bool {
         self.call(9, &MetadataRequest::default()).await.is_some()
     }
 }

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use ailurus_cluster::controller::command::{Command, Reply};
+use ailurus_kafka::listener::HttpListener;
 use ailurus_kafka::testing::InProcessClient;
 use ailurus_rt as rt;
 use ailurus_security::acl::{self, Acl, Operation, ResourceType};
@@ -39,6 +40,11 @@ impl User {
             user.grant(*operation, *resource_type, name).await;
         }
         user
+    }
+
+    /// Returns a caller of an HTTP listener.
+    pub(super) fn relayed(broker: Broker, name: &str, by: HttpListener) -> User {
+        User { broker, client: InProcessClient::relayed(Principal::user(name), by) }
     }
 
     pub(super) async fn grant(&self, operation: Operation, resource_type: ResourceType, name: &str) {

@@ -5,6 +5,7 @@ use std::fmt;
 use ailurus_model::{FormatLevel, Index, NodeId, ReplicaId, TopicId, TopicIdPartition};
 use ailurus_rt::Limit;
 use ailurus_security as security;
+use ailurus_security::delegation::{DelegationCommand, DelegationRefusal};
 use ailurus_settings::{AlterError, AlterLimit, Alteration, BrokerSettings, Brokers, Texts, TopicConfig};
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +14,7 @@ use crate::controller::mirrors::{self, MirrorOrder};
 use crate::controller::orders::{self, Order};
 use crate::controller::restore::{self, RestoreOrder};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
-use crate::controller::{audit_topic, membership, registry_topic, topic_rules};
+use crate::controller::{audit_topic, delegation, membership, registry_topic, topic_rules};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::metadata::change::{Change, StoreOwner};
 use crate::metadata::deleted::DeletedTopicChange;
@@ -77,6 +78,8 @@ pub enum Command {
     RenounceStore(u128),
     /// Let deleted topics expire, or forget them. Changes nothing below format level 3.
     DeletedTopics(Vec<DeletedTopicChange>),
+    /// Change delegation tokens, at a time in milliseconds since 1970.
+    Delegation(DelegationCommand, i64),
 }
 
 impl Command {
@@ -100,7 +103,7 @@ impl Command {
             }
             Command::Orders(orders, _) => orders.iter().map(Order::level).fold(FormatLevel::FIRST, Ord::max),
             Command::Restore(order) => order.level().0,
-            Command::RenounceStore(_) | Command::DeletedTopics(_) => FormatLevel::THIRD,
+            Command::RenounceStore(_) | Command::DeletedTopics(_) | Command::Delegation(..) => FormatLevel::THIRD,
         }
     }
 
@@ -195,6 +198,8 @@ pub enum Reply {
     Security(Vec<Result<Vec<security::SecurityChange>, security::SecurityRefusal>>),
     /// Reply to `UpdateFeatures`.
     Features(Result<(), FeatureRefusal>),
+    /// Reply to `Delegation`.
+    Delegation(Result<(), DelegationRefusal>),
 }
 
 /// The reason why settings were not altered.
@@ -317,9 +322,9 @@ impl Decision<'_> {
                 self.attempt(|head, ids| membership::recover(head, partition, survivor, ids)).map(|()| partition.topic)
             }),
             Command::KeepOnly(survivor) => self.take(|head, ids| membership::keep_only(head, survivor, ids)),
-            Command::Security(all) => {
-                let capacity = security_capacity(defaults.broker());
-                Reply::Security(all.into_iter().map(|command| self.secure(command, &capacity)).collect())
+            Command::Security(all) => self.secure_all(all, &security_capacity(defaults.broker())),
+            Command::Delegation(command, now_ms) => {
+                Reply::Delegation(self.attempt(|head, _| delegation::decide(head, command, now_ms, defaults.broker())))
             }
             Command::UpdateFeatures(updates) => {
                 Reply::Features(self.attempt(|head, _| features::update(head, defaults.broker(), &updates)))
@@ -333,6 +338,13 @@ impl Decision<'_> {
         topic_rules::check_growth(self.head, &more.name, more.count, defaults)?;
         self.attempt(|head, ids| topics::create_partitions(head, &more.name, more.count, sets, ids, defaults))?;
         Ok(self.head.topic(&more.name).expect("it was just extended").id)
+    }
+
+    fn secure_all(&mut self, all: Vec<security::SecurityCommand>, capacity: &security::Capacity) -> Reply {
+        let results = all.into_iter().map(|command| self.secure(command, capacity)).collect();
+        let revoked = delegation::revoke_for_deleted_users(self.head, &self.changes);
+        self.stage(revoked);
+        Reply::Security(results)
     }
 
     fn secure(

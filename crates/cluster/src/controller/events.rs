@@ -154,6 +154,7 @@ pub(crate) fn events(state: &ClusterState, layers: &BrokerSettings, node: NodeId
             | Change::ProducerIdsReserved { .. }
             | Change::Plan(_)
             | Change::Security(_)
+            | Change::Delegation(_)
             | Change::StoreOwnerSet(_)
             | Change::DeletedTopic(_)
             | Change::ShardsPinned(..)

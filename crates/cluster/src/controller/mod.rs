@@ -27,11 +27,12 @@
 //!
 //! [`command`] has the commands and their replies. The pure decisions about them are in [`topics`],
 //! `membership`, [`features`], [`orders`], [`restore`], [`mirrors`], `voters`, `audit_topic`,
-//! `registry_topic` and `topic_rules`. `events` and `emptied` tell operators what the committed
-//! changes have done.
+//! `registry_topic`, `topic_rules` and [`delegation`]. `events` and `emptied` tell operators what
+//! the committed changes have done.
 
 pub(crate) mod audit_topic;
 pub mod command;
+pub mod delegation;
 pub(crate) mod emptied;
 pub(crate) mod events;
 pub mod features;

@@ -19,6 +19,7 @@ use ailurus_model::{
     DirectoryId, FormatLevel, NodeId, PartitionId, ReplicaId, Revision, TopicId, TopicIdPartition, Voter,
 };
 use ailurus_security::SecurityState;
+use ailurus_security::delegation::DelegationTokens;
 use ailurus_settings::TopicOverrides;
 
 use crate::metadata::brokers::{BrokerRegistration, KnownBroker};
@@ -125,6 +126,7 @@ pub struct ClusterState {
     /// Indexed by [`NamedKind`].
     named_configs: [NamedConfigs; 2],
     security: SecurityState,
+    delegation_tokens: DelegationTokens,
     features: FeatureLevels,
     store_owner: Option<StoreOwner>,
     restore: Option<Restore>,
@@ -318,7 +320,7 @@ impl ClusterState {
     }
 
     /// Returns the delta that replaces any state by this one.
-    pub(crate) fn as_delta(&self) -> Delta {
+    pub fn as_delta(&self) -> Delta {
         Delta { changes: vec![Change::Snapshot(Box::new(self.snapshot()))] }
     }
 
@@ -397,6 +399,11 @@ impl ClusterState {
     /// Returns the ACLs, roles, users and quotas.
     pub fn security(&self) -> &SecurityState {
         &self.security
+    }
+
+    /// Returns the delegation tokens.
+    pub fn delegation_tokens(&self) -> &DelegationTokens {
+        &self.delegation_tokens
     }
 
     /// Returns the cluster's ownership of an object store.
@@ -498,6 +505,7 @@ impl ClusterState {
             mirrors: self.mirrors.snapshot().into_iter().chain(links).collect(),
             deleted_topics: self.deleted_topics.clone(),
             pinned_shards: self.pinned_shards.clone(),
+            delegation_tokens: self.delegation_tokens.snapshot(),
         }
     }
 
@@ -520,6 +528,7 @@ impl ClusterState {
         };
         snapshot.named_configs.iter().for_each(|named| state.named_configs[named.kind as usize].set(named));
         snapshot.security.iter().for_each(|change| state.security.apply(change));
+        snapshot.delegation_tokens.iter().for_each(|change| state.delegation_tokens.apply(change));
         snapshot.features.iter().for_each(|(name, level)| state.features.set(name, *level));
         for topic in &snapshot.topics {
             state.create_topic(TopicId(topic.id), &topic.name, topic.replication_factor, &topic.configs);
@@ -559,6 +568,7 @@ impl ClusterState {
             broker_configs: self.broker_configs.clone(),
             named_configs: Default::default(),
             security: SecurityState::default(),
+            delegation_tokens: DelegationTokens::default(),
             features: self.features.clone(),
             restore: None,
             mirrors: MirrorState::default(),
@@ -614,6 +624,7 @@ impl ClusterState {
             }
             Change::NamedConfigSet(named) => self.named_configs[named.kind as usize].set(named),
             Change::Security(change) => self.security.apply(change),
+            Change::Delegation(change) => self.delegation_tokens.apply(change),
             Change::FeatureSet { name, level } => self.features.set(name, *level),
             Change::StoreOwnerSet(owner) => self.store_owner = Some(*owner),
             Change::Restore(change) => self.apply_restore(*change),

@@ -1,14 +1,16 @@
 //! Background tasks of one shard: they log partitions that go offline and damaged records, forget
-//! inactive producers, exchange the status of replicas, and perform the duties of leaders. Each
-//! task runs until it is dropped.
+//! inactive producers and expired tokens, exchange the status of replicas, and perform the duties
+//! of leaders. Each task runs until it is dropped.
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_rt as rt;
+use ailurus_security::delegation::DelegationCommand;
 use ailurus_storage::{OfflineLog, Storage};
 
 use crate::balancing::{balancer, cores, members};
+use crate::controller::command::Command;
 use crate::health::delay_reports;
 use crate::metadata::change::CONTROLLER;
 use crate::metadata::state::ClusterState;
@@ -16,6 +18,9 @@ use crate::peers::{gossip, invitations};
 use crate::shard::ClusterShard;
 use crate::shard::{damage, leading};
 use crate::upgrade;
+
+/// The longest interval between two searches for expired delegation tokens.
+const TOKEN_CHECK_INTERVAL_MAX: Duration = Duration::from_secs(86_400);
 
 /// Starts the tasks of this shard. Shard 0 also has those of the broker as a whole.
 pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
@@ -40,6 +45,10 @@ pub(crate) fn start(cluster: &Rc<ClusterShard>) -> Vec<rt::Task<()>> {
             rt::spawn(rt::TaskClass::Cluster, upgrade::write_versions(cluster.clone())),
             rt::spawn(rt::TaskClass::Cluster, upgrade::undo_preparations(cluster.clone())),
         ]);
+        let has_tokens = cluster.state().delegation_tokens().iter().next().is_some();
+        if has_tokens || cluster.settings().delegation_token_secret_key.is_some() {
+            tasks.push(rt::spawn(rt::TaskClass::Admin, remove_expired_tokens(cluster.clone())));
+        }
     }
     tasks
 }
@@ -78,6 +87,21 @@ async fn forget_producers(cluster: Rc<ClusterShard>) {
         for partition in cluster.partitions() {
             partition.expire_producers(rt::unix_ms(), expiration_ms);
             rt::yield_if_needed().await;
+        }
+    }
+}
+
+/// Removes the delegation tokens that have expired, while this broker is the controller.
+async fn remove_expired_tokens(cluster: Rc<ClusterShard>) {
+    let interval = Duration::from_millis(cluster.settings().delegation_token_expiry_check_interval_ms.unsigned_abs());
+    loop {
+        rt::sleep_coarse(interval.min(TOKEN_CHECK_INTERVAL_MAX)).await;
+        let now_ms = rt::unix_ms();
+        let is_due = cluster.controller_id() == Some(cluster.node())
+            && cluster.state().delegation_tokens().iter().any(|token| token.is_expired(now_ms));
+        if is_due {
+            let command = Command::Delegation(DelegationCommand::RemoveExpired, now_ms);
+            let _the_next_round_tries_again = cluster.submit(command).await;
         }
     }
 }

@@ -23,6 +23,9 @@ const GAINS: &[LevelGain] = &[
     (FormatLevel::THIRD, "a commit with large batches waits for one flush instead of two"),
     (FormatLevel::THIRD, "with shard.direct, a reassignment can choose the shards of a partition"),
     (FormatLevel::THIRD, "the rules for topics, topic.rules.*, can be set"),
+    (FormatLevel::THIRD, "Kafka Streams can use group.protocol=streams"),
+    (FormatLevel::THIRD, "share groups can have dead-letter queues, and a delay before redelivery"),
+    (FormatLevel::THIRD, "delegation tokens can be created"),
 ];
 
 /// The state of an upgrade.

@@ -8,6 +8,7 @@ use ailurus_cluster::metadata::state::ClusterState;
 use ailurus_model::NodeId;
 use ailurus_security::acl;
 use ailurus_security::audit::AuditedChange;
+use ailurus_security::delegation::{DelegationCommand, DelegationParties};
 use ailurus_security::{self as security, quota, users};
 use ailurus_service::ServiceList;
 use ailurus_service::audit::{change, created, name_by_id, of_acl, of_partition, shown};
@@ -41,7 +42,7 @@ impl CommandItems {
             Command::Security(all) => all.len(),
             Command::UpdateFeatures(all) => all.len(),
             Command::Mirror(all) => all.len(),
-            Command::Restore(_) => 1,
+            Command::Restore(_) | Command::Delegation(..) => 1,
             Command::RegisterBroker(_)
             | Command::ReserveProducerIds(_)
             | Command::Found(..)
@@ -66,6 +67,7 @@ impl CommandItems {
             Command::Orders(all, _) => ordered(&all[place], state),
             Command::RecoverPartitions(all) => of_partition("Recover", all[place].0, &[all[place].1], state),
             Command::Security(all) => secured(&all[place]),
+            Command::Delegation(command, _) => of_token(command),
             Command::UpdateFeatures(all) => {
                 change("UpdateFeature", "Feature", &all[place].name, json!({ "level": all[place].level }))
             }
@@ -88,6 +90,7 @@ pub(super) fn outcome(reply: &Reply, place: usize) -> Option<Result<(), String>>
         Reply::Orders(all) => all.get(place)?.as_ref().map(drop).map_err(explained),
         Reply::Configs(all) => all.get(place)?.clone().map_err(|refusal| errors::of_config(refusal).1),
         Reply::Security(all) => all.get(place)?.as_ref().map(drop).map_err(ToString::to_string),
+        Reply::Delegation(outcome) => outcome.clone().map_err(|refusal| refusal.to_string()),
         Reply::Features(outcome) => outcome.clone().map_err(|refusal| errors::of_features(refusal).1),
         _ => return None,
     })
@@ -178,6 +181,22 @@ fn of_user(command: &users::UserAlteration) -> AuditedChange {
         command.set.iter().map(|it| (it.hash().name().to_owned(), json!({ "iterations": it.iterations() }))).collect();
     let deleted: Vec<_> = command.remove.iter().map(|hash| hash.name()).collect();
     change("Alter", "User", &command.user, json!({ "set": set, "delete": deleted }))
+}
+
+fn of_token(command: &DelegationCommand) -> AuditedChange {
+    const TYPE: &str = "DelegationToken";
+    match command {
+        DelegationCommand::Create(token) => {
+            let DelegationParties { owner, renewers, .. } = &token.parties;
+            let details = json!({ "owner": owner, "renewers": renewers, "expiry_ms": token.expiry_ms });
+            change("Create", TYPE, token.id, details)
+        }
+        DelegationCommand::SetExpiry { id, expiry_ms, .. } => {
+            change("SetExpiry", TYPE, id, json!({ "expiry_ms": expiry_ms }))
+        }
+        DelegationCommand::Remove { id, .. } => change("Delete", TYPE, id, Value::Null),
+        DelegationCommand::RemoveExpired => change("DeleteExpired", TYPE, "*", Value::Null),
+    }
 }
 
 fn of_quota(command: &quota::QuotaAlteration) -> AuditedChange {

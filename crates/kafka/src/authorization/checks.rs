@@ -18,7 +18,12 @@ use crate::request::RequestContext;
 
 impl RequestContext {
     /// Checks a right, and returns Kafka's error code if it is denied.
-    fn require(&self, operation: Operation, resource_type: ResourceType, name: &str) -> Result<(), ErrorCode> {
+    pub(super) fn require(
+        &self,
+        operation: Operation,
+        resource_type: ResourceType,
+        name: &str,
+    ) -> Result<(), ErrorCode> {
         if self.allows(operation, resource_type, name) { Ok(()) } else { Err(denial(resource_type)) }
     }
 

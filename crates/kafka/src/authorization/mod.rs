@@ -1,8 +1,9 @@
 //! Checks the rights of requests. The rules are in [`ailurus_security::acl`].
 //!
 //! `access` makes one check, `checks` has the forms in which handlers ask for it, and `denials`
-//! counts and logs the refusals.
+//! counts and logs the refusals. `delegation` has the rules for delegation tokens.
 
 pub(crate) mod access;
 pub(crate) mod checks;
+mod delegation;
 pub(crate) mod denials;

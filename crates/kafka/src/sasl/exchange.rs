@@ -10,7 +10,7 @@ use ailurus_wire::sasl_handshake::SaslHandshakeResponse;
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
 use super::outcome::report;
-use super::verify;
+use super::{delegation, verify};
 use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
@@ -26,6 +26,11 @@ pub(crate) fn admits(shard: &KafkaShard, client: &ClientContext, api: Option<Api
     let admitted = client.session().admit(kind, session_time(now));
     if let (Err(failure), false) = (admitted, is_reported) {
         report(shard, client, is_repeated(client), Err(failure));
+    }
+    let token = client.session().delegation().filter(|_| admitted.is_ok() && kind != RequestKind::Sasl);
+    if token.is_some_and(|id| delegation::has_ended(shard, id)) {
+        abort(shard, client, Failure::Expired);
+        return false;
     }
     admitted.is_ok()
 }
@@ -64,8 +69,8 @@ pub(super) async fn opening_step(
 ) -> Option<SaslAuthenticateResponse> {
     match try_step(shard, client, message).await {
         Ok(response) => Some(response),
-        Err(Failure::NoKeys) => {
-            fail(shard, client, Failure::NoKeys).await;
+        Err(failure @ (Failure::NoKeys | Failure::Unconfirmed)) => {
+            fail(shard, client, failure).await;
             None
         }
         Err(failure) => Some(refuse(shard, client, failure).await),

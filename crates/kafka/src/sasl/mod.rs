@@ -12,10 +12,11 @@
 //! - `opening`: a connection up to its first success; `exchange`: the steps that it shares with
 //!   re-authentication (`api::sasl`); `outcome`: logs and metrics.
 //! - [`verify`]: checks passwords and tokens; `passwords`: limits the CPU time for passwords;
-//!   `keys` and `refresh`: the public keys for tokens.
+//!   `keys` and `refresh`: the public keys for bearer tokens; [`delegation`]: delegation tokens.
 //! - [`startup`]: checks the settings, and creates the first user.
 
 pub(crate) mod config;
+pub mod delegation;
 pub(crate) mod exchange;
 pub mod http;
 mod keys;

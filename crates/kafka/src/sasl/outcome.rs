@@ -21,8 +21,9 @@ pub(super) fn report(shard: &KafkaShard, client: &ClientContext, is_repeated: bo
     shard.sasl().count(listener.index, event);
     let (host, mechanism) = (client.address().ip(), mechanism.map_or("SASL", Mechanism::name));
     // Only the name of a user that exists is logged. Any other name may be a password that was
-    // typed into the wrong field.
-    let user = session.presented_user().filter(|_| outcome == Err(Failure::WrongPassword));
+    // typed into the wrong field. With a delegation token, the name is the token's id.
+    let has_token = outcome.is_ok() && session.delegation().is_some();
+    let user = session.presented_user().filter(|_| has_token || outcome == Err(Failure::WrongPassword));
     if let Some(recorder) = shard.recorder() {
         let failure = outcome.err().map(|failure| failure.to_string());
         AuditHandle::new(recorder, client, None).note(AuditAction::Authentication {

@@ -85,6 +85,12 @@ pub(crate) async fn start(shard: &KafkaShard) {
     let config = |listener: &Arc<ClientListener>| SaslConfig::of(listener).expect("the settings were checked");
     let configs: Vec<_> = shard.listeners().iter().map(config).map(Arc::new).collect();
     shard.sharded().map(Lane::Kafka, move |shard: &Rc<KafkaShard>| shard.sasl().configure(&configs)).await;
+    if shard.settings().delegation_token_secret_key.is_some() && shard.settings().allow_everyone_if_no_acl_found {
+        tracing::warn!(
+            "with allow.everyone.if.no.acl.found, every user can get the delegation tokens of any other user, unless \
+             ACLs name the User * and the DelegationToken *"
+        );
+    }
     let first = first_users(&shard.settings()).expect("the settings were checked");
     if !first.is_empty() && !has_users(shard.cluster()) {
         let (cluster, (done, is_done)) = (shard.cluster().clone(), oneshot::channel::<()>());

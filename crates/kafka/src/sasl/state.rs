@@ -47,6 +47,8 @@ pub(crate) struct SaslState {
     listeners: OnceCell<Vec<(Arc<SaslConfig>, Keys)>>,
     pub(super) passwords: Passwords,
     pub(super) large_frames: Rc<Semaphore>,
+    /// Held while the verifiers of a new delegation token are computed.
+    pub(super) new_tokens: Rc<Semaphore>,
     counts: RefCell<SaslCounts>,
     /// The tasks that load keys and create the first user.
     tasks: RefCell<Vec<rt::Task<()>>>,
@@ -58,6 +60,7 @@ impl SaslState {
             listeners: OnceCell::new(),
             passwords: Passwords::default(),
             large_frames: Semaphore::new(LARGE_FRAMES_BYTES),
+            new_tokens: Semaphore::new(1),
             counts: RefCell::default(),
             tasks: RefCell::default(),
         }

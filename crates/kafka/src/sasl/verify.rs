@@ -8,6 +8,7 @@ use std::time::Duration;
 use ailurus_rt::{self as rt, Lane};
 use ailurus_security::sasl::{Failure, Grant, Mechanism, PasswordCheck, Proof};
 
+use super::delegation;
 use super::keys::LOADER;
 use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
@@ -20,6 +21,7 @@ pub(super) async fn proof(shard: &KafkaShard, client: &ClientContext, proof: Pro
     let listener = client.listener().index;
     match proof {
         Proof::Verified(grant) => Ok(grant),
+        Proof::Delegation(id, proof) => Box::pin(delegation::verify(shard, &id, &proof)).await,
         Proof::Token(text) => token_of_listener(shard, listener, &text).await,
         Proof::Password { user, password } => {
             let config = shard.sasl().config(listener);
@@ -44,6 +46,16 @@ pub(super) async fn proof(shard: &KafkaShard, client: &ClientContext, proof: Pro
 pub async fn stored_password(shard: &KafkaShard, address: IpAddr, user: &str, password: &str) -> Result<(), Failure> {
     let check = PasswordCheck::new(shard.cluster().state().security().users(), user, password);
     shard.sasl().passwords.check(check, address).await
+}
+
+/// Returns whether a client has logged in with the password of a user that was deleted since.
+pub(crate) fn is_deleted_user(shard: &KafkaShard, client: &ClientContext) -> bool {
+    let principal = client.principal();
+    let was_stored = match client.session().mechanism() {
+        Some(Mechanism::Plain) => !shard.sasl().config(client.listener().index).listed.contains(principal.name()),
+        mechanism => mechanism.and_then(Mechanism::scram_hash).is_some(),
+    };
+    was_stored && shard.cluster().state().security().users().credentials(principal.name()).is_empty()
 }
 
 /// Returns whether a listener accepts the passwords of stored users.
@@ -85,5 +97,5 @@ async fn token_of_listener(shard: &KafkaShard, listener: usize, token: &str) -> 
         }
         verified => verified?,
     };
-    Ok(Grant { user, valid_for: Some(valid_for), message: Vec::new() })
+    Ok(Grant { user, valid_for: Some(valid_for), ..Grant::default() })
 }

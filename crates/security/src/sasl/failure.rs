@@ -31,6 +31,12 @@ pub enum Failure {
     /// The token is invalid for another reason.
     #[error("{0}")]
     Token(&'static str),
+    /// The delegation token is not valid on this broker.
+    #[error("{0}")]
+    Delegation(&'static str),
+    /// The delegation token may be newer than this broker's state, so its client should try again.
+    #[error("the delegation token is not valid here, and the controller cannot be asked about it")]
+    Unconfirmed,
     /// The client has sent a request after the end of its session.
     #[error("the session has expired, and the client has not authenticated again")]
     Expired,
@@ -43,7 +49,9 @@ impl Failure {
     /// Returns the message for the client. It does not say whether the user exists.
     pub fn for_client(self) -> String {
         match self {
-            Failure::UnknownUser | Failure::WrongPassword => "Authentication failed: invalid credentials".to_owned(),
+            Failure::UnknownUser | Failure::WrongPassword | Failure::Delegation(_) => {
+                "Authentication failed: invalid credentials".to_owned()
+            }
             Failure::UnknownKey | Failure::Token(_) => INVALID_TOKEN.to_owned(),
             other => format!("Authentication failed: {other}"),
         }

@@ -97,6 +97,11 @@ impl ListedUsers {
         let listed = self.digests.get(user).ok_or(Failure::UnknownUser)?;
         if listed.ct_eq(&given).into() { Ok(()) } else { Err(Failure::WrongPassword) }
     }
+
+    /// Returns whether the list has this user.
+    pub fn contains(&self, user: &str) -> bool {
+        self.digests.contains_key(user)
+    }
 }
 
 fn digest(password: &str) -> Vec<u8> {

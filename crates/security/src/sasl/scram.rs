@@ -9,6 +9,8 @@
 //!
 //! The proof and the signature cover the *transcript*: the first three messages, without the header
 //! and the proof. As in Kafka, names and passwords are not normalized (SASLprep).
+//!
+//! With the extension `tokenauth=true` in client-first, USER is the id of a delegation token.
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -17,6 +19,7 @@ use subtle::ConstantTimeEq;
 use super::failure::{ClientFailure, Failure};
 use super::gs2::{self, FirstMessage, OTHER_IDENTITY};
 use crate::capacity::NameLimit;
+use crate::delegation::{self, TOKEN_ITERATIONS};
 use crate::users::{Credential, ITERATIONS, ScramHash, Users};
 
 /// The length of the client's first message beyond its names, in bytes. The broker keeps the
@@ -26,6 +29,9 @@ const FIRST_BYTES_EXTRA: usize = 518;
 /// The header `n,,` in base 64.
 const PLAIN_HEADER: &str = "biws";
 
+/// The extension with which a client presents a delegation token.
+const TOKEN_EXTENSION: &str = "tokenauth=true";
+
 const MALFORMED: Failure = Failure::Protocol("a SCRAM message is malformed");
 
 /// The broker's side, after its first message.
@@ -33,6 +39,7 @@ const MALFORMED: Failure = Failure::Protocol("a SCRAM message is malformed");
 pub(super) struct ScramServer {
     hash: ScramHash,
     user: String,
+    is_delegation_token: bool,
     /// The header of the client's first message, in base 64.
     header: String,
     client_nonce: String,
@@ -57,38 +64,47 @@ impl ScramServer {
         let mut fields = body.split(',');
         let user = field(&mut fields, "n=").and_then(gs2::unescape).filter(|user| !user.is_empty()).ok_or(MALFORMED)?;
         let client_nonce = field(&mut fields, "r=").filter(|nonce| !nonce.is_empty()).ok_or(MALFORMED)?.to_owned();
-        if fields.any(|extension| extension.eq_ignore_ascii_case("tokenauth=true")) {
-            return Err(Failure::Protocol("delegation tokens are not supported"));
-        }
+        let is_delegation_token = fields.any(|extension| extension.eq_ignore_ascii_case(TOKEN_EXTENSION));
         if acts_as.is_some_and(|other| other != user) {
             return Err(OTHER_IDENTITY);
         }
-        let (credential, _) = users.credential_or_decoy(&user, hash);
+        let credential = match is_delegation_token {
+            true => Credential::unmatched(hash, TOKEN_ITERATIONS, delegation::salt(&user)),
+            false => users.credential_or_decoy(&user, hash).0,
+        };
         let nonce = format!("{client_nonce}{own_nonce}");
         let answer = format!("r={nonce},s={},i={}", STANDARD.encode(&credential.salt), credential.iterations);
         let (header, transcript) = (STANDARD.encode(header), format!("{body},{answer}"));
-        Ok((ScramServer { hash, user, header, client_nonce, nonce, transcript }, answer.into_bytes()))
+        Ok((
+            ScramServer { hash, user, is_delegation_token, header, client_nonce, nonce, transcript },
+            answer.into_bytes(),
+        ))
     }
 
     pub(super) fn user(&self) -> &str {
         &self.user
     }
 
+    pub(super) fn is_delegation_token(&self) -> bool {
+        self.is_delegation_token
+    }
+
     /// Verifies the client's final message, and returns the broker's. The credential is looked up
     /// again, so that a client cannot outlast its removal in the middle of an exchange.
     pub(super) fn finish(&self, message: &[u8], users: &Users) -> Result<Vec<u8>, Failure> {
+        let proof = self.proof(message)?;
+        let (credential, is_real) = users.credential_or_decoy(&self.user, self.hash);
+        let answer = proof.answer(&credential);
+        if is_real { answer.ok_or(Failure::WrongPassword) } else { Err(Failure::UnknownUser) }
+    }
+
+    /// Reads the client's final message.
+    pub(super) fn proof(&self, message: &[u8]) -> Result<ScramProof, Failure> {
         let (signed, proof) = str::from_utf8(message).ok().and_then(|text| text.rsplit_once(",p=")).ok_or(MALFORMED)?;
         let proof =
             STANDARD.decode(proof).ok().filter(|proof| proof.len() == self.hash.output_bytes()).ok_or(MALFORMED)?;
         self.check_repeated(signed)?;
-        let transcript = format!("{},{signed}", self.transcript);
-        let (credential, is_real) = users.credential_or_decoy(&self.user, self.hash);
-        let client_key = xor(&proof, self.hash.sign(&credential.stored_key, transcript.as_bytes()).as_ref());
-        match (credential.accepts(&client_key), is_real) {
-            (_, false) => Err(Failure::UnknownUser),
-            (false, true) => Err(Failure::WrongPassword),
-            (true, true) => Ok(server_final(&credential, &transcript)),
-        }
+        Ok(ScramProof { hash: self.hash, transcript: format!("{},{signed}", self.transcript), proof })
     }
 
     /// Checks the header and the nonce that the final message repeats.
@@ -107,6 +123,21 @@ impl ScramServer {
     }
 }
 
+/// The proof in a client's final message, which is not verified yet.
+pub struct ScramProof {
+    pub(super) hash: ScramHash,
+    transcript: String,
+    proof: Vec<u8>,
+}
+
+impl ScramProof {
+    /// Returns the broker's final message if the proof matches `credential`.
+    pub(super) fn answer(&self, credential: &Credential) -> Option<Vec<u8>> {
+        let signature = self.hash.sign(&credential.stored_key, self.transcript.as_bytes());
+        credential.accepts(&xor(&self.proof, signature.as_ref())).then(|| server_final(credential, &self.transcript))
+    }
+}
+
 /// The client's side, after its first message.
 pub(super) struct ScramClient {
     hash: ScramHash,
@@ -115,8 +146,11 @@ pub(super) struct ScramClient {
 }
 
 impl ScramClient {
-    pub(super) fn start(hash: ScramHash, user: &str, nonce: &str) -> (ScramClient, Vec<u8>) {
-        let transcript = format!("n={},r={nonce}", gs2::escape(user));
+    pub(super) fn start(hash: ScramHash, user: &str, nonce: &str, is_delegation_token: bool) -> (ScramClient, Vec<u8>) {
+        let mut transcript = format!("n={},r={nonce}", gs2::escape(user));
+        if is_delegation_token {
+            transcript.extend([",", TOKEN_EXTENSION]);
+        }
         let message = format!("n,,{transcript}").into_bytes();
         (ScramClient { hash, nonce: nonce.to_owned(), transcript }, message)
     }

@@ -24,9 +24,10 @@ use zeroize::Zeroizing;
 use super::failure::{Failure, INVALID_TOKEN};
 use super::gs2::OTHER_IDENTITY;
 use super::mechanism::Mechanism;
-use super::scram::{self, ScramServer};
+use super::scram::{self, ScramProof, ScramServer};
 use super::{bearer, plain};
 use crate::capacity::NameLimit;
+use crate::delegation::DelegationTokenId;
 use crate::principal::Principal;
 use crate::users::Users;
 
@@ -71,6 +72,8 @@ pub enum Proof {
     Token(Zeroizing<String>),
     /// A SCRAM proof, which is verified already.
     Verified(Grant),
+    /// The id of a delegation token as the client has sent it, and a SCRAM proof for its HMAC.
+    Delegation(String, ScramProof),
 }
 
 /// A verified identity.
@@ -82,6 +85,8 @@ pub struct Grant {
     pub valid_for: Option<Duration>,
     /// The broker's last message.
     pub message: Vec<u8>,
+    /// The delegation token with which the client acts for the user, if it has used one.
+    pub delegation: Option<DelegationTokenId>,
 }
 
 #[derive(Clone)]
@@ -109,6 +114,8 @@ pub struct SaslSession {
     claimed: Option<String>,
     /// Set by the first success.
     principal: Option<Principal>,
+    /// The delegation token of the latest success.
+    delegation: Option<DelegationTokenId>,
 }
 
 impl Default for SaslSession {
@@ -118,6 +125,7 @@ impl Default for SaslSession {
             mechanism: None,
             claimed: None,
             principal: None,
+            delegation: None,
         }
     }
 }
@@ -185,13 +193,15 @@ impl SaslSession {
         match std::mem::replace(&mut self.state, SaslSessionState::Failed) {
             SaslSessionState::FirstMessage(mechanism) => self.first_step(mechanism, message, users, names, random),
             SaslSessionState::ScramFinal(server) => {
-                let message = server.finish(message, users)?;
+                let user = server.user().to_owned();
+                let proof = match server.is_delegation_token() {
+                    true => Proof::Delegation(user, server.proof(message)?),
+                    false => {
+                        Proof::Verified(Grant { user, message: server.finish(message, users)?, ..Grant::default() })
+                    }
+                };
                 self.state = SaslSessionState::Verifying(self.mechanism.expect("an exchange has a mechanism"));
-                Ok(SaslStep::Verify(Proof::Verified(Grant {
-                    user: server.user().to_owned(),
-                    valid_for: None,
-                    message,
-                })))
+                Ok(SaslStep::Verify(proof))
             }
             SaslSessionState::Refusing(failure) => Ok(SaslStep::Acknowledged(failure)),
             _ => Err(Failure::OutOfOrder("a SaslAuthenticate request arrives without a SaslHandshake request")),
@@ -248,13 +258,15 @@ impl SaslSession {
         now: Duration,
     ) -> Result<(Principal, Option<Duration>), Failure> {
         assert!(matches!(self.state, SaslSessionState::Verifying(_)), "only a proof can be granted");
-        if *self.claimed.get_or_insert_with(|| grant.user.clone()) != grant.user {
+        // With a delegation token, the client has named the token and not its owner.
+        if grant.delegation.is_none() && *self.claimed.get_or_insert_with(|| grant.user.clone()) != grant.user {
             return Err(OTHER_IDENTITY);
         }
         let principal = Principal::user(&grant.user);
         if *self.principal.get_or_insert_with(|| principal.clone()) != principal {
             return Err(Failure::Changed("principal"));
         }
+        self.delegation = grant.delegation;
         let lifetime = lifetime_max.into_iter().chain(grant.valid_for).min().map(|time| time.min(LIFETIME_MAX));
         self.state = SaslSessionState::Authenticated { expires_at: lifetime.map(|lifetime| now + lifetime) };
         Ok((principal, lifetime))
@@ -294,6 +306,11 @@ impl SaslSession {
     /// Returns whether the next message should contain a bearer token, which may be large.
     pub fn awaits_token(&self) -> bool {
         matches!(self.state, SaslSessionState::FirstMessage(Mechanism::OAuthBearer))
+    }
+
+    /// Returns the delegation token with which the client has last authenticated, if it used one.
+    pub fn delegation(&self) -> Option<DelegationTokenId> {
+        self.delegation
     }
 
     /// Returns the mechanism, once a handshake has succeeded.

@@ -58,6 +58,7 @@ fn exchange(
                 Some(user) => break Grant { user: user.into(), valid_for: Some(60 * SECOND), ..Grant::default() },
                 None => message = client.step(&session.fail(Failure::UnknownKey).unwrap()).unwrap().unwrap(),
             },
+            SaslStep::Verify(Proof::Delegation(..)) => return Err(Failure::Unconfirmed),
             SaslStep::Acknowledged(failure) => return Err(failure),
         }
     };
@@ -77,7 +78,7 @@ fn both_sides_of_scram_follow_the_example_of_the_rfc() {
     let (replayed, _) = ScramServer::start(ScramHash::Sha256, &first, &users, Default::default(), "another").unwrap();
     assert!(matches!(replayed.finish(&proof, &users), Err(Failure::Protocol(_))));
 
-    let (client, message) = ScramClient::start(ScramHash::Sha256, "user", CLIENT_NONCE);
+    let (client, message) = ScramClient::start(ScramHash::Sha256, "user", CLIENT_NONCE, false);
     assert_eq!((message, client.prove(&challenge, "pencil")), (first, Ok((proof, signature))));
     let weak = EXAMPLE[1].replace("i=4096", "i=1");
     assert_eq!(client.prove(weak.as_bytes(), "pencil"), Err(ClientFailure::Iterations(1)));
@@ -113,7 +114,7 @@ fn scram_accepts_the_variants_of_real_clients_and_no_others() {
         ("n,,", "n=user,r=C", "c=biws,r=C", false),
         ("p=tls-unique,,", "n=user,r=C", "c=biws,r=CS", false),
         ("n,,", "m=must,n=user,r=C", "c=biws,r=CS", false),
-        ("n,,", "n=user,r=C,tokenauth=true", "c=biws,r=CS", false),
+        ("n,,", "n=user,r=C,tokenauth=false", "c=biws,r=CS", true),
     ];
     for (header, body, signed, expected) in cases {
         assert_eq!(accepts(header, body, signed), expected, "{header}{body} {signed}");

@@ -135,6 +135,12 @@ impl Credential {
         Credential::new(hash, iterations, salt, &hash.salt_password(password, salt, iterations))
     }
 
+    /// Creates a credential for which no password is known.
+    pub(crate) fn unmatched(hash: ScramHash, iterations: u32, salt: Vec<u8>) -> Credential {
+        let key = vec![0; hash.output_bytes()];
+        Credential { hash, iterations, salt, stored_key: key.clone(), server_key: key }
+    }
+
     /// Returns the hash function.
     pub fn hash(&self) -> ScramHash {
         self.hash

@@ -159,7 +159,6 @@ impl Decoys {
         let secret = u64::from_be_bytes(*seed.as_ref().first_chunk().expect("the hash has 32 bytes"));
         let shapes = self.shapes[hash as usize].keys();
         let shape = shapes.copied().max_by_key(|shape| shape.rank(secret)).unwrap_or(CredentialShape::DEFAULT);
-        let (salt, key) = (shape.salt(seed.as_ref()), vec![0; hash.output_bytes()]);
-        Credential { hash, iterations: shape.iterations, salt, stored_key: key.clone(), server_key: key }
+        Credential::unmatched(hash, shape.iterations, shape.salt(seed.as_ref()))
     }
 }

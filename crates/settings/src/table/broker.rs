@@ -60,6 +60,14 @@ settings! {
     registry_memory_bytes: i64 = "registry.memory.bytes" { unit: Bytes, default: Some("1073741824"), valid: AtLeast(65_536), example: "134217728" }
     "Key with which the credentials of mirrors are encrypted in the controller's log. It must be long, random, and the same on all brokers. If unset, the credentials are hidden, but anybody who can read the data directory can recover them."
     mirror_secret_key: Option<Secret> = "mirror.secret.key" {}
+    "The exact URLs from which mirrors may obtain tokens: those of issuers, and `file:` URLs of files on the broker."
+    mirror_token_allowed_urls: Vec<String> = "mirror.token.allowed.urls" { example: "https://login.example.net/token" }
+    "The brokers to which mirrors may send a token from a file on this broker, each as `HOST` or `HOST:PORT`. `*` matches any characters."
+    mirror_token_file_allowed_hosts: Vec<String> = "mirror.token.file.allowed.hosts" { example: "*.kafka.example.net:9093" }
+    "The brokers at which mirrors may log in with IAM of AWS, each as `HOST` or `HOST:PORT`. `*` matches any characters."
+    mirror_aws_allowed_hosts: Vec<String> = "mirror.aws.allowed.hosts" { example: "*.orders.a1b2c3.c2.kafka.eu-west-1.amazonaws.com" }
+    "The ARNs of roles and the names of profiles that mirrors may choose instead of the broker's own identity in AWS. `*` matches any characters."
+    mirror_aws_allowed_identities: Vec<String> = "mirror.aws.allowed.identities" { example: "arn:aws:iam::123456789012:role/mirror" }
     "Size of the records that one shard requests at a time from the source of a mirror. A distant source needs more. If unset, a 32nd of the shard's part of `memory.bytes`, between 1 and 32 MiB."
     mirror_fetch_bytes: Option<i64> = "mirror.fetch.bytes" { unit: Bytes, valid: Between(1024, 1 << 30), example: "16777216" }
     "Address on which the broker lets programs write and read records over HTTP. If unset, it does not. `--mode dev` uses port 8082 on the host of the first of `listeners`."
@@ -108,9 +116,17 @@ settings! {
     sasl_bootstrap_password: Option<Secret> = "sasl.bootstrap.password" { example: "change-me" }
     "Users that are created like `sasl.bootstrap.user`, and together with it. Each line has the form `NAME=PASSWORD`."
     sasl_bootstrap_users: Option<Secret> = "sasl.bootstrap.users" { example: "billing=change-me" }
+    "Key from which the passwords of delegation tokens are computed. Use the same long, random text on all brokers. If unset, tokens are disabled. A broker accepts only the tokens that were created with its key."
+    delegation_token_secret_key: Option<Secret> = "delegation.token.secret.key" {}
+    "Time after its creation beyond which a delegation token cannot be renewed."
+    delegation_token_max_lifetime_ms: i64 = "delegation.token.max.lifetime.ms" { unit: Milliseconds, default: Some("604800000"), valid: AtLeast(1), example: "2592000000" }
+    "Time for which a delegation token is valid after its creation or its renewal."
+    delegation_token_expiry_time_ms: i64 = "delegation.token.expiry.time.ms" { unit: Milliseconds, default: Some("86400000"), valid: AtLeast(1), example: "3600000" }
+    "Interval at which the controller removes the delegation tokens that have expired. It does so at least once a day."
+    delegation_token_expiry_check_interval_ms: i64 = "delegation.token.expiry.check.interval.ms" { unit: Milliseconds, default: Some("3600000"), valid: AtLeast(1), example: "60000" }
     "Maximum size of a request with a bearer token before authentication. All other requests before authentication have at most 16 KiB."
     sasl_server_max_receive_size: i32 = "sasl.server.max.receive.size" { unit: Bytes, default: Some("524288"), valid: Between(1, 1 << 20), example: "65536" }
-    "Time within which a client must authenticate again on its connection (KIP-368). 0 means never. The expiry of a bearer token ends a session in any case."
+    "Time within which a client must authenticate again on its connection (KIP-368). 0 means never. The expiry of a bearer token or a delegation token ends a session in any case."
     connections_max_reauth_ms: i64 = "connections.max.reauth.ms" { unit: Milliseconds, default: Some("0"), valid: AtLeast(0), example: "3600000" }
     "Delay before a client is told that its authentication has failed."
     connection_failed_authentication_delay_ms: i32 = "connection.failed.authentication.delay.ms" { unit: Milliseconds, default: Some("100"), valid: AtLeast(0), example: "1000" }
@@ -212,6 +228,8 @@ settings! {
     max_acls: i32 = "max.acls" { default: Some("50000"), valid: Between(1, 250_000), example: "200000" }
     "Maximum number of users with stored credentials. Each takes about 400 bytes on each shard. The controller applies its own value."
     max_users: i32 = "max.users" { default: Some("10000"), valid: Between(1, 100_000), example: "50000" }
+    "Maximum number of valid delegation tokens. One user may request half of them, and a token with many or long names counts several times. The controller applies its own value."
+    max_delegation_tokens: i32 = "max.delegation.tokens" { default: Some("20000"), valid: Between(1, 100_000), example: "50000" }
     "Maximum number of entities with quotas. Each shard has a copy of them. The controller applies its own value."
     max_quota_entities: i32 = "max.quota.entities" { default: Some("10000"), valid: Between(1, 100_000), example: "50000" }
     "Maximum number of roles of one principal. Each check of a right looks at all of them. The controller applies its own value."
@@ -382,6 +400,35 @@ settings! {
     "The directions in which a group with members can change its protocol: `upgrade` is from `classic` to `consumer`, and `downgrade` is back."
     group_consumer_migration_policy: MigrationPolicy = "group.consumer.migration.policy" { default: Some("bidirectional"), valid: OneOfAnyCase(&["bidirectional", "upgrade", "downgrade", "disabled"]), example: "disabled" }
 
+    "Time without a heartbeat after which a member of a streams group is removed. A group can have its own `streams.session.timeout.ms`."
+    group_streams_session_timeout_ms: i32 = "group.streams.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "60000" }
+    "Lowest allowed value of `group.streams.session.timeout.ms` and `streams.session.timeout.ms`."
+    group_streams_min_session_timeout_ms: i32 = "group.streams.min.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "6000" }
+    "Highest allowed value of `group.streams.session.timeout.ms` and `streams.session.timeout.ms`."
+    group_streams_max_session_timeout_ms: i32 = "group.streams.max.session.timeout.ms" { unit: Milliseconds, default: Some("60000"), valid: AtLeast(1), example: "300000" }
+    "Interval at which the members of a streams group send heartbeats. It must be shorter than the session timeout. A group can have its own `streams.heartbeat.interval.ms`."
+    group_streams_heartbeat_interval_ms: i32 = "group.streams.heartbeat.interval.ms" { unit: Milliseconds, default: Some("5000"), valid: AtLeast(1), example: "10000" }
+    "Lowest allowed value of `group.streams.heartbeat.interval.ms` and `streams.heartbeat.interval.ms`."
+    group_streams_min_heartbeat_interval_ms: i32 = "group.streams.min.heartbeat.interval.ms" { unit: Milliseconds, default: Some("5000"), valid: AtLeast(1), example: "500" }
+    "Highest allowed value of `group.streams.heartbeat.interval.ms` and `streams.heartbeat.interval.ms`."
+    group_streams_max_heartbeat_interval_ms: i32 = "group.streams.max.heartbeat.interval.ms" { unit: Milliseconds, default: Some("15000"), valid: AtLeast(1), example: "30000" }
+    "Time for which a streams group waits for further members after the first one, before it assigns tasks. A group can have its own `streams.initial.rebalance.delay.ms`."
+    group_streams_initial_rebalance_delay_ms: i32 = "group.streams.initial.rebalance.delay.ms" { unit: Milliseconds, default: Some("3000"), valid: AtLeast(0), example: "0" }
+    "Number of standbys of each task with state in a streams group. Each one needs another process. A group can have its own `streams.num.standby.replicas`."
+    group_streams_num_standby_replicas: i32 = "group.streams.num.standby.replicas" { default: Some("0"), valid: AtLeast(0), example: "1" }
+    "Highest allowed value of `group.streams.num.standby.replicas` and `streams.num.standby.replicas`."
+    group_streams_max_standby_replicas: i32 = "group.streams.max.standby.replicas" { default: Some("2"), valid: AtLeast(0), example: "3" }
+    "Interval at which the members of a streams group report the offsets of their state. A group can have its own `streams.task.offset.interval.ms`."
+    group_streams_task_offset_interval_ms: i32 = "group.streams.task.offset.interval.ms" { unit: Milliseconds, default: Some("60000"), valid: AtLeast(1), example: "30000" }
+    "Lag in records up to which the members of a streams group regard a copy of state as current. It is only passed on to them. A group can have its own `streams.acceptable.recovery.lag`."
+    group_streams_acceptable_recovery_lag: i64 = "group.streams.acceptable.recovery.lag" { default: Some("10000"), valid: AtLeast(0), example: "1000" }
+    "The client tags that each member of a streams group should have. A member without them gets a warning. As in Kafka, the assignor does not read them. A group can have its own `streams.rack.aware.assignment.tags`."
+    group_streams_rack_aware_assignment_tags: Vec<String> = "group.streams.rack.aware.assignment.tags" { example: "zone" }
+    "Maximum number of members of a streams group. Each stream thread is a member."
+    group_streams_max_size: i32 = "group.streams.max.size" { default: Some("2147483647"), valid: AtLeast(1), example: "1000" }
+    "Streams groups are refused unless this list has `streams`. The other protocols do not depend on it."
+    group_coordinator_rebalance_protocols: Vec<String> = "group.coordinator.rebalance.protocols" { default: Some("classic,consumer,streams"), example: "classic,consumer" }
+
     "Time without a heartbeat after which a member of a share group is removed. A group can have its own `share.session.timeout.ms`."
     group_share_session_timeout_ms: i32 = "group.share.session.timeout.ms" { unit: Milliseconds, default: Some("45000"), valid: AtLeast(1), example: "60000" }
     "Lowest allowed value of `group.share.session.timeout.ms` and `share.session.timeout.ms`."
@@ -414,6 +461,10 @@ settings! {
     group_share_max_partition_max_record_locks: i32 = "group.share.max.partition.max.record.locks" { default: Some("4000"), valid: Between(2000, 10_000), example: "10000" }
     "Maximum number of members of a share group."
     group_share_max_size: i32 = "group.share.max.size" { default: Some("200"), valid: Between(1, 1000), example: "1000" }
+    "Whether a missing [dead-letter queue](../operations/dead-letters.md) is created for its first dead letter."
+    dead_letter_auto_create_enable: bool = "errors.deadletterqueue.auto.create.topics.enable" { scope: LIVE, default: Some("false"), example: "true" }
+    "Text with which the name of each dead-letter queue must begin. If empty, all names are allowed."
+    dead_letter_topic_prefix: String = "errors.deadletterqueue.topic.name.prefix" { scope: LIVE, default: Some("dlq."), example: "dead-" }
     "Maximum number of share sessions on one broker. It must be at least `group.share.max.size`."
     group_share_max_share_sessions: i32 = "group.share.max.share.sessions" { default: Some("2000"), valid: AtLeast(1), example: "10000" }
 

@@ -49,7 +49,7 @@ fn the_file_of_a_single_broker_is_applied() {
 fn settings_that_are_unsafe_to_ignore_are_refused() {
     let cases = [
         ("ssl.engine.unknown=x", "server.properties:1: ssl.engine.unknown: Ailurus lacks this security setting"),
-        ("delegation.token.secret.key=x", "does not ignore it"),
+        ("delegation.unknown=x", "does not ignore it"),
         ("listener.name.lan.ssl.engine.unknown=x", "does not ignore it"),
         ("process.roles=controller", "the file of a controller"),
         ("controller.quorum.voters=1@a:9093,2@b:9093", "cluster.seeds"),

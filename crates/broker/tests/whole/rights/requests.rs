@@ -16,7 +16,7 @@ const TIMEOUT_MS: i32 = 5000;
 pub(super) fn valid(api: ApiKey, case: &str, version: i16, names: &Names) -> Any {
     let builder = Builder { case, version, names };
     let families = [Builder::records, Builder::topics, Builder::configs, Builder::groups, Builder::offsets];
-    let more = [Builder::shares, Builder::transactions, Builder::cluster, Builder::security];
+    let more = [Builder::shares, Builder::transactions, Builder::cluster, Builder::security, Builder::tokens];
     let request = families.into_iter().chain(more).find_map(|family| family(&builder, api));
     request.unwrap_or_else(|| panic!("the test has no request for {api}"))
 }
@@ -27,6 +27,10 @@ pub(super) fn error_with_rights(api: ApiKey, case: &str, version: i16) -> Option
         // The partition is healthy.
         (ApiKey::ElectLeaders, ..) => Some(ErrorCode::ElectionNotNeeded),
         (ApiKey::RecoverPartition, ..) => Some(ErrorCode::InvalidRequest),
+        // The broker is running.
+        (ApiKey::UnregisterBroker, ..) => Some(ErrorCode::InvalidRequest),
+        // No broker stores descriptions.
+        (ApiKey::StreamsGroupTopologyDescriptionUpdate, ..) => Some(ErrorCode::UnsupportedVersion),
         // The broker has no object store.
         (ApiKey::VerifyStore | ApiKey::RestoreStore | ApiKey::UploadStore, ..) => Some(ErrorCode::InvalidRequest),
         // The cluster has no mirror.
@@ -48,6 +52,7 @@ pub(super) fn has_effect(api: ApiKey, case: &str) -> bool {
         // One healthy broker has nothing to move or to repair.
         ElectLeaders | AlterReplicaLogDirs | AlterPartitionReassignments | RecoverPartition | SkipDamage => false,
         UploadStore | VerifyStore | RestoreStore | SchemaRegistry | AlterMirror | VerifyMirror => false,
+        UnregisterBroker | StreamsGroupTopologyDescriptionUpdate => false,
         _ => !api.name().contains("Describe") && !api.name().starts_with("List"),
     }
 }
@@ -215,9 +220,11 @@ impl Builder<'_> {
     }
 
     fn configs(&self, api: ApiKey) -> Option<Any> {
+        let topic = self.topic();
         let (resource_type, resource_name, name, value) = match self.case {
             "topic" => (2, self.topic(), "retention.ms", "123456"),
             "group" => (32, self.group(), "share.auto.offset.reset", "earliest"),
+            "dead-letter queue" => (32, self.group(), "errors.deadletterqueue.topic.name", &*topic),
             "telemetry subscription" => (16, "latency".into(), "interval.ms", "60000"),
             "`authorizer.mode`" => (4, "".into(), "authorizer.mode", "observe"),
             _ => (4, self.names.broker.to_string().into(), "balance.enable", "false"),
@@ -282,6 +289,14 @@ impl Builder<'_> {
             }
             ApiKey::ConsumerGroupDescribe => {
                 Box::new(consumer_group_describe::ConsumerGroupDescribeRequest { group_ids: vec![group_id], ..rest() })
+            }
+            ApiKey::StreamsGroupHeartbeat => {
+                Box::new(crate::streams::joining(&group_id, &member_id, &self.topic(), &[]))
+            }
+            ApiKey::StreamsGroupDescribe => Box::new(crate::streams::describing(&group_id)),
+            ApiKey::StreamsGroupTopologyDescriptionUpdate => {
+                use streams_group_topology_description_update::*;
+                Box::new(StreamsGroupTopologyDescriptionUpdateRequest { group_id, member_id, ..rest() })
             }
             ApiKey::ListGroups => Box::new(list_groups::ListGroupsRequest::default()),
             ApiKey::DeleteGroups => Box::new(delete_groups::DeleteGroupsRequest { groups_names: vec![group_id] }),
@@ -403,7 +418,8 @@ impl Builder<'_> {
             }),
             ApiKey::TxnOffsetCommit => {
                 use txn_offset_commit::*;
-                let topics = vec![TxnOffsetCommitRequestTopic { name, partitions: vec![rest()] }];
+                let (name, topic_id) = self.id_from(6);
+                let topics = vec![TxnOffsetCommitRequestTopic { name, topic_id, partitions: vec![rest()] }];
                 Box::new(TxnOffsetCommitRequest {
                     transactional_id,
                     group_id,
@@ -473,6 +489,7 @@ impl Builder<'_> {
             ApiKey::AlterBalance => {
                 Box::new(alter_balance::AlterBalanceRequest { action: "shards".into(), broker_id, shards: 1, ..rest() })
             }
+            ApiKey::UnregisterBroker => Box::new(unregister_broker::UnregisterBrokerRequest { broker_id }),
             ApiKey::UpdateFeatures => {
                 let (level, direction) = if self.case == "downgrade" { (1, DOWNGRADE) } else { (2, UPGRADE) };
                 Box::new(features::update(&[("transaction.version", level, direction)]))
@@ -491,6 +508,20 @@ impl Builder<'_> {
                 ..rest()
             }),
             ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
+            _ => return None,
+        })
+    }
+
+    fn tokens(&self, api: ApiKey) -> Option<Any> {
+        Some(match api {
+            ApiKey::CreateDelegationToken => Box::new(create_delegation_token::CreateDelegationTokenRequest {
+                owner_principal_type: Some("User".into()),
+                owner_principal_name: Some("other".into()),
+                ..rest()
+            }),
+            ApiKey::DescribeDelegationToken => {
+                Box::new(describe_delegation_token::DescribeDelegationTokenRequest { owners: None })
+            }
             _ => return None,
         })
     }

@@ -19,8 +19,10 @@ use crate::user::User;
 const SETTINGS: &[(&str, &str)] = &[
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
     ("super.users", "User:ANONYMOUS"),
+    ("delegation.token.secret.key", "key"),
     ("auto.create.topics.enable", "true"),
     ("group.initial.rebalance.delay.ms", "0"),
+    ("group.streams.initial.rebalance.delay.ms", "0"),
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
 ];
@@ -67,6 +69,9 @@ impl Scene {
         if api == DeleteAcls {
             scene.perform(CreateAcls, "", 3).await;
         }
+        if api == DescribeDelegationToken {
+            scene.perform(CreateDelegationToken, "", 3).await;
+        }
         if api == UpdateFeatures {
             // Version 0 can only raise a level.
             scene.perform(UpdateFeatures, "downgrade", 1).await;
@@ -91,6 +96,7 @@ impl Scene {
                     self.perform(SyncGroup, "", 3).await;
                 }
             }
+            StreamsGroupDescribe => self.perform(StreamsGroupHeartbeat, "", 1).await,
             ConsumerGroupDescribe => self.perform(ConsumerGroupHeartbeat, "", 1).await,
             DescribeShareGroupOffsets | AlterShareGroupOffsets | DeleteShareGroupOffsets | ShareGroupHeartbeat => {
                 self.perform(AlterShareGroupOffsets, "to the start", 0).await;
@@ -196,6 +202,7 @@ impl Scene {
             (DescribeGroups, "", 5),
             (ConsumerGroupDescribe, "", 1),
             (ShareGroupDescribe, "", 1),
+            (StreamsGroupDescribe, "", 1),
             (OffsetFetch, "stable", 7),
             (DescribeShareGroupOffsets, "all topics", 1),
             (DescribeTransactions, "", 0),
@@ -216,6 +223,8 @@ impl Scene {
         let name = |resource_type| match resource_type {
             ResourceType::Topic => self.names.topic,
             ResourceType::Group => self.names.group,
+            ResourceType::User => "User:other",
+            ResourceType::DelegationToken => WILDCARD,
             _ => self.names.transaction,
         };
         self.replace_acls(rights.iter().map(|right| acl(*right, name(right.1), true))).await;

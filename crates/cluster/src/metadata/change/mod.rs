@@ -69,6 +69,8 @@ fn version_needed(change: &Change) -> u8 {
         broker.endpoints.iter().any(|it| matches!(it.listener, RegisteredListener::Named(..)))
     };
     match change {
+        Change::Delegation(_) => 12,
+        Change::Snapshot(snapshot) if !snapshot.delegation_tokens.is_empty() => 12,
         Change::ShardsPinned(..) => 11,
         Change::Snapshot(snapshot) if !snapshot.pinned_shards.is_empty() => 11,
         Change::DeletedTopic(_) => 10,
@@ -103,9 +105,9 @@ fn version_needed(change: &Change) -> u8 {
 }
 
 /// Returns the encoding of the empty lists that a snapshot of `version` lacks at its end. Versions
-/// 4, 5, 6 and 9 to 11 have each added one list, and versions 7 and 8 an option.
+/// 4, 5, 6 and 9 to 12 have each added one list, and versions 7 and 8 an option.
 fn lists_lacking(version: u8) -> &'static [u8] {
-    &[0; 8][..usize::from(FORMAT_VERSION - version)]
+    &[0; 9][..usize::from(FORMAT_VERSION - version)]
 }
 
 /// The reason why a record of the controller's log cannot be decoded.
@@ -186,6 +188,7 @@ mod tests {
             mirrors: Vec::new(),
             deleted_topics: Default::default(),
             pinned_shards: Default::default(),
+            delegation_tokens: Vec::new(),
         };
         Delta { changes: vec![Change::Snapshot(Box::new(snapshot))] }
     }
@@ -389,7 +392,7 @@ mod tests {
 
     #[test]
     fn the_error_names_an_unknown_version() {
-        assert_eq!(Delta::decode(&[12, 0]), Err(DecodeError::Version(12)));
+        assert_eq!(Delta::decode(&[13, 0]), Err(DecodeError::Version(13)));
         assert_eq!(Delta::decode(&[]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[1, 77]), Err(DecodeError::Malformed));
         assert_eq!(Delta::decode(&[2, 77]), Err(DecodeError::Malformed));

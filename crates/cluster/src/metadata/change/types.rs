@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use ailurus_model::{DirectoryId, NodeId, ReplicaId, TopicId, TopicIdPartition};
 use ailurus_security as security;
+use ailurus_security::delegation::DelegationChange;
 use serde::{Deserialize, Serialize};
 
 use crate::metadata::brokers::{Address, BrokerRegistration, KnownBroker, RegisteredEndpoint};
@@ -124,6 +125,8 @@ pub enum Change {
     /// The replicas of a pinned partition belong on these shards. An empty map lets the brokers
     /// choose, and so does the release of the partition.
     ShardsPinned(TopicIdPartition, PinnedShards),
+    /// A delegation token was created, has a new expiry, or was removed.
+    Delegation(DelegationChange),
 }
 
 /// The name under which a cluster owns its place in an object store.
@@ -217,6 +220,8 @@ pub struct Snapshot {
     pub deleted_topics: BTreeMap<TopicId, DeletedTopic>,
     /// The shards that operators have chosen.
     pub pinned_shards: BTreeMap<TopicIdPartition, PinnedShards>,
+    /// The changes that create all delegation tokens.
+    pub delegation_tokens: Vec<DelegationChange>,
 }
 
 /// A topic in a [`Snapshot`].

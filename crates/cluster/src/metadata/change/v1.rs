@@ -105,6 +105,7 @@ impl From<SnapshotV1> for Snapshot {
             mirrors: Vec::new(),
             deleted_topics: Default::default(),
             pinned_shards: Default::default(),
+            delegation_tokens: Vec::new(),
         }
     }
 }

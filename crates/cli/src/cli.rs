@@ -10,7 +10,7 @@ use crate::commands::cluster::balance;
 use crate::commands::start::redpanda::RedpandaStart;
 use crate::commands::{
     acl, apply, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, mirror, pages, partition,
-    probe, produce, profile, quota, role, schema, security, start, storage, topic, transaction, user,
+    probe, produce, profile, quota, role, schema, security, start, storage, token, topic, transaction, user,
 };
 use crate::habits;
 use crate::output::report::tell;
@@ -112,7 +112,7 @@ pub(crate) enum CliCommand {
     /// List, describe, move and recover partitions.
     #[command(subcommand, visible_alias = "partitions", arg_required_else_help = true)]
     Partition(partition::PartitionCommand),
-    /// List, describe and delete consumer groups, and reset their offsets.
+    /// List, describe and delete groups, reset their offsets, and send dead letters back.
     #[command(subcommand, visible_alias = "groups", arg_required_else_help = true)]
     Group(group::GroupCommand),
     /// List and describe transactions.
@@ -158,6 +158,9 @@ pub(crate) enum CliCommand {
     /// Create, list and delete users, and change their passwords.
     #[command(subcommand, visible_alias = "users", arg_required_else_help = true)]
     User(user::UserCommand),
+    /// Create, list, renew and expire delegation tokens, which act for a user for a limited time.
+    #[command(subcommand, visible_alias = "tokens", arg_required_else_help = true)]
+    Token(token::TokenCommand),
     /// Create a CA, and certificates for brokers and clients.
     #[command(subcommand, arg_required_else_help = true)]
     Security(security::CertificatesCommand),

@@ -59,6 +59,7 @@ pub fn run() -> ExitCode {
         CliCommand::Config(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::LogLevel(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::User(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Token(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Security(verb) => session::finish(verb.run(report::Output::new(global.format))),
         CliCommand::Profile(verb) => session::finish(verb.run(&global)),
         CliCommand::Bundle(bundle) => session::run_alone(global, async move |global| bundle.run(global).await),

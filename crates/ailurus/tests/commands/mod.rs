@@ -7,13 +7,17 @@ mod habits;
 mod input;
 mod interface;
 mod lists;
+mod logins;
 mod names;
 mod profiles;
 mod providers;
 mod schemas;
 mod scripts;
 mod secured;
+mod send_back;
 mod slips;
+mod streams_groups;
+mod tokens;
 mod waits;
 
 use crate::support::{Broker, fresh};

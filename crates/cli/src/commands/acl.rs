@@ -45,6 +45,12 @@ struct Resources {
     /// A subject of the schema registry, or '*' for all subjects. May be repeated.
     #[arg(long, value_name = "NAME")]
     subject: Vec<String>,
+    /// The id of a delegation token, or '*' for all tokens. May be repeated.
+    #[arg(long, value_name = "ID")]
+    delegation_token: Vec<String>,
+    /// An owner of delegation tokens, as User:NAME, or '*' for all users. May be repeated.
+    #[arg(long, value_name = "PRINCIPAL", value_parser = parse_token_owner)]
+    user_principal: Vec<String>,
     /// The cluster itself.
     #[arg(long)]
     cluster: bool,
@@ -60,7 +66,8 @@ struct AclArgs {
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     deny: Vec<String>,
     /// Operations, separated by commas: read, write, create, delete, alter, describe,
-    /// describe-configs, alter-configs, cluster-action, idempotent-write, all.
+    /// describe-configs, alter-configs, cluster-action, idempotent-write, create-tokens,
+    /// describe-tokens, all.
     #[arg(long, value_name = "OPERATION", value_delimiter = ',', value_parser = parse_operation)]
     operation: Vec<Operation>,
     /// The address of the client, or a range like 10.0.0.0/8. May be repeated.
@@ -145,6 +152,10 @@ pub(crate) fn parse_principal(text: &str) -> Result<String, String> {
     }
 }
 
+fn parse_token_owner(text: &str) -> Result<String, String> {
+    if text == WILDCARD { Ok(text.to_owned()) } else { parse_principal(text) }
+}
+
 fn parse_operation(text: &str) -> Result<Operation, String> {
     let name = text.replace(['-', '_'], "");
     let found = Operation::EACH.into_iter().find(|operation| operation.to_string().eq_ignore_ascii_case(&name));
@@ -169,6 +180,8 @@ impl Resources {
             (ResourceType::Group, &self.group),
             (ResourceType::TransactionalId, &self.transactional_id),
             (ResourceType::Subject, &self.subject),
+            (ResourceType::DelegationToken, &self.delegation_token),
+            (ResourceType::User, &self.user_principal),
         ];
         let named = named.into_iter().flat_map(|(kind, names)| names.iter().map(move |name| (kind, name.as_str())));
         named.chain(self.cluster.then_some((ResourceType::Cluster, CLUSTER_NAME))).collect()

@@ -8,7 +8,7 @@
 //! - The cluster: [`cluster`], [`config`], [`quota`], [`log_level`], [`storage`].
 //! - [`apply`] makes a cluster match files, and exports them.
 //! - [`profile`] stores the options for a cluster, and [`bundle`] collects facts for support.
-//! - Security: [`user`], [`acl`], [`role`], and [`security`] for certificates.
+//! - Security: [`user`], [`token`], [`acl`], [`role`], and [`security`] for certificates.
 //! - [`pages`] writes the manual and the completions. [`dry_run`] has the checks that `--dry-run`
 //!   makes for several verbs.
 
@@ -36,6 +36,7 @@ pub(crate) mod schema;
 pub(crate) mod security;
 pub(crate) mod start;
 pub(crate) mod storage;
+pub(crate) mod token;
 pub(crate) mod topic;
 pub(crate) mod transaction;
 pub(crate) mod user;

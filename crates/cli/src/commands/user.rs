@@ -32,7 +32,7 @@ pub(crate) enum UserCommand {
     List,
     /// Change the password of a user.
     Password(Password),
-    /// Delete a user; its open connections last until they must authenticate again.
+    /// Delete a user and its tokens; its open connections last until they must authenticate again.
     #[command(visible_alias = "rm")]
     Delete(DeleteUserArgs),
 }

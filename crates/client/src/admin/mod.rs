@@ -8,6 +8,7 @@
 
 pub(crate) mod acls;
 pub mod damage;
+pub mod dead_letters;
 pub(crate) mod dry_run;
 pub mod groups;
 pub mod mirrors;
@@ -18,6 +19,8 @@ pub(crate) mod replicas;
 pub mod share_groups;
 mod slow;
 mod store;
+pub mod streams_groups;
+pub mod tokens;
 mod totals;
 pub mod transactions;
 mod upgrade;

@@ -44,6 +44,9 @@ fn time_without_majority(api: ApiKey) -> Option<Duration> {
         CreateTopics | DeleteTopics | CreatePartitions | IncrementalAlterConfigs => Some(Duration::ZERO),
         CreateAcls | DeleteAcls | AlterRoles | AlterUserScramCredentials | AlterClientQuotas => Some(Duration::ZERO),
         AlterPartitionReassignments | AlterBalance | RecoverPartition | ApiKey::UpdateFeatures => Some(Duration::ZERO),
+        ApiKey::CreateDelegationToken | ApiKey::RenewDelegationToken | ApiKey::ExpireDelegationToken => {
+            Some(Duration::ZERO)
+        }
         ApiKey::RestoreStore => Some(Duration::ZERO),
         // A broker that coordinates nothing would answer with an empty list.
         ListGroups | ListTransactions => Some(Duration::ZERO),

@@ -30,10 +30,11 @@ class Family:
 
     #: A pattern for the name of the jar.
     jar: str
-    #: The classes that use transactions. The other classes run only with `--full` or `--only`.
-    transactional: list[str]
+    #: The classes that run by default. The other classes run only with `--full` or `--only`.
+    default: list[str]
 
 
+# By default, these three run the classes that use transactions.
 STREAMS = Family(
     "kafka-streams-integration-tests-*-test.jar",
     [
@@ -74,7 +75,7 @@ def run(name: str, family: Family, program: pathlib.Path | None, options: argpar
     the tests start Apache Kafka.
     """
     classes = _classes(family)
-    selected = options.only.split(",") if options.only else list(classes) if options.full else family.transactional
+    selected = options.only.split(",") if options.only else list(classes) if options.full else family.default
     results = []
     for choice in selected:
         short, _, methods = choice.partition(".")

@@ -47,15 +47,17 @@ def kill_in_turn(cluster: Cluster, application: scenarios.Program, is_transactio
     return f"{brokers} kills of brokers and {applications} of the application"
 
 
-def smoke(cluster: Cluster, guarantee: str) -> str:
+def smoke(cluster: Cluster, guarantee: str, protocol: str = "classic") -> str:
     for topic in TOPICS:
         # The driver ends its windows with records whose time is two days ahead.
         scenarios.create(cluster, topic, 3, {"message.timestamp.after.max.ms": str(2**63 - 1)})
     is_transactional = guarantee == "exactly_once_v2"
     with tempfile.TemporaryDirectory() as folder:
         settings = {"bootstrap.servers": cluster.bootstrap, "state.dir": folder, "processing.guarantee": guarantee, "commit.interval.ms": 1000}
-        if is_transactional:
-            # A restarted application takes the place of the killed one at once.
+        settings["group.protocol"] = protocol
+        if is_transactional and protocol == "classic":
+            # A restarted application takes the place of the killed one at once. A streams group
+            # would refuse its instance id until the session ends.
             settings["group.instance.id"] = "application"
         properties = pathlib.Path(folder) / "streams.properties"
         properties.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))

@@ -26,15 +26,20 @@ PARTITIONS = 3
 ROUNDS, ROUNDS_FULL = 3, 12
 #: Long enough for the other brokers to elect new leaders.
 DOWN_SECONDS = 3
+#: The folder of the jars for each `group.protocol`. Kafka Streams 4.0 has no streams groups.
+JARS = {"classic": "streams-eos", "streams": "groups-eos"}
 
 
-def start(cluster: Cluster, folder: pathlib.Path, name: str, command: str) -> scenarios.Program:
+def start(cluster: Cluster, folder: pathlib.Path, name: str, command: str, protocol: str) -> scenarios.Program:
     settings = {"bootstrap.servers": cluster.bootstrap, "state.dir": folder / name, "processing.guarantee": "exactly_once_v2"}
-    # The driver waits until the group is empty, and an instance does not leave it when it stops.
-    settings |= {"session.timeout.ms": 10_000, "heartbeat.interval.ms": 1000}
+    if protocol == "classic":
+        # The driver waits until the group is empty, and an instance does not leave it when it stops.
+        settings |= {"session.timeout.ms": 10_000, "heartbeat.interval.ms": 1000}
+    else:
+        settings["group.protocol"] = protocol
     properties = folder / f"{name}.properties"
     properties.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-    return scenarios.Program(f"streams-eos.{name}", "streams-eos", "org.apache.kafka.streams.tests.StreamsEosTest", properties, command)
+    return scenarios.Program(f"streams-eos.{name}", JARS[protocol], "org.apache.kafka.streams.tests.StreamsEosTest", properties, command)
 
 
 def committed(cluster: Cluster, topic: str) -> int:
@@ -59,14 +64,14 @@ def wait_until_processed(cluster: Cluster, instances: list[scenarios.Program]) -
     return written
 
 
-def verify(cluster: Cluster, folder: pathlib.Path) -> None:
-    with start(cluster, folder, "verify", "verify-complex") as verifier:
+def verify(cluster: Cluster, folder: pathlib.Path, protocol: str) -> None:
+    with start(cluster, folder, "verify", "verify-complex", protocol) as verifier:
         observe.until("the driver has verified the results", verifier.has_finished, 300)
     if "ALL-RECORDS-DELIVERED" not in verifier.output().splitlines():
         raise tools.Failed(f"the results are wrong; see {verifier.log}")
 
 
-def aggregate(cluster: Cluster, options: argparse.Namespace) -> str:
+def aggregate(cluster: Cluster, options: argparse.Namespace, protocol: str = "classic") -> str:
     for topic in TOPICS:
         scenarios.create(cluster, topic, PARTITIONS)
     for topic in CHANGELOGS:
@@ -74,8 +79,8 @@ def aggregate(cluster: Cluster, options: argparse.Namespace) -> str:
     rounds = ROUNDS_FULL if options.full else ROUNDS
     with contextlib.ExitStack() as stack:
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        generator = stack.enter_context(start(cluster, folder, "run", "run"))
-        instances = [stack.enter_context(start(cluster, folder, f"process-{number}", "process-complex")) for number in (0, 1)]
+        generator = stack.enter_context(start(cluster, folder, "run", "run", protocol))
+        instances = [stack.enter_context(start(cluster, folder, f"process-{number}", "process-complex", protocol)) for number in (0, 1)]
         for turn in range(rounds):
             wait_until_processed(cluster, instances)
             scenarios.kill_broker(cluster, turn, "data", DOWN_SECONDS)
@@ -86,7 +91,7 @@ def aggregate(cluster: Cluster, options: argparse.Namespace) -> str:
         records = wait_until_processed(cluster, instances)
         for instance in instances:
             instance.stop()
-        verify(cluster, folder)
+        verify(cluster, folder, protocol)
     return f"all results of {records} records are exact, {rounds} kills of brokers and {rounds} of instances"
 
 

@@ -174,6 +174,11 @@ fn settings(Arguments { addr, direct, seeds, has_store, .. }: &Arguments) -> Bro
     set("group.consumer.session.timeout.ms", "6000");
     set("group.consumer.min.heartbeat.interval.ms", "1000");
     set("group.consumer.heartbeat.interval.ms", "1000");
+    set("group.share.min.session.timeout.ms", "3000");
+    set("group.share.min.heartbeat.interval.ms", "500");
+    set("group.share.min.record.lock.duration.ms", "1000");
+    set("group.streams.min.session.timeout.ms", "3000");
+    set("group.streams.min.heartbeat.interval.ms", "500");
     set("offsets.topic.num.partitions", "3");
     // A simulated broker opens no HTTP port. Clients reach its registry through Kafka requests.
     set("registry.listener", "127.0.0.1:8081");

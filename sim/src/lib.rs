@@ -14,7 +14,8 @@
 //! [upgraded](upgrade). In a quarter of the others, topics are [tiered](tiering).
 //!
 //! Separate runs [overload] the CPUs of the brokers, count the traffic of a [large] cluster, let
-//! one cluster [mirror] another, and let an operator make [mistakes].
+//! one cluster [mirror] another, let an operator make [mistakes], and test the dead letters and
+//! the tasks of [groups].
 //!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
@@ -28,6 +29,7 @@ pub mod convergence;
 pub mod draw;
 pub mod example;
 pub mod faults;
+pub mod groups;
 pub mod history;
 pub mod large;
 pub mod mirror;

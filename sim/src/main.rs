@@ -55,6 +55,9 @@ struct Options {
     /// Run only clusters with tiered topics.
     #[arg(long, conflicts_with_all = ["large", "mirror", "mistakes"])]
     tiered: bool,
+    /// Run a share group with a dead-letter queue, and a streams group.
+    #[arg(long, conflicts_with_all = ["large", "mirror", "mistakes", "tiered"])]
+    groups: bool,
     /// Number of threads. The default is the number of CPU cores.
     #[arg(long)]
     threads: Option<usize>,
@@ -66,6 +69,7 @@ impl Options {
         match self {
             Options { mirror: true, .. } => ailurus_sim::mirror::run(seed, bug),
             Options { mistakes: true, .. } => ailurus_sim::mistakes::run(seed, bug),
+            Options { groups: true, .. } => ailurus_sim::groups::run(seed, bug),
             _ => ailurus_sim::run_scenario(self.scenario(seed), bug),
         }
     }
@@ -77,7 +81,12 @@ impl Options {
 
     /// Returns the flag that selects the kind of run, unless it is the ordinary one.
     fn kind(&self) -> Option<&'static str> {
-        let kinds = [(self.mirror, "--mirror"), (self.mistakes, "--mistakes"), (self.tiered, "--tiered")];
+        let kinds = [
+            (self.mirror, "--mirror"),
+            (self.mistakes, "--mistakes"),
+            (self.tiered, "--tiered"),
+            (self.groups, "--groups"),
+        ];
         kinds.into_iter().find_map(|(is_chosen, flag)| is_chosen.then_some(flag))
     }
 }
@@ -103,6 +112,8 @@ fn replay(options: &Options, seed: u64, bug: Option<&'static str>) -> ExitCode {
     ailurus_sim::timeline::print();
     if options.mirror {
         println!("{:?}", ailurus_sim::mirror::MirrorRunPlan::draw(seed));
+    } else if options.groups {
+        println!("{}", ailurus_sim::groups::scenario(seed));
     } else if !options.mistakes {
         println!("{}", options.scenario(seed));
     }

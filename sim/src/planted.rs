@@ -79,3 +79,7 @@ pub const MIRROR_BUGS: [(&str, u64); 4] = [
 
 /// Like [`MIRROR_BUGS`], with a source that compacts while its copy is held back.
 pub const MIRROR_EXPIRY_BUGS: [(&str, u64); 2] = [("miss a marker in a gap", 100), ("miss a tombstone in a gap", 200)];
+
+/// Like [`BUGS`], for a dead-letter queue and a streams group in the runs of [`crate::groups`].
+pub const GROUP_BUGS: [(&str, u64); 2] =
+    [("archive a dead letter whose copy has failed", 10), ("give a task away before it is revoked", 10)];

@@ -281,7 +281,7 @@ impl Stage {
     }
 
     /// A phase with faults, which follow each other `pace` times as fast as planned.
-    fn disturb(
+    pub(crate) fn disturb(
         &mut self,
         scenario: &Scenario,
         mut faults: Faults,

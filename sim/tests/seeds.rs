@@ -1,7 +1,7 @@
 //! A few seeds of the simulator. `cargo xtask sim` runs many more.
 
 use ailurus_rt::sim::seeds;
-use ailurus_sim::{Report, mirror, overload, run};
+use ailurus_sim::{Report, groups, mirror, overload, run};
 
 #[test]
 fn clients_lose_nothing_and_each_seed_is_repeatable() {
@@ -35,5 +35,14 @@ fn a_mirror_copies_its_source_and_each_seed_is_repeatable() {
         let Report { violations, fingerprint, stored, .. } = mirror::run(seed, None);
         assert!(violations.is_empty() && stored > 0, "seed {seed}: {violations:#?}");
         assert!(seed % 3 > 0 || mirror::run(seed, None).fingerprint == fingerprint, "seed {seed}: two runs differ");
+    }
+}
+
+#[test]
+fn groups_lose_no_dead_letter_and_run_no_task_twice() {
+    for seed in seeds(2) {
+        let Report { violations, fingerprint, faults, .. } = groups::run(seed, None);
+        assert!(violations.is_empty() && faults > 0, "seed {seed}: {violations:#?}");
+        assert!(seed % 3 > 0 || groups::run(seed, None).fingerprint == fingerprint, "seed {seed}: two runs differ");
     }
 }

@@ -103,11 +103,11 @@ impl Context {
 }
 
 /// Returns a random item.
-fn any<T>(items: &[T]) -> &T {
+pub(crate) fn any<T>(items: &[T]) -> &T {
     &items[rt::random_below(items.len() as u64) as usize]
 }
 
 /// Waits for a random time of up to `most_ms` milliseconds.
-async fn pause(most_ms: u64) {
+pub(crate) async fn pause(most_ms: u64) {
     rt::sleep(Duration::from_millis(rt::random_below(most_ms + 1))).await;
 }

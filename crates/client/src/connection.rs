@@ -11,7 +11,6 @@ use std::time::Duration;
 use ailurus_base::HashMap;
 use ailurus_base::sync::{Semaphore, Units, oneshot};
 use ailurus_rt as rt;
-use ailurus_security::sasl::Login;
 use ailurus_wire::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use ailurus_wire::{ApiKey, ErrorCode, LENGTH_BYTES, Request, Str, WireError, decode_response, peek_correlation_id};
 use bytes::{Buf, Bytes};
@@ -45,7 +44,7 @@ pub(crate) struct BrokerConnection {
     waiting: Rc<PendingCalls>,
     next_correlation: Cell<i32>,
     versions: RefCell<HashMap<i16, RangeInclusive<i16>>>,
-    login: Option<Login>,
+    security: Security,
     /// The time from which the client must authenticate before its next request.
     login_at: Cell<Option<rt::Instant>>,
     /// The end of the latest throttle time.
@@ -128,12 +127,12 @@ impl BrokerConnection {
         let waiting = Rc::new(PendingCalls::default());
         let reader = rt::spawn(rt::TaskClass::Kafka, read_answers(rx, waiting.clone(), frame_max, admit));
         let link = Link::Socket { address: (host.to_owned(), addr), closer, _reader: reader };
-        let connection = BrokerConnection::new(peer, link, client_id, waiting, security.login.clone());
+        let connection = BrokerConnection::new(peer, link, client_id, waiting, security.clone());
         connection.tx.replace(Some(tx));
         connection.negotiate().await?;
-        if let Some(login) = &connection.login {
+        if security.login.is_some() {
             let mut turn = connection.take_turn().await?;
-            turn.log_in(login).await?;
+            turn.log_in().await?;
             turn.end();
         }
         Ok(connection)
@@ -146,12 +145,18 @@ impl BrokerConnection {
         client_id: &str,
     ) -> Result<Rc<BrokerConnection>, ClientError> {
         let peer = node.map_or_else(|| "this broker".to_owned(), |node| format!("broker {node}"));
-        let connection = BrokerConnection::new(peer, Link::Transport(transport, node), client_id, Rc::default(), None);
+        let connection = BrokerConnection::new(
+            peer,
+            Link::Transport(transport, node),
+            client_id,
+            Rc::default(),
+            Security::default(),
+        );
         connection.negotiate().await?;
         Ok(connection)
     }
 
-    fn new(peer: String, link: Link, client_id: &str, waiting: Rc<PendingCalls>, login: Option<Login>) -> Rc<Self> {
+    fn new(peer: String, link: Link, client_id: &str, waiting: Rc<PendingCalls>, security: Security) -> Rc<Self> {
         Rc::new(BrokerConnection {
             peer,
             link,
@@ -161,7 +166,7 @@ impl BrokerConnection {
             waiting,
             next_correlation: Cell::new(0),
             versions: RefCell::default(),
-            login,
+            security,
             login_at: Cell::new(None),
             throttled_until: Cell::new(rt::Instant::ZERO),
         })
@@ -303,8 +308,10 @@ impl BrokerConnection {
     /// Sends a frame. If the session is about to end, authenticates again first.
     pub(crate) async fn write(&self, frame: Vec<Bytes>) -> Result<(), ClientError> {
         let mut turn = self.take_turn().await?;
-        if let Some(login) = self.login.as_ref().filter(|_| self.login_at.get().is_some_and(|at| at <= rt::now())) {
-            Box::pin(turn.log_in(login)).await?;
+        if self.login_at.get().is_some_and(|at| at <= rt::now()) {
+            // A new token may have another principal, which only a new connection can take.
+            let may_reconnect = self.security.tokens.is_some();
+            Box::pin(turn.log_in()).await.map_err(|error| if may_reconnect { self.lost() } else { error })?;
         }
         turn.write(frame).await?;
         turn.end();
@@ -389,10 +396,18 @@ impl Turn<'_> {
         Err(self.connection.lost())
     }
 
-    async fn log_in(&mut self, login: &Login) -> Result<(), ClientError> {
+    async fn log_in(&mut self) -> Result<(), ClientError> {
         let connection = self.connection;
-        let again_at = security::log_in(self, login).await;
-        connection.login_at.set(again_at.inspect_err(|error| connection.close(&error.to_string()))?);
+        let close = |error: &ClientError| connection.close(&error.to_string());
+        let (host, addr) = connection.address().expect("a connection with a writer has a socket");
+        let Some(login) = connection.security.login_for(host, addr.port()).await.inspect_err(close)? else {
+            return Ok(());
+        };
+        let again_at = security::log_in(self, &login).await;
+        if let (Err(ClientError::Authentication { .. }), Some(tokens)) = (&again_at, &connection.security.tokens) {
+            tokens.on_refused();
+        }
+        connection.login_at.set(again_at.inspect_err(close)?);
         Ok(())
     }
 

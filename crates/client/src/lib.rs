@@ -19,10 +19,11 @@
 //!
 //! Start with [`error`], [`address`], `security`, `connection` (one socket with many concurrent
 //! requests), [`client`] (routing and retries) and `metadata`. The operations are in `producer`,
-//! [`consumer`] and [`admin`].
+//! [`consumer`] and [`admin`]. `bearer` renews the tokens of a login.
 
 pub mod address;
 pub mod admin;
+mod bearer;
 pub mod client;
 mod connection;
 pub mod consumer;
@@ -35,6 +36,7 @@ mod transport;
 
 pub use admin::dry_run::Rights;
 pub use admin::registry::RegistryResponse;
+pub use bearer::{AllowedHosts, BearerEffects, BearerSupply};
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use connection::AdmitResponse;
 pub use consumer::batches::{AbortFilter, FetchedBatch, FetchedBatches};

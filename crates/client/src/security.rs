@@ -1,9 +1,12 @@
 //! The protection of a client's connections: TLS, and authentication with SASL.
 
+use std::net::IpAddr;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ailurus_rt as rt;
+use ailurus_security::login::BearerSource;
 use ailurus_security::sasl::{ClientExchange, Login};
 use ailurus_security::tls::rustls;
 use ailurus_wire::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
@@ -11,6 +14,7 @@ use ailurus_wire::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use ailurus_wire::{ErrorCode, Request, Str};
 
 use crate::ClientError;
+use crate::bearer::BearerSupply;
 
 /// The part of a session, in percent, after which the client authenticates again (KIP-368). The
 /// rest allows for the time that a request takes to reach the broker.
@@ -26,6 +30,25 @@ pub struct Security {
     pub tls: Option<Arc<rustls::ClientConfig>>,
     /// If set, the client authenticates with SASL.
     pub login: Option<Login>,
+    /// If set, each login takes its token from here.
+    pub tokens: Option<Rc<BearerSupply>>,
+}
+
+impl Security {
+    /// Returns the login for this broker, with the current token.
+    pub(crate) async fn login_for(&self, host: &str, port: u16) -> Result<Option<Login>, ClientError> {
+        let Some((login, tokens)) = self.login.as_ref().zip(self.tokens.as_ref()) else {
+            return Ok(self.login.clone());
+        };
+        let failed = |why| ClientError::Authentication { peer: format!("{}:{port}", host.escape_debug()), why };
+        let token = tokens.token_for(host, port).await.map_err(failed)?;
+        // Such a token is valid at all clusters of its region. A local proxy may add TLS.
+        let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+        if matches!(tokens.source(), BearerSource::Aws(_)) && self.tls.is_none() && !is_local {
+            return Err(failed("IAM needs TLS; set security.protocol=SASL_SSL".to_owned()));
+        }
+        Ok(Some(login.with_secret(token.expose())))
+    }
 }
 
 /// A connection that carries only the requests of SASL for the moment.

@@ -25,7 +25,7 @@ use crate::trust::document_tls;
 const TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Maximum size of a document in bytes. A key set has a few kilobytes.
-const BYTES_MAX: usize = 1 << 20;
+pub(crate) const BYTES_MAX: usize = 1 << 20;
 
 /// A request for a JSON document.
 #[derive(Clone, Default)]
@@ -104,21 +104,34 @@ impl Get {
     /// Like [`Get::send`], for a document of at most `bytes_max` bytes. `tls` replaces
     /// [`Get::trusted`], and may have a certificate of the client.
     pub async fn send_with(self, tls: Option<Arc<ClientConfig>>, bytes_max: usize) -> Result<Document, GetError> {
+        let request = self.request("GET", "", Bytes::new()).map_err(GetError)?;
+        self.send_once(request, tls, bytes_max).await
+    }
+
+    /// Sends `request` to the server of the URL, on a new connection and a new thread.
+    pub(crate) async fn send_once(
+        self,
+        request: Request<Full<Bytes>>,
+        tls: Option<Arc<ClientConfig>>,
+        bytes_max: usize,
+    ) -> Result<Document, GetError> {
         let (sender, receiver) = oneshot::channel();
         let work = move || match tokio::runtime::Builder::new_current_thread().enable_all().build() {
             // The result is sent before the runtime is dropped, which waits for a name lookup.
-            Ok(runtime) => sender.send(runtime.block_on(self.in_time(tls, bytes_max))),
+            Ok(runtime) => sender.send(runtime.block_on(self.in_time(request, tls, bytes_max))),
             Err(error) => sender.send(Err(error.into())),
         };
         ailurus_rt::start_thread("download", work).map_err(|error| GetError(error.into()))?;
         receiver.await.map_err(|error| GetError(error.into()))?.map_err(GetError)
     }
 
-    async fn in_time(&self, tls: Option<Arc<ClientConfig>>, bytes_max: usize) -> Result<Document, AnyCause> {
-        let answer = async {
-            let request = self.request("GET", "", Bytes::new())?;
-            exchange(&mut self.connect(tls).await?, request, bytes_max).await
-        };
+    async fn in_time(
+        &self,
+        request: Request<Full<Bytes>>,
+        tls: Option<Arc<ClientConfig>>,
+        bytes_max: usize,
+    ) -> Result<Document, AnyCause> {
+        let answer = async { exchange(&mut self.connect(tls).await?, request, bytes_max).await };
         within(TIME_MAX, answer).await
     }
 
@@ -130,7 +143,7 @@ impl Get {
     }
 
     /// Returns a request for the URL with `target` appended. `body` is JSON, or empty.
-    fn request(&self, method: &str, target: &str, body: Bytes) -> Result<Request<Full<Bytes>>, AnyCause> {
+    pub(crate) fn request(&self, method: &str, target: &str, body: Bytes) -> Result<Request<Full<Bytes>>, AnyCause> {
         let url: Uri = format!("{}{target}", self.url).parse()?;
         let request = Request::builder()
             .method(method)

@@ -12,11 +12,13 @@
 //! | `trust` | the certificates that are accepted |
 //! | `pool` | idle connections |
 //! | `document` | small documents, for key sets, spans and the command line |
+//! | `issuer` | requests for tokens |
 //! | `headers` | headers from a setting |
 
 mod connection;
 mod document;
 mod headers;
+mod issuer;
 mod pool;
 mod progress;
 mod trust;
@@ -24,6 +26,7 @@ mod trust;
 pub use connection::{ConnectRules, HttpConnection, HttpOrigin};
 pub use document::{Document, Get, GetError, HttpSession, download};
 pub use headers::SessionHeaders;
+pub use issuer::ask_issuer;
 pub use pool::HttpPool;
 pub use progress::{AnyCause, ByteCounter};
 pub use trust::store_tls;

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Semaphore};
+use ailurus_client::BearerEffects;
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::metadata::mirrors::{MirrorDefinition, MirrorId, SourceAccess};
 use ailurus_coordinator::{CommitPartition, CommitRequest, CoordinatorError, FetchRequest, Groups, MirroredCommit};
@@ -22,6 +23,7 @@ use crate::copy::bandwidth::{self, BandwidthAccount, BandwidthGate};
 use crate::copy::{Copiers, LedPartition, SAMPLE_INTERVAL};
 use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall, SourceCommits};
 use crate::source::SourceCluster;
+use crate::source::supplies::SourceSupplies;
 
 /// The number of parts that a shard verifies at a time, unless their batches may be large.
 pub(crate) const VERIFIED_PARTS_MAX: u64 = 2;
@@ -36,6 +38,7 @@ const CALLS_MAX: usize = 2000;
 pub(crate) struct MirrorService {
     pub(crate) cluster: Rc<ClusterShard>,
     pub(crate) groups: Groups,
+    pub(crate) supplies: Rc<SourceSupplies>,
     pub(crate) copiers: RefCell<Copiers>,
     /// Held while a part of a partition is verified, which takes a few megabytes.
     pub(crate) verify_turn: Rc<Semaphore>,
@@ -52,13 +55,14 @@ pub(crate) struct MirrorService {
 }
 
 impl MirrorService {
-    pub(crate) fn new(cluster: Rc<ClusterShard>, groups: Groups) -> Self {
+    pub(crate) fn new(cluster: Rc<ClusterShard>, groups: Groups, effects: BearerEffects) -> Self {
         let (copiers, all, sources, accounts, tasks, copied_offsets) = Default::default();
         let (verify_turn, large_permit, gate) =
             (Semaphore::new(VERIFIED_PARTS_MAX), Semaphore::new(1), rt::Gate::new());
         MirrorService {
             cluster,
             groups,
+            supplies: SourceSupplies::new(effects),
             copiers,
             verify_turn,
             large_permit,
@@ -115,7 +119,7 @@ impl MirrorService {
         if let Some((_, source)) = self.sources.borrow().get(&mirror).filter(|(known, _)| *known == access) {
             return Ok(source.clone());
         }
-        let source = SourceCluster::new(&access, &self.cluster.settings()).await?;
+        let source = SourceCluster::new(&access, &self.cluster.settings(), &self.supplies).await?;
         self.sources.borrow_mut().insert(mirror, (access, source.clone()));
         Ok(source)
     }
@@ -176,7 +180,7 @@ impl MirrorService {
             let is_idle = led.is_empty() && is_done;
             self.copiers
                 .borrow_mut()
-                .reconcile(&cluster, led, &self.large_permit, |mirror| self.bandwidth_gate(mirror));
+                .reconcile(&cluster, led, &self.large_permit, &self.supplies, |mirror| self.bandwidth_gate(mirror));
             if self.copiers.borrow().all().iter().any(|copy| copy.awaits_check()) {
                 self.check_due.notify_all();
             }

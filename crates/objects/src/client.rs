@@ -22,7 +22,7 @@ use crate::failure;
 use crate::location::{BucketLocation, CloudProvider, check_endpoint, is_true, value_of};
 
 /// Two quick retries hide a closed connection or a single 503. The callers wait for longer faults.
-const RETRIES: RetryConfig = RetryConfig {
+pub(crate) const RETRIES: RetryConfig = RetryConfig {
     backoff: BackoffConfig { init_backoff: Duration::from_millis(100), max_backoff: Duration::from_secs(1), base: 3.0 },
     max_retries: 2,
     retry_timeout: Duration::from_secs(30),
@@ -239,7 +239,7 @@ impl OwnRequests {
 }
 
 /// Applies the options that the library knows. Other tools have variables with the same prefixes.
-fn configure<B, K: std::str::FromStr>(builder: B, options: &OptionPairs, set: fn(B, K, String) -> B) -> B {
+pub(crate) fn configure<B, K: std::str::FromStr>(builder: B, options: &OptionPairs, set: fn(B, K, String) -> B) -> B {
     let known = options.iter().filter_map(|(name, value)| Some((name.parse().ok()?, value.clone())));
     known.fold(builder, |builder, (key, value)| set(builder, key, value))
 }

@@ -20,6 +20,7 @@
 //! | `cloud` | requests to the three providers, through the crate `object_store` |
 //! | `client` | the configuration of that crate |
 //! | `credentials` | credentials whose refresh has failed |
+//! | `identity` | the machine's keys for AWS, without a store |
 //! | `deletion` | deletions in a bucket, and their confirmation |
 //! | `copies` | versions and soft deletion, which keep deleted objects |
 //! | `connector` | the HTTP requests of `object_store` |
@@ -35,6 +36,7 @@ mod credentials;
 mod deletion;
 mod failure;
 mod folder;
+mod identity;
 mod ignored;
 mod link;
 mod location;
@@ -118,6 +120,15 @@ impl StoreInspector {
     pub async fn kept_copies(&self, name: String) -> KeptCopies {
         self.0.kept_copies(name).await
     }
+}
+
+/// Returns the id, the secret and the session token of the keys that AWS gives to this machine.
+///
+/// # Errors
+/// The reason, without secrets.
+pub async fn aws_keys(sts_region: String) -> Result<(String, String, Option<String>), String> {
+    let keys = identity::obtain(&sts_region, &variables()).await?;
+    Ok((keys.key_id.clone(), keys.secret_key.clone(), keys.token.clone()))
 }
 
 fn variables() -> Vec<(String, String)> {

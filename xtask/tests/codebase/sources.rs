@@ -108,7 +108,7 @@ const EFFECTS_ALLOWED: &[&str] = &[
     "crates/broker/src/embedded/mod.rs",
     // Commands that run on a terminal, and a lookup of the users of the machine.
     "crates/broker/src/data_dir.rs",
-    "crates/cli/src/args/client_options.rs",
+    "crates/cli/src/args/secret_files.rs",
     "crates/cli/src/args/profiles/store.rs",
     "crates/cli/src/args/providers.rs",
     "crates/cli/src/commands/apply/files.rs",

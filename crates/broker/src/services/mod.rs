@@ -1,6 +1,8 @@
 //! The list of services. The start, the stop, the memory plan, the metrics and the Kafka API
 //! iterate over it. `optional` has the checks of a broker that lacks one.
 
+#[cfg(feature = "mirror")]
+mod bearer;
 pub(crate) mod optional;
 
 use std::sync::Arc;
@@ -19,7 +21,7 @@ pub(crate) fn built_in() -> Vec<ServiceRow> {
         #[cfg(feature = "registry")]
         ServiceRow::new("registry", |core| ailurus_registry::SchemaRegistry::start(core.cluster)),
         #[cfg(feature = "mirror")]
-        ServiceRow::new("mirror", |core| ailurus_mirror::Mirrors::start(core.cluster, core.groups)),
+        ServiceRow::new("mirror", |core| ailurus_mirror::Mirrors::start(core.cluster, core.groups, bearer::EFFECTS)),
     ]
 }
 

@@ -32,7 +32,14 @@ const OPTIONAL: [OptionalService; 3] = [
     },
     OptionalService {
         name: "mirror",
-        settings: &["mirror.secret.key", "mirror.fetch.bytes"],
+        settings: &[
+            "mirror.secret.key",
+            "mirror.fetch.bytes",
+            "mirror.token.allowed.urls",
+            "mirror.token.file.allowed.hosts",
+            "mirror.aws.allowed.hosts",
+            "mirror.aws.allowed.identities",
+        ],
         is_needed_by: |cluster| cluster.state().mirrors().iter().next().is_some(),
         data: "mirrors",
     },

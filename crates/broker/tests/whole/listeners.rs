@@ -175,7 +175,8 @@ fn the_client_authenticates_again_on_the_same_connection() {
         ("listener.name.outside.plain.connections.max.reauth.ms", "1000"),
     ];
     on_shards_with(2, SETTINGS, |broker| async move {
-        let security = Security { login: Some(Login::password(Mechanism::Plain, "ann", "secret")), tls: None };
+        let security =
+            Security { login: Some(Login::password(Mechanism::Plain, "ann", "secret")), ..Security::default() };
         let client = Client::new(ClientConfig { security, ..client("localhost", OUTSIDE).config().clone() });
         for pause_ms in [300, 300, 300, 300, 300, 5000, 0] {
             call(&client, 9, &all_topics()).await;

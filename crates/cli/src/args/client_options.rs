@@ -7,21 +7,23 @@
 use std::collections::BTreeMap;
 
 use ailurus_client::Security;
-use ailurus_client::error::plain;
 use ailurus_rt as rt;
 use ailurus_security::SecurityProtocol;
-use ailurus_security::sasl::{JaasEntry, Login, Mechanism};
+use ailurus_security::login::names::{self, TOKEN};
+use ailurus_security::login::uses_iam;
+use ailurus_security::sasl::JaasEntry;
 use ailurus_security::tls::{self, Pem, TlsIdentity};
 use ailurus_settings::files::providers::{ConfigProviders, ProviderHost};
-use ailurus_settings::files::text;
 use ailurus_settings::{Property, parse_properties};
 use ailurus_wire::alter_mirror::SourceCredentials;
 use bytes::Bytes;
 use clap::{Args, ValueHint::FilePath};
 
+use crate::args::login::{self, TOKEN_FILE};
 use crate::args::providers::LocalHost;
+use crate::args::secret_files::{read, read_password, read_token};
+pub(crate) use crate::args::secret_files::{read_text, warn_of_spaces, without_line_end};
 use crate::output::error::CommandError;
-use crate::output::report::tell;
 
 /// Heading of the flags in the help.
 pub(crate) const SECURITY: &str = "Security";
@@ -42,26 +44,22 @@ pub(crate) const VARIABLES: [(&str, &str); 9] = [
 /// The options that are no properties of Kafka's clients.
 const FILE: &str = "command.config";
 const USES_TLS: &str = "ssl.enable";
-const TOKEN: &str = "sasl.token";
 
-/// The names that librdkafka has for some properties.
-const ALIASES: [(&str, &str); 5] = [
+/// The second names of properties that Java and librdkafka name differently.
+const ALIASES: [(&str, &str); 7] = [
     ("metadata.broker.list", "bootstrap.servers"),
     ("sasl.mechanisms", "sasl.mechanism"),
+    ("sasl.oauthbearer.client.credentials.client.id", names::CLIENT_ID),
+    ("sasl.oauthbearer.client.credentials.client.secret", names::CLIENT_SECRET),
     ("ssl.ca.location", "ssl.truststore.location"),
     ("ssl.certificate.location", "ssl.keystore.location"),
     ("ssl.key.location", "ssl.keystore.key.location"),
 ];
 
-/// The properties of TLS and SASL that a file may have. Any other one is refused, because a
-/// connection without it might be less protected than the file says.
-const UNDERSTOOD: [&str; 21] = [
+/// The properties of TLS and SASL that a file may have beside [`names::IN_FILES`]. Any other one is
+/// refused, because a connection without it might be less protected than the file says.
+const UNDERSTOOD: [&str; 16] = [
     "sasl.jaas.config",
-    "sasl.login.callback.handler.class",
-    "sasl.mechanism",
-    "sasl.oauthbearer.token.endpoint.url",
-    "sasl.password",
-    "sasl.username",
     "ssl.cipher.suites",
     "ssl.enabled.protocols",
     "ssl.endpoint.identification.algorithm",
@@ -102,8 +100,8 @@ pub(crate) struct SecurityFlags {
     #[arg(long, value_name = "FILE", value_hint = FilePath)]
     #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     tls_key: Option<String>,
-    /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER [default: SCRAM-SHA-512, or OAUTHBEARER
-    /// with a token] [env: AILURUS_SASL_MECHANISM].
+    /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM [default: SCRAM-SHA-512, or
+    /// OAUTHBEARER with a token] [env: AILURUS_SASL_MECHANISM].
     #[arg(long, value_name = "NAME", global = true, help_heading = SECURITY, hide_short_help = true)]
     sasl_mechanism: Option<String>,
     /// User to authenticate as [env: AILURUS_SASL_USER].
@@ -167,7 +165,8 @@ impl SecurityFlags {
             ("sasl.mechanism", self.sasl_mechanism.clone()),
             ("sasl.username", self.sasl_user.clone()),
             ("sasl.password", self.sasl_password_file.as_deref().map(read_password).transpose()?),
-            (TOKEN, self.sasl_token_file.as_deref().map(read_secret).transpose()?),
+            (TOKEN, self.sasl_token_file.as_deref().map(read_token).transpose()?),
+            (TOKEN_FILE, self.sasl_token_file.clone()),
         ];
         let variables = VARIABLES.map(|(name, property)| (property, variable(name).filter(|value| !value.is_empty())));
         let given = variables.into_iter().chain(flags).filter_map(|(name, value)| Some((name.to_owned(), value?)));
@@ -196,14 +195,13 @@ impl ClientProperties {
 
     /// Returns the credentials for the source of a mirror, with the content of the named files.
     pub(crate) fn for_mirror(&self) -> Result<SourceCredentials, CommandError> {
-        let Security { tls, login } = self.security()?;
+        let (tls, login) = (self.tls_if_asked()?, self.login_with(|values| login::for_mirror(values, &self.provided))?);
         let content = |location, inline: &str| match self.get(location) {
             Some(file) => read(file).map(Bytes::from).map_err(|error| error.without(&self.provided)),
             None => Ok(Bytes::from(self.get(inline).unwrap_or_default().to_owned())),
         };
         let certificate_chain = content("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
         let key = content("ssl.keystore.key.location", "ssl.keystore.key")?;
-        let (user, secret) = login.as_ref().map(Login::expose).unwrap_or_default();
         Ok(SourceCredentials {
             uses_tls: tls.is_some(),
             trusted_certificates: content("ssl.truststore.location", "ssl.truststore.certificates")?,
@@ -212,9 +210,7 @@ impl ClientProperties {
             verifies_host: self.verifies_host(),
             protocols: self.list("ssl.enabled.protocols").map(Into::into).collect(),
             cipher_suites: self.list("ssl.cipher.suites").map(Into::into).collect(),
-            mechanism: login.as_ref().map_or("", |login| login.mechanism().name()).into(),
-            user: user.into(),
-            secret: secret.into(),
+            ..login
         })
     }
 
@@ -255,11 +251,12 @@ impl ClientProperties {
         values.retain(|name, _| !is_secure(name) || protocol.is_none_or(|protocol| applies(name, protocol)));
         values.keys().try_for_each(|name| check_understood(name))?;
         resolve(&mut values, is_secure)?;
+        if values.contains_key(names::TOKEN_URL) {
+            resolve(&mut values, |name| name.starts_with("https.ca."))?;
+        }
         if let Some(config) = values.remove("sasl.jaas.config") {
-            let mut entry = JaasEntry::parse(&config).map_err(|why| format!("sasl.jaas.config {why}"))?;
-            for (option, name) in [("username", "sasl.username"), ("password", "sasl.password")] {
-                values.extend(entry.options.remove(option).map(|value| (name.to_owned(), value)));
-            }
+            let entry = JaasEntry::parse(&config).map_err(|why| format!("sasl.jaas.config {why}"))?;
+            names::add_jaas_options(&mut values, entry.options);
         }
         Ok(ClientProperties { values, provided })
     }
@@ -270,9 +267,10 @@ impl ClientProperties {
         profile.spell_out_protocol();
         let protocol = self.get("security.protocol").and_then(SecurityProtocol::named);
         let has = |name| self.get(name).is_some();
-        let has_token = has(TOKEN) || has("sasl.oauthbearer.token.endpoint.url");
+        let has_token = has(TOKEN) || has(names::TOKEN_URL) || uses_iam(&self.values);
         let is_other_user = has("sasl.username") && self.get("sasl.username") != profile.get("sasl.username");
-        let is_for_token = profile.get("sasl.mechanism").is_some_and(|it| it.eq_ignore_ascii_case("OAUTHBEARER"));
+        let is_for_token = profile.get("sasl.mechanism").is_some_and(|it| it.eq_ignore_ascii_case("OAUTHBEARER"))
+            || uses_iam(&profile.values);
         let replaced = [
             ("ssl.", protocol.is_some_and(|it| !it.has_tls()) || matches!(self.get(USES_TLS), Some("false" | "0"))),
             ("ssl.truststore.", has("ssl.truststore.location") || has("ssl.truststore.certificates")),
@@ -281,6 +279,8 @@ impl ClientProperties {
             ("sasl.", protocol.is_some_and(|it| !it.has_sasl()) || has_token || is_other_user && is_for_token),
             ("sasl.password", is_other_user && profile.get("sasl.username").is_some()),
             (TOKEN, is_other_user),
+            (names::IS_DELEGATED, is_other_user),
+            ("https.", has_token),
         ];
         profile.values.retain(|name, _| !replaced.iter().any(|(start, is)| *is && name.starts_with(start)));
         profile.values.append(&mut self.values);
@@ -320,8 +320,29 @@ impl ClientProperties {
 
     /// Returns the protection of the connections. Reads the files that the options name.
     pub(crate) fn security(&self) -> Result<Security, CommandError> {
-        let protocol = self.get("security.protocol").and_then(SecurityProtocol::named).unwrap_or_default();
-        let has = |prefix| self.values.keys().any(|name| name.starts_with(prefix) && name != USES_TLS);
+        Ok(Security { tls: self.tls_if_asked()?, ..self.login_with(login::for_command)? })
+    }
+
+    fn protocol(&self) -> SecurityProtocol {
+        self.get("security.protocol").and_then(SecurityProtocol::named).unwrap_or_default()
+    }
+
+    fn has_any(&self, prefix: &str) -> bool {
+        self.values.keys().any(|name| name.starts_with(prefix) && name != USES_TLS)
+    }
+
+    /// Returns the result of `build`, or the default if the options ask for no login.
+    fn login_with<T: Default>(
+        &self,
+        build: impl Fn(&BTreeMap<String, String>) -> Result<T, CommandError>,
+    ) -> Result<T, CommandError> {
+        match self.protocol().has_sasl() || self.has_any("sasl.") {
+            true => build(&self.values).map_err(|error| error.without(&self.provided)),
+            false => Ok(T::default()),
+        }
+    }
+
+    fn tls_if_asked(&self) -> Result<Option<std::sync::Arc<tls::rustls::ClientConfig>>, CommandError> {
         let is_asked = match self.get(USES_TLS) {
             Some("true" | "1") => true,
             Some("false" | "0") | None => false,
@@ -329,13 +350,7 @@ impl ClientProperties {
                 return Err(CommandError::usage(format!("AILURUS_TLS must be true or false, not `{other}`")));
             }
         };
-        Ok(Security {
-            tls: (protocol.has_tls() || is_asked || has("ssl.")).then(|| self.tls()).transpose()?,
-            login: (protocol.has_sasl() || has("sasl."))
-                .then(|| self.login())
-                .transpose()
-                .map_err(|error| error.without(&self.provided))?,
-        })
+        (self.protocol().has_tls() || is_asked || self.has_any("ssl.")).then(|| self.tls()).transpose()
     }
 
     /// Returns the configuration of TLS, whether the options ask for TLS or not.
@@ -387,27 +402,6 @@ impl ClientProperties {
             None => Ok(self.get(inline).map(|text| Pem::new(inline, text.as_bytes().to_vec()))),
         }
     }
-
-    fn login(&self) -> Result<Login, CommandError> {
-        let token_url = self.get("sasl.oauthbearer.token.endpoint.url");
-        let has_token = self.get(TOKEN).or(token_url).is_some() && self.get("sasl.username").is_none();
-        let name = self.get("sasl.mechanism").unwrap_or(if has_token { "OAUTHBEARER" } else { "SCRAM-SHA-512" });
-        let mechanism = Mechanism::from_name(&name.to_ascii_uppercase()).ok_or_else(|| {
-            CommandError::usage(format!("the SASL mechanism {name} is not supported"))
-                .hint("use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
-        })?;
-        let missing = |what, hint| CommandError::usage(format!("{name} needs a {what}")).hint(hint);
-        if mechanism == Mechanism::OAuthBearer {
-            return match (self.get(TOKEN), token_url.and_then(|url| url.strip_prefix("file:"))) {
-                (Some(token), _) => Ok(Login::token(token.trim())),
-                (None, Some(file)) => Ok(Login::token(read_secret(file.strip_prefix("//").unwrap_or(file))?.trim())),
-                (None, None) => Err(missing("token", "set AILURUS_SASL_TOKEN, or name a file with --sasl-token-file")),
-            };
-        }
-        let user = self.get("sasl.username").ok_or_else(|| missing("user", "name one with --sasl-user"))?;
-        let hint = "set AILURUS_SASL_PASSWORD, or name a file with --sasl-password-file";
-        Ok(Login::password(mechanism, user, self.get("sasl.password").ok_or_else(|| missing("password", hint))?))
-    }
 }
 
 fn is_secure(name: &str) -> bool {
@@ -417,7 +411,8 @@ fn is_secure(name: &str) -> bool {
 /// Refuses an unknown property of TLS or SASL, and a misspelt one. Without `security.protocol`, for
 /// example, a password might be sent in the clear.
 fn check_understood(name: &str) -> Result<(), String> {
-    let known = || UNDERSTOOD.into_iter().chain(ALIASES.map(|(alias, _)| alias)).chain(["security.protocol"]);
+    let own = || UNDERSTOOD.into_iter().chain(names::IN_FILES.iter().copied());
+    let known = || own().chain(ALIASES.map(|(alias, _)| alias)).chain(["security.protocol"]);
     if known().any(|known| known == name) {
         return Ok(());
     }
@@ -428,40 +423,6 @@ fn check_understood(name: &str) -> Result<(), String> {
         Some((_, near)) => Err(format!("the property {name_shown} is not supported; did you mean {near}?")),
         None if is_secure(&dotted) => Err(format!("the property {name_shown} is not supported")),
         None => Ok(()),
-    }
-}
-
-fn read(file: &str) -> Result<Vec<u8>, CommandError> {
-    #[allow(clippy::disallowed_methods, reason = "read once by a command, and the file may be a pipe")]
-    let bytes = std::fs::read(file);
-    bytes.map_err(|error| CommandError::local(format!("cannot read {file}: {}", plain(&error))))
-}
-
-/// Reads a text file as editors save it: in UTF-8 or UTF-16, with any line ends.
-pub(crate) fn read_text(file: &str) -> Result<String, CommandError> {
-    text::decode(&read(file)?).map_err(|error| CommandError::usage(format!("{file}: {error}")))
-}
-
-/// Reads a file that holds a password or a token. The end of the line and blank lines after it
-/// are no part of it.
-fn read_secret(file: &str) -> Result<String, CommandError> {
-    Ok(without_line_end(&read_text(file)?).to_owned())
-}
-
-/// Returns a secret without the end of its last line, and without blank lines after it.
-pub(crate) fn without_line_end(text: &str) -> &str {
-    let end = text.trim_end().len();
-    &text[..text[end..].find('\n').map_or(text.len(), |spaces| end + spaces)]
-}
-
-fn read_password(file: &str) -> Result<String, CommandError> {
-    read_secret(file).inspect(|password| warn_of_spaces(password))
-}
-
-/// Warns about spaces that nobody sees in a file. `echo secret > file` writes one on Windows.
-pub(crate) fn warn_of_spaces(password: &str) {
-    if password.trim() != password {
-        tell(&"warning: the password begins or ends with a space, which is part of it");
     }
 }
 
@@ -492,7 +453,8 @@ mod tests {
             ("sasl.mechanisms=SCRAM-SHA-256\nsasl.username=a\nsasl.password=b", "SCRAM-SHA-256"),
             ("security.protocol=sasl_plaintext", "SCRAM-SHA-512 needs a user"),
             ("sasl.username=a", "needs a password"),
-            ("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://a", "needs a token"),
+            ("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://a", "client.id"),
+            ("sasl.mechanism=OAUTHBEARER", "needs a token"),
             ("sasl.mechanism=GSSAPI", "GSSAPI is not supported"),
             ("security.protocol=TLS", "security.protocol must be"),
             ("security.protocol=SSL\nssl.provider=x", "ssl.provider is not supported"),

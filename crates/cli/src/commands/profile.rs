@@ -3,6 +3,7 @@
 use std::io;
 
 use ailurus_client::address;
+use ailurus_security::login::names::MSK_MECHANISM;
 use ailurus_security::sasl::Mechanism;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Subcommand};
@@ -12,6 +13,7 @@ use crate::args::admin_port::parse_admin_address;
 use crate::args::client_options::warn_of_spaces;
 use crate::args::connection::{explicit_profile, profile_properties};
 use crate::args::flags::{Global, hidden_connection};
+use crate::args::login::MECHANISMS;
 use crate::args::profiles::{NO_PROFILE, OPTIONS, ProfileOptions, ProfileSet, SECRETS, check_name, store};
 use crate::commands::user::first_line;
 use crate::output::error::CommandError;
@@ -199,9 +201,9 @@ impl ProfileFlags {
         }
         if let Some(name) = options.get("sasl-mechanism")
             && Mechanism::from_name(&name.to_ascii_uppercase()).is_none()
+            && !name.eq_ignore_ascii_case(MSK_MECHANISM)
         {
-            return Err(CommandError::usage(format!("the SASL mechanism {name} is not supported"))
-                .hint("use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"));
+            return Err(CommandError::usage(format!("the SASL mechanism {name} is not supported")).hint(MECHANISMS));
         }
         profile_properties(&options)?;
         global.flagged_brokers().iter().try_for_each(|broker| check_broker(broker))?;

@@ -67,7 +67,11 @@ impl Client {
             return Ok(None);
         }
         let mechanism = if hash == ScramHash::Sha256 { Mechanism::ScramSha256 } else { Mechanism::ScramSha512 };
-        let security = Security { login: Some(Login::password(mechanism, user, password)), ..config.security.clone() };
+        let security = Security {
+            login: Some(Login::password(mechanism, user, password)),
+            tokens: None,
+            ..config.security.clone()
+        };
         match Client::new(ClientConfig { security, watches_cluster: false, ..config.clone() }).broker_versions().await {
             Ok(_) => Ok(Some(true)),
             Err(ClientError::Authentication { why, .. }) => Ok((!why.starts_with(NOT_OFFERED)).then_some(false)),

@@ -735,6 +735,8 @@ impl Client {
     }
 
     async fn dial(&self, host: &str, port: u16) -> Result<Rc<BrokerConnection>, ClientError> {
+        // The wait for an issuer is no part of the time to connect.
+        Box::pin(self.0.config.security.login_for(host, port)).await?;
         let mut last = ClientError::Address(format!("host `{host}` has no address"));
         for addr in address::resolve(host, port).await? {
             let config = &self.0.config;

@@ -67,12 +67,14 @@ impl Action<'_> {
             .iter()
             .try_for_each(|it| ailurus_client::address::parse(it).map(drop))
             .map_err(MirrorActionError::refused)?;
+        let level = cluster.state().format_level();
         let mut access = SourceAccess {
             addresses: addresses.iter().map(|address| address.trim().to_owned()).collect(),
             cluster_id: String::new(),
-            credentials: credentials::seal(&self.request.credentials, &settings).map_err(MirrorActionError::Refused)?,
+            credentials: credentials::seal(&self.request.credentials, &settings, level)
+                .map_err(MirrorActionError::Refused)?,
         };
-        let source = SourceCluster::new(&access, &settings).await?;
+        let source = SourceCluster::new(&access, &settings, &self.service.supplies).await?;
         access.cluster_id = source.metadata(Some(&[])).await?.cluster_id.unwrap_or_default();
         if access.cluster_id == cluster.cluster_id() {
             let why =

@@ -17,7 +17,7 @@ use super::fitness;
 use crate::follow::notes::MirrorNotes;
 use crate::follow::topics::TopicStanding;
 use crate::follow::{acls, groups, topics};
-use crate::source::{self, SourceCluster};
+use crate::source::{self, SourceCluster, credentials};
 
 /// Creates the mirror with its topics. Nothing is created if a topic could not be copied.
 pub(super) async fn create(action: Action<'_>) -> Result<AlterMirrorResponse, MirrorActionError> {
@@ -28,8 +28,8 @@ pub(super) async fn create(action: Action<'_>) -> Result<AlterMirrorResponse, Mi
     definition.source = access;
     fitness::check_versions(&source, &mut notes).await?;
     let wanted = topics::read(cluster, &source, (None, &definition), &mut notes).await?;
-    let given = &action.request.credentials;
-    if (!given.secret.is_empty() || !given.private_key.is_empty()) && cluster.settings().mirror_secret_key.is_none() {
+    source.login_notes().into_iter().for_each(|note| notes.difference(note));
+    if credentials::has_secret(&action.request.credentials) && cluster.settings().mirror_secret_key.is_none() {
         notes
             .difference("without mirror.secret.key, anybody who can read a data directory can recover the credentials");
     }

@@ -65,7 +65,7 @@ async fn locate(
 ) -> Result<(SourceCluster, Metadata), CopyFault> {
     let source = match source {
         Some(source) => source,
-        None => source.insert(SourceCluster::new(access, &shared.cluster.settings()).await?),
+        None => source.insert(SourceCluster::new(access, &shared.cluster.settings(), &shared.supplies).await?),
     };
     let mut names: Vec<String> = copies.iter().map(|copy| copy.topic.to_string()).collect();
     names.dedup();

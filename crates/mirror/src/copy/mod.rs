@@ -29,6 +29,7 @@ use ailurus_model::TopicIdPartition;
 use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, TaskClass};
 
+use crate::source::supplies::SourceSupplies;
 use bandwidth::BandwidthGate;
 pub(crate) use partition::PartitionCopy;
 pub(crate) use progress::SAMPLE_INTERVAL;
@@ -60,6 +61,7 @@ impl Copiers {
         cluster: &Rc<ClusterShard>,
         mut led: BTreeMap<MirrorId, Vec<LedPartition>>,
         large_permit: &Rc<Semaphore>,
+        supplies: &Rc<SourceSupplies>,
         gate: impl Fn(MirrorId) -> BandwidthGate,
     ) {
         let state = cluster.state();
@@ -79,6 +81,7 @@ impl Copiers {
                 bytes_per_second: Cell::new(0),
                 fetchers: self.fetchers.clone(),
                 large_permit: large_permit.clone(),
+                supplies: supplies.clone(),
                 totals: self.totals.clone(),
             };
             let copier =

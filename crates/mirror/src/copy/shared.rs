@@ -11,6 +11,7 @@ use ailurus_rt as rt;
 
 use super::bandwidth::BandwidthGate;
 use super::partition::PartitionCopy;
+use crate::source::supplies::SourceSupplies;
 
 /// By default, a shard requests its part of `memory.bytes` divided by this number at a time.
 const FETCH_PART: u64 = 32;
@@ -25,6 +26,7 @@ const FETCH_BYTES_MIN: u64 = 1 << 10;
 pub(crate) struct ShardCopies {
     pub(super) cluster: Rc<ClusterShard>,
     pub(super) mirror: String,
+    pub(super) supplies: Rc<SourceSupplies>,
     pub(super) gate: BandwidthGate,
     pub(super) partitions: RefCell<BTreeMap<TopicIdPartition, Rc<PartitionCopy>>>,
     /// Rises when the partitions or their leaders in the source change.

@@ -83,6 +83,7 @@ async fn compare(
     notes: &mut MirrorNotes,
 ) -> Result<(), CopyFault> {
     let source = service.source(mirror).await?;
+    source.login_notes().into_iter().for_each(|note| notes.difference(note));
     follow_topics_and_acls(service, submit, &source, mirror, notes).await?;
     if service.definition(mirror).is_some_and(|definition| definition.copies_groups) {
         let is_copied = |name: &str| {

@@ -7,6 +7,7 @@ mod requests;
 
 use std::rc::Rc;
 
+use ailurus_client::BearerEffects;
 use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::Command;
 use ailurus_cluster::health::Finding;
@@ -34,9 +35,9 @@ pub struct Mirrors {
 impl Mirrors {
     /// Starts the mirrors on every shard. Must be called on shard 0.
     #[inline(never)]
-    pub fn start(cluster: Sharded<ClusterShard>, groups: Groups) -> LocalBoxFuture<Self> {
+    pub fn start(cluster: Sharded<ClusterShard>, groups: Groups, effects: BearerEffects) -> LocalBoxFuture<Self> {
         Box::pin(async move {
-            let parts = Sharded::start(move |_| MirrorService::new(cluster.local(), groups)).await;
+            let parts = Sharded::start(move |_| MirrorService::new(cluster.local(), groups, effects)).await;
             let start = move |part: &Rc<MirrorService>| {
                 part.start(parts);
                 part.spawn(check::run(part.clone()));
@@ -58,7 +59,10 @@ impl Service for Mirrors {
     }
 
     fn gains(&self) -> &'static [LevelGain] {
-        &[(FormatLevel::SECOND, "mirrors can copy the topics of another cluster")]
+        &[
+            (FormatLevel::SECOND, "mirrors can copy the topics of another cluster"),
+            (FormatLevel::THIRD, "mirrors can renew their tokens, and log in with IAM or a delegation token"),
+        ]
     }
 
     fn metrics(&self) -> LocalBoxFuture<Vec<Family>> {

@@ -1,6 +1,7 @@
 //! The source of a mirror: a client of that cluster, and the meaning of its errors.
 
 pub(crate) mod credentials;
+pub(crate) mod supplies;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -11,11 +12,14 @@ use ailurus_client::{BrokerMetadata, Client, ClientConfig, ClientError, Isolatio
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_cluster::metadata::mirrors::SourceAccess;
 use ailurus_model::Offset;
+use ailurus_security::login::BearerSource;
+use ailurus_security::sasl::Mechanism;
 use ailurus_settings::BrokerConfig;
 use ailurus_wire::ErrorCode;
 
 use crate::copy::batches::OFFSET_MAX;
 use crate::messages::{CopyFault, FaultKind};
+use supplies::SourceSupplies;
 
 /// The client id of all requests to a source, for its quotas and logs.
 const CLIENT_ID: &str = "ailurus-mirror";
@@ -36,6 +40,10 @@ pub(crate) const FETCH_BY_NAME: RangeInclusive<i16> = 7..=12;
 /// The settings with which Kafka and Redpanda read records from an object store.
 const TIERING_SETTINGS: [&str; 2] = ["remote.storage.enable", "redpanda.remote.read"];
 
+const FIXED_TOKEN_NOTE: &str = "the token is fixed, and the copy stops when it expires; for a token file, reach \
+                                format level 3, set mirror.token.allowed.urls, and give the credentials again";
+const IAM_NOTE: &str = "the rights in IAM policies are not copied; create users and ACLs here for the clients of IAM";
+
 /// The settings of a topic of the source that explain missing records.
 #[derive(Clone, Copy)]
 pub(crate) struct SourceTopicTraits {
@@ -55,8 +63,12 @@ pub(crate) struct SourceCluster {
 
 impl SourceCluster {
     /// Creates the client. It connects at its first request.
-    pub(crate) async fn new(access: &SourceAccess, settings: &BrokerConfig) -> Result<SourceCluster, CopyFault> {
-        let security = credentials::open(&access.credentials, settings).await;
+    pub(crate) async fn new(
+        access: &SourceAccess,
+        settings: &BrokerConfig,
+        supplies: &SourceSupplies,
+    ) -> Result<SourceCluster, CopyFault> {
+        let security = credentials::open(&access.credentials, settings, supplies).await;
         let config = ClientConfig {
             bootstrap: access.addresses.clone(),
             client_id: CLIENT_ID.to_owned(),
@@ -71,6 +83,17 @@ impl SourceCluster {
 
     pub(crate) fn client(&self) -> &Client {
         &self.client
+    }
+
+    /// Returns what an operator should know about the login at the source.
+    pub(crate) fn login_notes(&self) -> Vec<String> {
+        let security = &self.client.config().security;
+        let Some(tokens) = &security.tokens else {
+            let has_token = security.login.as_ref().is_some_and(|login| login.mechanism() == Mechanism::OAuthBearer);
+            return Vec::from_iter(has_token.then(|| FIXED_TOKEN_NOTE.to_owned()));
+        };
+        let rights = matches!(tokens.source(), BearerSource::Aws(_)).then(|| IAM_NOTE.to_owned());
+        rights.into_iter().chain(tokens.failure().map(|why| format!("the token cannot be renewed: {why}"))).collect()
     }
 
     /// Returns a client with its own connection to one broker. A fetch that waits for records holds

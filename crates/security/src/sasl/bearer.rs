@@ -14,8 +14,15 @@ pub(super) const ACKNOWLEDGEMENT: &[u8] = b"\x01";
 
 const MALFORMED: Failure = Failure::Protocol("the OAUTHBEARER message has no bearer token");
 
-pub(super) fn message(token: &str) -> Vec<u8> {
-    format!("n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{SEPARATOR}").into_bytes()
+pub(super) fn message(token: &str, extensions: &[(String, String)]) -> Vec<u8> {
+    let extensions: String = extensions.iter().map(|(name, value)| format!("{name}={value}{SEPARATOR}")).collect();
+    format!("n,,{SEPARATOR}auth=Bearer {token}{SEPARATOR}{extensions}{SEPARATOR}").into_bytes()
+}
+
+/// Returns whether a client's message may have this extension.
+pub(super) fn is_extension(name: &str, value: &str) -> bool {
+    let is_name = !name.is_empty() && name != "auth" && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+    is_name && value.bytes().all(|byte| byte.is_ascii_graphic() || b" \t\r\n".contains(&byte))
 }
 
 /// Returns the token and the authorization identity. Extensions (KIP-342) are not signed, and are

@@ -16,17 +16,39 @@ pub struct Login {
     user: String,
     /// The password or the token.
     secret: Zeroizing<String>,
+    is_delegation_token: bool,
+    /// The extensions of OAUTHBEARER (KIP-342).
+    extensions: Vec<(String, String)>,
 }
 
 impl Login {
     /// Creates a login with a password. With OAUTHBEARER, the password is the token.
     pub fn password(mechanism: Mechanism, user: &str, password: &str) -> Login {
-        Login { mechanism, user: user.to_owned(), secret: Zeroizing::new(password.to_owned()) }
+        let (user, secret) = (user.to_owned(), Zeroizing::new(password.to_owned()));
+        Login { mechanism, user, secret, is_delegation_token: false, extensions: Vec::new() }
+    }
+
+    /// Creates a login with a delegation token, for a mechanism of SCRAM. `hmac` is in base64.
+    pub fn delegation_token(mechanism: Mechanism, id: &str, hmac: &str) -> Login {
+        Login { is_delegation_token: true, ..Login::password(mechanism, id, hmac) }
     }
 
     /// Creates a login with OAUTHBEARER.
     pub fn token(token: &str) -> Login {
         Login::password(Mechanism::OAuthBearer, "", token)
+    }
+
+    /// Returns this login with another password or token.
+    pub fn with_secret(&self, secret: &str) -> Login {
+        Login { secret: Zeroizing::new(secret.to_owned()), ..self.clone() }
+    }
+
+    /// Returns this login with extensions of OAUTHBEARER, or the reason why they cannot be sent.
+    pub(crate) fn with_extensions(self, extensions: Vec<(String, String)>) -> Result<Login, String> {
+        match extensions.iter().all(|(name, value)| bearer::is_extension(name, value)) {
+            true => Ok(Login { extensions, ..self }),
+            false => Err("an extension needs a name of letters that is not `auth`, and a value in ASCII".to_owned()),
+        }
     }
 
     /// Returns the user, and the password or the token.
@@ -64,13 +86,14 @@ impl ClientExchange {
     pub fn start(login: &Login, random: [u8; 24]) -> (ClientExchange, Vec<u8>) {
         let (awaiting, message) = match login.mechanism.scram_hash() {
             Some(hash) => {
-                let (client, message) = ScramClient::start(hash, &login.user, &scram::nonce(random));
+                let (client, message) =
+                    ScramClient::start(hash, &login.user, &scram::nonce(random), login.is_delegation_token);
                 (Awaiting::ScramFirst(client, login.secret.clone()), message)
             }
             None if login.mechanism == Mechanism::Plain => {
                 (Awaiting::PlainOutcome, plain::message(&login.user, &login.secret))
             }
-            None => (Awaiting::BearerOutcome, bearer::message(&login.secret)),
+            None => (Awaiting::BearerOutcome, bearer::message(&login.secret, &login.extensions)),
         };
         (ClientExchange(awaiting), message)
     }

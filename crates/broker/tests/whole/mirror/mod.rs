@@ -7,6 +7,7 @@
 mod compaction;
 mod faults;
 mod following;
+mod logins;
 mod operation;
 mod promotion;
 mod records;

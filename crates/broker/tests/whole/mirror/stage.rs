@@ -11,7 +11,7 @@ use ailurus_rt::sim::{MachineConfig, SimDisk, World};
 
 use super::{Settings, until};
 use crate::harness::{CLIENT, Harness, Remote};
-use crate::{Broker, trio};
+use crate::{Broker, issuer, trio};
 
 /// The settings of all brokers.
 const COMMON: Settings = &[
@@ -25,9 +25,14 @@ pub(super) type MirrorStage = Remote<()>;
 
 /// Runs `test` in a world without brokers.
 pub(super) fn on_stage(test: impl AsyncFnOnce(MirrorStage) + 'static) {
+    on_stage_for(Duration::from_secs(300), test);
+}
+
+/// Like [`on_stage`], with a limit of virtual time.
+pub(super) fn on_stage_for(time_max: Duration, test: impl AsyncFnOnce(MirrorStage) + 'static) {
     let mut harness = Harness::<()>::new(1);
     harness.add_machine(CLIENT, MachineConfig { shards: 1, ..MachineConfig::default() });
-    let deadline = harness.world.now() + Duration::from_secs(300);
+    let deadline = harness.world.now() + time_max;
     harness.run_remote(deadline, test);
 }
 
@@ -79,6 +84,9 @@ impl MirrorStage {
 }
 
 async fn serve(cluster: &str, size: i32, id: i32, settings: Settings) {
+    if settings.contains(&issuer::TRUSTED) {
+        issuer::publish_keys().await;
+    }
     let template = trio::peering(id, &[]);
     let address = |id: i32| Address { host: format!("{cluster}{id}"), port: template.advertised.port };
     let (advertised, seeds) = (address(id), (1..=size).map(address).collect());

@@ -24,7 +24,7 @@ pub(super) fn user_of(broker: usize, login: Login) -> Client {
 }
 
 fn client(address: String, login: Option<Login>) -> Client {
-    let (client_id, security) = (CLIENT_ID.into(), Security { tls: None, login });
+    let (client_id, security) = (CLIENT_ID.into(), Security { login, ..Security::default() });
     Client::new(ClientConfig { bootstrap: vec![address], client_id, security, ..ClientConfig::default() })
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// Declares the enum and its three tables from one list of all 131 codes, so that the tables cannot
+/// Declares the enum and its three tables from one list of all codes, so that the tables cannot
 /// differ.
 macro_rules! error_codes {
     ($($(#[$attribute:meta])? $code:literal $name:ident $kafka:ident $kind:ident $message:literal,)*) => {
@@ -178,6 +178,9 @@ error_codes! {
     131 StreamsInvalidTopologyEpoch STREAMS_INVALID_TOPOLOGY_EPOCH final "The epoch of the topology is not valid.",
     132 StreamsTopologyFenced STREAMS_TOPOLOGY_FENCED final "The streams group has a newer topology.",
     133 ShareSessionLimitReached SHARE_SESSION_LIMIT_REACHED retriable "The broker has as many share sessions as it may.",
+    134 GroupDeletionFailed GROUP_DELETION_FAILED final "The group could not be deleted.",
+    135 StreamsTopologyDescriptionUpdateFailed STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED final "The description of the topology could not be stored.",
+    136 ControllerIdNotRegistered CONTROLLER_ID_NOT_REGISTERED final "The controller id is not registered.",
 }
 
 impl ErrorCode {
@@ -220,8 +223,8 @@ mod tests {
             assert_eq!(i32::from(error.code()), place as i32 - 1);
             assert_eq!(ErrorCode::from_code(error.code()), *error);
         }
-        assert_eq!(ErrorCode::ALL.last(), Some(&ErrorCode::ShareSessionLimitReached));
-        for unknown in [i16::MIN, -2, 134, i16::MAX] {
+        assert_eq!(ErrorCode::ALL.last(), Some(&ErrorCode::ControllerIdNotRegistered));
+        for unknown in [i16::MIN, -2, 137, i16::MAX] {
             assert_eq!(ErrorCode::from_code(unknown), ErrorCode::UnknownServerError);
         }
     }

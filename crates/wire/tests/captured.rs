@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use ailurus_wire::{RequestHeader, WireError, decode_response, encode_request, encode_response};
+use ailurus_wire::{ApiKey, RequestHeader, WireError, decode_response, encode_request, encode_response};
 use bytes::Bytes;
 
 fn unhex(text: &str) -> Bytes {
@@ -44,15 +44,12 @@ macro_rules! by_api {
 
 ailurus_wire::for_each_api!(by_api);
 
-/// Requests of franz-go in versions that are newer than Kafka 4.2. They were sent to a fake broker
-/// that supports them.
-const NEWER: [(&str, i16); 2] = [("DescribeLogDirs", 5), ("DeleteGroups", 3)];
-
-/// Checks a request of an unknown version. Its header must still be readable, so that an
-/// ApiVersions request can be answered in version 0 (KIP-511), and any other request can be logged
-/// before the connection is closed.
-fn newer_than_we_are(frame: &Bytes) {
-    let header = RequestHeader::decode(&mut frame.clone()).expect("the header is as ever");
+/// Gives a request an unknown version. Its header must still be readable, so that an ApiVersions
+/// request can be answered in version 0 (KIP-511), and any other request can be logged before the
+/// connection is closed.
+fn check_with_unknown_version(frame: &Bytes) {
+    let newer = [&frame[..2], &99_i16.to_be_bytes()[..], &frame[4..]].concat();
+    let header = RequestHeader::decode(&mut Bytes::from(newer)).expect("the header is as ever");
     assert!(header.api().is_some() && header.supported_api().is_none());
 }
 
@@ -67,9 +64,10 @@ fn frames_of_real_clients_are_reproduced_byte_for_byte() {
             let [side, api, version, hex] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
             let (frame, version) = (unhex(hex), version.parse().expect("a number"));
             frames += 1;
-            if NEWER.contains(&(api, version)) {
-                newer_than_we_are(&frame);
-                continue;
+            // A later version has the header of a flexible one.
+            let is_flexible = ApiKey::ALL.iter().any(|key| key.name() == api && key.flexible(version) == Ok(true));
+            if side == "request" && is_flexible {
+                check_with_unknown_version(&frame);
             }
             let again = through_the_codec(side, api, version, &frame);
             assert_eq!(again.as_deref(), Ok(&frame[..]), "{}: {side} {api} {version}", path.display());

@@ -26,7 +26,7 @@ use kafka_protocol::{
 use support::{Maker, Random, Side, hex, table};
 
 /// Versions that Kafka 4.4 has and kafka-protocol 0.18 lacks. For these, only the round trip
-/// through this crate is tested.
+/// through this crate is tested here. `compat/run features` compares their fields with Kafka's.
 const ORACLE_LACKS: &[(ApiKey, Side, i16)] = &[
     (ApiKey::ApiVersions, Side::Request, 5),
     (ApiKey::ApiVersions, Side::Response, 5),
@@ -34,6 +34,12 @@ const ORACLE_LACKS: &[(ApiKey, Side, i16)] = &[
     (ApiKey::ListOffsets, Side::Response, 11),
     (ApiKey::OffsetCommit, Side::Request, 10),
     (ApiKey::OffsetFetch, Side::Request, 10),
+    (ApiKey::TxnOffsetCommit, Side::Request, 6),
+    (ApiKey::TxnOffsetCommit, Side::Response, 6),
+    (ApiKey::DescribeLogDirs, Side::Request, 5),
+    (ApiKey::DescribeLogDirs, Side::Response, 5),
+    (ApiKey::DeleteGroups, Side::Request, 3),
+    (ApiKey::DeleteGroups, Side::Response, 3),
     (ApiKey::WriteTxnMarkers, Side::Request, 2),
     (ApiKey::WriteTxnMarkers, Side::Response, 2),
     (ApiKey::ShareFetch, Side::Request, 2),
@@ -43,6 +49,9 @@ const ORACLE_LACKS: &[(ApiKey, Side, i16)] = &[
     (ApiKey::DescribeShareGroupOffsets, Side::Request, 1),
     (ApiKey::DescribeShareGroupOffsets, Side::Response, 1),
 ];
+
+/// The last error code that the oracle has.
+const ORACLE_ERROR_MAX: ErrorCode = ErrorCode::ShareSessionLimitReached;
 
 /// Returns whether the oracle supports this version. Versions that it lacks must be listed in
 /// [`ORACLE_LACKS`].
@@ -92,7 +101,7 @@ fn for_each_case(key: ApiKey, mut check: impl FnMut(i16, u64)) {
     }
 }
 
-fn round_trip<M: Message, T: Decodable + Encodable + TheirMessage>(side: Side) {
+fn own_round_trip<M: Message>(side: Side) {
     for_each_case(M::API, |version, case| {
         let bytes = random_bytes(M::API, side, version, case);
         let context = || format!("{} {side:?} v{version} case {case}: {}", M::API, hex(&bytes));
@@ -100,9 +109,16 @@ fn round_trip<M: Message, T: Decodable + Encodable + TheirMessage>(side: Side) {
         let ours = M::decode(&mut frame, version).unwrap_or_else(|e| panic!("{e}: {}", context()));
         assert!(frame.is_empty(), "{} bytes left: {}", frame.len(), context());
         assert_eq!(ours_encode(&ours, version).as_ref(), Some(&bytes), "ours: {}", context());
+    });
+}
+
+fn their_round_trip<M: Message, T: Decodable + Encodable + TheirMessage>(side: Side) {
+    for_each_case(M::API, |version, case| {
         if !oracle_has::<T>(M::API, side, version) {
             return;
         }
+        let bytes = random_bytes(M::API, side, version, case);
+        let context = || format!("{} {side:?} v{version} case {case}: {}", M::API, hex(&bytes));
         let theirs =
             T::decode(&mut Bytes::from(bytes.clone()), version).unwrap_or_else(|e| panic!("{e}: {}", context()));
         assert_eq!(theirs_encode(&theirs, version).as_ref(), Some(&bytes), "theirs: {}", context());
@@ -117,8 +133,8 @@ fn across_versions<M: Message, T: Decodable + Encodable + TheirMessage>(side: Si
             return;
         }
         let bytes = random_bytes(M::API, side, from, case);
-        let ours = M::decode(&mut Bytes::from(bytes.clone()), from).expect("round_trip decodes it");
-        let theirs = T::decode(&mut Bytes::from(bytes.clone()), from).expect("round_trip decodes it");
+        let ours = M::decode(&mut Bytes::from(bytes.clone()), from).expect("the round trip decodes it");
+        let theirs = T::decode(&mut Bytes::from(bytes.clone()), from).expect("the round trip decodes it");
         for to in M::API.versions().filter(|to| known(*to)) {
             let (a, b) = (ours_encode(&ours, to), theirs_encode(&theirs, to));
             if a.is_none() && b.is_some() && oracle_is_lax(&ours.encode(to).expect_err("a is none")) {
@@ -141,40 +157,68 @@ fn defaults<M: Message, T: Default + Encodable + TheirMessage>(side: Side) {
     }
 }
 
+/// Runs the checks, unless the oracle lacks the API and so the types that they name.
+macro_rules! if_oracle_has {
+    (StreamsGroupHeartbeat $checks:block) => {
+        assert_oracle_lacks(ApiKey::StreamsGroupHeartbeat)
+    };
+    (StreamsGroupDescribe $checks:block) => {
+        assert_oracle_lacks(ApiKey::StreamsGroupDescribe)
+    };
+    (StreamsGroupTopologyDescriptionUpdate $checks:block) => {
+        assert_oracle_lacks(ApiKey::StreamsGroupTopologyDescriptionUpdate)
+    };
+    ($name:ident $checks:block) => {
+        $checks
+    };
+}
+
+fn assert_oracle_lacks(key: ApiKey) {
+    assert!(theirs::ApiKey::try_from(key.code()).is_err(), "the oracle has {key}");
+}
+
 macro_rules! against_the_oracle {
     ($($name:ident $module:ident $request:ident $response:ident,)*) => {
         #[test]
         fn random_messages_pass_both_codecs_unchanged() {
             $(
-                round_trip::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
-                round_trip::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
+                own_round_trip::<ailurus_wire::$module::$request>(Side::Request);
+                own_round_trip::<ailurus_wire::$module::$response>(Side::Response);
+                if_oracle_has!($name {
+                    their_round_trip::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
+                    their_round_trip::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
+                });
             )*
         }
 
         #[test]
         fn both_codecs_drop_and_refuse_the_same_fields() {
-            $(
+            $(if_oracle_has!($name {
                 across_versions::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
                 across_versions::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
-            )*
+            });)*
         }
 
         #[test]
         fn defaults_are_the_same() {
-            $(
+            $(if_oracle_has!($name {
                 defaults::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
                 defaults::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
-            )*
+            });)*
         }
 
         #[test]
         fn headers_are_the_same() {
-            $(headers::<ailurus_wire::$module::$request, theirs::$request, theirs::$response>();)*
+            $(if_oracle_has!($name {
+                headers::<ailurus_wire::$module::$request, theirs::$request, theirs::$response>();
+            });)*
         }
 
         #[test]
         fn keys_and_flexible_versions_are_the_same() {
-            $(keys::<theirs::$request>(ApiKey::$name, theirs::ApiKey::$name);)*
+            $(if_oracle_has!($name {
+                keys::<theirs::$request>(ApiKey::$name, theirs::ApiKey::$name);
+            });)*
         }
     };
 }
@@ -232,6 +276,10 @@ where
 fn error_codes_are_the_same() {
     for code in ErrorCode::ALL.iter().filter(|code| code.is_error()) {
         let theirs = kafka_protocol::ResponseError::try_from_code(code.code()).unwrap();
+        if *code > ORACLE_ERROR_MAX {
+            assert_eq!(theirs, kafka_protocol::ResponseError::Unknown(code.code()));
+            continue;
+        }
         assert_eq!(format!("{theirs:?}"), format!("{code:?}"));
         // Kafka made CONCURRENT_TRANSACTIONS retriable with KIP-890. The oracle still has the old
         // value.

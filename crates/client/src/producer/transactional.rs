@@ -2,7 +2,8 @@
 //!
 //! A transaction begins with its first batch or offsets, and ends with
 //! [`TransactionalProducer::commit`] or [`TransactionalProducer::abort`]. After any error, the
-//! caller must not commit: it aborts, bumps the epoch, or drops the producer.
+//! caller must not commit: it aborts, bumps the epoch, or drops the producer. The exception is a
+//! batch that is refused for its records, which leaves the transaction as it was.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -99,7 +100,7 @@ impl TransactionalProducer {
         if self.config.version == TransactionProtocol::V1 && !self.added.contains(to) {
             self.add_partition(to).await?;
         }
-        // A batch that fails may still be stored, so its sequence numbers are never used again.
+        // A batch that fails may still be stored, so only a refusal frees its sequence numbers.
         let next = self.sequences.entry(to.clone()).or_default();
         let sequence = std::mem::replace(next, sequence_plus(*next, batch.len() as i32));
         let batch = batch.producer(self.producer_id, self.epoch, sequence).transactional().build();
@@ -107,7 +108,11 @@ impl TransactionalProducer {
             transactional_id: Some((&self.config.id).into()),
             ..produce_request(&to.0, to.1, batch, Acks::All, self.client.config().timeout_ms())
         };
-        self.client.send_produce(&to.0, to.1, self.config.version.versions(3, 12), &request).await
+        let outcome = self.client.send_produce(&to.0, to.1, self.config.version.versions(3, 12), &request).await;
+        if outcome.as_ref().is_err_and(refuses_records) {
+            self.sequences.insert(to.clone(), sequence);
+        }
+        outcome
     }
 
     /// Makes committed offsets of a group a part of the transaction. The group's coordinator
@@ -117,6 +122,17 @@ impl TransactionalProducer {
         group: &str,
         committer: &Committer<'_>,
         offsets: &BTreeMap<TopicPartition, i64>,
+    ) -> Result<(), ClientError> {
+        self.send_offsets_with_text(group, committer, offsets, "").await
+    }
+
+    /// Like [`TransactionalProducer::send_offsets`], with a text beside the offsets.
+    pub(crate) async fn send_offsets_with_text(
+        &mut self,
+        group: &str,
+        committer: &Committer<'_>,
+        offsets: &BTreeMap<TopicPartition, i64>,
+        text: &str,
     ) -> Result<(), ClientError> {
         if self.config.version == TransactionProtocol::V1 {
             self.add_group(group).await?;
@@ -129,7 +145,7 @@ impl TransactionalProducer {
             generation_id: committer.generation,
             member_id: committer.member_id.into(),
             group_instance_id: committer.instance_id.map(Into::into),
-            topics: offset_topics(offsets),
+            topics: offset_topics(offsets, text),
         };
         let answer = self.ask(Target::Coordinator(group), self.config.version.versions(3, 5), &request, |response| {
             first_error(response.topics.iter().flat_map(|topic| &topic.partitions).map(|answer| answer.error_code))
@@ -220,18 +236,27 @@ impl TransactionalProducer {
     }
 }
 
+/// Returns whether a batch was refused for its records, so that none of them is stored.
+pub(crate) fn refuses_records(error: &ClientError) -> bool {
+    matches!(error.code(), Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge | ErrorCode::InvalidRecord))
+}
+
 fn first_error(mut codes: impl Iterator<Item = ErrorCode>) -> ErrorCode {
     codes.find(|code| !code.is_none()).unwrap_or(ErrorCode::None)
 }
 
-fn offset_topics(offsets: &BTreeMap<TopicPartition, i64>) -> Vec<TxnOffsetCommitRequestTopic> {
+fn offset_topics(offsets: &BTreeMap<TopicPartition, i64>, text: &str) -> Vec<TxnOffsetCommitRequestTopic> {
     let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
     for ((topic, partition), offset) in offsets {
         topics.entry(topic).or_default().push(TxnOffsetCommitRequestPartition {
             partition_index: *partition,
             committed_offset: *offset,
+            committed_metadata: Some(text.into()),
             ..Default::default()
         });
     }
-    topics.into_iter().map(|(name, partitions)| TxnOffsetCommitRequestTopic { name: name.into(), partitions }).collect()
+    topics
+        .into_iter()
+        .map(|(name, partitions)| TxnOffsetCommitRequestTopic { name: name.into(), partitions, ..Default::default() })
+        .collect()
 }

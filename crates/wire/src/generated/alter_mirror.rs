@@ -153,10 +153,13 @@ pub struct SourceCredentials {
     pub user: Str,
     /// The password or the token.
     pub secret: Str,
+    /// A login with a source of tokens, extensions or a delegation token, as the properties of a
+    /// client. It replaces the three fields above.
+    pub login_properties: Vec<LoginProperty>,
 }
 
 impl SourceCredentials {
-    fn read_fields(r: &mut Reader, _version: i16) -> Result<Self, WireError> {
+    fn read_fields(r: &mut Reader, version: i16) -> Result<Self, WireError> {
         let mut m = Self::default();
         m.uses_tls = r.bool()?;
         m.trusted_certificates = r.bytes()?;
@@ -168,11 +171,17 @@ impl SourceCredentials {
         m.mechanism = r.str()?;
         m.user = r.str()?;
         m.secret = r.str()?;
-        r.skip_tags()?;
+        let mut tags = r.tags()?;
+        while let Some(tag) = tags.next(r)? {
+            match tag {
+                0 => m.login_properties = r.array(2, |r| LoginProperty::read_fields(r, version))?,
+                _ => tags.skip(r),
+            }
+        }
         Ok(m)
     }
 
-    fn write_fields(&self, w: &mut Writer, _version: i16) {
+    fn write_fields(&self, w: &mut Writer, version: i16) {
         w.bool(self.uses_tls);
         w.bytes(&self.trusted_certificates);
         w.bytes(&self.certificate_chain);
@@ -183,6 +192,38 @@ impl SourceCredentials {
         w.str(&self.mechanism);
         w.str(&self.user);
         w.str(&self.secret);
+        let tag0 = !self.login_properties.is_empty();
+        w.tags(u32::from(tag0));
+        if tag0 {
+            w.tag(0, |w| {
+                w.array(&self.login_properties, |w, x| x.write_fields(w, version));
+            });
+        }
+    }
+}
+
+/// A login with a source of tokens, extensions or a delegation token, as the properties of a
+/// client. It replaces the three fields above.
+#[derive(Debug, Clone, PartialEq, Default)]
+pub struct LoginProperty {
+    /// The name of the property.
+    pub name: Str,
+    /// Its value, which may be a secret.
+    pub value: Str,
+}
+
+impl LoginProperty {
+    fn read_fields(r: &mut Reader, _version: i16) -> Result<Self, WireError> {
+        let mut m = Self::default();
+        m.name = r.str()?;
+        m.value = r.str()?;
+        r.skip_tags()?;
+        Ok(m)
+    }
+
+    fn write_fields(&self, w: &mut Writer, _version: i16) {
+        w.str(&self.name);
+        w.str(&self.value);
         w.tags(0);
     }
 }

@@ -87,6 +87,14 @@ pub enum ApiKey {
     SaslAuthenticate = 36,
     /// Adds partitions to topics.
     CreatePartitions = 37,
+    /// Creates a delegation token (KIP-48).
+    CreateDelegationToken = 38,
+    /// Extends the validity of a delegation token.
+    RenewDelegationToken = 39,
+    /// Ends a delegation token, at once or after a period.
+    ExpireDelegationToken = 40,
+    /// Lists the delegation tokens that the client may see.
+    DescribeDelegationToken = 41,
     /// Deletes groups without members.
     DeleteGroups = 42,
     /// Elects new leaders.
@@ -115,6 +123,8 @@ pub enum ApiKey {
     DescribeCluster = 60,
     /// Returns the producers that partitions remember.
     DescribeProducers = 61,
+    /// Removes a broker that has stopped for good from the cluster.
+    UnregisterBroker = 64,
     /// Describes transactions by their ids.
     DescribeTransactions = 65,
     /// Lists the transactions that this broker coordinates.
@@ -142,12 +152,18 @@ pub enum ApiKey {
     ShareFetch = 78,
     /// Acknowledges records that a member of a share group has acquired (KIP-932).
     ShareAcknowledge = 79,
+    /// Joins or leaves a streams group, keeps the membership alive, and exchanges tasks (KIP-1071).
+    StreamsGroupHeartbeat = 88,
+    /// Describes streams groups (KIP-1071).
+    StreamsGroupDescribe = 89,
     /// Returns the start offsets and the lag of share groups (KIP-932, KIP-1226).
     DescribeShareGroupOffsets = 90,
     /// Sets the start offsets of a share group without members (KIP-932).
     AlterShareGroupOffsets = 91,
     /// Removes what a share group without members has stored about topics (KIP-932).
     DeleteShareGroupOffsets = 92,
+    /// Sends the description of a topology to a broker that has asked for it (KIP-1331).
+    StreamsGroupTopologyDescriptionUpdate = 93,
     /// Only Ailurus has this request. It lists the damaged records of a partition, and removes
     /// them.
     SkipDamage = 30000,
@@ -234,6 +250,10 @@ impl ApiKey {
         ApiKey::DescribeLogDirs,
         ApiKey::SaslAuthenticate,
         ApiKey::CreatePartitions,
+        ApiKey::CreateDelegationToken,
+        ApiKey::RenewDelegationToken,
+        ApiKey::ExpireDelegationToken,
+        ApiKey::DescribeDelegationToken,
         ApiKey::DeleteGroups,
         ApiKey::ElectLeaders,
         ApiKey::IncrementalAlterConfigs,
@@ -248,6 +268,7 @@ impl ApiKey {
         ApiKey::UpdateFeatures,
         ApiKey::DescribeCluster,
         ApiKey::DescribeProducers,
+        ApiKey::UnregisterBroker,
         ApiKey::DescribeTransactions,
         ApiKey::ListTransactions,
         ApiKey::ConsumerGroupHeartbeat,
@@ -260,9 +281,12 @@ impl ApiKey {
         ApiKey::ShareGroupDescribe,
         ApiKey::ShareFetch,
         ApiKey::ShareAcknowledge,
+        ApiKey::StreamsGroupHeartbeat,
+        ApiKey::StreamsGroupDescribe,
         ApiKey::DescribeShareGroupOffsets,
         ApiKey::AlterShareGroupOffsets,
         ApiKey::DeleteShareGroupOffsets,
+        ApiKey::StreamsGroupTopologyDescriptionUpdate,
         ApiKey::SkipDamage,
         ApiKey::DescribeHealth,
         ApiKey::RecoverPartition,
@@ -286,7 +310,7 @@ impl ApiKey {
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 81] = &[
+        pub(crate) const FACTS: &[Facts; 89] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9), is_private: false },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 18), flexible: Some(12), is_private: false },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6), is_private: false },
@@ -311,17 +335,21 @@ Facts { name: "AddPartitionsToTxn", versions: (0, 5), advertised: (0, 3), flexib
 Facts { name: "AddOffsetsToTxn", versions: (0, 4), advertised: (0, 4), flexible: Some(3), is_private: false },
 Facts { name: "EndTxn", versions: (0, 5), advertised: (0, 5), flexible: Some(3), is_private: false },
 Facts { name: "WriteTxnMarkers", versions: (1, 2), advertised: (1, 2), flexible: Some(1), is_private: false },
-Facts { name: "TxnOffsetCommit", versions: (0, 5), advertised: (0, 5), flexible: Some(3), is_private: false },
+Facts { name: "TxnOffsetCommit", versions: (0, 6), advertised: (0, 6), flexible: Some(3), is_private: false },
 Facts { name: "DescribeAcls", versions: (1, 3), advertised: (1, 3), flexible: Some(2), is_private: false },
 Facts { name: "CreateAcls", versions: (1, 3), advertised: (1, 3), flexible: Some(2), is_private: false },
 Facts { name: "DeleteAcls", versions: (1, 3), advertised: (1, 3), flexible: Some(2), is_private: false },
 Facts { name: "DescribeConfigs", versions: (1, 4), advertised: (1, 4), flexible: Some(4), is_private: false },
 Facts { name: "AlterConfigs", versions: (0, 2), advertised: (0, 2), flexible: Some(2), is_private: false },
 Facts { name: "AlterReplicaLogDirs", versions: (1, 2), advertised: (1, 2), flexible: Some(2), is_private: false },
-Facts { name: "DescribeLogDirs", versions: (1, 4), advertised: (1, 4), flexible: Some(2), is_private: false },
+Facts { name: "DescribeLogDirs", versions: (1, 5), advertised: (1, 5), flexible: Some(2), is_private: false },
 Facts { name: "SaslAuthenticate", versions: (0, 2), advertised: (0, 2), flexible: Some(2), is_private: false },
 Facts { name: "CreatePartitions", versions: (0, 3), advertised: (0, 3), flexible: Some(2), is_private: false },
-Facts { name: "DeleteGroups", versions: (0, 2), advertised: (0, 2), flexible: Some(2), is_private: false },
+Facts { name: "CreateDelegationToken", versions: (1, 3), advertised: (1, 3), flexible: Some(2), is_private: false },
+Facts { name: "RenewDelegationToken", versions: (1, 2), advertised: (1, 2), flexible: Some(2), is_private: false },
+Facts { name: "ExpireDelegationToken", versions: (1, 2), advertised: (1, 2), flexible: Some(2), is_private: false },
+Facts { name: "DescribeDelegationToken", versions: (1, 3), advertised: (1, 3), flexible: Some(2), is_private: false },
+Facts { name: "DeleteGroups", versions: (0, 3), advertised: (0, 3), flexible: Some(2), is_private: false },
 Facts { name: "ElectLeaders", versions: (0, 2), advertised: (0, 2), flexible: Some(2), is_private: false },
 Facts { name: "IncrementalAlterConfigs", versions: (0, 1), advertised: (0, 1), flexible: Some(1), is_private: false },
 Facts { name: "AlterPartitionReassignments", versions: (0, 1), advertised: (0, 1), flexible: Some(0), is_private: false },
@@ -335,6 +363,7 @@ Facts { name: "DescribeQuorum", versions: (0, 2), advertised: (0, 2), flexible: 
 Facts { name: "UpdateFeatures", versions: (0, 2), advertised: (0, 2), flexible: Some(0), is_private: false },
 Facts { name: "DescribeCluster", versions: (0, 2), advertised: (0, 2), flexible: Some(0), is_private: false },
 Facts { name: "DescribeProducers", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: false },
+Facts { name: "UnregisterBroker", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: false },
 Facts { name: "DescribeTransactions", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: false },
 Facts { name: "ListTransactions", versions: (0, 2), advertised: (0, 2), flexible: Some(0), is_private: false },
 Facts { name: "ConsumerGroupHeartbeat", versions: (0, 1), advertised: (0, 1), flexible: Some(0), is_private: false },
@@ -347,9 +376,12 @@ Facts { name: "ShareGroupHeartbeat", versions: (1, 1), advertised: (1, 1), flexi
 Facts { name: "ShareGroupDescribe", versions: (1, 1), advertised: (1, 1), flexible: Some(0), is_private: false },
 Facts { name: "ShareFetch", versions: (1, 2), advertised: (1, 2), flexible: Some(0), is_private: false },
 Facts { name: "ShareAcknowledge", versions: (1, 2), advertised: (1, 2), flexible: Some(0), is_private: false },
+Facts { name: "StreamsGroupHeartbeat", versions: (0, 1), advertised: (0, 1), flexible: Some(0), is_private: false },
+Facts { name: "StreamsGroupDescribe", versions: (0, 1), advertised: (0, 1), flexible: Some(0), is_private: false },
 Facts { name: "DescribeShareGroupOffsets", versions: (0, 1), advertised: (0, 1), flexible: Some(0), is_private: false },
 Facts { name: "AlterShareGroupOffsets", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: false },
 Facts { name: "DeleteShareGroupOffsets", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: false },
+Facts { name: "StreamsGroupTopologyDescriptionUpdate", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: false },
 Facts { name: "SkipDamage", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 Facts { name: "DescribeHealth", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 Facts { name: "RecoverPartition", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },

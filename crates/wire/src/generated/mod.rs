@@ -16,6 +16,7 @@ pub mod api_versions;
 pub mod consumer_group_describe;
 pub mod consumer_group_heartbeat;
 pub mod create_acls;
+pub mod create_delegation_token;
 pub mod create_partitions;
 pub mod create_topics;
 pub mod delete_acls;
@@ -28,6 +29,7 @@ pub mod describe_balance;
 pub mod describe_client_quotas;
 pub mod describe_cluster;
 pub mod describe_configs;
+pub mod describe_delegation_token;
 pub mod describe_groups;
 pub mod describe_health;
 pub mod describe_log_dirs;
@@ -44,6 +46,7 @@ pub mod describe_upgrade;
 pub mod describe_user_scram_credentials;
 pub mod elect_leaders;
 pub mod end_txn;
+pub mod expire_delegation_token;
 pub mod explain_access;
 pub mod fetch;
 pub mod find_coordinator;
@@ -66,6 +69,7 @@ pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod push_telemetry;
 pub mod recover_partition;
+pub mod renew_delegation_token;
 pub mod restore_store;
 pub mod sasl_authenticate;
 pub mod sasl_handshake;
@@ -75,8 +79,12 @@ pub mod share_fetch;
 pub mod share_group_describe;
 pub mod share_group_heartbeat;
 pub mod skip_damage;
+pub mod streams_group_describe;
+pub mod streams_group_heartbeat;
+pub mod streams_group_topology_description_update;
 pub mod sync_group;
 pub mod txn_offset_commit;
+pub mod unregister_broker;
 pub mod update_features;
 pub mod upload_store;
 pub mod verify_mirror;
@@ -123,6 +131,10 @@ AlterReplicaLogDirs alter_replica_log_dirs AlterReplicaLogDirsRequest AlterRepli
 DescribeLogDirs describe_log_dirs DescribeLogDirsRequest DescribeLogDirsResponse,
 SaslAuthenticate sasl_authenticate SaslAuthenticateRequest SaslAuthenticateResponse,
 CreatePartitions create_partitions CreatePartitionsRequest CreatePartitionsResponse,
+CreateDelegationToken create_delegation_token CreateDelegationTokenRequest CreateDelegationTokenResponse,
+RenewDelegationToken renew_delegation_token RenewDelegationTokenRequest RenewDelegationTokenResponse,
+ExpireDelegationToken expire_delegation_token ExpireDelegationTokenRequest ExpireDelegationTokenResponse,
+DescribeDelegationToken describe_delegation_token DescribeDelegationTokenRequest DescribeDelegationTokenResponse,
 DeleteGroups delete_groups DeleteGroupsRequest DeleteGroupsResponse,
 ElectLeaders elect_leaders ElectLeadersRequest ElectLeadersResponse,
 IncrementalAlterConfigs incremental_alter_configs IncrementalAlterConfigsRequest IncrementalAlterConfigsResponse,
@@ -137,6 +149,7 @@ DescribeQuorum describe_quorum DescribeQuorumRequest DescribeQuorumResponse,
 UpdateFeatures update_features UpdateFeaturesRequest UpdateFeaturesResponse,
 DescribeCluster describe_cluster DescribeClusterRequest DescribeClusterResponse,
 DescribeProducers describe_producers DescribeProducersRequest DescribeProducersResponse,
+UnregisterBroker unregister_broker UnregisterBrokerRequest UnregisterBrokerResponse,
 DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeTransactionsResponse,
 ListTransactions list_transactions ListTransactionsRequest ListTransactionsResponse,
 ConsumerGroupHeartbeat consumer_group_heartbeat ConsumerGroupHeartbeatRequest ConsumerGroupHeartbeatResponse,
@@ -149,9 +162,12 @@ ShareGroupHeartbeat share_group_heartbeat ShareGroupHeartbeatRequest ShareGroupH
 ShareGroupDescribe share_group_describe ShareGroupDescribeRequest ShareGroupDescribeResponse,
 ShareFetch share_fetch ShareFetchRequest ShareFetchResponse,
 ShareAcknowledge share_acknowledge ShareAcknowledgeRequest ShareAcknowledgeResponse,
+StreamsGroupHeartbeat streams_group_heartbeat StreamsGroupHeartbeatRequest StreamsGroupHeartbeatResponse,
+StreamsGroupDescribe streams_group_describe StreamsGroupDescribeRequest StreamsGroupDescribeResponse,
 DescribeShareGroupOffsets describe_share_group_offsets DescribeShareGroupOffsetsRequest DescribeShareGroupOffsetsResponse,
 AlterShareGroupOffsets alter_share_group_offsets AlterShareGroupOffsetsRequest AlterShareGroupOffsetsResponse,
 DeleteShareGroupOffsets delete_share_group_offsets DeleteShareGroupOffsetsRequest DeleteShareGroupOffsetsResponse,
+StreamsGroupTopologyDescriptionUpdate streams_group_topology_description_update StreamsGroupTopologyDescriptionUpdateRequest StreamsGroupTopologyDescriptionUpdateResponse,
 SkipDamage skip_damage SkipDamageRequest SkipDamageResponse,
 DescribeHealth describe_health DescribeHealthRequest DescribeHealthResponse,
 RecoverPartition recover_partition RecoverPartitionRequest RecoverPartitionResponse,
@@ -215,6 +231,10 @@ AlterReplicaLogDirs alter_replica_log_dirs AlterReplicaLogDirsRequest AlterRepli
 DescribeLogDirs describe_log_dirs DescribeLogDirsRequest DescribeLogDirsResponse,
 SaslAuthenticate sasl_authenticate SaslAuthenticateRequest SaslAuthenticateResponse,
 CreatePartitions create_partitions CreatePartitionsRequest CreatePartitionsResponse,
+CreateDelegationToken create_delegation_token CreateDelegationTokenRequest CreateDelegationTokenResponse,
+RenewDelegationToken renew_delegation_token RenewDelegationTokenRequest RenewDelegationTokenResponse,
+ExpireDelegationToken expire_delegation_token ExpireDelegationTokenRequest ExpireDelegationTokenResponse,
+DescribeDelegationToken describe_delegation_token DescribeDelegationTokenRequest DescribeDelegationTokenResponse,
 DeleteGroups delete_groups DeleteGroupsRequest DeleteGroupsResponse,
 ElectLeaders elect_leaders ElectLeadersRequest ElectLeadersResponse,
 IncrementalAlterConfigs incremental_alter_configs IncrementalAlterConfigsRequest IncrementalAlterConfigsResponse,
@@ -229,6 +249,7 @@ DescribeQuorum describe_quorum DescribeQuorumRequest DescribeQuorumResponse,
 UpdateFeatures update_features UpdateFeaturesRequest UpdateFeaturesResponse,
 DescribeCluster describe_cluster DescribeClusterRequest DescribeClusterResponse,
 DescribeProducers describe_producers DescribeProducersRequest DescribeProducersResponse,
+UnregisterBroker unregister_broker UnregisterBrokerRequest UnregisterBrokerResponse,
 DescribeTransactions describe_transactions DescribeTransactionsRequest DescribeTransactionsResponse,
 ListTransactions list_transactions ListTransactionsRequest ListTransactionsResponse,
 ConsumerGroupHeartbeat consumer_group_heartbeat ConsumerGroupHeartbeatRequest ConsumerGroupHeartbeatResponse,
@@ -241,9 +262,12 @@ ShareGroupHeartbeat share_group_heartbeat ShareGroupHeartbeatRequest ShareGroupH
 ShareGroupDescribe share_group_describe ShareGroupDescribeRequest ShareGroupDescribeResponse,
 ShareFetch share_fetch ShareFetchRequest ShareFetchResponse,
 ShareAcknowledge share_acknowledge ShareAcknowledgeRequest ShareAcknowledgeResponse,
+StreamsGroupHeartbeat streams_group_heartbeat StreamsGroupHeartbeatRequest StreamsGroupHeartbeatResponse,
+StreamsGroupDescribe streams_group_describe StreamsGroupDescribeRequest StreamsGroupDescribeResponse,
 DescribeShareGroupOffsets describe_share_group_offsets DescribeShareGroupOffsetsRequest DescribeShareGroupOffsetsResponse,
 AlterShareGroupOffsets alter_share_group_offsets AlterShareGroupOffsetsRequest AlterShareGroupOffsetsResponse,
 DeleteShareGroupOffsets delete_share_group_offsets DeleteShareGroupOffsetsRequest DeleteShareGroupOffsetsResponse,
+StreamsGroupTopologyDescriptionUpdate streams_group_topology_description_update StreamsGroupTopologyDescriptionUpdateRequest StreamsGroupTopologyDescriptionUpdateResponse,
 
                 }
             };

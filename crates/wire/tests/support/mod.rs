@@ -142,7 +142,7 @@ impl Maker<'_> {
             Type::I64 => self.number(8, out),
             Type::F64 => out.extend((self.random.next() as f64 / 3.0).to_be_bytes()),
             Type::Uuid | Type::TopicId => self.number(16, out),
-            Type::Error => out.extend((self.random.below(131) as i16 - 1).to_be_bytes()),
+            Type::Error => out.extend((self.random.below(ailurus_wire::ErrorCode::ALL.len()) as i16 - 1).to_be_bytes()),
             Type::Str => self.text(out),
             Type::Bytes | Type::Records => {
                 let len = self.some();

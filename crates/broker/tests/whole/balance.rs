@@ -11,8 +11,10 @@ use ailurus_rt::{self as rt, Lane};
 use ailurus_wire::ErrorCode;
 use ailurus_wire::alter_balance::AlterBalanceRequest;
 use ailurus_wire::describe_balance::PartitionBalance;
+use ailurus_wire::describe_log_dirs::DescribeLogDirsRequest;
 use ailurus_wire::fetch::FetchRequest;
 use ailurus_wire::list_partition_reassignments::ListPartitionReassignmentsRequest;
+use ailurus_wire::unregister_broker::UnregisterBrokerRequest;
 
 use super::cluster::{FAILOVER, NEWS, create, described, latest, metadata, produce, quorum, try_create};
 use super::fetch::fetch;
@@ -195,6 +197,60 @@ fn a_decommission_says_what_blocks_it_and_ends_also_for_a_broker_that_is_cut_off
         until(async || client().describe_balance(None, false).await.unwrap().brokers.len() == 2).await;
         trio.heal();
         until(async || try_call(3, 12, &metadata(&[])).await.is_err()).await;
+    });
+}
+
+/// Asks broker 1 to unregister a broker, and checks the error and a part of its message.
+async fn unregister(broker_id: i32, error: ErrorCode, text: &str) {
+    let response = call(1, 0, &UnregisterBrokerRequest { broker_id }).await;
+    let message = response.error_message.as_deref().unwrap_or_default();
+    assert!(response.error_code == error && message.contains(text), "{response:?}");
+}
+
+#[test]
+fn only_a_stopped_broker_that_no_partition_needs_is_unregistered() {
+    on_three(&[], async |trio| {
+        create("t", &[1, 2, 3]).await;
+        assert_eq!(produce(1, 0).await.error_code, ErrorCode::None);
+        let end = latest(1).await;
+        unregister(-1, ErrorCode::BrokerIdNotRegistered, "no broker -1").await;
+        unregister(1, ErrorCode::InvalidRequest, "is running").await;
+        unregister(3, ErrorCode::InvalidRequest, "is running").await;
+        trio.kill(3);
+        unregister(3, ErrorCode::InvalidRequest, "t/0 needs broker 3: no other broker").await;
+        set("replication.factor", "2").await.unwrap();
+        unregister(3, ErrorCode::None, "").await;
+        unregister(3, ErrorCode::BrokerIdNotRegistered, "no broker 3").await;
+        assert_eq!(latest(described(1, "t").await.leader_id).await, end);
+    });
+}
+
+#[test]
+fn a_broker_with_the_only_majority_of_a_partition_is_not_unregistered() {
+    let cases: [&'static [i32]; 2] = [&[3], &[1, 3]];
+    for replicas in cases {
+        on_three(&[], move |trio| async move {
+            create("t", replicas).await;
+            trio.kill(3);
+            unregister(3, ErrorCode::InvalidRequest, "t/0 needs broker 3: it has no majority").await;
+            trio.start(3, SEEDS);
+            until_on(1, "t", replicas).await;
+            let brokers = client().describe_balance(None, false).await.unwrap().brokers;
+            assert!(brokers.iter().all(|broker| broker.mode.is_none()), "{brokers:?}");
+        });
+    }
+}
+
+#[test]
+fn a_broker_whose_decommission_is_blocked_is_cordoned_and_stays_registered() {
+    on_three(&[], async |_| {
+        let is_cordoned =
+            async |broker: i32| call(broker, 5, &DescribeLogDirsRequest::default()).await.results[0].is_cordoned;
+        create("t", &[1, 2, 3]).await;
+        command("decommission", 3).await;
+        until(async || is_cordoned(3).await).await;
+        assert!(!is_cordoned(1).await);
+        unregister(3, ErrorCode::RequestTimedOut, "ailurus cluster moves").await;
     });
 }
 

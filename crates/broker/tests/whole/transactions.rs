@@ -10,6 +10,7 @@ use ailurus_rt::sim::{NetworkFaults, SimConfig, World};
 use ailurus_wire::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use ailurus_wire::add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic};
 use ailurus_wire::api_versions::ApiVersionsRequest;
+use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::delete_topics::DeleteTopicsRequest;
 use ailurus_wire::describe_transactions::DescribeTransactionsRequest;
@@ -25,7 +26,7 @@ use ailurus_wire::txn_offset_commit::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 use ailurus_wire::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
-use ailurus_wire::{ErrorCode, Request};
+use ailurus_wire::{ErrorCode, Request, TopicId};
 
 use super::fetch::fetch;
 use super::trio::{on_three, try_call};
@@ -115,15 +116,7 @@ impl To {
     }
 
     async fn send_offset(self, version: i16, producer: ProducerIdAndEpoch, committed_offset: i64) -> ErrorCode {
-        let partitions = vec![TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() }];
-        let request = TxnOffsetCommitRequest {
-            transactional_id: "x".into(),
-            group_id: "g".into(),
-            producer_id: producer.id,
-            producer_epoch: producer.epoch,
-            topics: vec![TxnOffsetCommitRequestTopic { name: "t".into(), partitions }],
-            ..Default::default()
-        };
+        let request = offsets(producer, &[(TopicId::NONE, 0)], committed_offset);
         self.call(version, &request, |it| it.topics[0].partitions[0].error_code).await.topics[0].partitions[0]
             .error_code
     }
@@ -180,6 +173,26 @@ async fn added(broker: Broker, version: i16, producer: ProducerIdAndEpoch, topic
 
 fn end(producer: ProducerIdAndEpoch, committed: bool) -> EndTxnRequest {
     EndTxnRequest { transactional_id: "x".into(), producer_id: producer.id, producer_epoch: producer.epoch, committed }
+}
+
+/// Returns a commit for partitions of the topic "t", or from version 6 on of these topics.
+fn offsets(
+    producer: ProducerIdAndEpoch,
+    partitions: &[(TopicId, i32)],
+    committed_offset: i64,
+) -> TxnOffsetCommitRequest {
+    let topic = |&(topic_id, partition_index): &(TopicId, i32)| {
+        let partition = TxnOffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() };
+        TxnOffsetCommitRequestTopic { name: "t".into(), topic_id, partitions: vec![partition] }
+    };
+    TxnOffsetCommitRequest {
+        transactional_id: "x".into(),
+        group_id: "g".into(),
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        topics: partitions.iter().map(topic).collect(),
+        ..Default::default()
+    }
 }
 
 fn on_one<F: Future<Output = ()>>(test: impl Fn(Broker, To, ProducerIdAndEpoch) -> F + Copy + 'static) {
@@ -281,6 +294,50 @@ fn offsets_take_effect_with_the_commit_and_keep_their_order() {
         broker.call(8, &OffsetCommitRequest { group_id: "g".into(), topics, ..Default::default() }).await;
         to.end(5, producer, true).await.unwrap();
         assert_eq!(to.stable_offset().await, 4, "the later record wins, as it does in compaction");
+    });
+}
+
+#[test]
+fn offsets_with_the_id_of_a_deleted_topic_do_not_reach_its_successor() {
+    on_one(async |broker, to, _| {
+        let old = broker.target("t", 0).topic;
+        broker.call(5, &DeleteTopicsRequest { topic_names: vec!["t".into()], ..Default::default() }).await;
+        let producer = to.start().await;
+        let (new, unknown) = (broker.target("t", 0).topic, ErrorCode::UnknownTopicId);
+        let mixed = offsets(producer, &[(old, 0), (new, 0), (new, 1), (TopicId::NONE, 0)], 1);
+        let topics = to.call(6, &mixed, |it| it.topics[1].partitions[0].error_code).await.topics;
+        let answers: Vec<_> = topics.iter().map(|it| (it.topic_id, it.partitions[0].error_code)).collect();
+        assert_eq!(
+            answers,
+            [(old, unknown), (new, OK), (new, ErrorCode::UnknownTopicOrPartition), (TopicId::NONE, unknown)]
+        );
+        let late = broker.call(6, &offsets(producer, &[(old, 0)], 2)).await;
+        assert_eq!(late.topics[0].partitions[0].error_code, unknown);
+        to.end(5, producer, true).await.unwrap();
+        assert_eq!(to.stable_offset().await, 1);
+    });
+}
+
+#[test]
+fn offsets_of_an_outdated_member_get_an_error_that_their_version_knows() {
+    on_one(async |broker, to, producer| {
+        let request = offsets(producer, &[(broker.target("t", 0).topic, 0)], 1);
+        let request = TxnOffsetCommitRequest { member_id: "m".into(), generation_id: 99, ..request };
+        let error = async |version: i16| {
+            let response = to.call(version, &request, |it| it.topics[0].partitions[0].error_code).await;
+            response.topics[0].partitions[0].error_code
+        };
+        assert_eq!([error(5).await, error(6).await], [ErrorCode::IllegalGeneration, ErrorCode::GroupIdNotFound]);
+        let join = ConsumerGroupHeartbeatRequest {
+            group_id: "g".into(),
+            member_id: "m".into(),
+            rebalance_timeout_ms: 60_000,
+            subscribed_topic_names: Some(vec!["t".into()]),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        assert_eq!(broker.call(1, &join).await.error_code, OK);
+        assert_eq!([error(5).await, error(6).await], [ErrorCode::IllegalGeneration, ErrorCode::StaleMemberEpoch]);
     });
 }
 

@@ -11,3 +11,4 @@ pub(crate) mod quorum;
 pub(crate) mod reassignments;
 pub(crate) mod slow_requests;
 pub(crate) mod topics;
+pub(crate) mod unregister;

@@ -6,4 +6,5 @@ pub(crate) mod find_coordinator;
 pub(crate) mod groups;
 pub(crate) mod offsets;
 pub(crate) mod producers;
+pub(crate) mod topology_descriptions;
 pub(crate) mod transactions;

@@ -21,6 +21,9 @@ use ailurus_kafka::routing::partitions;
 const ABORTABLE_VERSION_MIN: i16 = 4;
 /// The first version of TxnOffsetCommit that adds the group's partition to the transaction.
 const ADDS_VERSION_MIN: i16 = 5;
+/// The first version of TxnOffsetCommit that has topic ids, and whose clients know
+/// STALE_MEMBER_EPOCH and GROUP_ID_NOT_FOUND (KIP-1319).
+const IDS_VERSION_MIN: i16 = 6;
 
 /// The answers for the partitions of a request, in its order. Partitions that are denied or do
 /// not exist already have their error. The others are `None` until the coordinator has answered.
@@ -86,23 +89,16 @@ pub(crate) async fn offset_commit(
     request: &mut RequestContext,
     body: offset_commit::OffsetCommitRequest,
 ) -> offset_commit::OffsetCommitResponse {
-    let (cluster, has_ids) = (request.cluster(), request.version() >= 10);
     let ids: Vec<TopicId> = body.topics.iter().map(|topic| topic.topic_id).collect();
     let right = request.check_group(Operation::Read, &body.group_id);
-    let checks_ids = has_ids && right.is_ok();
-    if checks_ids {
-        learn_of(cluster, &ids).await;
-    }
     let offsets = |topic: &offset_commit::OffsetCommitRequestTopic| {
-        let name = if has_ids { name_of(cluster, topic.topic_id) } else { topic.name.clone() };
-        (name, topic.partitions.iter().map(commit_partition).collect())
+        (topic.name.clone(), topic.partitions.iter().map(commit_partition).collect())
     };
-    let (mut answers, mut topics) = accepted(request, right, body.topics.iter().map(offsets).collect()).await;
-    // A topic may also have been replaced while its partitions were looked up.
-    for (place, _) in ids.iter().enumerate().filter(|(_, id)| checks_ids && !exists(cluster, **id)) {
-        answers.refuse(place, ErrorCode::UnknownTopicId);
-        topics[place].1.clear();
-    }
+    let topics = body.topics.iter().map(offsets).collect();
+    let (answers, topics) = match request.version() {
+        ..10 => accepted(request, right, topics).await,
+        _ => accepted_by_id(request, right, &ids, topics).await,
+    };
     let nothing_known = topics.iter().all(|(_, partitions)| partitions.is_empty());
     let commit = CommitRequest {
         group_id: body.group_id.to_string(),
@@ -202,9 +198,14 @@ pub(crate) async fn txn_offset_commit(
     };
     let right = request.check_transactional_id(Operation::Write, &body.transactional_id);
     let right = right.and_then(|()| request.check_group(Operation::Read, &body.group_id));
-    let (answers, topics) = accepted(request, right, body.topics.iter().map(partitions).collect()).await;
+    let ids: Vec<TopicId> = body.topics.iter().map(|topic| topic.topic_id).collect();
+    let topics = body.topics.iter().map(partitions).collect();
+    let (answers, topics) = match request.version() {
+        ..IDS_VERSION_MIN => accepted(request, right, topics).await,
+        _ => accepted_by_id(request, right, &ids, topics).await,
+    };
     if right.is_err() || answers.errors().all(|error| error.is_some()) {
-        return txn_response(answers.filled(Vec::new()));
+        return txn_response(answers.filled(Vec::new()), ids);
     }
     let offsets = CommitRequest {
         group_id: body.group_id.to_string(),
@@ -219,26 +220,40 @@ pub(crate) async fn txn_offset_commit(
         if request.version() >= ADDS_VERSION_MIN { AddMode::Add(TransactionVersion::Two) } else { AddMode::Verify };
     let commit = TransactionalCommit { id: body.transactional_id.to_string(), producer, how, offsets };
     let results = match request.transactions().commit_offsets(commit, request.connected_at()).await {
+        Ok(results) if request.version() < IDS_VERSION_MIN && body.generation_id >= 0 => {
+            answers.filled(with_old_member_errors(results))
+        }
         Ok(results) => answers.filled(results),
         Err(error) => {
             request.note_transaction_refusal(error);
             answers.all(errors::of_transactional_commit(error, request.version() >= ABORTABLE_VERSION_MIN))
         }
     };
-    txn_response(results)
+    txn_response(results, ids)
 }
 
-fn txn_response(results: ByPartition<ErrorCode>) -> txn_offset_commit::TxnOffsetCommitResponse {
+/// Replaces the errors of a member that are fatal to producers before [`IDS_VERSION_MIN`].
+fn with_old_member_errors(mut results: PartitionErrors) -> PartitionErrors {
+    for (_, error) in results.iter_mut().flat_map(|(_, partitions)| partitions) {
+        if matches!(error, Some(CoordinatorError::StaleMemberEpoch | CoordinatorError::GroupIdNotFound)) {
+            *error = Some(CoordinatorError::IllegalGeneration);
+        }
+    }
+    results
+}
+
+fn txn_response(results: ByPartition<ErrorCode>, ids: Vec<TopicId>) -> txn_offset_commit::TxnOffsetCommitResponse {
     let partition = |(partition_index, error_code)| txn_offset_commit::TxnOffsetCommitResponsePartition {
         partition_index,
         error_code,
     };
-    let topic = |(name, partitions): (Str, Vec<_>)| txn_offset_commit::TxnOffsetCommitResponseTopic {
+    let topic = |((name, partitions), topic_id): ((Str, Vec<_>), _)| txn_offset_commit::TxnOffsetCommitResponseTopic {
         name,
+        topic_id,
         partitions: partitions.into_iter().map(partition).collect(),
     };
     txn_offset_commit::TxnOffsetCommitResponse {
-        topics: results.into_iter().map(topic).collect(),
+        topics: results.into_iter().zip(ids).map(topic).collect(),
         ..Default::default()
     }
 }
@@ -263,6 +278,27 @@ async fn accepted(
         (name.to_string(), known.map(|(_, offset)| offset).collect())
     };
     let topics = topics.into_iter().enumerate().map(known).collect();
+    (answers, topics)
+}
+
+/// Like [`accepted`], for `topics` that the request names by these `ids`.
+async fn accepted_by_id(
+    request: &RequestContext,
+    right: Result<(), ErrorCode>,
+    ids: &[TopicId],
+    topics: Vec<(Str, Vec<CommitPartition>)>,
+) -> (Answers, Vec<(String, Vec<CommitPartition>)>) {
+    let cluster = request.cluster();
+    if right.is_ok() {
+        learn_of(cluster, ids).await;
+    }
+    let topics = topics.into_iter().zip(ids).map(|((_, offsets), id)| (name_of(cluster, *id), offsets)).collect();
+    let (mut answers, mut topics) = accepted(request, right, topics).await;
+    // A topic may also have been replaced while its partitions were looked up.
+    for (place, _) in ids.iter().enumerate().filter(|(_, id)| right.is_ok() && !exists(cluster, **id)) {
+        answers.refuse(place, ErrorCode::UnknownTopicId);
+        topics[place].1.clear();
+    }
     (answers, topics)
 }
 

@@ -48,6 +48,7 @@ pub(crate) async fn describe_log_dirs(
         topics,
         total_bytes,
         usable_bytes,
+        is_cordoned: cluster.state().plan().is_leaving(cluster.node()),
         journal_bytes: journal_bytes as i64,
         ..Default::default()
     };

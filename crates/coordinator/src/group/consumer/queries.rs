@@ -30,7 +30,7 @@ impl ConsumerGroup {
         let is_older = !member.is_classic() && request.generation < current.epoch;
         if request.generation == current.epoch || (is_older && has_owned_all(current, request)) {
             Ok(())
-        } else if member.is_classic() || request.transactional {
+        } else if member.is_classic() {
             Err(CoordinatorError::IllegalGeneration)
         } else {
             Err(CoordinatorError::StaleMemberEpoch)

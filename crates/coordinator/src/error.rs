@@ -90,6 +90,9 @@ errors! {
     FencedLeaderEpoch,
     /// The claim on a share-partition has ended.
     FencedStateEpoch,
+    /// No tasks can be derived from the topology of a streams group. Brokers never send this error
+    /// to each other.
+    StreamsInvalidTopology,
 }
 
 impl CoordinatorError {

@@ -1,5 +1,5 @@
-//! The coordinators. Classic, consumer and share groups are stored in `__consumer_offsets`,
-//! with their committed offsets. Transactions are stored in `__transaction_state`.
+//! The coordinators. Groups of all four types are stored in `__consumer_offsets`, with their
+//! committed offsets. Transactions are stored in `__transaction_state`.
 //!
 //! Each partition of these topics has a state machine, which [`ailurus_stm`] runs on the shard that
 //! leads the partition. This crate contains the decisions, which are pure functions of their
@@ -11,7 +11,7 @@
 //!
 //! - `error`: the errors in replies; `codec`: Kafka's primitive types in stored records; `pattern`:
 //!   regular expressions that clients send
-//! - `group`: classic and consumer groups, and committed offsets; its interface is [`Groups`]
+//! - `group`: classic, consumer and streams groups, and offsets; its interface is [`Groups`]
 //! - [`share`]: share groups
 //! - [`transaction`]: the transaction coordinator
 
@@ -33,7 +33,10 @@ pub use group::format;
 pub use group::handle::{Groups, ListReply};
 pub use group::offsets::lag::{GroupLag, Readable, TopicLag};
 pub use group::request::consumer::*;
+pub use group::request::streams::*;
 pub use group::request::*;
 pub use group::served::OffsetsPartition;
 pub use group::stm::GroupStm;
+pub use group::tasks::{StreamsRole, StreamsTaskId, TaskOffsetSums, TaskRoles, by_subtopology};
+pub use group::topology::*;
 pub use pattern::RegexPattern;

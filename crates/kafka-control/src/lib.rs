@@ -10,7 +10,7 @@
 //!
 //! Reading order: [`handle`] has the handler of each API.
 //! - `cluster` reads and changes the metadata; `security` has users, ACLs and quotas.
-//! - `coordinator` serves groups and transactions, and `share` serves share groups.
+//! - `coordinator` serves groups and transactions; `share` and `streams` serve those groups.
 //! - `logs` inspects and shortens logs.
 
 mod cluster;
@@ -18,6 +18,7 @@ mod coordinator;
 mod logs;
 mod security;
 mod share;
+mod streams;
 mod table;
 
 pub use table::handle;

@@ -7,13 +7,13 @@
 use std::ops::RangeInclusive;
 
 use ailurus_model::FormatLevel;
-use ailurus_settings::levels::level_to_store;
+use ailurus_settings::levels::level_to_store_value;
 use ailurus_settings::{BrokerConfig, TelemetrySubscription};
 use serde::{Deserialize, Serialize};
 
 use crate::metadata::brokers::BrokerRegistration;
 use crate::metadata::change::Change;
-use crate::metadata::features::Feature;
+use crate::metadata::features::{DEAD_LETTERS_SHARE_VERSION, Feature};
 use crate::metadata::release::Release;
 use crate::metadata::resource_configs::NamedKind;
 use crate::metadata::state::ClusterState;
@@ -94,6 +94,8 @@ fn decide(
                 return Err(obstacles.join("; "));
             }
         }
+        Feature::Share if new >= DEAD_LETTERS_SHARE_VERSION => format.allows(FormatLevel::THIRD, "this level")?,
+        Feature::Streams => format.allows(FormatLevel::THIRD, "a change of this feature")?,
         _ => format.allows(FormatLevel::SECOND, "a change of this feature")?,
     }
     Ok(Some(Change::FeatureSet { name: update.name.clone(), level: new }))
@@ -151,14 +153,14 @@ pub(crate) fn check_broker(level: FormatLevel, levels: &RangeInclusive<FormatLev
 /// # Errors
 /// A sentence for users.
 pub(crate) fn check_settings(level: FormatLevel, change: &Change) -> Result<(), String> {
-    let check = |name: &String| level.allows(level_to_store(name), format_args!("the setting {name}"));
+    let check =
+        |name: &str, value: &str| level.allows(level_to_store_value(name, value), format_args!("the setting {name}"));
     match change {
-        Change::TopicCreated { configs, .. } => configs.iter().try_for_each(|(name, _)| check(name)),
-        Change::TopicConfigSet { name, value: Some(_), .. } | Change::BrokerConfigSet { name, value: Some(_), .. } => {
-            check(name)
-        }
+        Change::TopicCreated { configs, .. } => configs.iter().try_for_each(|(name, value)| check(name, value)),
+        Change::TopicConfigSet { name, value: Some(value), .. }
+        | Change::BrokerConfigSet { name, value: Some(value), .. } => check(name, value),
         Change::NamedConfigSet(named) => {
-            named.configs.keys().try_for_each(check)?;
+            named.configs.iter().try_for_each(|(name, value)| check(name, value))?;
             match named.kind {
                 // From the second level on, every expression can be stored, so none is compiled.
                 NamedKind::Subscription if level < FormatLevel::SECOND => {

@@ -14,6 +14,9 @@ use crate::metadata::release::Release;
 /// producers, consumers and groups use. `inter.broker.protocol.version` names the same release.
 const METADATA_VERSION: i16 = 25;
 
+/// The level of `share.version` from which share groups use their dead-letter queues (KIP-1191).
+pub const DEAD_LETTERS_SHARE_VERSION: i16 = 2;
+
 /// A feature that has a level. Except for `Format`, these are Kafka's, and level 0 means off.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Feature {
@@ -73,7 +76,9 @@ impl Feature {
     pub fn supported(self, release: &Release) -> RangeInclusive<i16> {
         match self {
             Feature::Metadata => METADATA_VERSION..=METADATA_VERSION,
+            Feature::Share if release.level_max() >= FormatLevel::THIRD => 0..=DEAD_LETTERS_SHARE_VERSION,
             Feature::Format => release.levels.start().0 as i16..=release.level_max().0 as i16,
+            Feature::Streams if release.level_max() >= FormatLevel::THIRD => 0..=1,
             Feature::EligibleLeaders | Feature::KRaft | Feature::Streams => 0..=0,
             Feature::Group | Feature::Share => 0..=1,
             Feature::Transaction => 0..=2,
@@ -99,7 +104,9 @@ impl FeatureLevels {
     pub fn level(&self, feature: Feature, settings: &BrokerConfig) -> i16 {
         self.by_name.get(feature.name()).copied().unwrap_or(match feature {
             Feature::Metadata => METADATA_VERSION,
+            Feature::Share if self.format >= FormatLevel::THIRD => DEAD_LETTERS_SHARE_VERSION,
             Feature::Format => FormatLevel::FIRST.0 as i16,
+            Feature::Streams if self.format >= FormatLevel::THIRD => 1,
             Feature::EligibleLeaders | Feature::KRaft | Feature::Streams => 0,
             Feature::Group | Feature::Share => 1,
             Feature::Transaction => settings.transaction_version,

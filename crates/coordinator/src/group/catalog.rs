@@ -117,6 +117,7 @@ impl MemoryCatalog {
 
     /// Replaces the settings of all groups.
     pub fn configure(&self, config: GroupConfig) {
+        self.advance();
         self.config.replace(Rc::new(config));
     }
 

@@ -20,6 +20,8 @@ pub struct GroupCoordinatorConfig {
     pub max_size: usize,
     /// `group.consumer.max.size`: maximum number of members per consumer group.
     pub consumer_max_size: usize,
+    /// `group.streams.max.size`: maximum number of members per streams group.
+    pub streams_max_size: usize,
     /// `group.max.member.bytes`: maximum size of the subscription of a member. It stays in memory
     /// as long as the member.
     pub member_bytes_max: usize,
@@ -75,6 +77,7 @@ impl Default for GroupCoordinatorConfig {
             initial_rebalance_delay_ms: 3_000,
             max_size: i32::MAX as usize,
             consumer_max_size: i32::MAX as usize,
+            streams_max_size: i32::MAX as usize,
             member_bytes_max: 1 << 20,
             protocols_max: 100,
             regex_bytes_max: 256 << 10,

@@ -1,8 +1,8 @@
 //! The coordinator on one shard: runs the state machines whose partitions are led on this shard,
 //! and follows changes of the cluster's state.
 
-use std::cell::Cell;
-use std::rc::Rc;
+use std::cell::{Cell, RefCell};
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_cluster::{ClusterShard, OFFSETS_TOPIC};
@@ -20,6 +20,8 @@ use crate::group::event_log::GroupEventLog;
 use crate::group::request::CommitRequest;
 use crate::group::stm::GroupStm;
 use crate::share::budget::GroupBudget;
+use crate::share::dead_letters::append::LetterAppender;
+use crate::share::dead_letters::messages::ResumeHeld;
 
 /// Limit for the time that a commit waits for this shard to apply the cluster state that another
 /// shard has already applied. This normally takes one or two messages between shards. A longer wait
@@ -34,6 +36,9 @@ pub struct GroupCoordinator {
     held: Rc<Cell<u64>>,
     events: Rc<GroupEventLog>,
     reconciler: Cell<Option<rt::Task<()>>>,
+    /// Owned by the Kafka API, which starts later and stops earlier.
+    share_partitions: RefCell<Option<Weak<dyn ResumeHeld>>>,
+    letter_appender: LetterAppender,
     gate: rt::Gate,
 }
 
@@ -45,6 +50,8 @@ impl GroupCoordinator {
             held: Rc::default(),
             events: Rc::new(GroupEventLog::new()),
             reconciler: Cell::new(None),
+            share_partitions: RefCell::default(),
+            letter_appender: LetterAppender::default(),
             gate: rt::Gate::new(),
         }
     }
@@ -68,6 +75,19 @@ impl GroupCoordinator {
     /// Returns the gate that is closed when the coordinator stops.
     pub(crate) fn gate(&self) -> &rt::Gate {
         &self.gate
+    }
+
+    /// Returns this shard's share-partitions, while the Kafka API runs.
+    pub(crate) fn share_partitions(&self) -> Option<Rc<dyn ResumeHeld>> {
+        self.share_partitions.borrow().as_ref()?.upgrade()
+    }
+
+    pub(crate) fn set_share_partitions(&self, shares: Weak<dyn ResumeHeld>) {
+        self.share_partitions.replace(Some(shares));
+    }
+
+    pub(crate) fn letter_appender(&self) -> &LetterAppender {
+        &self.letter_appender
     }
 
     /// Returns the memory of this shard's groups.
@@ -165,6 +185,7 @@ impl From<&BrokerConfig> for GroupCoordinatorConfig {
             initial_rebalance_delay_ms: u64::try_from(settings.group_initial_rebalance_delay_ms).unwrap_or(0),
             max_size: usize::try_from(settings.group_max_size).unwrap_or(1),
             consumer_max_size: usize::try_from(settings.group_consumer_max_size).unwrap_or(1),
+            streams_max_size: settings.group_streams_max_size as usize,
             member_bytes_max: settings.group_max_member_bytes as usize,
             protocols_max: settings.group_max_member_protocols as usize,
             regex_bytes_max: settings.max_regex_bytes as usize,

@@ -19,7 +19,8 @@ pub enum EventKind {
     Rebalance(RebalanceCause),
     /// Members were removed during a rebalance.
     Removed(RebalanceCause),
-    /// A consumer group has a new assignment because subscribed topics appeared, grew or vanished.
+    /// A group has a new assignment because topics appeared, grew or vanished, or because the
+    /// settings of a streams group changed.
     TopicsChanged,
     /// The leader's assignment was stored, or all members of a consumer group have reached theirs.
     Stable {

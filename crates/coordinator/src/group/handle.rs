@@ -23,6 +23,7 @@ use crate::group::offsets::lag::{GroupLag, Readable};
 use crate::group::request::consumer::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal,
 };
+use crate::group::request::streams::{DescribedStreamsGroup, StreamsHeartbeat, StreamsHeartbeatReply};
 use crate::group::request::{
     CommitRequest, FetchRequest, FetchedTopics, GroupOverview, GroupSummary, HeartbeatRequest, JoinReply, JoinRequest,
     LeaveReply, LeaveRequest, ListFilter, OffsetDeleteRequest, PartitionErrors, SyncReply, SyncRequest,
@@ -148,6 +149,31 @@ impl Groups {
     ) -> Vec<Result<DescribedConsumerGroup, CoordinatorError>> {
         let describe = |_: &GroupCoordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut GroupEffects| {
             stm.describe_consumers(id)
+        };
+        self.scatter(group_ids, |group_id| group_id, describe).await
+    }
+
+    /// Handles StreamsGroupHeartbeat. The caller must have checked that the cluster has format
+    /// level 3.
+    ///
+    /// # Errors
+    /// The error to return to the member.
+    pub async fn streams_heartbeat(&self, request: StreamsHeartbeat) -> Result<StreamsHeartbeatReply, GroupRefusal> {
+        let (group_id, known) = (request.group_id.clone(), self.known());
+        let heartbeat = move |part: Rc<GroupCoordinator>, runtime: Rc<GroupRuntime>| async move {
+            part.until_known(known).await?;
+            runtime.ask(|stm, now, effects| stm.streams_heartbeat(now, request, effects)).await
+        };
+        self.on_part(&group_id, heartbeat).await?
+    }
+
+    /// Handles StreamsGroupDescribe. The replies are in the order of the ids.
+    pub async fn describe_streams(
+        &self,
+        group_ids: Vec<String>,
+    ) -> Vec<Result<DescribedStreamsGroup, CoordinatorError>> {
+        let describe = |_: &GroupCoordinator, stm: &mut GroupStm, id: &String, _: Now, _: &mut GroupEffects| {
+            stm.describe_streams(id)
         };
         self.scatter(group_ids, |group_id| group_id, describe).await
     }

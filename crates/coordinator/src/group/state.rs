@@ -1,14 +1,15 @@
 //! A group: its committed offsets and its members.
 //!
-//! The members form either a classic group or a consumer group. A group without members becomes
-//! what its next member needs. A group with members can change as well; see `consumer::migration`.
-//! The offsets stay in both cases.
+//! The members form a classic, a consumer or a streams group. A group without members changes from
+//! or to a classic group, as its next member needs. Classic and consumer groups can also change
+//! while they have members; see `consumer::migration`. The offsets stay in all cases.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use ailurus_stm::Tick;
 
+use self::RebalanceProtocol::{Classic, Consumer, Streams};
 use crate::error::CoordinatorError;
 use crate::group::catalog::Catalog;
 use crate::group::classic::{ClassicGroup, Joining};
@@ -16,26 +17,35 @@ use crate::group::config::GroupCoordinatorConfig;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::effects::{Cx, GroupEffects};
 use crate::group::format::consumer::ConsumerRecord;
+use crate::group::format::streams::StreamsRecord;
 use crate::group::format::{CommittedOffset, GroupMetadata};
-use crate::group::offsets::CommittedOffsets;
 use crate::group::offsets::lag::{GroupLag, Readable};
+use crate::group::offsets::{CommittedOffsets, InUse};
 use crate::group::request::consumer::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
+use crate::group::request::streams::{DescribedStreamsGroup, StreamsHeartbeat, StreamsHeartbeatReply};
 use crate::group::request::{
-    CommitRequest, FetchRequest, GroupState, GroupSummary, GroupType, HeartbeatRequest, JoinRequest, LeavingMember,
-    OffsetDeleteRequest, PartitionErrors, ReplyToken, SyncReply, SyncRequest,
+    CommitRequest, FetchRequest, GroupState, GroupSummary, GroupType, HeartbeatRequest, JoinReply, JoinRequest,
+    LeavingMember, OffsetDeleteRequest, PartitionErrors, ReplyToken, SyncReply, SyncRequest,
 };
+use crate::group::streams::StreamsGroup;
 use crate::group::subscription;
 
 /// A group, as described in the [module documentation](self).
 pub(crate) struct Group {
     id: Rc<str>,
     offsets: CommittedOffsets,
-    /// Has no members and no record while `consumer` is set.
+    /// Has no members and no record unless the protocol is the classic one.
     classic: ClassicGroup,
-    /// Set while the log has records of a consumer group.
-    consumer: Option<Box<ConsumerGroup>>,
+    protocol: RebalanceProtocol,
+}
+
+/// The protocol of the group's records, with the members if the broker assigns their work.
+enum RebalanceProtocol {
+    Classic,
+    Consumer(Box<ConsumerGroup>),
+    Streams(Box<StreamsGroup>),
 }
 
 /// Returns the memory that a group without members and offsets uses, in bytes: about twice the size
@@ -46,7 +56,12 @@ pub(crate) fn group_bytes(id: &str) -> u64 {
 
 impl Group {
     pub(crate) fn new(id: Rc<str>) -> Self {
-        Group { offsets: CommittedOffsets::new(id.clone()), classic: ClassicGroup::new(id.clone()), consumer: None, id }
+        Group {
+            offsets: CommittedOffsets::new(id.clone()),
+            classic: ClassicGroup::new(id.clone()),
+            protocol: Classic,
+            id,
+        }
     }
 
     pub(crate) fn id(&self) -> &Rc<str> {
@@ -58,15 +73,31 @@ impl Group {
     }
 
     pub(crate) fn state(&self) -> GroupState {
-        self.consumer.as_ref().map_or_else(|| self.classic.state(), |consumer| consumer.state())
+        match &self.protocol {
+            Classic => self.classic.state(),
+            Consumer(consumer) => consumer.state(),
+            Streams(streams) => streams.state(),
+        }
     }
 
     pub(crate) fn group_type(&self) -> GroupType {
-        if self.consumer.is_some() { GroupType::Consumer } else { GroupType::Classic }
+        match self.protocol {
+            Classic => GroupType::Classic,
+            Consumer(_) => GroupType::Consumer,
+            Streams(_) => GroupType::Streams,
+        }
+    }
+
+    fn is_classic(&self) -> bool {
+        matches!(self.protocol, Classic)
     }
 
     fn members_count(&self) -> usize {
-        self.consumer.as_ref().map_or(self.classic.members_count(), |consumer| consumer.members_count())
+        match &self.protocol {
+            Classic => self.classic.members_count(),
+            Consumer(consumer) => consumer.members_count(),
+            Streams(streams) => streams.members_count(),
+        }
     }
 
     /// Returns true if the group is Empty. Unlike [`Group::state`], this looks at no member.
@@ -75,30 +106,42 @@ impl Group {
     }
 
     pub(crate) fn protocol_type(&self) -> &str {
-        if self.consumer.is_some() { subscription::CONSUMER } else { self.classic.protocol_type() }
+        match self.protocol {
+            Classic => self.classic.protocol_type(),
+            Consumer(_) => subscription::CONSUMER,
+            Streams(_) => GroupType::Streams.name(),
+        }
     }
 
     /// Returns true if the group can be removed from memory without loss, because it is empty and
     /// the log has no record of it.
     pub(crate) fn is_forgettable(&self) -> bool {
-        self.consumer.is_none() && self.classic.is_forgettable() && self.offsets.is_empty()
+        self.is_classic() && self.classic.is_forgettable() && self.offsets.is_empty()
     }
 
     /// Returns the earliest of all deadlines of the group.
     pub(crate) fn next_deadline(&self) -> Option<Tick> {
-        self.consumer.as_ref().map_or_else(|| self.classic.next_deadline(), |consumer| consumer.next_deadline())
+        match &self.protocol {
+            Classic => self.classic.next_deadline(),
+            Consumer(consumer) => consumer.next_deadline(),
+            Streams(streams) => streams.next_deadline(),
+        }
     }
 
     /// Returns the memory that the group uses, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
-        let members = self.consumer.as_ref().map_or_else(|| self.classic.bytes(), |consumer| consumer.bytes());
+        let members = match &self.protocol {
+            Classic => self.classic.bytes(),
+            Consumer(consumer) => consumer.bytes(),
+            Streams(streams) => streams.bytes(),
+        };
         group_bytes(&self.id) + members + self.offsets.bytes()
     }
 
     /// Returns the memory that this join adds to a classic group, in bytes. A consumer group checks
     /// its memory itself.
     pub(crate) fn bytes_added(&self, request: &JoinRequest) -> u64 {
-        if self.consumer.is_some() && !self.is_empty() { 0 } else { self.classic.bytes_added(request) }
+        if self.is_classic() || self.is_empty() { self.classic.bytes_added(request) } else { 0 }
     }
 
     /// Returns the memory that these assignments add, in bytes.
@@ -107,28 +150,35 @@ impl Group {
     }
 
     pub(crate) fn join(&mut self, cx: &mut Cx<'_>, joining: Joining) {
-        match &mut self.consumer {
-            None => self.classic.join(cx, joining),
-            Some(consumer) if consumer.members_count() > 0 => consumer.classic_join(cx, joining),
-            Some(consumer) => {
+        match &mut self.protocol {
+            Classic => self.classic.join(cx, joining),
+            Consumer(consumer) if consumer.members_count() > 0 => consumer.classic_join(cx, joining),
+            Streams(streams) if streams.members_count() > 0 => {
+                cx.effects.join(joining.token, JoinReply::refused("", CoordinatorError::InconsistentGroupProtocol));
+            }
+            Consumer(_) | Streams(_) => {
                 self.classic.join(cx, joining);
                 if !self.classic.is_forgettable() {
-                    consumer.remove(cx);
+                    self.remove(cx);
                 }
             }
         }
     }
 
     pub(crate) fn sync(&mut self, cx: &mut Cx<'_>, token: ReplyToken, request: SyncRequest) {
-        let Some(consumer) = &mut self.consumer else { return self.classic.sync(cx, token, request) };
-        let reply = consumer.classic_sync(cx, request).unwrap_or_else(SyncReply::refused);
-        cx.effects.sync(token, reply);
+        let reply = match &mut self.protocol {
+            Classic => return self.classic.sync(cx, token, request),
+            Consumer(consumer) => consumer.classic_sync(cx, request),
+            Streams(_) => Err(CoordinatorError::UnknownMemberId),
+        };
+        cx.effects.sync(token, reply.unwrap_or_else(SyncReply::refused));
     }
 
     pub(crate) fn heartbeat(&mut self, cx: &mut Cx<'_>, request: &HeartbeatRequest) -> Result<(), CoordinatorError> {
-        match &mut self.consumer {
-            Some(consumer) => consumer.classic_heartbeat(cx, request),
-            None => self.classic.heartbeat(cx, request),
+        match &mut self.protocol {
+            Classic => self.classic.heartbeat(cx, request),
+            Consumer(consumer) => consumer.classic_heartbeat(cx, request),
+            Streams(_) => Err(CoordinatorError::UnknownMemberId),
         }
     }
 
@@ -137,15 +187,42 @@ impl Group {
         cx: &mut Cx<'_>,
         request: ConsumerHeartbeat,
     ) -> Result<ConsumerHeartbeatReply, GroupRefusal> {
-        match &mut self.consumer {
-            Some(consumer) => consumer.heartbeat(cx, request),
+        match &mut self.protocol {
+            Consumer(consumer) => consumer.heartbeat(cx, request),
             // This instance only decides. The replay of its records creates the one that stays.
-            None if request.member_epoch == JOIN_EPOCH => {
+            Classic if request.member_epoch == JOIN_EPOCH => {
                 ConsumerGroup::new(self.id.clone()).upgrade_and_join(cx, &self.classic, request)
             }
             // The member was removed, and the group has become a classic one since.
-            None => Err(CoordinatorError::UnknownMemberId.into()),
+            Classic => Err(CoordinatorError::UnknownMemberId.into()),
+            Streams(_) => Err(self.wrong_type()),
         }
+    }
+
+    pub(crate) fn streams_heartbeat(
+        &mut self,
+        cx: &mut Cx<'_>,
+        request: StreamsHeartbeat,
+    ) -> Result<StreamsHeartbeatReply, GroupRefusal> {
+        if let Streams(streams) = &mut self.protocol {
+            return streams.heartbeat(cx, request);
+        }
+        if request.member_epoch != JOIN_EPOCH || !self.is_classic() || !self.is_empty() {
+            return Err(self.wrong_type());
+        }
+        let (mut streams, first) = (Box::new(StreamsGroup::new(self.id.clone())), cx.effects.records.len());
+        let reply = streams.heartbeat(cx, request)?;
+        cx.effects.records.splice(first..first, self.classic.tombstone());
+        // The group is blank until the replay, but already has state that is in no record.
+        self.protocol = Streams(streams);
+        Ok(reply)
+    }
+
+    fn wrong_type(&self) -> GroupRefusal {
+        GroupRefusal::new(
+            CoordinatorError::GroupIdNotFound,
+            format!("the group is a {} group", self.group_type().name()),
+        )
     }
 
     pub(crate) fn leave(
@@ -153,9 +230,10 @@ impl Group {
         cx: &mut Cx<'_>,
         leaving: Vec<LeavingMember>,
     ) -> Vec<(LeavingMember, Option<CoordinatorError>)> {
-        match &mut self.consumer {
-            Some(consumer) => consumer.classic_leave(cx, leaving),
-            None => self.classic.leave(cx, leaving),
+        match &mut self.protocol {
+            Classic => self.classic.leave(cx, leaving),
+            Consumer(consumer) => consumer.classic_leave(cx, leaving),
+            Streams(_) => leaving.into_iter().map(|it| (it, Some(CoordinatorError::UnknownMemberId))).collect(),
         }
     }
 
@@ -172,15 +250,20 @@ impl Group {
         if !names_member {
             return if request.transactional { Ok(()) } else { Err(CoordinatorError::UnknownMemberId) };
         }
-        match &self.consumer {
-            Some(consumer) => consumer.check_commit(request),
-            None => self.classic.check_commit(request),
+        match &self.protocol {
+            Classic => self.classic.check_commit(request),
+            Consumer(consumer) => consumer.check_commit(request),
+            Streams(streams) => streams.check_commit(request),
         }
     }
 
     /// Checks whether the client may fetch offsets. A classic group allows it to all clients.
     pub(crate) fn check_fetch(&self, request: &FetchRequest) -> Result<(), CoordinatorError> {
-        self.consumer.as_ref().map_or(Ok(()), |consumer| consumer.check_fetch(request))
+        match &self.protocol {
+            Classic => Ok(()),
+            Consumer(consumer) => consumer.check_fetch(request),
+            Streams(streams) => streams.check_fetch(request),
+        }
     }
 
     /// Creates the records of those offsets that can be stored. The request must have passed
@@ -190,13 +273,21 @@ impl Group {
         self.offsets.commit(cx, request)
     }
 
+    fn in_use(&self) -> InUse {
+        match &self.protocol {
+            Classic => self.classic.in_use(),
+            Consumer(consumer) => consumer.in_use(),
+            Streams(streams) => streams.in_use(),
+        }
+    }
+
     /// Handles OffsetDelete. Offsets of topics that members consume are kept.
     pub(crate) fn delete_offsets(
         &self,
         cx: &mut Cx<'_>,
         request: OffsetDeleteRequest,
     ) -> Result<PartitionErrors, CoordinatorError> {
-        let in_use = self.consumer.as_ref().map_or_else(|| self.classic.undeletable(), |it| Ok(it.in_use()))?;
+        let in_use = if self.is_classic() { self.classic.undeletable()? } else { self.in_use() };
         Ok(self.removing_offsets(cx, |offsets, cx| offsets.delete(cx, request, &in_use)))
     }
 
@@ -210,7 +301,7 @@ impl Group {
         let before = cx.effects.records.len();
         let result = remove(&self.offsets, cx);
         let removed = cx.effects.records.len() - before;
-        if removed > 0 && self.consumer.is_none() && removed >= self.offsets.count() {
+        if removed > 0 && self.is_classic() && removed >= self.offsets.count() {
             cx.effects.records.extend(self.classic.first_record(cx.now));
         }
         result
@@ -229,7 +320,7 @@ impl Group {
     /// Writes tombstones for expired offsets, and for the group itself once it has neither members
     /// nor offsets.
     pub(crate) fn expire(&mut self, cx: &mut Cx<'_>) {
-        let in_use = self.consumer.as_ref().map_or_else(|| self.classic.in_use(), |consumer| consumer.in_use());
+        let in_use = self.in_use();
         if self.offsets.expire(cx, &in_use) == 0 && self.is_empty() && self.classic.is_deserted() {
             self.remove(cx);
         }
@@ -237,20 +328,25 @@ impl Group {
 
     /// Writes the tombstones of a group without members, except those of its offsets.
     fn remove(&mut self, cx: &mut Cx<'_>) {
-        match &mut self.consumer {
-            Some(consumer) => consumer.remove(cx),
-            None => cx.effects.records.extend(self.classic.tombstone()),
+        match &mut self.protocol {
+            Classic => cx.effects.records.extend(self.classic.tombstone()),
+            Consumer(consumer) => consumer.remove(cx),
+            Streams(streams) => streams.remove(cx),
         }
     }
 
     /// Returns whether partitions are assigned that `catalog` does not know.
     pub(crate) fn has_unknown_topics(&self, catalog: &dyn Catalog) -> bool {
-        self.consumer.as_ref().is_some_and(|consumer| consumer.has_unknown_topics(catalog))
+        match &self.protocol {
+            Classic => false,
+            Consumer(consumer) => consumer.has_unknown_topics(catalog),
+            Streams(streams) => streams.has_unknown_topics(catalog),
+        }
     }
 
     /// Returns the description of the group for DescribeGroups, if it is a classic group.
     pub(crate) fn describe(&self) -> Option<GroupSummary> {
-        self.consumer.is_none().then(|| self.classic.describe())
+        self.is_classic().then(|| self.classic.describe())
     }
 
     /// Returns the description of the group for ConsumerGroupDescribe, if it is a consumer group.
@@ -259,7 +355,14 @@ impl Group {
         catalog: &dyn Catalog,
         config: &GroupCoordinatorConfig,
     ) -> Option<DescribedConsumerGroup> {
-        self.consumer.as_ref().map(|consumer| consumer.describe(catalog, config))
+        let Consumer(consumer) = &self.protocol else { return None };
+        Some(consumer.describe(catalog, config))
+    }
+
+    /// Returns the description of the group for StreamsGroupDescribe, if it is a streams group.
+    pub(crate) fn describe_streams(&self, catalog: &dyn Catalog) -> Option<DescribedStreamsGroup> {
+        let Streams(streams) = &self.protocol else { return None };
+        Some(streams.describe(catalog))
     }
 
     /// Compares the committed offsets with the offsets that consumers can read.
@@ -269,33 +372,68 @@ impl Group {
 
     /// Returns the topics that the members read or wait for.
     pub(crate) fn member_topics(&self) -> BTreeSet<String> {
-        self.consumer.as_ref().map_or_else(|| self.classic.member_topics(), |consumer| consumer.member_topics())
+        match &self.protocol {
+            Classic => self.classic.member_topics(),
+            Consumer(consumer) => consumer.member_topics(),
+            Streams(streams) => streams.member_topics(),
+        }
     }
 
     /// Processes all deadlines that have passed.
     pub(crate) fn on_time(&mut self, cx: &mut Cx<'_>) {
-        match &mut self.consumer {
-            Some(consumer) => consumer.on_time(cx),
-            None => self.classic.on_time(cx),
+        match &mut self.protocol {
+            Classic => self.classic.on_time(cx),
+            Consumer(consumer) => consumer.on_time(cx),
+            Streams(streams) => streams.on_time(cx),
         }
     }
 
     /// Applies the record of a classic group.
     pub(crate) fn replay_group(&mut self, cx: &mut Cx<'_>, stored: Option<&GroupMetadata>) {
-        self.consumer.take_if(|_| stored.is_some());
+        if stored.is_some() {
+            self.protocol = Classic;
+        }
         self.classic.replay_group(cx, stored);
     }
 
     /// Applies a record of a consumer group.
     pub(crate) fn replay_consumer(&mut self, cx: &mut Cx<'_>, record: &ConsumerRecord) {
-        if self.consumer.is_none() && !record.is_tombstone() {
+        if !matches!(self.protocol, Consumer(_)) && !record.is_tombstone() {
             self.reset_classic(cx, CoordinatorError::RebalanceInProgress);
-            self.consumer = Some(Box::new(ConsumerGroup::new(self.id.clone())));
+            self.protocol = Consumer(Box::new(ConsumerGroup::new(self.id.clone())));
         }
-        if let Some(consumer) = &mut self.consumer {
+        if let Consumer(consumer) = &mut self.protocol {
             consumer.replay(cx, record);
         }
-        self.consumer.take_if(|consumer| consumer.is_blank());
+        self.drop_blank();
+    }
+
+    /// Applies a record of a streams group.
+    pub(crate) fn replay_streams(&mut self, cx: &mut Cx<'_>, record: &StreamsRecord) {
+        if !record.is_tombstone() {
+            if !self.classic.is_forgettable() {
+                self.reset_classic(cx, CoordinatorError::InconsistentGroupProtocol);
+            }
+            if !matches!(self.protocol, Streams(_)) {
+                self.protocol = Streams(Box::new(StreamsGroup::new(self.id.clone())));
+            }
+        }
+        if let Streams(streams) = &mut self.protocol {
+            streams.replay(cx, record);
+        }
+        self.drop_blank();
+    }
+
+    /// Drops a consumer or streams group of which the log has no record.
+    fn drop_blank(&mut self) {
+        let is_blank = match &self.protocol {
+            Classic => false,
+            Consumer(consumer) => consumer.is_blank(),
+            Streams(streams) => streams.is_blank(),
+        };
+        if is_blank {
+            self.protocol = Classic;
+        }
     }
 
     fn reset_classic(&mut self, cx: &mut Cx<'_>, error: CoordinatorError) {
@@ -310,18 +448,20 @@ impl Group {
 
     /// Completes loading after all records have been applied.
     pub(crate) fn loaded(&mut self, cx: &mut Cx<'_>) {
-        match &mut self.consumer {
-            Some(consumer) => consumer.loaded(cx),
-            None => self.classic.loaded(cx),
+        match &mut self.protocol {
+            Classic => self.classic.loaded(cx),
+            Consumer(consumer) => consumer.loaded(cx),
+            Streams(streams) => streams.loaded(cx),
         }
     }
 
     /// Handles a failed append of a record that this group requested.
     pub(crate) fn append_failed(&mut self, cx: &mut Cx<'_>, error: CoordinatorError) {
-        match self.consumer {
-            // A classic group was about to replace the consumer group, and may have a member.
-            Some(_) => self.reset_classic(cx, error),
-            None => self.classic.append_failed(cx, error),
+        self.drop_blank();
+        match self.protocol {
+            Classic => self.classic.append_failed(cx, error),
+            // A classic group was about to replace the other group, and may have a member.
+            Consumer(_) | Streams(_) => self.reset_classic(cx, error),
         }
     }
 

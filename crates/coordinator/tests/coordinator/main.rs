@@ -5,3 +5,4 @@ mod format;
 mod random;
 mod rubbish;
 mod scripts;
+mod streams;

@@ -27,7 +27,11 @@ use ailurus_kafka::request::duplicates::repeated;
 use ailurus_kafka::shard::KafkaShard;
 
 /// Sends a command about `count` topics or partitions, and returns the result for each.
-async fn submit(request: &RequestContext, command: Command, count: usize) -> Vec<Result<TopicId, TopicRefusal>> {
+pub(crate) async fn submit(
+    request: &RequestContext,
+    command: Command,
+    count: usize,
+) -> Vec<Result<TopicId, TopicRefusal>> {
     if count == 0 {
         return Vec::new();
     }
@@ -157,7 +161,7 @@ fn denied_topic(topic: &CreatableTopic) -> CreatableTopicResult {
 }
 
 /// Removes the name of a colliding topic from a refusal, unless the client may describe that topic.
-fn without_hidden_name(request: &RequestContext, name: &str, refusal: TopicRefusal) -> TopicRefusal {
+pub(crate) fn without_hidden_name(request: &RequestContext, name: &str, refusal: TopicRefusal) -> TopicRefusal {
     let state = request.cluster().state();
     let is_visible = state.colliding(name).is_some_and(|other| request.may_see(ResourceType::Topic, &other.name));
     match refusal {

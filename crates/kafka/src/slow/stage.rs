@@ -112,6 +112,7 @@ impl Stage {
             JoinGroup | SyncGroup => Stage::Wait,
             Heartbeat | LeaveGroup | DescribeGroups | ListGroups | DeleteGroups => Stage::Coordinator,
             ConsumerGroupHeartbeat | ConsumerGroupDescribe => Stage::Coordinator,
+            StreamsGroupHeartbeat | StreamsGroupDescribe => Stage::Coordinator,
             OffsetCommit | OffsetFetch | OffsetDelete => Stage::Coordinator,
             ShareGroupHeartbeat | ShareGroupDescribe | ShareAcknowledge => Stage::Coordinator,
             DescribeShareGroupOffsets | AlterShareGroupOffsets | DeleteShareGroupOffsets => Stage::Coordinator,

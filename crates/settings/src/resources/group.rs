@@ -19,6 +19,8 @@ const HEARTBEATS: [(&str, &str); 3] = [
     ("streams.heartbeat.interval.ms", "streams.session.timeout.ms"),
 ];
 
+const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+
 impl GroupConfig {
     /// Returns the configuration of a group with the stored `overrides`. Overrides that this
     /// version does not support are ignored.
@@ -57,6 +59,10 @@ pub(crate) fn check_overrides(overrides: &Texts, broker: &BrokerSettings) -> Res
             check_bounds(row.name, number, row, broker)?;
         }
     }
+    if overrides.get(DEAD_LETTER_TOPIC).is_some_and(|topic| topic.starts_with("__")) {
+        let reason = "must not begin with `__`, which marks internal topics".to_owned();
+        return Err(Invalid { name: DEAD_LETTER_TOPIC.to_owned(), reason });
+    }
     let number = |name| value(row(name), overrides, broker).and_then(|text| text.parse().ok());
     for (heartbeat, session) in HEARTBEATS {
         let number = |name| number(name).expect("the broker has a default");
@@ -68,7 +74,7 @@ pub(crate) fn check_overrides(overrides: &Texts, broker: &BrokerSettings) -> Res
 /// Checks the broker's defaults for groups against its bounds and against each other.
 pub(crate) fn check_defaults(broker: &BrokerSettings) -> Result<(), Invalid> {
     let default = |row: &Setting| row.broker.first().map(|&(name, _)| (name, number(broker, name)));
-    for row in registry::group_settings() {
+    for row in registry::group_settings().filter(|row| row.min.or(row.max).is_some()) {
         if let Some((name, number)) = default(row) {
             check_bounds(name, number, row, broker)?;
         }

@@ -14,7 +14,6 @@ const INTERNAL_ROW: Setting = Setting { unlisted: true, ..GROUP_ROW };
 const LIVE_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::BrokerDynamic) };
 const FIXED_ROW: Setting = Setting { active: false, ..Setting::blank(Scope::BrokerStatic) };
 
-const NO_DEAD_LETTERS: &str = "Dead-letter queues are not supported yet: only the default is accepted.";
 const THROTTLE: &str = "Limits the bandwidth of replication in Kafka; the value is stored and has no effect.";
 
 /// Topic settings without effect.
@@ -76,15 +75,6 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
         ..TOPIC_ROW
     },
     Setting {
-        name: "errors.deadletterqueue.group.enable",
-        kind: Boolean,
-        default: Some("false"),
-        valid: OneOf(&["false"]),
-        example: "false",
-        doc: NO_DEAD_LETTERS,
-        ..TOPIC_ROW
-    },
-    Setting {
         name: "message.format.version",
         kind: String,
         example: "3.0",
@@ -103,7 +93,7 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
 const FOR_TOOLS: &str = "Each broker is also a controller; the value is only shown to tools, and has no effect.";
 const THREADS: &str = "Work runs on shards, not on thread pools; the value is stored and has no effect.";
 const AT_ONCE: &str = "Assignments are computed at once, on the group's shard; the value has no effect.";
-const STREAMS: &str = "Streams groups (KIP-1071) are not supported yet; the value has no effect.";
+const NO_WARMUP: &str = "The assignor uses no warm-up tasks, as in Kafka; the value has no effect.";
 const KERBEROS: &str = "Kerberos is not supported; the value is stored and has no effect.";
 
 /// Returns the row of a broker setting in milliseconds.
@@ -160,32 +150,9 @@ pub const BROKER_ACCEPTED: &[Setting] = &[
     fixed_ms("group.share.assignment.interval.ms", "1000", 0, AT_ONCE),
     fixed_ms("group.share.min.assignment.interval.ms", "0", 0, AT_ONCE),
     fixed_ms("group.share.max.assignment.interval.ms", "15000", 0, AT_ONCE),
-    fixed_ms("group.streams.assignment.interval.ms", "1000", 0, STREAMS),
-    fixed_ms("group.streams.min.assignment.interval.ms", "0", 0, STREAMS),
-    fixed_ms("group.streams.max.assignment.interval.ms", "15000", 0, STREAMS),
-    fixed_ms("group.streams.session.timeout.ms", "45000", 1, STREAMS),
-    fixed_ms("group.streams.min.session.timeout.ms", "45000", 1, STREAMS),
-    fixed_ms("group.streams.max.session.timeout.ms", "60000", 1, STREAMS),
-    fixed_ms("group.streams.heartbeat.interval.ms", "5000", 1, STREAMS),
-    fixed_ms("group.streams.min.heartbeat.interval.ms", "5000", 1, STREAMS),
-    fixed_ms("group.streams.max.heartbeat.interval.ms", "15000", 1, STREAMS),
-    fixed_ms("group.streams.initial.rebalance.delay.ms", "3000", 0, STREAMS),
-    Setting {
-        name: "group.streams.num.standby.replicas",
-        kind: Int,
-        default: Some("0"),
-        valid: AtLeast(0),
-        doc: STREAMS,
-        ..FIXED_ROW
-    },
-    Setting {
-        name: "group.streams.max.standby.replicas",
-        kind: Int,
-        default: Some("2"),
-        valid: AtLeast(0),
-        doc: STREAMS,
-        ..FIXED_ROW
-    },
+    fixed_ms("group.streams.assignment.interval.ms", "1000", 0, AT_ONCE),
+    fixed_ms("group.streams.min.assignment.interval.ms", "0", 0, AT_ONCE),
+    fixed_ms("group.streams.max.assignment.interval.ms", "15000", 0, AT_ONCE),
     Setting {
         name: "background.threads",
         kind: Int,
@@ -310,83 +277,18 @@ pub const GROUP_ACCEPTED: &[Setting] = &[
         broker: &[("group.streams.assignment.interval.ms", 1)],
         min: Some("group.streams.min.assignment.interval.ms"),
         max: Some("group.streams.max.assignment.interval.ms"),
-        doc: STREAMS,
-        ..GROUP_ROW
-    },
-    Setting {
-        name: "streams.session.timeout.ms",
-        kind: Int,
-        unit: Milliseconds,
-        valid: AtLeast(1),
-        broker: &[("group.streams.session.timeout.ms", 1)],
-        min: Some("group.streams.min.session.timeout.ms"),
-        max: Some("group.streams.max.session.timeout.ms"),
-        doc: STREAMS,
-        ..GROUP_ROW
-    },
-    Setting {
-        name: "streams.heartbeat.interval.ms",
-        kind: Int,
-        unit: Milliseconds,
-        valid: AtLeast(1),
-        broker: &[("group.streams.heartbeat.interval.ms", 1)],
-        min: Some("group.streams.min.heartbeat.interval.ms"),
-        max: Some("group.streams.max.heartbeat.interval.ms"),
-        doc: STREAMS,
-        ..GROUP_ROW
-    },
-    Setting {
-        name: "streams.initial.rebalance.delay.ms",
-        kind: Int,
-        unit: Milliseconds,
-        valid: AtLeast(0),
-        broker: &[("group.streams.initial.rebalance.delay.ms", 1)],
-        doc: STREAMS,
-        ..GROUP_ROW
-    },
-    Setting {
-        name: "streams.num.standby.replicas",
-        kind: Int,
-        valid: AtLeast(0),
-        broker: &[("group.streams.num.standby.replicas", 1)],
-        max: Some("group.streams.max.standby.replicas"),
-        doc: STREAMS,
+        doc: AT_ONCE,
         ..GROUP_ROW
     },
     Setting {
         name: "streams.assignor.name",
         default: Some("sticky"),
         valid: OneOf(&["sticky"]),
-        doc: STREAMS,
-        ..GROUP_ROW
-    },
-    Setting { name: "streams.rack.aware.assignment.tags", kind: List, default: Some(""), doc: STREAMS, ..GROUP_ROW },
-    Setting {
-        name: "errors.deadletterqueue.topic.name",
-        default: Some(""),
-        valid: OneOf(&[""]),
-        doc: NO_DEAD_LETTERS,
-        ..GROUP_ROW
-    },
-    Setting {
-        name: "errors.deadletterqueue.copy.record.enable",
-        kind: Boolean,
-        default: Some("false"),
-        valid: OneOf(&["false"]),
-        doc: NO_DEAD_LETTERS,
+        doc: "Streams groups have one assignor; the value has no effect.",
         ..GROUP_ROW
     },
     Setting { name: "consumer.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
     Setting { name: "share.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
-    Setting { name: "streams.assignor.offload.enable", kind: Boolean, doc: STREAMS, ..INTERNAL_ROW },
-    Setting { name: "streams.acceptable.recovery.lag", kind: Long, valid: AtLeast(0), doc: STREAMS, ..INTERNAL_ROW },
-    Setting { name: "streams.num.warmup.replicas", kind: Int, valid: AtLeast(0), doc: STREAMS, ..INTERNAL_ROW },
-    Setting {
-        name: "streams.task.offset.interval.ms",
-        kind: Int,
-        unit: Milliseconds,
-        valid: AtLeast(1),
-        doc: STREAMS,
-        ..INTERNAL_ROW
-    },
+    Setting { name: "streams.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
+    Setting { name: "streams.num.warmup.replicas", kind: Int, valid: AtLeast(0), doc: NO_WARMUP, ..INTERNAL_ROW },
 ];

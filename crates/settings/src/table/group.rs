@@ -21,6 +21,39 @@ settings! {
         unit: Milliseconds, valid: AtLeast(1), example: "10000", broker: &[("group.consumer.heartbeat.interval.ms", 1)],
         min: Some("group.consumer.min.heartbeat.interval.ms"), max: Some("group.consumer.max.heartbeat.interval.ms"),
     }
+    "Time without a heartbeat after which a member of a streams group is removed."
+    streams_session_timeout_ms: i32 = "streams.session.timeout.ms" {
+        unit: Milliseconds, valid: AtLeast(1), example: "60000", broker: &[("group.streams.session.timeout.ms", 1)],
+        min: Some("group.streams.min.session.timeout.ms"), max: Some("group.streams.max.session.timeout.ms"),
+    }
+    "Interval at which the members of a streams group send heartbeats. It must be shorter than the session timeout."
+    streams_heartbeat_interval_ms: i32 = "streams.heartbeat.interval.ms" {
+        unit: Milliseconds, valid: AtLeast(1), example: "10000", broker: &[("group.streams.heartbeat.interval.ms", 1)],
+        min: Some("group.streams.min.heartbeat.interval.ms"), max: Some("group.streams.max.heartbeat.interval.ms"),
+    }
+    "Time for which a streams group waits for further members after the first one, before it assigns tasks."
+    streams_initial_rebalance_delay_ms: i32 = "streams.initial.rebalance.delay.ms" {
+        unit: Milliseconds, valid: AtLeast(0), example: "0", broker: &[("group.streams.initial.rebalance.delay.ms", 1)],
+    }
+    "Number of standbys of each task with state in a streams group. Each one needs another process."
+    streams_num_standby_replicas: i32 = "streams.num.standby.replicas" {
+        valid: AtLeast(0), example: "1", broker: &[("group.streams.num.standby.replicas", 1)],
+        max: Some("group.streams.max.standby.replicas"),
+    }
+    "Interval at which the members of a streams group report the offsets of their state."
+    streams_task_offset_interval_ms: i32 = "streams.task.offset.interval.ms" {
+        unit: Milliseconds, valid: AtLeast(1), example: "30000", broker: &[("group.streams.task.offset.interval.ms", 1)],
+        unlisted: true,
+    }
+    "Lag in records up to which the members of a streams group regard a copy of state as current. It is only passed on to them."
+    streams_acceptable_recovery_lag: i64 = "streams.acceptable.recovery.lag" {
+        valid: AtLeast(0), example: "1000", broker: &[("group.streams.acceptable.recovery.lag", 1)],
+        unlisted: true,
+    }
+    "The client tags that each member of a streams group should have. A member without them gets a warning. As in Kafka, the assignor does not read them."
+    streams_rack_aware_assignment_tags: Vec<String> = "streams.rack.aware.assignment.tags" {
+        default: Some(""), example: "zone", broker: &[("group.streams.rack.aware.assignment.tags", 1)],
+    }
     "Time without a heartbeat after which a member of a share group is removed."
     share_session_timeout_ms: i32 = "share.session.timeout.ms" {
         unit: Milliseconds, valid: AtLeast(1), example: "60000", broker: &[("group.share.session.timeout.ms", 1)],
@@ -56,4 +89,16 @@ settings! {
     share_isolation_level: IsolationLevel = "share.isolation.level" {
         default: Some("read_uncommitted"), valid: OneOf(&["read_committed", "read_uncommitted"]), example: "read_committed",
     }
+    "Time for which a share group waits before it delivers a record a second time. It doubles with each further attempt. 0 means no delay."
+    share_redelivery_delay_ms: i32 = "share.redelivery.delay.ms" {
+        unit: Milliseconds, default: Some("0"), valid: Valid::Between(0, 86_400_000), unlisted: true, example: "1000",
+    }
+    "Time beyond which `share.redelivery.delay.ms` does not grow."
+    share_redelivery_delay_max_ms: i32 = "share.redelivery.delay.max.ms" {
+        unit: Milliseconds, default: Some("300000"), valid: Valid::Between(0, 86_400_000), unlisted: true, example: "60000",
+    }
+    "The topic that gets a [dead letter](../operations/dead-letters.md) for each record that a share group rejects or gives up. If empty, such records are skipped."
+    dead_letter_topic: String = "errors.deadletterqueue.topic.name" { default: Some(""), example: "dlq.jobs" }
+    "Whether a dead letter has the key, the value and the headers of its record, besides its position."
+    dead_letter_copy_enable: bool = "errors.deadletterqueue.copy.record.enable" { default: Some("false"), example: "true" }
 }

@@ -6,13 +6,13 @@ prefixes:
   - controller.socket.
   - group.consumer.assignor.offload.
   - group.consumer.regex.
+  - group.coordinator.
   - group.share.assignor
   - group.share.dlq.
   - group.share.enable
   - group.share.initialize.
   - group.share.max.groups
   - group.share.persister.
-  # Ailurus has no streams groups, so a mistake in their settings does no harm.
   - group.streams.
   - queued.max.requests
   - quota.consumer.default

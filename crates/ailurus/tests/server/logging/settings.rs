@@ -17,7 +17,7 @@ fn each_way_to_set_a_setting_without_effect_warns() {
         ("topic create t -c", "unclean.leader.election.enable=true"),
         ("topic alter t --set", "preallocate=true"),
         ("config alter broker all --set", "num.io.threads=2"),
-        ("config alter group g --set", "streams.num.standby.replicas=1"),
+        ("config alter group g --set", "streams.num.warmup.replicas=1"),
     ];
     let warning = |pair: &str| format!("{} has no effect", pair.split('=').next().unwrap());
     for (command, pair) in commands {

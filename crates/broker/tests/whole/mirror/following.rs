@@ -11,6 +11,7 @@ use serde_json::json;
 use super::side::{with_settings, with_two};
 use super::*;
 use crate::registry::{get, record, register};
+use crate::streams;
 
 const AUTHORIZER: Settings = &[
     ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
@@ -110,6 +111,28 @@ fn the_members_and_the_commits_of_this_cluster_take_precedence() {
         member.leave().await.unwrap();
         old.commit("local", 7).await;
         until_equal("the offsets follow", offsets, [3, 7, 3]).await;
+    });
+}
+
+#[test]
+fn a_streams_group_counts_as_active_on_both_sides() {
+    with_two(async |old, new| {
+        old.create("t", 1, &[]).await;
+        old.fill("t", 9).await;
+        new.alter(old.as_source()).await;
+        // This group is not ready, which must not be taken for empty.
+        let join = streams::joining("g", "a", "missing", &[]);
+        let has_joined =
+            async || new.client.call(Target::Coordinator("g"), &join).await.is_ok_and(|told| told.error_code.is_none());
+        until("the member joins", has_joined).await;
+        old.commit("g", 3).await;
+        new.until_note("while it has members here").await;
+        new.client.call(Target::Coordinator("g"), &streams::running("a", -1, &[])).await.unwrap();
+        until_equal("the offset follows", async || new.committed("g").await, 3).await;
+
+        assert!(old.client.call(Target::Coordinator("g"), &join).await.unwrap().error_code.is_none());
+        let promoted = new.alter(planned_promotion()).await;
+        assert!(format!("{promoted:?}").contains("it has members on the source"), "{promoted:?}");
     });
 }
 

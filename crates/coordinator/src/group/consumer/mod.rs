@@ -19,10 +19,9 @@
 //!   whenever the fingerprint of the state differs from the stored one.
 //!
 //! Reading order: `stored`; `heartbeat`; `target` with `demand` and `matching`; `reconcile`;
-//! `presence` with `deadlines`; `replay`; `queries`; `classic_members` and `migration`.
+//! `presence`; `replay`; `queries`; `classic_members` and `migration`.
 
 mod classic_members;
-mod deadlines;
 mod demand;
 mod heartbeat;
 mod matching;
@@ -39,9 +38,9 @@ use std::rc::Rc;
 use ailurus_model::Revision;
 use ailurus_stm::Tick;
 
-use crate::group::consumer::deadlines::Deadlines;
 use crate::group::consumer::matching::Matcher;
 use crate::group::consumer::stored::{ConsumerGroupMember, Stored};
+use crate::group::deadlines::Deadlines;
 use crate::group::effects::Cx;
 use crate::group::event::{EventKind, GroupEvent, RebalanceCause, RebalanceReason};
 use crate::group::format::GroupRecord;

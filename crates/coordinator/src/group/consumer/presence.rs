@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use crate::group::consumer::ConsumerGroup;
+use crate::group::deadlines::RETRY_REMOVAL_MS;
 use crate::group::effects::Cx;
 use crate::group::event::{EventKind, RebalanceReason};
 use crate::group::format::consumer::ConsumerRecord;
-
-/// Delay before the next attempt if the removal of a member could not be appended, in milliseconds.
-const RETRY_REMOVAL_MS: i32 = 1_000;
 
 impl ConsumerGroup {
     /// Starts the session timeout of a member again.

@@ -4,7 +4,6 @@
 //! member exists as long as one of its three records does.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem::replace;
 use std::rc::Rc;
 
 use ailurus_base::HashMap;
@@ -14,6 +13,7 @@ use crate::group::format::consumer::{
     ConsumerRecord, ConsumerSubscription, CurrentAssignment, GroupEpoch, Matches, MemberProfile, MemberState,
     PartitionSet, TargetEpoch,
 };
+use crate::group::record_value::RecordValue;
 use crate::group::request::GroupState;
 
 /// Memory used for any member, without its names and partitions, in bytes: its structures, the
@@ -28,21 +28,6 @@ const NAMES_BYTES: u64 = 512;
 const NAME_BYTES: u64 = 64;
 /// Memory counted for each name of each member, without its text, in bytes.
 const LISTED_NAME_BYTES: usize = 8;
-
-/// The value of a record. Without a record, it is the default value.
-#[derive(Default, Debug)]
-struct RecordValue<T> {
-    value: T,
-    is_stored: bool,
-}
-
-impl<T: Default> RecordValue<T> {
-    fn replace(&mut self, value: Option<T>) -> Option<T> {
-        let was_stored = replace(&mut self.is_stored, value.is_some());
-        let before = replace(&mut self.value, value.unwrap_or_default());
-        was_stored.then_some(before)
-    }
-}
 
 /// A member of a consumer group.
 #[derive(Default, Debug)]

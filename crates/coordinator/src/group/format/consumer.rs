@@ -217,7 +217,7 @@ impl ConsumerRecord {
     }
 }
 
-fn encode<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<Bytes> {
+pub(super) fn encode<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<Bytes> {
     let value = value.as_ref()?;
     let mut out = Vec::with_capacity(128);
     out.put_i16(0);
@@ -225,17 +225,17 @@ fn encode<T>(value: &Option<T>, put: impl FnOnce(&mut Vec<u8>, &T)) -> Option<By
     Some(out.into())
 }
 
-fn decode<T>(
+pub(super) fn decode<T>(
     value: Option<&[u8]>,
     read: impl FnOnce(&mut RecordDecoder<'_>) -> Result<T, FormatError>,
 ) -> Result<Option<T>, FormatError> {
     let Some(mut from) = value.map(RecordDecoder::new) else { return Ok(None) };
-    from.version("consumer group value", 0, 0)?;
+    from.version("value", 0, 0)?;
     read(&mut from).map(Some)
 }
 
 /// Reads the tagged fields of a structure, and returns the one with tag 0.
-fn read_tag<T>(
+pub(super) fn read_tag<T>(
     from: &mut RecordDecoder<'_>,
     read: impl Fn(&mut RecordDecoder<'_>) -> Result<Option<T>, FormatError>,
 ) -> Result<Option<T>, FormatError> {
@@ -250,12 +250,12 @@ fn read_tag<T>(
 }
 
 /// Writes an epoch, and a number as a tagged field. Both values with an epoch have this layout.
-fn put_epoch(out: &mut Vec<u8>, epoch: i32, number: i64) {
+pub(super) fn put_epoch(out: &mut Vec<u8>, epoch: i32, number: i64) {
     out.put_i32(epoch);
     put_tags(out, (number != 0).then_some(&number.to_be_bytes()));
 }
 
-fn read_epoch(from: &mut RecordDecoder<'_>) -> Result<(i32, i64), FormatError> {
+pub(super) fn read_epoch(from: &mut RecordDecoder<'_>) -> Result<(i32, i64), FormatError> {
     Ok((from.i32("epoch")?, read_tag(from, |field| field.i64("tagged number").map(Some))?.unwrap_or(0)))
 }
 
@@ -346,7 +346,7 @@ fn read_classic(from: &mut RecordDecoder<'_>) -> Result<Option<ClassicProfile>, 
     Ok(Some(ClassicProfile { session_timeout_ms, protocols }))
 }
 
-fn put_numbers(out: &mut Vec<u8>, numbers: impl ExactSizeIterator<Item = i32>) {
+pub(super) fn put_numbers(out: &mut Vec<u8>, numbers: impl ExactSizeIterator<Item = i32>) {
     put_compact_list(out, numbers, |out, number| out.put_i32(number));
 }
 

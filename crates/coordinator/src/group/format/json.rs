@@ -6,7 +6,11 @@ use serde_json::{Value, json};
 
 use super::consumer::{ConsumerRecord, CurrentAssignment, MemberProfile};
 use super::share::ShareChange;
+use super::streams::{CurrentTasks, StreamsRecord, roles};
 use super::{CommittedOffset, GroupMetadata, GroupRecord, MemberMetadata};
+use crate::group::request::streams::StreamsProfile;
+use crate::group::tasks::{StreamsRole, TaskRoles, by_subtopology};
+use crate::group::topology::{CopartitionedTopics, GroupSubtopology, GroupTopology, InternalTopicSpec};
 
 /// Returns the key and the value of a record as JSON. The value of a tombstone is `null`.
 ///
@@ -21,6 +25,7 @@ pub fn to_json(key: &[u8], value: Option<&[u8]>) -> Result<[String; 2], String> 
         }
         GroupRecord::Group { value, .. } => ("group", json!({}), value.as_ref().map(group)),
         GroupRecord::Consumer { record, .. } => consumer(record),
+        GroupRecord::Streams { record, .. } => streams(record),
         GroupRecord::Share { change, .. } => share(change),
     };
     let mut key = json!({ "type": kind, "group": record.group() });
@@ -106,6 +111,65 @@ fn partitions(all: &mut dyn Iterator<Item = &TopicIdPartition>) -> Value {
 
 fn partition(it: &TopicIdPartition) -> Value {
     json!({ "topic_id": it.topic.to_string(), "partition": it.partition.0 })
+}
+
+fn streams(record: &StreamsRecord) -> RecordParts {
+    let of = |member: &str| json!({ "member_id": member });
+    match record {
+        StreamsRecord::Epoch(it) => {
+            let value = it.map(|it| json!({ "epoch": it.epoch, "validated_topology_epoch": it.validated_topology }));
+            ("streams_group", json!({}), value)
+        }
+        StreamsRecord::Profile(member, it) => ("streams_member", of(member), it.as_deref().map(streams_profile)),
+        StreamsRecord::TargetEpoch(it) => {
+            ("streams_target", json!({}), it.map(|it| json!({ "epoch": it.epoch, "timestamp": it.timestamp })))
+        }
+        StreamsRecord::Target(member, it) => ("streams_member_target", of(member), it.as_deref().map(tasks)),
+        StreamsRecord::Current(member, it) => ("streams_member_assignment", of(member), it.as_ref().map(current_tasks)),
+        StreamsRecord::Topology(it) => ("streams_topology", json!({}), it.as_deref().map(topology)),
+    }
+}
+
+fn streams_profile(it: &StreamsProfile) -> Value {
+    json!({
+        "instance_id": it.instance_id, "rack_id": it.rack_id, "client_id": it.client_id, "client_host": it.client_host,
+        "rebalance_timeout_ms": it.rebalance_timeout_ms, "topology_epoch": it.topology_epoch,
+        "process_id": it.process_id, "client_tags": it.client_tags,
+        "endpoint": it.endpoint.as_ref().map(|it| json!({ "host": it.host, "port": it.port })),
+    })
+}
+
+fn tasks(tasks: &TaskRoles) -> Value {
+    let of_role = |role| Value::from_iter(by_subtopology(tasks, role));
+    json!({ "active": of_role(StreamsRole::Active), "standby": of_role(StreamsRole::Standby) })
+}
+
+fn current_tasks(it: &CurrentTasks) -> Value {
+    json!({
+        "epoch": it.epoch, "previous_epoch": it.previous_epoch, "state": format!("{:?}", it.progress).to_lowercase(),
+        "assigned": tasks(&roles(&it.assigned)), "revoking": tasks(&roles(&it.revoking)),
+    })
+}
+
+fn topology(topology: &GroupTopology) -> Value {
+    let topic = |it: &InternalTopicSpec| {
+        json!({
+            "name": it.name, "partitions": it.partitions, "replication_factor": it.replication_factor,
+            "configs": Value::from_iter(it.configs.iter().cloned()),
+        })
+    };
+    let copartition =
+        |it: &CopartitionedTopics| json!({ "sources": it.sources, "repartition_sources": it.repartition_sources });
+    let subtopology = |it: &GroupSubtopology| {
+        json!({
+            "id": &*it.id, "sources": it.sources, "repartition_sinks": it.repartition_sinks,
+            "repartition_sources": Value::from_iter(it.repartition_sources.iter().map(topic)),
+            "changelogs": Value::from_iter(it.changelogs.iter().map(topic)),
+            "copartitions": Value::from_iter(it.copartitions.iter().map(copartition)),
+        })
+    };
+    let subtopologies = Value::from_iter(topology.subtopologies().iter().map(subtopology));
+    json!({ "epoch": topology.epoch(), "subtopologies": subtopologies })
 }
 
 fn share(change: &ShareChange) -> RecordParts {

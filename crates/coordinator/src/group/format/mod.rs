@@ -11,8 +11,8 @@
 //! ```
 //!
 //! Version 4 of both values is flexible; `codec` describes the encodings. A record without a value
-//! is a tombstone. [`consumer`] has the records of consumer groups. Keys of unknown versions are
-//! skipped.
+//! is a tombstone. [`consumer`] has the records of consumer groups, and [`streams`] those of
+//! streams groups. Keys of unknown versions are skipped.
 //!
 //! Share groups have records in a format of their own; see [`share`]. [`json`] shows all records.
 //!
@@ -22,6 +22,7 @@
 pub mod consumer;
 pub mod json;
 pub mod share;
+pub mod streams;
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -33,6 +34,7 @@ pub use crate::codec::FormatError;
 use crate::codec::{RecordDecoder, put_bytes, put_compact_string, put_nullable, put_string, put_tags};
 use crate::group::format::consumer::ConsumerRecord;
 use crate::group::format::share::ShareChange;
+use crate::group::format::streams::StreamsRecord;
 
 /// A committed offset.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -119,6 +121,13 @@ pub enum GroupRecord {
         /// The part.
         record: ConsumerRecord,
     },
+    /// A part of a streams group changed or was removed.
+    Streams {
+        /// The group's id.
+        group: Rc<str>,
+        /// The part.
+        record: StreamsRecord,
+    },
     /// A share group has changed.
     Share {
         /// The group's id.
@@ -147,7 +156,7 @@ impl GroupRecord {
     pub fn group(&self) -> &str {
         match self {
             GroupRecord::Offset { group, .. } | GroupRecord::Group { group, .. } => group,
-            GroupRecord::Consumer { group, .. } => group,
+            GroupRecord::Consumer { group, .. } | GroupRecord::Streams { group, .. } => group,
             GroupRecord::Share { group, .. } => group,
         }
     }
@@ -160,6 +169,7 @@ impl GroupRecord {
             }
             GroupRecord::Group { group, value } => (group_key(group), value.as_ref().map(group_value)),
             GroupRecord::Consumer { group, record } => record.encode(group),
+            GroupRecord::Streams { group, record } => record.encode(group),
             GroupRecord::Share { group, change } => change.encode(group),
         }
     }
@@ -183,6 +193,10 @@ impl GroupRecord {
             version if ConsumerRecord::has_key(version) => {
                 let group = Rc::from(key.string("group")?);
                 Ok(Some(GroupRecord::Consumer { group, record: ConsumerRecord::decode(version, &mut key, value)? }))
+            }
+            version if StreamsRecord::has_key(version) => {
+                let group = Rc::from(key.string("group")?);
+                Ok(Some(GroupRecord::Streams { group, record: StreamsRecord::decode(version, &mut key, value)? }))
             }
             other => Ok(ShareChange::decode(other, &mut key, value)?
                 .map(|(group, change)| GroupRecord::Share { group, change })),

@@ -5,9 +5,10 @@
 //! without keeping a connection's buffer in memory. Code that creates a request must copy its bytes
 //! out of that buffer.
 //!
-//! [`consumer`] has those of the consumer protocol.
+//! [`consumer`] has those of the consumer protocol, and [`streams`] those of the streams protocol.
 
 pub(crate) mod consumer;
+pub(crate) mod streams;
 
 use std::collections::BTreeMap;
 
@@ -344,9 +345,11 @@ pub enum GroupState {
     PreparingRebalance,
     /// The coordinator waits for the leader's assignment.
     CompletingRebalance,
-    /// The target assignment of a consumer group is older than its epoch.
+    /// Topics of a streams group are missing, or have the wrong numbers of partitions.
+    NotReady,
+    /// The target assignment of a consumer or streams group is older than its epoch.
     Assigning,
-    /// Members of a consumer group have not reached their target assignments yet.
+    /// Members of a consumer or streams group have not reached their target assignments yet.
     Reconciling,
     /// The members have their assignments.
     Stable,
@@ -361,6 +364,7 @@ impl GroupState {
             GroupState::Empty => "Empty",
             GroupState::PreparingRebalance => "PreparingRebalance",
             GroupState::CompletingRebalance => "CompletingRebalance",
+            GroupState::NotReady => "NotReady",
             GroupState::Assigning => "Assigning",
             GroupState::Reconciling => "Reconciling",
             GroupState::Stable => "Stable",
@@ -434,7 +438,7 @@ impl GroupSummary {
 pub struct ListFilter {
     /// Names of group states, compared without regard to case (v4+).
     pub states: Vec<String>,
-    /// Group types, `classic` or `consumer`, compared without regard to case (v5+).
+    /// Group types, such as `classic`, compared without regard to case (v5+).
     pub types: Vec<String>,
 }
 
@@ -447,6 +451,8 @@ pub enum GroupType {
     Consumer,
     /// Members consume the same partitions together (KIP-932).
     Share,
+    /// The broker assigns the tasks of a topology (KIP-1071).
+    Streams,
 }
 
 impl GroupType {
@@ -456,6 +462,7 @@ impl GroupType {
             GroupType::Classic => "classic",
             GroupType::Consumer => "consumer",
             GroupType::Share => "share",
+            GroupType::Streams => "streams",
         }
     }
 }

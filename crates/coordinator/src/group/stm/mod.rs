@@ -38,6 +38,7 @@ use crate::group::offsets::pending::{OffsetKey, Pending, PendingOffset, pending_
 use crate::group::request::consumer::{
     ConsumerHeartbeat, ConsumerHeartbeatReply, DescribedConsumerGroup, GroupRefusal, JOIN_EPOCH,
 };
+use crate::group::request::streams::{DescribedStreamsGroup, StreamsHeartbeat, StreamsHeartbeatReply};
 use crate::group::request::{
     CommitRequest, FetchRequest, FetchedPartition, FetchedTopics, GroupOverview, GroupState, GroupSummary, GroupType,
     HeartbeatRequest, JoinReply, JoinRequest, LeaveReply, LeaveRequest, ListFilter, OffsetDeleteRequest,
@@ -251,15 +252,36 @@ impl GroupStm {
     ) -> Result<ConsumerHeartbeatReply, GroupRefusal> {
         request.check(&self.config)?;
         let group_id = request.group_id.clone();
-        if self.shares.contains(&group_id) {
-            return Err(GroupRefusal::new(CoordinatorError::GroupIdNotFound, "the group is a share group"));
-        }
-        if request.member_epoch != JOIN_EPOCH {
-            self.check_exists(&group_id)?;
-        }
+        self.check_heartbeat(&group_id, request.member_epoch)?;
         let reply = self.with_group(now, &group_id, effects, |group, cx| group.consumer_heartbeat(cx, request));
         self.rearm(&group_id);
         reply
+    }
+
+    /// Handles StreamsGroupHeartbeat.
+    pub fn streams_heartbeat(
+        &mut self,
+        now: Now,
+        request: StreamsHeartbeat,
+        effects: &mut GroupEffects,
+    ) -> Result<StreamsHeartbeatReply, GroupRefusal> {
+        request.check(&self.config)?;
+        let group_id = request.group_id.clone();
+        self.check_heartbeat(&group_id, request.member_epoch)?;
+        let reply = self.with_group(now, &group_id, effects, |group, cx| group.streams_heartbeat(cx, request));
+        self.rearm(&group_id);
+        reply
+    }
+
+    /// Checks that the group is no share group, and that it exists unless the member joins.
+    fn check_heartbeat(&self, group_id: &str, member_epoch: i32) -> Result<(), GroupRefusal> {
+        if self.shares.contains(group_id) {
+            return Err(GroupRefusal::new(CoordinatorError::GroupIdNotFound, "the group is a share group"));
+        }
+        if member_epoch != JOIN_EPOCH {
+            self.check_exists(group_id)?;
+        }
+        Ok(())
     }
 
     /// Handles LeaveGroup.
@@ -293,6 +315,7 @@ impl GroupStm {
             None if self.shares.contains(&request.group_id) => Err(CoordinatorError::GroupIdNotFound),
             None if !string_fits(&request.group_id) => Err(CoordinatorError::InvalidGroupId),
             None if request.generation < 0 => Ok(()),
+            None if request.transactional => Err(CoordinatorError::GroupIdNotFound),
             // The group no longer exists. The error makes the member join again.
             None => Err(CoordinatorError::IllegalGeneration),
         };
@@ -384,6 +407,15 @@ impl GroupStm {
         }
         let slot = self.groups.get(group_id).ok_or(CoordinatorError::GroupIdNotFound)?;
         slot.group.describe_consumers(&*self.catalog, &self.config).ok_or(CoordinatorError::GroupIdNotFound)
+    }
+
+    /// Handles StreamsGroupDescribe for one group.
+    pub fn describe_streams(&self, group_id: &str) -> Result<DescribedStreamsGroup, CoordinatorError> {
+        if group_id.is_empty() {
+            return Err(CoordinatorError::InvalidGroupId);
+        }
+        let slot = self.groups.get(group_id).ok_or(CoordinatorError::GroupIdNotFound)?;
+        slot.group.describe_streams(&*self.catalog).ok_or(CoordinatorError::GroupIdNotFound)
     }
 
     /// Returns the number of members and the lag of a group, or `None` if the group does not exist.
@@ -518,6 +550,8 @@ impl GroupStm {
             GroupRecord::Group { group, value } => self.group(group).replay_group(&mut cx, value.as_ref()),
             GroupRecord::Consumer { group, record } if record.is_tombstone() && !self.groups.contains_key(group) => {}
             GroupRecord::Consumer { group, record } => self.group(group).replay_consumer(&mut cx, record),
+            GroupRecord::Streams { group, record } if record.is_tombstone() && !self.groups.contains_key(group) => {}
+            GroupRecord::Streams { group, record } => self.group(group).replay_streams(&mut cx, record),
             GroupRecord::Offset { group, topic, partition, value } => {
                 let place = self.next_place;
                 self.next_place += 1;
@@ -557,7 +591,7 @@ impl GroupStm {
         effects: &mut GroupEffects,
     ) {
         for record in
-            records.iter().filter(|record| matches!(record, GroupRecord::Group { .. } | GroupRecord::Consumer { .. }))
+            records.iter().filter(|record| !matches!(record, GroupRecord::Offset { .. } | GroupRecord::Share { .. }))
         {
             if self.groups.contains_key(record.group()) {
                 self.with_group(now, record.group(), effects, |group, cx| group.append_failed(cx, error));

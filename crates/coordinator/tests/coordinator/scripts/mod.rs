@@ -744,7 +744,7 @@ fn show_record(record: &GroupRecord, consumers: &Consumers) -> String {
             let at = value.commit_timestamp - BASE_UNIX_MS;
             format!("offset {group} {topic}/{partition}={}{epoch}{metadata} at={at}{until}", value.offset)
         }
-        GroupRecord::Share { .. } => unreachable!("these conversations have no share groups"),
+        GroupRecord::Share { .. } | GroupRecord::Streams { .. } => unreachable!("these groups have their own tests"),
         GroupRecord::Group { group, value: None } => format!("group {group} gone"),
         GroupRecord::Group { group, value: Some(value) } => {
             let option = |value: &Option<String>| value.clone().unwrap_or_else(|| "null".to_owned());

@@ -1,4 +1,5 @@
-//! The deadlines of the members of a consumer group. A member that misses one is removed.
+//! The deadlines of the members of a consumer or streams group. A member that misses one is
+//! removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -6,6 +7,9 @@ use std::rc::Rc;
 use ailurus_stm::Tick;
 
 use crate::group::event::RebalanceReason;
+
+/// Delay before the next attempt if the removal of a member could not be appended, in milliseconds.
+pub(super) const RETRY_REMOVAL_MS: i32 = 1_000;
 
 /// The kinds of deadlines, each named by the reason for the removal.
 const KINDS: [RebalanceReason; 4] = [

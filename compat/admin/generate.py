@@ -144,7 +144,7 @@ class Requests:
         return self.group_request("OffsetDelete", 0, 0, lambda group: {"group_id": group, "topics": self.mostly(topics, [])})
 
     def delete_groups(self) -> Request:
-        return self.group_request("DeleteGroups", 0, 2, lambda group: {"groups_names": self.mostly([group], [group, group])})
+        return self.group_request("DeleteGroups", 0, 3, lambda group: {"groups_names": self.mostly([group], [group, group])})
 
     def describe_groups(self) -> Request:
         name, version_max = self.draw.choice([("DescribeGroups", 6), ("ConsumerGroupDescribe", 1)])

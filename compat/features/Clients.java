@@ -5,12 +5,16 @@ import java.util.function.IntSupplier;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.KafkaException;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.common.utils.internals.Exit;
+import org.apache.kafka.tools.ClusterTool;
 import org.apache.kafka.tools.FeatureCommand;
 
 /**
- * Runs kafka-features and Java clients many times in one JVM.
+ * Runs Kafka's tools and Java clients many times in one JVM.
  *
  * <p>Each line of the input is a command: its name, the address of a broker, and its arguments. The
  * output of a command ends with a line that has only a full stop.
@@ -38,7 +42,10 @@ public class Clients {
 
     static void run(String command, String address, List<String> words) throws Exception {
         switch (command) {
-            case "kafka-features" -> tool(address, words);
+            case "kafka-features" -> tool(() -> FeatureCommand.main(arguments(address, words, 0)));
+            case "kafka-cluster" -> tool(() -> ClusterTool.main(arguments(address, words, 1)));
+            case "errors" -> errors();
+            case "offsets" -> offsets(address, words.get(0), words.get(1), Long.parseLong(words.get(2)));
             case "consume" -> consume(address, words.get(0), words.get(1), words.get(2), Integer.parseInt(words.get(3)));
             case "share" -> share(address, words.get(0), words.get(1));
             case "begin" -> begin(address, words.get(0), words.get(1));
@@ -47,16 +54,40 @@ public class Clients {
         }
     }
 
-    /** Prints the output of the tool, its errors, and its exit code. */
-    static void tool(String address, List<String> words) {
-        List<String> all = new ArrayList<>(List.of("--bootstrap-server", address));
-        all.addAll(words);
+    /** Returns the arguments of a tool that expects the address of the broker at `place`. */
+    static String[] arguments(String address, List<String> words, int place) {
+        List<String> all = new ArrayList<>(words);
+        all.addAll(place, List.of("--bootstrap-server", address));
+        return all.toArray(String[]::new);
+    }
+
+    /** Prints the output of a tool, its errors, and its exit code. */
+    static void tool(Runnable main) {
         PrintStream errors = System.err;
         System.setErr(System.out);
         try {
-            FeatureCommand.main(all.toArray(String[]::new));
+            main.run();
         } finally {
             System.setErr(errors);
+        }
+    }
+
+    /** Prints the error codes that the client knows. */
+    static void errors() {
+        for (Errors error : Errors.values()) {
+            System.out.println(error.code() + " " + error + (error.exception() instanceof RetriableException ? " retriable" : " final"));
+        }
+    }
+
+    /** Commits an offset of the group `id` in a transaction, and prints the offset that the group has then. */
+    static void offsets(String address, String topic, String id, long offset) throws Exception {
+        Map<String, Object> settings = Map.of("bootstrap.servers", address, "group.id", id, "enable.auto.commit", false);
+        var partition = new TopicPartition(topic, 0);
+        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            begin(address, topic, id);
+            producers.get(List.of(address, id)).sendOffsetsToTransaction(Map.of(partition, new OffsetAndMetadata(offset)), consumer.groupMetadata());
+            commit(address, id);
+            System.out.println(consumer.committed(Set.of(partition)).get(partition).offset());
         }
     }
 

@@ -4,6 +4,7 @@ from admin.clusters import GROUP as GROUP_RESOURCE
 from admin.clusters import Target, error_codes
 from admin.codec import Message
 
+from . import latest
 from .transcript import (
     OWN_FEATURE,
     SAFE_DOWNGRADE,
@@ -14,8 +15,9 @@ from .transcript import (
 )
 
 GROUP, SHARE, TRANSACTION, METADATA = "group.version", "share.version", "transaction.version", "metadata.version"
+STREAMS = "streams.version"
 #: The features that Ailurus supports only at level 0.
-ABSENT = ["eligible.leader.replicas.version", "kraft.version", "streams.version"]
+ABSENT = ["eligible.leader.replicas.version", "kraft.version"]
 UNKNOWN = "no.such.version"
 TOPIC = "features"
 #: A user of PLAIN who has no rights.
@@ -28,6 +30,10 @@ NEEDING: dict[str, list[tuple[str, int, Message]]] = {
         ("ConsumerGroupHeartbeat", 1, {"group_id": "none", "member_id": "m", "member_epoch": 1}),
         ("ConsumerGroupHeartbeat", 0, {"group_id": "", "member_id": "m", "member_epoch": -1}),
         ("ConsumerGroupDescribe", 1, {"group_ids": ["none", "first"]}),
+    ],
+    STREAMS: [
+        ("StreamsGroupHeartbeat", 1, {"group_id": "none", "member_id": "m", "member_epoch": 1}),
+        ("StreamsGroupDescribe", 1, {"group_ids": ["none", "first"]}),
     ],
     SHARE: [
         ("ShareGroupHeartbeat", 1, {"group_id": "none", "member_id": "m", "member_epoch": 1}),
@@ -43,7 +49,7 @@ NEEDING: dict[str, list[tuple[str, int, Message]]] = {
 
 def run(it: Transcript) -> None:
     """Runs all parts."""
-    for part in (advertised_features, intended_broker, authentication, updates, invalid_updates, fixed_features, commands, effects):
+    for part in (advertised_features, intended_broker, authentication, updates, invalid_updates, fixed_features, commands, effects, latest_versions):
         it.log(f"== {part.__name__}")
         part(it)
 
@@ -54,7 +60,7 @@ def advertised_features(it: Transcript) -> None:
         response = it.target.call("ApiVersions", version, **SOFTWARE)
         supported = {each["name"]: (each["min_version"], each["max_version"]) for each in response["supported_features"]}
         finalized = {each["name"]: (each["min_version_level"], each["max_version_level"]) for each in response["finalized_features"]}
-        for name in [GROUP, SHARE, TRANSACTION, METADATA, *ABSENT, OWN_FEATURE]:
+        for name in [GROUP, SHARE, STREAMS, TRANSACTION, METADATA, *ABSENT, OWN_FEATURE]:
             it.record(f"ApiVersions v{version} supports {name}", supported.pop(name, None))
             it.record(f"ApiVersions v{version} has finalized {name}", finalized.pop(name, None))
         it.expect(f"ApiVersions v{version} has other features", supported | finalized, {})
@@ -78,9 +84,7 @@ def authentication(it: Transcript) -> None:
     for cluster, node in (("own", "own"), ("other", "own"), ("own", "other"), ("own", None)):
         response = Target(GUEST, [it.sasl_address]).call("ApiVersions", 5, **SOFTWARE, **_intent(it, cluster, node, 1))
         it.record(f"ApiVersions v5 before authentication, cluster {cluster!r}, node {node!r}", _outline(response))
-    guest = Target(GUEST, [it.sasl_address])
-    guest.call("SaslHandshake", 1, mechanism="PLAIN")
-    it.expect("SaslAuthenticate", guest.call("SaslAuthenticate", 2, auth_bytes=f"\0{GUEST}\0{PASSWORD}")["error_code"], 0)
+    guest = _guest(it)
     for cluster in ("other", "own"):
         response = guest.call("ApiVersions", 5, **SOFTWARE, **_intent(it, cluster, "own", 1))
         it.record(f"ApiVersions v5 after authentication, cluster {cluster!r}", _outline(response))
@@ -101,7 +105,9 @@ def updates(it: Transcript) -> None:
         it.update(version, (TRANSACTION, 1, SAFE_DOWNGRADE))
         it.update(version, (SHARE, 1, UNSAFE_DOWNGRADE))
         it.update(version, (SHARE, 1, UPGRADE), validate_only=True)
-        it.update(version - 1, (TRANSACTION, 2, UPGRADE), (SHARE, 1, UPGRADE))
+        it.update(version - 1, (TRANSACTION, 2, UPGRADE), (SHARE, 2, UPGRADE))
+        it.update(version, (SHARE, 1, SAFE_DOWNGRADE), (STREAMS, 0, SAFE_DOWNGRADE))
+        it.update(version, (SHARE, 2, UPGRADE), (STREAMS, 1, UPGRADE))
     for kind in (UPGRADE, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE):
         it.update(1, (TRANSACTION, 2, kind), (METADATA, 25, kind), *((name, 0, kind) for name in ABSENT))
     # The last entry of a feature counts.
@@ -127,7 +133,7 @@ def fixed_features(it: Transcript) -> None:
     """Levels that Ailurus does not support. Requests that Kafka accepts are only validated."""
     for update in [(METADATA, 0, SAFE_DOWNGRADE), (METADATA, 7, UPGRADE), (METADATA, 7, SAFE_DOWNGRADE), (METADATA, 7, UNSAFE_DOWNGRADE), (METADATA, 99, UPGRADE)]:
         it.update(1, update)
-    for update in [(METADATA, 24, SAFE_DOWNGRADE), (METADATA, 26, UPGRADE), (SHARE, 2, UPGRADE), *((name, 1, UPGRADE) for name in ABSENT)]:
+    for update in [(METADATA, 24, SAFE_DOWNGRADE), (METADATA, 26, UPGRADE), (SHARE, 3, UPGRADE), (STREAMS, 2, UPGRADE), *((name, 1, UPGRADE) for name in ABSENT)]:
         it.update(2, update, validate_only=True)
     for update in [(OWN_FEATURE, 3, UPGRADE), (OWN_FEATURE, 4, UPGRADE), (OWN_FEATURE, 1, UNSAFE_DOWNGRADE), (OWN_FEATURE, 0, SAFE_DOWNGRADE)]:
         it.update(2, update)
@@ -160,7 +166,7 @@ def commands(it: Transcript) -> None:
         f"disable --feature {METADATA} --unsafe",
         f"disable --feature {UNKNOWN}",
         f"disable --feature {SHARE} --unsafe",
-        f"upgrade --feature {SHARE}=1",
+        f"upgrade --feature {SHARE}=2",
         "describe",
     ]:
         it.tool(command)
@@ -181,15 +187,28 @@ def effects(it: Transcript) -> None:
     everything, first, refused = [" ".join(written)], written[:1], ["UnsupportedVersionException"]
     it.expect("a consumer", consume("first"), everything)
     it.expect("a share consumer", it.java.run("share", it.address, TOPIC, "shared-first"), first)
-    for feature in (GROUP, SHARE):
+    for feature in NEEDING:
         _without(it, feature)
     it.update(2, (GROUP, 0, SAFE_DOWNGRADE), (SHARE, 0, SAFE_DOWNGRADE))
     it.expect("a consumer at level 0", consume("first"), refused)
     it.expect("a classic consumer at level 0", consume("classic", "classic"), everything)
     it.expect("a share consumer at level 0", it.java.run("share", it.address, TOPIC, "shared-first"), refused)
-    it.update(2, (GROUP, 1, UPGRADE), (SHARE, 1, UPGRADE))
+    it.update(2, (GROUP, 1, UPGRADE), (SHARE, 2, UPGRADE))
     it.expect("a consumer after the upgrade", consume("first"), everything)
     it.expect("a share consumer after the upgrade", it.java.run("share", it.address, TOPIC, "shared-again"), first)
+
+
+def latest_versions(it: Transcript) -> None:
+    """Requests that few clients send get Kafka's answers."""
+    latest.run(it, _guest(it))
+
+
+def _guest(it: Transcript) -> Target:
+    """Returns a connection of the user without rights."""
+    guest = Target(GUEST, [it.sasl_address])
+    guest.call("SaslHandshake", 1, mechanism="PLAIN")
+    it.expect("SaslAuthenticate", guest.call("SaslAuthenticate", 2, auth_bytes=f"\0{GUEST}\0{PASSWORD}")["error_code"], 0)
+    return guest
 
 
 def _transactions(it: Transcript) -> list[str]:
@@ -209,6 +228,7 @@ def _transactions(it: Transcript) -> list[str]:
 def _without(it: Transcript, feature: str) -> None:
     """Disables a feature for a moment. Only its requests are refused, and its groups stay."""
     apis = it.target.call("ApiVersions", 4, **SOFTWARE)["api_keys"]
+    level = it.levels[feature]
     it.update(2, (feature, 0, SAFE_DOWNGRADE))
     it.expect(f"without {feature}, the same APIs are advertised", it.target.call("ApiVersions", 4, **SOFTWARE)["api_keys"] == apis, True)
     for name, version, body in NEEDING[feature]:
@@ -220,7 +240,7 @@ def _without(it: Transcript, feature: str) -> None:
     it.expect(f"without {feature}, the errors of {other}", error_codes(it.target.at_coordinator(other, 1, group, 0, {"group_ids": [group]})), {0})
     listed = [(each["group_id"], each["group_type"]) for id in it.target.running for each in it.target.call("ListGroups", 5, id)["groups"]]
     it.expect(f"without {feature}, ListGroups", sorted(listed), [("first", "consumer"), ("shared-first", "share")])
-    it.update(2, (feature, 1, UPGRADE))
+    it.update(2, (feature, level, UPGRADE))
 
 
 def _intent(it: Transcript, cluster: str | None, node: str | None, broker: int) -> Message:

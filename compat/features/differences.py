@@ -2,7 +2,7 @@
 
 import dataclasses
 
-from .conversation import ABSENT, GROUP, METADATA, SHARE, TRANSACTION
+from .conversation import ABSENT, GROUP, METADATA, TRANSACTION
 from .transcript import OWN_FEATURE, SAFE_DOWNGRADE, UPGRADE
 
 INVALID_UPDATE_VERSION = 95
@@ -32,7 +32,6 @@ ALL = [
     # Ailurus has formats of its own, so the level only tells tools which release it resembles.
     Difference("`metadata.version`", _supported(METADATA, (25, 25)) | _refused(METADATA, 24, SAFE_DOWNGRADE) | _refused(METADATA, 26, UPGRADE)),
     # Ailurus does not have what these levels switch on.
-    Difference("`share.version`", _supported(SHARE, (0, 1)) | _refused(SHARE, 2, UPGRADE)),
     *(Difference(f"`{name}`", _supported(name, (0, 0)) | _refused(name, 1, UPGRADE)) for name in ABSENT),
     # The tool asks for `kraft.version=1`.
     Difference(

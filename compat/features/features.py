@@ -13,8 +13,8 @@ from driver import cluster, secure, tools
 from driver.options import Options
 from driver.tools import Failed
 
-from . import content, conversation, differences
-from .transcript import Java, Transcript, started_java
+from . import content, conversation, differences, protocol, unregister
+from .transcript import SOFTWARE, Java, Transcript, started_java
 
 #: Settings of both clusters. Only the plaintext listener has rights, and groups form without delays.
 COMMON = {
@@ -35,7 +35,7 @@ SASL = secure.Listener("SASL", "SASL_PLAINTEXT", {"sasl.enabled.mechanisms": "PL
 class KafkaWithOurLevels(servers.SmallKafka):
     """Apache Kafka with the levels of a new cluster of Ailurus."""
 
-    features: typing.ClassVar[list[str]] = ["metadata.version=25", "share.version=1"]
+    features: typing.ClassVar[list[str]] = ["metadata.version=25", "share.version=2", "streams.version=1"]
 
 
 def main(options: Options) -> None:
@@ -43,13 +43,24 @@ def main(options: Options) -> None:
     if missing := [it.subject for it in differences.ALL if f"\n| {it.subject} |" not in page]:
         raise Failed(f"docs/protocol.md has no row for: {missing}")
     with started_java() as java, concurrent.futures.ThreadPoolExecutor(1) as thread:
+        check_protocol(options, java)
         wish = cluster.Wish("features-kafka", COMMON | KAFKA)
         theirs = thread.submit(lambda: converse("Kafka", cluster.of_kafka(wish, 1, sys.stdout, KafkaWithOurLevels), java, options.bin))
         ours = converse("Ailurus", options.cluster("features", COMMON), java, options.bin)
+        unregister.run(options, COMMON, java)
     intended = {case: answer for it in differences.ALL for case, answer in it.answers.items()}
     if faults := list(compare(theirs.result(), ours, intended)):
         raise Failed("\n".join([*faults, f"{len(faults)} of {len(ours)} answers are wrong"]))
     print(f"result: {len(ours)} answers, of which {len(intended)} differ from Kafka's as intended")
+
+
+def check_protocol(options: Options, java: Java) -> None:
+    """Fails unless a broker with all APIs enabled has the protocol of Kafka's jar."""
+    with cluster.started(options.cluster("features-protocol", {"telemetry.enable": "true"}, ["127.0.0.1"])) as tested:
+        api_keys = Target("Ailurus", [tested.address]).call("ApiVersions", 4, **SOFTWARE)["api_keys"]
+    if faults := protocol.differences(api_keys, java.run("errors", "-")):
+        raise Failed("\n".join([*faults, f"the protocol has {len(faults)} differences from Kafka's jar that protocol.py does not list"]))
+    print(f"{len(api_keys)} APIs are as Kafka's jar defines them")
 
 
 def converse(name: str, tested: cluster.Cluster, java: Java, program: pathlib.Path) -> dict[str, object]:

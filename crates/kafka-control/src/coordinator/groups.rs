@@ -280,14 +280,13 @@ pub(crate) async fn delete_groups(
         return delete_groups::DeleteGroupsResponse::default();
     }
     let results = request.groups().delete(ids.iter().map(text).collect()).await;
-    let result = |(group_id, result): (Str, Result<(), CoordinatorError>)| delete_groups::DeletableGroupResult {
-        group_id,
-        error_code: errors::of_group(result.err()),
-    };
-    let error_code = ErrorCode::GroupAuthorizationFailed;
-    let denied = denied.into_iter().map(|group_id| delete_groups::DeletableGroupResult { group_id, error_code });
+    // As in Kafka, there is no message, because it would add nothing to these codes.
+    let result =
+        |(group_id, error_code)| delete_groups::DeletableGroupResult { group_id, error_code, error_message: None };
+    let codes = results.into_iter().map(|result| errors::of_group(result.err()));
+    let denied = denied.into_iter().map(|group_id| (group_id, ErrorCode::GroupAuthorizationFailed));
     delete_groups::DeleteGroupsResponse {
-        results: ids.into_iter().zip(results).map(result).chain(denied).collect(),
+        results: ids.into_iter().zip(codes).chain(denied).map(result).collect(),
         ..Default::default()
     }
 }

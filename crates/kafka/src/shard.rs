@@ -69,7 +69,7 @@ pub struct KafkaShard {
     watchlists: Rc<Watchlists>,
     waits: Waits,
     load: RefCell<ShardCpuLoad>,
-    share_partitions: SharePartitions,
+    share_partitions: Rc<SharePartitions>,
     share_sessions: RefCell<SessionTable>,
     share_session_places: Rc<Semaphore>,
     denials: Denials,

@@ -33,8 +33,20 @@ const STORED: &[(&str, FormatLevel)] = &[
     ("topic.rules.replicas.min", FormatLevel::THIRD),
     ("topic.rules.replicas.max", FormatLevel::THIRD),
     ("topic.rules.configs", FormatLevel::THIRD),
+    ("errors.deadletterqueue.auto.create.topics.enable", FormatLevel::THIRD),
+    ("errors.deadletterqueue.topic.name.prefix", FormatLevel::THIRD),
+    ("share.redelivery.delay.ms", FormatLevel::THIRD),
+    ("share.redelivery.delay.max.ms", FormatLevel::THIRD),
     ("slow.request.threshold.ms", FormatLevel::THIRD),
     ("slow.request.sample.interval", FormatLevel::THIRD),
+];
+
+/// The settings that can differ from their defaults only from a level on, each with its default.
+/// An older release knows these names, and ignores any other value.
+const SWITCHED_ON: [(&str, &str, FormatLevel); 3] = [
+    ("errors.deadletterqueue.group.enable", "false", FormatLevel::THIRD),
+    ("errors.deadletterqueue.topic.name", "", FormatLevel::THIRD),
+    ("errors.deadletterqueue.copy.record.enable", "false", FormatLevel::THIRD),
 ];
 
 /// The limits that can exceed their defaults only from a level on. An older release can neither
@@ -45,6 +57,12 @@ const RAISED: [(&str, FormatLevel); 2] =
 /// Returns the format level from which the setting `name` can be set while brokers run.
 pub fn level_to_store(name: &str) -> FormatLevel {
     STORED.iter().find(|(stored, _)| *stored == name).map_or(FormatLevel::FIRST, |(_, level)| *level)
+}
+
+/// Returns the format level from which the setting `name` can be set to the checked `value`.
+pub fn level_to_store_value(name: &str, value: &str) -> FormatLevel {
+    let switched = SWITCHED_ON.iter().find(|(switched, default, _)| *switched == name && *default != value);
+    switched.map_or_else(|| level_to_store(name), |(_, _, level)| *level)
 }
 
 /// Returns the `entries` without those that have their default and cannot be set at `level`.
@@ -89,7 +107,11 @@ mod tests {
         let all = all.chain(registry::group_settings()).chain(registry::subscription_settings());
         let stored = all.filter(|row| row.scope != Scope::BrokerStatic);
         assert_eq!(stored.filter(|row| level_to_store(row.name) == FormatLevel::FIRST).count(), 139);
-        assert!(STORED.iter().all(|(name, _)| registry::broker(name).or(registry::topic(name)).is_some()));
+        assert!(
+            STORED
+                .iter()
+                .all(|(name, _)| registry::broker(name).or(registry::topic(name)).or(registry::group(name)).is_some())
+        );
     }
 
     /// Release `03f02289` knows this many further names.

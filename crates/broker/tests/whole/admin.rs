@@ -262,7 +262,7 @@ fn features_are_listed_with_their_levels() {
             ("metadata.version", 25),
             ("ailurus.version", 3),
             ("group.version", 1),
-            ("share.version", 1),
+            ("share.version", 2),
             ("transaction.version", 2),
         ];
         let finalized = finalized.map(|(name, level)| (name.to_string(), level)).to_vec();

@@ -15,13 +15,13 @@ const SETTINGS: &[(&str, &str)] = &[("offsets.topic.num.partitions", "1")];
 const OK: ErrorCode = ErrorCode::None;
 const WAIT: Duration = Duration::from_secs(2);
 
-async fn member(broker: i32, id: &'static str) -> Member {
+pub(super) async fn member(broker: i32, id: &'static str) -> Member {
     Member::at(&format!("b{broker}"), id).await
 }
 
 /// Creates the group, and a partition with six records whose leader is not the coordinator. Returns
 /// the coordinator, the leader and the third broker.
-async fn begin() -> [i32; 3] {
+pub(super) async fn begin() -> [i32; 3] {
     let first = member(1, "a").await;
     first.configure("share.auto.offset.reset", "earliest").await;
     first.coordinator().await;

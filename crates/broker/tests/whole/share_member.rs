@@ -29,7 +29,7 @@ pub(super) const REJECT: i8 = 3;
 pub(super) const RENEW: i8 = 4;
 
 pub(super) struct Member {
-    client: Client,
+    pub(super) client: Client,
     id: &'static str,
     pub(super) topic: TopicId,
     pub(super) partitions: Vec<i32>,

@@ -19,7 +19,7 @@ use crate::group::stm::GroupStm;
 
 impl Groups {
     /// Creates the set of this shard's share-partitions. A shard must have only one.
-    pub fn new_share_partitions(&self) -> SharePartitions {
+    pub fn new_share_partitions(&self) -> Rc<SharePartitions> {
         SharePartitions::new(self.parts())
     }
 

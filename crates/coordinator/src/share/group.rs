@@ -78,13 +78,15 @@ pub(super) struct ShareGroup {
     subscribers: BTreeMap<String, BTreeSet<Rc<str>>>,
     basis: Option<Basis>,
     partitions: BTreeMap<TopicIdPartition, SharePartitionState>,
+    /// The number of held records in each of the `partitions` that has some.
+    held: BTreeMap<TopicIdPartition, u64>,
     charge: Charge,
 }
 
 impl ShareGroup {
     pub(super) fn new(charge: Charge) -> Self {
-        let (members, subscribers, partitions) = Default::default();
-        ShareGroup { epoch: 0, members, subscribers, basis: None, partitions, charge }
+        let (members, subscribers, partitions, held) = Default::default();
+        ShareGroup { epoch: 0, members, subscribers, basis: None, partitions, held, charge }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -93,6 +95,11 @@ impl ShareGroup {
 
     pub(super) fn partitions(&self) -> &BTreeMap<TopicIdPartition, SharePartitionState> {
         &self.partitions
+    }
+
+    /// Returns the partitions with held records, each with their number.
+    pub(super) fn held(&self) -> impl Iterator<Item = (TopicIdPartition, u64)> {
+        self.held.iter().map(|(partition, count)| (*partition, *count))
     }
 
     /// Returns the names of the topics to which a member subscribes.
@@ -258,9 +265,19 @@ impl ShareGroup {
         match change {
             ShareChange::Epoch(epoch) => self.epoch = epoch.unwrap_or(self.epoch),
             ShareChange::Member(member_id, stored) => self.replay_member(now, member_id, stored.as_ref()),
-            ShareChange::Partition(id, Some(state)) => _ = self.partitions.insert(*id, state.clone()),
-            ShareChange::Partition(id, None) => _ = self.partitions.remove(id),
+            ShareChange::Partition(id, stored) => self.replay_partition(*id, stored.as_ref()),
         }
+    }
+
+    fn replay_partition(&mut self, id: TopicIdPartition, stored: Option<&SharePartitionState>) {
+        match stored {
+            Some(state) => self.partitions.insert(id, state.clone()),
+            None => self.partitions.remove(&id),
+        };
+        match stored.map_or(0, SharePartitionState::held_count) {
+            0 => self.held.remove(&id),
+            count => self.held.insert(id, count),
+        };
     }
 
     fn replay_member(&mut self, now: Tick, member_id: &str, stored: Option<&ShareMember>) {

@@ -157,6 +157,17 @@ impl ShareGroups {
         progress
     }
 
+    /// Returns the partitions in which a group holds records, each with their number.
+    pub(crate) fn held(&self, group_id: &str) -> impl Iterator<Item = (TopicIdPartition, u64)> {
+        self.group(group_id).into_iter().flat_map(ShareGroup::held)
+    }
+
+    /// Returns the share-partitions of all groups that hold records.
+    pub(crate) fn holding(&self) -> Vec<(Rc<str>, TopicIdPartition)> {
+        let groups = self.groups.iter();
+        groups.flat_map(|(id, slot)| slot.group.held().map(move |(partition, _)| (id.clone(), partition))).collect()
+    }
+
     /// Decides about a request of a partition's leader.
     pub(crate) fn serve_leader(&self, request: &LeaderRequest) -> ShareDecision {
         let group = self.group(&request.group_id)?;
@@ -165,6 +176,7 @@ impl ShareGroups {
         let state = match (&request.verb, claimed.filter(|stored| stored.state_epoch == request.state_epoch)) {
             (LeaderVerb::Claim { .. }, _) if claimed.is_some() => return Ok(Vec::new()),
             (LeaderVerb::Claim { topic, leader_epoch }, _) => after_claim(stored, topic, *leader_epoch, request.claim)?,
+            (LeaderVerb::DeadLetters(_), _) => return Err(CoordinatorError::InvalidRequest),
             (_, None) => return Err(CoordinatorError::FencedStateEpoch),
             (LeaderVerb::Check, _) => return Ok(Vec::new()),
             (LeaderVerb::Store { sequence, .. }, Some(stored)) if *sequence <= stored.sequence => return Ok(Vec::new()),

@@ -8,7 +8,7 @@ use ailurus_service::routing;
 
 use super::error::ShareError;
 use super::progress::ShareProgress;
-use super::request::{Claimed, LeaderRequest, LeaderVerb};
+use super::request::{LeaderReply, LeaderRequest, LeaderVerb};
 use crate::error::CoordinatorError;
 use crate::group::coordinator::GroupCoordinator;
 use crate::group::format::share::Claim;
@@ -21,7 +21,8 @@ const RETRY_TIME_MAX: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The connection of a share-partition with its coordinator.
-pub(super) struct CoordinatorLink {
+#[derive(Clone)]
+pub(crate) struct CoordinatorLink {
     coordinators: Sharded<GroupCoordinator>,
     group_id: String,
     partition: TopicIdPartition,
@@ -44,17 +45,23 @@ impl CoordinatorLink {
         }
     }
 
+    pub(super) fn coordinators(&self) -> Sharded<GroupCoordinator> {
+        self.coordinators
+    }
+
     /// Ends all earlier claims, and returns the stored progress.
     pub(super) async fn claim(
         &mut self,
         topic: String,
         leader_epoch: Term,
     ) -> Result<Option<ShareProgress>, ShareError> {
-        let claimed = self.ask(LeaderVerb::Claim { topic, leader_epoch }).await?;
-        let claimed = claimed.filter(|it| it.progress.as_ref().is_none_or(ShareProgress::is_valid));
-        let claimed = claimed.ok_or(ShareError::Unconfirmed)?;
-        self.state_epoch = claimed.state_epoch;
-        Ok(claimed.progress)
+        match self.ask(LeaderVerb::Claim { topic, leader_epoch }).await? {
+            LeaderReply::Claimed(claimed) if claimed.progress.as_ref().is_none_or(ShareProgress::is_valid) => {
+                self.state_epoch = claimed.state_epoch;
+                Ok(claimed.progress)
+            }
+            _ => Err(ShareError::Unconfirmed),
+        }
     }
 
     /// Succeeds if the claim is still the latest one.
@@ -69,7 +76,7 @@ impl CoordinatorLink {
     }
 
     /// Sends a request until the coordinator has answered it.
-    async fn ask(&self, verb: LeaderVerb) -> Result<Option<Claimed>, ShareError> {
+    async fn ask(&self, verb: LeaderVerb) -> Result<LeaderReply, ShareError> {
         let request = LeaderRequest {
             group_id: self.group_id.clone(),
             partition: self.partition,
@@ -88,10 +95,10 @@ impl CoordinatorLink {
     }
 
     /// Sends a request once. Returns `None` if it should be sent again.
-    async fn attempt(&self, request: LeaderRequest) -> Option<Result<Option<Claimed>, ShareError>> {
+    async fn attempt(&self, request: LeaderRequest) -> Option<Result<LeaderReply, ShareError>> {
         let group_partition = self.coordinators.local().partition_of(&self.group_id)?;
         let error = match routing::ask_leader(self.coordinators, group_partition, request).await? {
-            Ok(claimed) => return Some(Ok(claimed)),
+            Ok(reply) => return Some(Ok(reply)),
             Err(error) => error,
         };
         Some(Err(match error {

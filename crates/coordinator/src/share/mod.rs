@@ -28,11 +28,13 @@
 //! - `service`: the coordinator's side of the calls; `link`: the leader's side
 //! - `partition`: runs a window; `reader`: offers it the batches of the log; `partitions`: all
 //!   share-partitions of a shard
+//! - `dead_letters`: copies the records that a group gives up to its dead-letter queue
 //! - `api`: the requests of members and operators to coordinators
 
 mod api;
 mod assignor;
 pub(crate) mod budget;
+pub(crate) mod dead_letters;
 mod delivery;
 mod error;
 mod group;

@@ -26,13 +26,16 @@ use ailurus_settings::{GroupConfig, IsolationLevel, OffsetReset};
 use ailurus_stm::{Tick, now};
 
 use super::budget::Charge;
+use super::dead_letters::fault::QueueFault;
+use super::dead_letters::messages::QueueBlockage;
+use super::dead_letters::queue;
 use super::delivery::{Acknowledgement, Acquired, LockHolder};
 use super::error::ShareError;
 use super::link::CoordinatorLink;
-use super::progress::ShareProgress;
+use super::progress::{HeldRecord, ShareProgress};
 use super::window::{NotHeld, SPAN_BYTES, ShareWindow, WindowConfig};
 
-/// Memory of a share-partition and its task, without the window's spans and the group's id.
+/// Memory of a share-partition and its tasks, without the window's spans and the group's id.
 const FIXED_BYTES: u64 = 4096;
 
 /// Age of the coordinator's last answer at which the claim is doubted.
@@ -53,7 +56,7 @@ const RECORD_BYTES_GUESS: u64 = 128;
 
 /// Returns the memory of a share-partition without spans, in bytes.
 pub(super) fn fixed_bytes(group_id: &str) -> u64 {
-    // The id is here, in the link, and in the request that is on its way.
+    // The id is here, in two links, and in the request that is on its way.
     FIXED_BYTES + 4 * group_id.len() as u64
 }
 
@@ -81,6 +84,12 @@ pub struct SharePartition {
     doubts: RefCell<HashMap<Option<LockHolder>, u64>>,
     confirmed_at: Cell<Instant>,
     used_at: Cell<Instant>,
+    /// False while the share-partition is loaded only for its held records.
+    is_fetched: Cell<bool>,
+    /// Notified when the window holds records for their dead letters.
+    holding: Notify,
+    /// The reason why the latest dead letters were not written, and the time of the first failure.
+    blocked: RefCell<Option<(QueueFault, Instant)>>,
     /// Notified when the task has work, and when it has finished some.
     changed: Notify,
     /// The fetches that wait for available records. Each is notified once.
@@ -106,6 +115,9 @@ impl SharePartition {
             doubts: RefCell::default(),
             confirmed_at: Cell::new(rt::now()),
             used_at: Cell::new(rt::now()),
+            is_fetched: Cell::new(false),
+            holding: Notify::new(),
+            blocked: RefCell::default(),
             changed: Notify::new(),
             waiters: RefCell::default(),
             reading: Semaphore::new(1),
@@ -122,6 +134,20 @@ impl SharePartition {
         self.partition.upgrade().filter(leads).ok_or(ShareError::NotLeader)
     }
 
+    pub(super) fn cluster(&self) -> &ClusterShard {
+        &self.cluster
+    }
+
+    pub(super) fn group_id(&self) -> &str {
+        &self.group_id
+    }
+
+    /// Returns the name of the partition's topic.
+    pub(super) fn topic(&self) -> Result<Rc<str>, ShareError> {
+        let id = self.partition()?.id().topic;
+        Ok(self.cluster.state().topic_by_id(id).ok_or(ShareError::NotLeader)?.name.clone())
+    }
+
     pub(super) fn config(&self) -> Rc<GroupConfig> {
         self.cluster.group_config(&self.group_id)
     }
@@ -132,6 +158,9 @@ impl SharePartition {
             lock_ms: config.share_record_lock_duration_ms.unsigned_abs().into(),
             deliveries_max: u8::try_from(config.share_delivery_count_limit).expect("the settings allow at most 25"),
             in_flight_max: config.share_partition_max_record_locks.into(),
+            delay_ms: config.share_redelivery_delay_ms.unsigned_abs().into(),
+            delay_ms_max: config.share_redelivery_delay_max_ms.unsigned_abs().into(),
+            has_queue: queue::is_in_use(&self.cluster, &config),
         }
     }
 
@@ -146,13 +175,16 @@ impl SharePartition {
 
     /// Returns whether the share-partition can be dropped without a loss.
     pub(super) fn is_idle(&self) -> bool {
-        let is_at_rest = |window: &ShareWindow| window.deadline().is_none() && window.version() == self.stored.get();
+        let is_at_rest = |window: &ShareWindow| {
+            window.deadline().is_none() && !window.has_held() && window.version() == self.stored.get()
+        };
         self.used_at.get().elapsed() >= IDLE_TIME_MAX && self.look(is_at_rest).unwrap_or(true)
     }
 
     /// Notes a fetch. `is_new` says whether its session has just added the partition.
     pub(super) fn note_fetch(&self, holder: LockHolder, is_new: bool) {
         self.used_at.set(rt::now());
+        self.is_fetched.set(true);
         let (mut doubts, next_call) = (self.doubts.borrow_mut(), self.calls.get() + 1);
         if is_new {
             doubts.insert(Some(holder), next_call);
@@ -192,8 +224,8 @@ impl SharePartition {
         };
         let end = end.ok_or(ShareError::NotLeader)?;
         let available = self.change(|window, now, rules| {
-            window.follow_log_start(partition.log_start());
             window.expire(now, rules);
+            window.follow_log_start(rules, partition.log_start());
             window.next_available(from, rules)
         });
         match available {
@@ -237,19 +269,50 @@ impl SharePartition {
         });
         // Without a window there are no locks.
         let version = version.unwrap_or(Err(NotHeld)).map_err(|NotHeld| ShareError::NotHeld)?;
-        Ok(async move {
-            let outcome = || match *self.state.borrow() {
-                _ if self.stored.get() >= version => Some(Ok(())),
-                SharePartitionPhase::Ended(error, _) => Some(Err(error)),
-                SharePartitionPhase::Loading | SharePartitionPhase::Ready(_) => None,
-            };
-            self.changed.until(outcome).await
-        })
+        Ok(async move { self.until_stored(version).await })
+    }
+
+    /// Waits until this version of the window is committed.
+    async fn until_stored(&self, version: u64) -> Result<(), ShareError> {
+        let outcome = || match *self.state.borrow() {
+            _ if self.stored.get() >= version => Some(Ok(())),
+            SharePartitionPhase::Ended(error, _) => Some(Err(error)),
+            SharePartitionPhase::Loading | SharePartitionPhase::Ready(_) => None,
+        };
+        self.changed.until(outcome).await
+    }
+
+    /// Waits until records are held and stored as archiving. Returns the first of them.
+    pub(super) async fn until_held(&self, count_max: usize) -> Result<Vec<HeldRecord>, ShareError> {
+        let first = |window: &ShareWindow| {
+            window.has_held().then(|| (window.held().take(count_max).collect::<Vec<_>>(), window.version()))
+        };
+        let (held, version) = self.holding.until(|| self.look(first).flatten()).await;
+        self.until_stored(version).await?;
+        Ok(held)
+    }
+
+    /// Notes an attempt to write dead letters, with its fault if it has failed.
+    pub(super) fn note_round(&self, fault: Option<&QueueFault>) {
+        let before = self.blocked.take();
+        let Some(fault) = fault else { return };
+        if before.as_ref().is_none_or(|(known, _)| known != fault) {
+            let config = self.config();
+            let (group, topic) = (rt::log_excerpt(&self.group_id), rt::log_excerpt(&config.dead_letter_topic));
+            tracing::warn!(group, topic, reason = fault.to_string(), "a dead-letter queue is blocked");
+        }
+        self.blocked.replace(Some((fault.clone(), before.map_or_else(rt::now, |(_, since)| since))));
+    }
+
+    /// Returns why the latest attempt to write dead letters has failed.
+    pub(super) fn blockage(&self) -> Option<QueueBlockage> {
+        let (fault, since) = self.blocked.borrow().clone()?;
+        Some(QueueBlockage { fault, age_ms: since.elapsed().as_millis() as u64 })
     }
 
     /// Ends the locks of a session that has ended.
     pub(super) fn release(&self, holder: LockHolder) {
-        let _no_window_no_locks = self.change(|window, _, rules| window.release(rules, holder));
+        let _no_window_no_locks = self.change(|window, now, rules| window.release(now, rules, holder));
     }
 
     /// Undoes the acquisition of records that were never sent.
@@ -285,6 +348,9 @@ impl SharePartition {
         if work != (window.version(), window.deadline()) {
             self.changed.notify_all();
         }
+        if window.has_held() {
+            self.holding.notify_all();
+        }
         if first_available(window) < available {
             self.wake_fetches();
         }
@@ -301,19 +367,18 @@ impl SharePartition {
         }
     }
 
-    /// The task of the share-partition.
-    pub(super) async fn run(self: Rc<Self>, mut link: CoordinatorLink) {
-        let Err(error) = self.keep_stored(&mut link).await;
-        tracing::debug!(group = rt::log_excerpt(&self.group_id), %error, "a share-partition has ended");
-        self.end(error);
-    }
-
-    async fn keep_stored(&self, link: &mut CoordinatorLink) -> Result<Infallible, ShareError> {
+    /// Claims the share-partition, and loads its window.
+    pub(super) async fn begin(&self, link: &mut CoordinatorLink) -> Result<(), ShareError> {
         self.calls.set(1);
         let window = self.load(link).await?;
         self.state.replace(SharePartitionPhase::Ready(window));
         self.confirm(0);
         self.wake_fetches();
+        Ok(())
+    }
+
+    /// Stores the changes of the loaded window, until the share-partition must end.
+    pub(super) async fn keep_stored(&self, link: &mut CoordinatorLink) -> Result<Infallible, ShareError> {
         loop {
             self.until_work().await?;
             self.calls.set(self.calls.get() + 1);
@@ -338,7 +403,7 @@ impl SharePartition {
         }
     }
 
-    /// Ends the locks that expire, until there is something to store or a doubt to resolve.
+    /// Ends locks and delays on time, until there is something to store or a doubt to resolve.
     async fn until_work(&self) -> Result<(), ShareError> {
         loop {
             let (version, wait_ms) = self.change(|window, now, rules| {
@@ -356,14 +421,14 @@ impl SharePartition {
     }
 
     async fn load(&self, link: &mut CoordinatorLink) -> Result<ShareWindow, ShareError> {
-        let topic = self.partition()?.id().topic;
-        let topic = self.cluster.state().topic_by_id(topic).ok_or(ShareError::NotLeader)?.name.to_string();
-        let stored = link.claim(topic, self.leader_epoch).await?;
+        let stored = link.claim(self.topic()?.to_string(), self.leader_epoch).await?;
         let progress = match &stored {
             Some(progress) => progress.clone(),
+            // The offsets were deleted after the reminder was sent. Only a fetch chooses new ones.
+            None if !self.is_fetched.get() => return Err(ShareError::Fenced),
             None => ShareProgress::at(self.first_start().await?),
         };
-        let window = ShareWindow::new(&progress, self.partition()?.replica().next_offset());
+        let window = ShareWindow::new(now().tick, self.rules(), &progress, self.partition()?.replica().next_offset());
         if stored != Some(window.progress()) {
             link.store(window.progress()).await?;
         }

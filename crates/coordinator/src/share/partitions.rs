@@ -1,8 +1,9 @@
-//! The share-partitions of one shard. Each is loaded by its first fetch, and dropped when its
-//! partition is no longer led here or no fetch uses it.
+//! The share-partitions of one shard. Each is loaded by its first fetch or for its held records,
+//! and dropped when its partition is no longer led here or it has no more work.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -12,6 +13,10 @@ use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Sharded};
 
 use super::budget::GroupBudget;
+use super::dead_letters::copier::{LetterCopier, RoundMemory};
+use super::dead_letters::fault::QueueFault;
+use super::dead_letters::messages::{QueueBlockage, ResumeHeld};
+use super::dead_letters::reminder::remind_leaders;
 use super::delivery::{Acknowledgement, LockHolder};
 use super::error::ShareError;
 use super::link::CoordinatorLink;
@@ -42,13 +47,25 @@ pub struct SharePartitions {
     groups: Rc<ByGroup>,
     /// Started with the first share-partition.
     sweeper: OnceCell<rt::Task<()>>,
+    round_memory: RoundMemory,
+    /// `None` after [`SharePartitions::close`].
+    reminder: RefCell<Option<rt::Task<()>>>,
 }
 
 impl SharePartitions {
-    pub(super) fn new(coordinators: Sharded<GroupCoordinator>) -> Self {
+    pub(super) fn new(coordinators: Sharded<GroupCoordinator>) -> Rc<Self> {
         let local = coordinators.local();
-        let (cluster, budget) = (local.cluster().clone(), local.budget());
-        SharePartitions { cluster, coordinators, budget, groups: Rc::default(), sweeper: OnceCell::new() }
+        let shares = Rc::new(SharePartitions {
+            cluster: local.cluster().clone(),
+            coordinators,
+            budget: local.budget(),
+            groups: Rc::default(),
+            sweeper: OnceCell::new(),
+            round_memory: RoundMemory::of_shard(),
+            reminder: RefCell::new(Some(rt::spawn(rt::TaskClass::Admin, remind_leaders(coordinators)))),
+        });
+        local.set_share_partitions(Rc::<Self>::downgrade(&shares));
+        shares
     }
 
     /// Returns the memory for the groups of this shard.
@@ -68,11 +85,7 @@ impl SharePartitions {
         holder: LockHolder,
         is_new: bool,
     ) -> Result<Rc<SharePartition>, ShareError> {
-        let partition = self.led(id)?;
-        let share = match self.get(group_id, id) {
-            Some(share) => share,
-            None => self.load(group_id, &partition)?,
-        };
+        let share = self.get_or_load(group_id, id)?;
         share.note_fetch(holder, is_new);
         Ok(share)
     }
@@ -101,6 +114,7 @@ impl SharePartitions {
 
     /// Drops all share-partitions. Acknowledgements that are not committed yet fail.
     pub fn close(&self) {
+        self.reminder.take();
         self.groups.take();
     }
 
@@ -112,6 +126,11 @@ impl SharePartitions {
         Some(self.groups.borrow().get(group_id)?.get(&id)?.share.clone()).filter(|share| !share.is_outdated())
     }
 
+    fn get_or_load(&self, group_id: &str, id: TopicIdPartition) -> Result<Rc<SharePartition>, ShareError> {
+        let partition = self.led(id)?;
+        self.get(group_id, id).map_or_else(|| self.load(group_id, &partition), Ok)
+    }
+
     fn load(&self, group_id: &str, partition: &Rc<Partition>) -> Result<Rc<SharePartition>, ShareError> {
         let bytes = fixed_bytes(group_id);
         if !self.budget.has_space(bytes) {
@@ -120,8 +139,8 @@ impl SharePartitions {
         let (group_id, id): (Rc<str>, _) = (Rc::from(group_id), partition.id());
         let share = SharePartition::new(self.cluster.clone(), group_id.clone(), partition, self.budget.charge(bytes));
         let share = Rc::new(share);
-        let task =
-            rt::spawn(rt::TaskClass::Kafka, share.clone().run(CoordinatorLink::new(self.coordinators, &group_id, id)));
+        let link = CoordinatorLink::new(self.coordinators, &group_id, id);
+        let task = rt::spawn(rt::TaskClass::Kafka, run(share.clone(), link, self.round_memory.clone()));
         self.groups
             .borrow_mut()
             .entry(group_id)
@@ -132,10 +151,40 @@ impl SharePartitions {
     }
 }
 
+impl ResumeHeld for SharePartitions {
+    fn resume(&self, group_id: &str, partition: TopicIdPartition) -> Option<QueueBlockage> {
+        let is_open = self.reminder.borrow().is_some();
+        match is_open.then(|| self.get_or_load(group_id, partition))? {
+            Ok(share) => share.blockage(),
+            Err(ShareError::NoMemory) => Some(QueueFault::NoMemory.into()),
+            // The next reminder goes to the new leader.
+            Err(_) => None,
+        }
+    }
+}
+
 impl Drop for SharePartitions {
     fn drop(&mut self) {
         self.close();
     }
+}
+
+/// The task of a share-partition.
+async fn run(share: Rc<SharePartition>, mut link: CoordinatorLink, memory: RoundMemory) {
+    let Err(error) = load_and_serve(&share, &mut link, memory).await;
+    tracing::debug!(group = rt::log_excerpt(share.group_id()), %error, "a share-partition has ended");
+    share.end(error);
+}
+
+async fn load_and_serve(
+    share: &Rc<SharePartition>,
+    link: &mut CoordinatorLink,
+    memory: RoundMemory,
+) -> Result<Infallible, ShareError> {
+    share.begin(link).await?;
+    let _copier =
+        rt::spawn(rt::TaskClass::Kafka, LetterCopier { share: share.clone(), link: link.clone(), memory }.run());
+    share.keep_stored(link).await
 }
 
 async fn sweep(groups: Rc<ByGroup>) {

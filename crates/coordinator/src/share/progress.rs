@@ -16,14 +16,45 @@ const RUNS_MAX: usize = OFFSETS_MAX as usize + 1;
 /// of its offsets. The remainder is for the start offset and the last run, which may be very long.
 pub(crate) const PROGRESS_BYTES_MAX: u32 = 2 * RUNS_MAX as u32 + 64;
 
-/// How far the delivery of a record has come: the number of attempts that have failed, or
-/// [`DeliveryMark::COMPLETE`].
+/// The low bits of the mark of a held record. They are its number of deliveries.
+const DELIVERIES_MASK: u8 = 0x3f;
+
+/// The reason why a group has given a record up. Its number is the high bits of a [`DeliveryMark`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum HoldCause {
+    /// A member has rejected the record.
+    Rejected = 0x40,
+    /// The last allowed delivery has failed.
+    Exhausted = 0x80,
+}
+
+/// A record that waits for its dead letter.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct HeldRecord {
+    pub(super) offset: Offset,
+    pub(super) cause: HoldCause,
+    pub(super) deliveries: u8,
+}
+
+/// How far the delivery of a record has come: the number of attempts that have failed, the same
+/// with the cause of a record that is held for its dead letter, or [`DeliveryMark::COMPLETE`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct DeliveryMark(pub u8);
 
 impl DeliveryMark {
     /// The record is never delivered again.
     pub const COMPLETE: DeliveryMark = DeliveryMark(u8::MAX);
+
+    /// Returns the mark of a held record. It needs format level 3.
+    pub(super) fn archiving(cause: HoldCause, deliveries: u8) -> Self {
+        DeliveryMark(cause as u8 | deliveries.min(DELIVERIES_MASK))
+    }
+
+    /// Returns the cause and the number of deliveries, if the record is held.
+    pub(super) fn held(self) -> Option<(HoldCause, u8)> {
+        let mut causes = [HoldCause::Rejected, HoldCause::Exhausted].into_iter();
+        causes.find(|cause| *cause as u8 == self.0 & !DELIVERIES_MASK).map(|cause| (cause, self.0 & DELIVERIES_MASK))
+    }
 }
 
 /// Consecutive offsets with the same mark.
@@ -69,6 +100,11 @@ impl ShareProgress {
             let start = std::mem::replace(end, Offset(end.0.saturating_add_unsigned(run.length)));
             Some((start..*end, run.mark))
         })
+    }
+
+    /// Returns the number of records that wait for their dead letters.
+    pub(crate) fn held_count(&self) -> u64 {
+        self.runs.iter().filter(|run| run.mark.held().is_some()).fold(0, |count, run| count.saturating_add(run.length))
     }
 
     /// Returns the number of offsets of `log` whose delivery is not complete (KIP-1226).

@@ -5,6 +5,7 @@ use std::ops::Range;
 use ailurus_model::{Term, TopicId, TopicIdPartition};
 use serde::{Deserialize, Serialize};
 
+use super::dead_letters::messages::{DeadLetterVerb, QueueBlockage};
 use super::progress::ShareProgress;
 use crate::codec::string_fits;
 use crate::group::config::admits_subscription;
@@ -109,7 +110,7 @@ pub struct DescribedShareMember {
     pub assignment: Vec<AssignedTopic>,
 }
 
-/// A request of a partition's leader about one share-partition. It may arrive twice or late.
+/// A request between brokers about one share group. It may arrive twice or late.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct LeaderRequest {
     pub(crate) group_id: String,
@@ -120,6 +121,19 @@ pub struct LeaderRequest {
     pub(crate) verb: LeaderVerb,
 }
 
+/// The reply to a [`LeaderRequest`]. New variants may only be added at the end.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum LeaderReply {
+    /// The request has succeeded.
+    Done,
+    /// The claim is accepted.
+    Claimed(Claimed),
+    /// Dead letters cannot be written.
+    Blocked(QueueBlockage),
+    /// The partitions in which the group holds records, each with their number.
+    Held(Vec<(TopicIdPartition, u64)>),
+}
+
 /// The reply to [`LeaderVerb::Claim`].
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Claimed {
@@ -127,7 +141,7 @@ pub struct Claimed {
     pub(crate) progress: Option<ShareProgress>,
 }
 
-/// A request of a partition's leader. New variants may only be added at the end.
+/// The operation of a [`LeaderRequest`]. New variants may only be added at the end.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum LeaderVerb {
     /// Replaces all earlier claims, and returns the stored progress.
@@ -136,4 +150,6 @@ pub(crate) enum LeaderVerb {
     Store { sequence: u64, progress: ShareProgress },
     /// Only checks that the claim is still valid.
     Check,
+    /// Changes no progress, and so needs no claim.
+    DeadLetters(DeadLetterVerb),
 }

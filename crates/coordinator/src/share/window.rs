@@ -2,13 +2,16 @@
 //! state machine, which knows neither the log nor the coordinator.
 //!
 //! ```text
-//!                 acquire                accept, reject, gap
+//!                 acquire                    accept, gap
 //!   Available  ------------>  Acquired  --------------------->  Complete
-//!       ^                        |                                 ^
-//!       +------------------------+---------------------------------+
-//!        release, expiry of the lock,    one of these after the last
-//!        end of the session              allowed delivery
+//!       ^                      |    |                              ^
+//!       | time         failure |    | reject, or failure of the    | the dead letter
+//!       |                      |    | last allowed delivery        | is committed
+//!    Delayed  <----------------+    +------------------------>  Archiving
 //! ```
+//!
+//! A *failure* is a release, the expiry of the lock, or the end of the session. A group without a
+//! redelivery delay skips `Delayed`, and one without a dead-letter queue skips `Archiving`.
 //!
 //! Invariants:
 //!
@@ -16,6 +19,7 @@
 //! - The first span is not complete, and the last one is not [`RecordState::NEW`]. All offsets
 //!   after the last span are new.
 //! - No offset further than [`OFFSETS_MAX`] from the start offset is acquired.
+//! - Only [`ShareWindow::archive`] changes the state of a record that is archiving.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -24,7 +28,7 @@ use ailurus_model::Offset;
 use ailurus_stm::Tick;
 
 use super::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, FetchDemand, LockHolder};
-use super::progress::{DeliveryMark, OFFSETS_MAX, ProgressRun, ShareProgress};
+use super::progress::{DeliveryMark, HeldRecord, HoldCause, OFFSETS_MAX, ProgressRun, ShareProgress};
 
 /// Memory of one span with its part of the map, in bytes.
 pub(super) const SPAN_BYTES: u64 = 80;
@@ -39,12 +43,35 @@ pub(super) struct WindowConfig {
     /// `share.partition.max.record.locks`: how far beyond the start offset new records are
     /// acquired.
     pub(super) in_flight_max: i64,
+    /// `share.redelivery.delay.ms`.
+    pub(super) delay_ms: u64,
+    /// `share.redelivery.delay.max.ms`.
+    pub(super) delay_ms_max: u64,
+    /// Whether the group has a dead-letter queue.
+    pub(super) has_queue: bool,
 }
 
 impl WindowConfig {
     /// Returns the state of a record after its delivery number `deliveries` has failed.
-    fn after_failure(self, deliveries: u8) -> RecordState {
-        if deliveries >= self.deliveries_max { RecordState::Complete } else { RecordState::Available { deliveries } }
+    fn after_failure(self, now: Tick, deliveries: u8) -> RecordState {
+        match deliveries >= self.deliveries_max {
+            true => self.given_up(HoldCause::Exhausted, deliveries),
+            false => self.before_delivery(now, deliveries),
+        }
+    }
+
+    /// Returns the state of a record that is never delivered again, although it was not processed.
+    fn given_up(self, cause: HoldCause, deliveries: u8) -> RecordState {
+        if self.has_queue { RecordState::Archiving { deliveries, cause } } else { RecordState::Complete }
+    }
+
+    /// Returns the state in which a record that has failed this often waits for its next delivery.
+    fn before_delivery(self, now: Tick, deliveries: u8) -> RecordState {
+        if self.delay_ms == 0 || deliveries == 0 {
+            return RecordState::Available { deliveries };
+        }
+        let doubled = self.delay_ms.saturating_mul(2u64.saturating_pow(u32::from(deliveries) - 1));
+        RecordState::Delayed { deliveries, until: now.plus_ms(doubled.min(self.delay_ms_max).max(self.delay_ms)) }
     }
 
     /// Returns how many records of a batch are delivered together after they have failed this
@@ -62,6 +89,8 @@ impl WindowConfig {
 enum RecordState {
     Available { deliveries: u8 },
     Acquired { deliveries: u8, holder: LockHolder, until: Tick },
+    Delayed { deliveries: u8, until: Tick },
+    Archiving { deliveries: u8, cause: HoldCause },
     Complete,
 }
 
@@ -71,7 +100,8 @@ impl RecordState {
     /// Returns the stored form. Locks are not stored, so a delivery in progress does not count.
     fn mark(self) -> DeliveryMark {
         match self {
-            RecordState::Available { deliveries } => DeliveryMark(deliveries),
+            RecordState::Available { deliveries } | RecordState::Delayed { deliveries, .. } => DeliveryMark(deliveries),
+            RecordState::Archiving { deliveries, cause } => DeliveryMark::archiving(cause, deliveries),
             RecordState::Acquired { deliveries, .. } => DeliveryMark(deliveries - 1),
             RecordState::Complete => DeliveryMark::COMPLETE,
         }
@@ -81,10 +111,14 @@ impl RecordState {
         matches!(self, RecordState::Acquired { holder, .. } if holder == wanted)
     }
 
+    fn is_archiving(self) -> bool {
+        matches!(self, RecordState::Archiving { .. })
+    }
+
     fn expiry(self) -> Option<Tick> {
         match self {
-            RecordState::Acquired { until, .. } => Some(until),
-            RecordState::Available { .. } | RecordState::Complete => None,
+            RecordState::Acquired { until, .. } | RecordState::Delayed { until, .. } => Some(until),
+            RecordState::Available { .. } | RecordState::Archiving { .. } | RecordState::Complete => None,
         }
     }
 }
@@ -106,23 +140,25 @@ pub(super) struct ShareWindow {
     start: Offset,
     /// The spans by their first offsets.
     spans: BTreeMap<Offset, WindowSpan>,
-    /// Not later than the first expiry of a lock.
+    /// Not later than the first expiry of a lock or a delay.
     deadline: Option<Tick>,
     /// Rises whenever [`ShareWindow::progress`] changes.
     version: u64,
+    /// Number of offsets that are archiving.
+    held_count: i64,
 }
 
 impl ShareWindow {
     /// Creates a window without locks. Progress beyond `log_end` is dropped: if the log has lost
-    /// records, other records will get their offsets.
-    pub(super) fn new(progress: &ShareProgress, log_end: Offset) -> Self {
-        let mut window =
-            ShareWindow { start: progress.start.min(log_end), spans: BTreeMap::new(), deadline: None, version: 0 };
+    /// records, other records will get their offsets. Delays are not stored, so they begin again.
+    pub(super) fn new(now: Tick, rules: WindowConfig, progress: &ShareProgress, log_end: Offset) -> Self {
+        let start = progress.start.min(log_end);
+        let mut window = ShareWindow { start, spans: BTreeMap::new(), deadline: None, version: 0, held_count: 0 };
         for (range, mark) in progress.ranges() {
-            let state = if mark == DeliveryMark::COMPLETE {
-                RecordState::Complete
-            } else {
-                RecordState::Available { deliveries: mark.0 }
+            let state = match mark.held() {
+                Some((cause, deliveries)) => RecordState::Archiving { deliveries, cause },
+                None if mark == DeliveryMark::COMPLETE => RecordState::Complete,
+                None => rules.before_delivery(now, mark.0),
             };
             window.update(range.start..range.end.min(log_end), |_| state);
         }
@@ -157,6 +193,27 @@ impl ShareWindow {
     /// Returns the memory of the spans, in bytes.
     pub(super) fn bytes(&self) -> u64 {
         self.spans.len() as u64 * SPAN_BYTES
+    }
+
+    /// Returns whether a record waits for its dead letter.
+    pub(super) fn has_held(&self) -> bool {
+        self.held_count > 0
+    }
+
+    /// Returns the records that wait for their dead letters, in the order of their offsets.
+    pub(super) fn held(&self) -> impl Iterator<Item = HeldRecord> {
+        let spans = self.spans.iter().filter_map(|(start, span)| {
+            let (cause, deliveries) = span.state.mark().held()?;
+            Some((start.0..span.end.0).map(move |offset| HeldRecord { offset: Offset(offset), cause, deliveries }))
+        });
+        spans.flatten()
+    }
+
+    /// Completes records that [`ShareWindow::held`] has returned.
+    pub(super) fn archive(&mut self, records: &[HeldRecord]) {
+        for run in records.chunk_by(|one, next| one.offset.next() == next.offset) {
+            self.update(run[0].offset..run[0].offset.plus(run.len() as i64), |_| RecordState::Complete);
+        }
     }
 
     /// Returns the first consecutive offsets from `from` on that may be acquired. The log may end
@@ -204,14 +261,21 @@ impl ShareWindow {
     pub(super) fn skip(&mut self, rules: WindowConfig, range: Range<Offset>) -> bool {
         let is_within = range.start < self.limit(rules);
         if is_within {
-            self.update(range, |state| if state.expiry().is_some() { state } else { RecordState::Complete });
+            self.update(range, |state| match state {
+                RecordState::Acquired { .. } | RecordState::Archiving { .. } => state,
+                _ => RecordState::Complete,
+            });
         }
         is_within
     }
 
-    /// Completes all offsets before the start of the log.
-    pub(super) fn follow_log_start(&mut self, log_start: Offset) {
-        self.update(self.start..log_start, |_| RecordState::Complete);
+    /// Completes the offsets before the start of the log, unless they may still get a dead letter.
+    pub(super) fn follow_log_start(&mut self, rules: WindowConfig, log_start: Offset) {
+        self.update(self.start..log_start, |state| match state {
+            RecordState::Acquired { .. } if rules.has_queue => state,
+            RecordState::Archiving { .. } => state,
+            _ => RecordState::Complete,
+        });
     }
 
     /// Applies all acknowledgements or none. They must be in the order of their offsets, without
@@ -230,7 +294,12 @@ impl ShareWindow {
         }
         for (range, ack_type) in ranges() {
             self.update(range, |state| match (state, ack_type) {
-                (RecordState::Acquired { deliveries, .. }, AcknowledgeType::Release) => rules.after_failure(deliveries),
+                (RecordState::Acquired { deliveries, .. }, AcknowledgeType::Release) => {
+                    rules.after_failure(now, deliveries)
+                }
+                (RecordState::Acquired { deliveries, .. }, AcknowledgeType::Reject) => {
+                    rules.given_up(HoldCause::Rejected, deliveries)
+                }
                 (RecordState::Acquired { deliveries, .. }, AcknowledgeType::Renew) => {
                     RecordState::Acquired { deliveries, holder, until: now.plus_ms(rules.lock_ms) }
                 }
@@ -249,9 +318,11 @@ impl ShareWindow {
 
     /// Ends the locks of a session that has ended. Their deliveries count as failed, because one of
     /// the records may have crashed the member.
-    pub(super) fn release(&mut self, rules: WindowConfig, holder: LockHolder) {
+    pub(super) fn release(&mut self, now: Tick, rules: WindowConfig, holder: LockHolder) {
         self.update(self.start..self.end(), |state| match state {
-            RecordState::Acquired { deliveries, .. } if state.is_held_by(holder) => rules.after_failure(deliveries),
+            RecordState::Acquired { deliveries, .. } if state.is_held_by(holder) => {
+                rules.after_failure(now, deliveries)
+            }
             _ => state,
         });
     }
@@ -266,14 +337,15 @@ impl ShareWindow {
         });
     }
 
-    /// Ends the locks whose time has passed. Their deliveries count as failed.
+    /// Ends the delays and the locks whose time has passed. The deliveries count as failed.
     pub(super) fn expire(&mut self, now: Tick, rules: WindowConfig) {
         if self.deadline.is_none_or(|deadline| deadline > now) {
             return;
         }
         self.deadline = None;
         self.update(self.start..self.end(), |state| match state {
-            RecordState::Acquired { deliveries, until, .. } if until <= now => rules.after_failure(deliveries),
+            RecordState::Acquired { deliveries, until, .. } if until <= now => rules.after_failure(now, deliveries),
+            RecordState::Delayed { deliveries, until } if until <= now => RecordState::Available { deliveries },
             _ => state,
         });
     }
@@ -316,10 +388,12 @@ impl ShareWindow {
         }
         self.split_at(range.start);
         self.split_at(range.end);
-        for span in self.spans.range_mut(range.clone()).map(|(_, span)| span) {
+        for (start, span) in self.spans.range_mut(range.clone()) {
             let state = change(span.state);
             self.version += u64::from(state.mark() != span.state.mark());
             self.deadline = self.deadline.into_iter().chain(state.expiry()).min();
+            let held_change = i64::from(state.is_archiving()) - i64::from(span.state.is_archiving());
+            self.held_count += held_change * span.end.since(*start);
             span.state = state;
         }
         let starts: Vec<Offset> = self.spans.range(range.start..=range.end).map(|(start, _)| *start).collect();

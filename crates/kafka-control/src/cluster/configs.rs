@@ -66,6 +66,10 @@ const AUTHORIZER_MODE: &str = "authorizer.mode";
 /// The topic setting without which producers and consumers would misread the ids of schemas.
 const SCHEMA_CONTEXT: &str = "confluent.schema.validation.context.name";
 
+/// The group settings that make the brokers write to a topic.
+const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+const DEAD_LETTER_COPY: &str = "errors.deadletterqueue.copy.record.enable";
+
 /// Checks the right to describe or alter the settings of a resource. An unknown type needs none,
 /// because it is refused anyway.
 fn check(request: &RequestContext, operation: acl::Operation, kind: i8, name: &str) -> Result<(), Explained> {
@@ -100,6 +104,27 @@ fn check_registry_setting(request: &RequestContext, change: &ConfigChange) -> Re
         HowToAlter::Replace(settings) => settings.iter().any(|(name, _)| name == REGISTRY_SETTING),
     };
     if is_named { request.check_cluster(acl::Operation::Alter).map_err(errors::explained) } else { Ok(()) }
+}
+
+/// Checks that a client that chooses a group's dead-letter queue, or has records copied to it, may
+/// write to that topic itself.
+fn check_dead_letter_queue(request: &RequestContext, change: &ConfigChange) -> Result<(), Explained> {
+    let ConfigResource::Named(NamedKind::Group, group_id) = &change.resource else { return Ok(()) };
+    let assigned: Vec<_> = match &change.how {
+        HowToAlter::Incremental(all) => {
+            all.iter().filter(|it| it.operation == AlterOperation::Set).map(|it| (&it.name, &it.value)).collect()
+        }
+        HowToAlter::Replace(all) => all.iter().map(|(name, value)| (name, value)).collect(),
+    };
+    // A change that names a setting twice is refused later.
+    let value = |wanted: &str| assigned.iter().find(|(name, _)| *name == wanted)?.1.as_deref().map(str::trim);
+    let copies = value(DEAD_LETTER_COPY).is_some_and(|value| value.eq_ignore_ascii_case("true"));
+    let current = || copies.then(|| request.cluster().group_config(group_id).dead_letter_topic.clone());
+    let Some(topic) = value(DEAD_LETTER_TOPIC).map(str::to_owned).or_else(current).filter(|it| !it.is_empty()) else {
+        return Ok(());
+    };
+    let why = "this change needs the right Write on the topic of the dead-letter queue";
+    request.check_topic(acl::Operation::Write, &topic).map_err(|code| (code, why.to_owned()))
 }
 
 /// Returns the resource to which a request refers.
@@ -333,6 +358,7 @@ impl AlteredResource {
             })?;
             let change = ConfigChange { resource: named.admit(request.shard(), resource)?, how };
             check_registry_setting(request, &change)?;
+            check_dead_letter_queue(request, &change)?;
             check_authorizer_mode(request, &change).map(|()| ResourceChange::Stored(change))
         };
         AlteredResource { change: change(), kind, name }

@@ -43,6 +43,7 @@ pub(crate) async fn describe_health(
     if health.controller.is_some() && health.modes.values().any(|mode| *mode == BrokerMode::Decommissioning) {
         findings.extend(health.obstacles(&blocked_decommissions(cluster).await));
     }
+    findings.extend(request.groups().dead_letter_findings().await);
     let mut response = DescribeHealthResponse::default();
     for service in request.shard().services().iter() {
         let inquiry = HealthInquiry { health: &health, topic: body.topic.as_deref(), response: &mut response };

@@ -1,6 +1,8 @@
 //! Decides which settings the copy of a topic gets. These are pure functions.
 
 use ailurus_cluster::controller::mirrors::is_local_setting;
+use ailurus_model::FormatLevel;
+use ailurus_settings::levels::level_to_store_value;
 use ailurus_settings::{BrokerSettings, NoEffect, Texts, TopicOverrides, describe_topic, registry};
 use ailurus_wire::describe_configs::DescribeConfigsResourceResult;
 
@@ -27,12 +29,14 @@ const KEPT_DEFAULTS: [&str; 12] = [
 pub(super) struct SettingsTranslator {
     /// The values that a topic without own settings has here.
     defaults: Texts,
+    level: FormatLevel,
 }
 
 impl SettingsTranslator {
-    pub(super) fn new(broker: &BrokerSettings) -> Self {
+    pub(super) fn new(broker: &BrokerSettings, level: FormatLevel) -> Self {
         let described = describe_topic(&TopicOverrides::default(), broker, None).into_iter();
-        SettingsTranslator { defaults: described.filter_map(|it| Some((it.name.into_owned(), it.value?))).collect() }
+        let defaults = described.filter_map(|it| Some((it.name.into_owned(), it.value?))).collect();
+        SettingsTranslator { defaults, level }
     }
 
     /// Returns the settings of the copy of a topic with the `described` ones. Calls `note` with a
@@ -60,6 +64,10 @@ impl SettingsTranslator {
     fn take(&self, settings: &mut TopicOverrides, name: &str, value: &str, is_own: bool) -> Option<String> {
         if let Err(invalid) = settings.set(name, value) {
             return Some(format!("{name} is not copied: {invalid}"));
+        }
+        if let Err(why) = self.level.allows(level_to_store_value(name, value), "it") {
+            settings.remove(name);
+            return Some(format!("{name} is not copied: {why}"));
         }
         if is_own {
             return NoEffect::of_topic(name).map(|warning| warning.to_string());
@@ -96,12 +104,13 @@ mod tests {
             ("remote.storage.enable", "true", 1),
             ("redpanda.iceberg.mode", "key_value", 1),
             ("confluent.tier.enable", "false", 5),
+            ("errors.deadletterqueue.group.enable", "true", 1),
         ];
         let mut notes = Vec::new();
-        let translator = SettingsTranslator::new(&BrokerSettings::default());
+        let translator = SettingsTranslator::new(&BrokerSettings::default(), FormatLevel::SECOND);
         let settings = translator.translate(&described.map(entry), |note| notes.push(note));
         assert_eq!(settings, Texts::from([("retention.ms".into(), "-1".into()), ("segment.ms".into(), "5000".into())]));
         let named: Vec<_> = notes.iter().map(|note| note.split([' ', '=']).next().unwrap()).collect();
-        assert_eq!(named, ["remote.storage.enable", "redpanda.iceberg.mode"]);
+        assert_eq!(named, ["remote.storage.enable", "redpanda.iceberg.mode", "errors.deadletterqueue.group.enable"]);
     }
 }

@@ -88,7 +88,8 @@ pub(crate) async fn copies_of(
     topics: &[TopicMetadata],
     notes: &mut MirrorNotes,
 ) -> Result<Vec<FollowedTopic>, CopyFault> {
-    let (translator, mut followed) = (SettingsTranslator::new(&cluster.layers()), Vec::new());
+    let translator = SettingsTranslator::new(&cluster.layers(), cluster.state().format_level());
+    let mut followed = Vec::new();
     for part in topics.chunks(DESCRIBED_MAX) {
         let mut settings = read_settings(source, part, &translator, notes).await?;
         let described = part.iter().filter_map(|topic| Some((topic, settings.remove(&topic.name)?)));

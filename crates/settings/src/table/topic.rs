@@ -159,6 +159,8 @@ settings! {
     replication_factor: Option<i32> = "replication.factor" { valid: Between(1, 32767), example: "3" }
     "Racks in which the leaders should be. A partition without a replica in one of them may have its leader anywhere."
     preferred_leader_racks: Vec<String> = "preferred.leader.racks" { default: Some(""), broker: &[("preferred.leader.racks", 1)], example: "eu-west-1a,eu-west-1b" }
+    "Whether share groups may use the topic as their [dead-letter queue](../operations/dead-letters.md)."
+    dead_letter_enable: bool = "errors.deadletterqueue.group.enable" { default: Some("false"), example: "true" }
     "Whether each key that is not null must carry the id of a schema of its subject."
     key_schema_validation: bool = "confluent.key.schema.validation" { default: Some("false"), unlisted: true, example: "true" }
     "Whether each value that is not null must carry the id of a schema of its subject."

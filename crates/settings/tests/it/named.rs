@@ -38,7 +38,9 @@ fn group_settings_are_checked_against_the_brokers_bounds() {
         ("share.auto.ofset.reset=latest", "did you mean share.auto.offset.reset?"),
         ("streams.num.standby.replicas=2 streams.num.warmup.replicas=1", "accepted"),
         ("streams.num.standby.replicas=3", "more than group.streams.max.standby.replicas (2)"),
-        ("errors.deadletterqueue.topic.name=dlq.a", "must be empty"),
+        ("errors.deadletterqueue.topic.name=dlq.a share.redelivery.delay.ms=500", "accepted"),
+        ("errors.deadletterqueue.topic.name=__a", "40 errors.deadletterqueue.topic.name must not begin with `__`"),
+        ("share.redelivery.delay.ms=-1", "40 share.redelivery.delay.ms must be from"),
     ] {
         let outcome = outcome(replace_group(&pairs(text), &broker));
         assert!(outcome.contains(expected), "{text}: {outcome}");

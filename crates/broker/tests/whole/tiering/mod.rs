@@ -33,8 +33,8 @@ use ailurus_wire::offset_for_leader_epoch::{
 use bytes::Bytes;
 
 use super::fetch::fetch;
-use super::share_member::{ACCEPT, Member, shown};
-use super::{Broker, PORT};
+use super::share_member::{ACCEPT, Member, REJECT, shown};
+use super::{Broker, PORT, dead_letters};
 
 type Settings = &'static [(&'static str, &'static str)];
 
@@ -294,6 +294,24 @@ fn a_share_group_skips_no_record_of_the_store() {
             assert!(begun.elapsed() < Duration::from_secs(5), "the arrival of a block ends the wait");
             assert_eq!(member.acknowledge(&[(offset, offset, ACCEPT)]).await, ErrorCode::None);
         }
+    });
+}
+
+#[test]
+fn dead_letters_get_their_records_from_the_store() {
+    with_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        let mut member = dead_letters::join().await;
+        for first in (0..40).step_by(2) {
+            fill(1).await;
+            assert_eq!(member.poll(2, Duration::from_secs(5)).await, format!("0:{first}-{}#1", first + 1));
+            assert_eq!(member.acknowledge(&[(first, first + 1, REJECT)]).await, ErrorCode::None);
+        }
+        until_only_remote(broker, 40).await;
+        broker.create(dead_letters::QUEUE, 1, &[dead_letters::ENABLED]).await;
+        dead_letters::until_finished(&member).await;
+        let values: Vec<_> = dead_letters::letters(&member, 0).await.into_iter().map(|letter| letter.value).collect();
+        assert_eq!(values, vec![Some(Bytes::from_static(&[7; 100])); 40]);
     });
 }
 

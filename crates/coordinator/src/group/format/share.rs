@@ -6,10 +6,10 @@
 //!           16384    nothing                                the group
 //!           16385    member id string                       a member
 //!           16386    topic id 16 bytes, partition int32     a share-partition
-//! value   int16 version 0, then the fields of the struct in postcard's encoding
+//! value   int16 version, then the fields of the struct in postcard's encoding
 //! ```
 
-use ailurus_model::{Format, PartitionId, Term, TopicIdPartition};
+use ailurus_model::{Format, FormatLevel, PartitionId, Term, TopicIdPartition};
 use bytes::{BufMut, Bytes};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,9 @@ use crate::share::progress::ShareProgress;
 const GROUP_KEY: i16 = 0x4000;
 const MEMBER_KEY: i16 = 0x4001;
 const PARTITION_KEY: i16 = 0x4002;
-const VALUE_VERSION: i16 = Format::ShareGroupRecord.only_version() as i16;
+const VALUE_VERSION: i16 = Format::ShareGroupRecord.version_at(FormatLevel::FIRST) as i16;
+/// The version of a share-partition with held records. Only its marks differ.
+const HOLDING_VERSION: i16 = Format::ShareGroupRecord.version_at(FormatLevel::THIRD) as i16;
 
 /// A member of a share group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -61,6 +63,17 @@ pub struct SharePartitionState {
     pub progress: Option<ShareProgress>,
 }
 
+impl SharePartitionState {
+    /// Returns the number of records that wait for their dead letters.
+    pub(crate) fn held_count(&self) -> u64 {
+        self.progress.as_ref().map_or(0, ShareProgress::held_count)
+    }
+
+    fn encode(&self) -> Bytes {
+        encode_as(if self.held_count() > 0 { HOLDING_VERSION } else { VALUE_VERSION }, self)
+    }
+}
+
 /// The content of a record about a share group. A value of `None` is a tombstone.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ShareChange {
@@ -90,7 +103,7 @@ impl ShareChange {
                 let mut key = begin(PARTITION_KEY);
                 key.put_slice(&partition.topic.to_bytes());
                 key.put_i32(partition.partition.0);
-                (key.into(), value.as_ref().map(encode_value))
+                (key.into(), value.as_ref().map(SharePartitionState::encode))
             }
         }
     }
@@ -125,7 +138,11 @@ impl ShareChange {
 }
 
 fn encode_value(value: &impl Serialize) -> Bytes {
-    postcard::to_extend(value, VALUE_VERSION.to_be_bytes().to_vec()).expect("values are plain data").into()
+    encode_as(VALUE_VERSION, value)
+}
+
+fn encode_as(version: i16, value: &impl Serialize) -> Bytes {
+    postcard::to_extend(value, version.to_be_bytes().to_vec()).expect("values are plain data").into()
 }
 
 fn decode_value<T: DeserializeOwned>(
@@ -135,8 +152,8 @@ fn decode_value<T: DeserializeOwned>(
     const WHAT: &str = "value of a share group";
     let Some(value) = value else { return Ok(None) };
     let version = RecordDecoder::new(value).i16(WHAT)?;
-    if version != VALUE_VERSION {
-        return Err(FormatError::Version { what: WHAT, version, max: VALUE_VERSION });
+    if !(VALUE_VERSION..=HOLDING_VERSION).contains(&version) {
+        return Err(FormatError::Version { what: WHAT, version, max: HOLDING_VERSION });
     }
     let decoded = postcard::from_bytes(&value[size_of::<i16>()..]).ok().filter(is_valid);
     decoded.map(Some).ok_or(FormatError::Malformed(WHAT))

@@ -40,15 +40,26 @@ fn acknowledgement(words: &[&str]) -> Acknowledgement {
 fn show(progress: &ShareProgress) -> String {
     let runs = progress.runs.iter().map(|run| match run.mark {
         DeliveryMark::COMPLETE => format!(" {}*done", run.length),
-        DeliveryMark(failures) => format!(" {}*{failures}", run.length),
+        mark => match mark.held() {
+            Some((cause, deliveries)) => format!(" {}*{cause:?}#{deliveries}", run.length).to_lowercase(),
+            None => format!(" {}*{}", run.length, mark.0),
+        },
     });
     format!("{}{}", progress.start, runs.collect::<String>())
 }
 
 impl Stage {
     fn new(deliveries_max: u8, in_flight_max: i64) -> Self {
-        let window = ShareWindow::new(&ShareProgress::at(Offset::ZERO), Offset::ZERO);
-        Stage { window, rules: WindowConfig { lock_ms: 100, deliveries_max, in_flight_max }, now: Tick(0) }
+        let rules = WindowConfig {
+            lock_ms: 100,
+            deliveries_max,
+            in_flight_max,
+            delay_ms: 0,
+            delay_ms_max: 0,
+            has_queue: false,
+        };
+        let window = ShareWindow::new(Tick(0), rules, &ShareProgress::at(Offset::ZERO), Offset::ZERO);
+        Stage { window, rules, now: Tick(0) }
     }
 
     fn fetch(&mut self, mode: AcquireMode, member: &str, records: &str, batches: &[&str]) -> String {
@@ -78,14 +89,25 @@ impl Stage {
                     return "refused".into();
                 }
             }
-            ["close", member] => self.window.release(self.rules, holder(member)),
+            ["close", member] => self.window.release(self.now, self.rules, holder(member)),
             ["unsent", member, offsets] => self.window.take_back(holder(member), range(offsets)),
             ["wait", ms] => {
                 self.now = self.now.plus_ms(ms.parse().unwrap());
                 self.window.expire(self.now, self.rules);
             }
-            ["start", offset] => self.window.follow_log_start(Offset(offset.parse().unwrap())),
-            ["reload", end] => self.window = ShareWindow::new(&self.window.progress(), Offset(end.parse().unwrap())),
+            ["start", offset] => self.window.follow_log_start(self.rules, Offset(offset.parse().unwrap())),
+            ["reload", end] => {
+                self.window =
+                    ShareWindow::new(self.now, self.rules, &self.window.progress(), Offset(end.parse().unwrap()))
+            }
+            ["queue", state] => self.rules.has_queue = *state == "on",
+            ["delay", first, max] => {
+                (self.rules.delay_ms, self.rules.delay_ms_max) = (first.parse().unwrap(), max.parse().unwrap())
+            }
+            ["archive", count] => {
+                let held: Vec<_> = self.window.held().take(count.parse().unwrap()).collect();
+                self.window.archive(&held);
+            }
             _ => panic!("unknown command {words:?}"),
         }
         "ok".into()

@@ -13,9 +13,11 @@ use crate::group::catalog::MemoryCatalog;
 use crate::group::format::GroupRecord;
 use crate::group::format::share::Claim;
 use crate::share::budget::GroupBudget;
+use crate::share::dead_letters::fault::QueueFault;
+use crate::share::dead_letters::messages::DeadLetterVerb;
 use crate::share::groups::{ShareDecision, ShareGroups, records};
-use crate::share::progress::{DeliveryMark, ProgressRun, ShareProgress};
-use crate::share::request::{LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat};
+use crate::share::progress::{DeliveryMark, HoldCause, ProgressRun, ShareProgress};
+use crate::share::request::{Claimed, LeaderReply, LeaderRequest, LeaderVerb, MembershipRules, ShareHeartbeat};
 
 const RULES: MembershipRules = MembershipRules { members_max: 3, member_bytes_max: 1 << 20, session_timeout_ms: 1000 };
 const PARTITION: TopicIdPartition = TopicIdPartition { topic: TopicId(1), partition: PartitionId(0) };
@@ -215,4 +217,37 @@ fn the_format_of_records_does_not_change() {
     for (key, value) in stage.log.iter().map(|(key, value)| (key, value.as_deref().unwrap())) {
         assert!((0..value.len()).all(|length| GroupRecord::decode(key, Some(&value[..length])).is_err()));
     }
+}
+
+#[test]
+fn only_a_progress_with_held_records_has_version_1() {
+    let mut stage = Stage::new();
+    stage.beat("a", 0, &["t"]);
+    stage.claim(7, 3).unwrap();
+    let runs = vec![
+        ProgressRun { length: 2, mark: DeliveryMark::archiving(HoldCause::Rejected, 1) },
+        ProgressRun { length: 1, mark: DeliveryMark::archiving(HoldCause::Exhausted, 25) },
+    ];
+    stage.ask(7, LeaderVerb::Store { sequence: 1, progress: ShareProgress { start: Offset(5), runs } }).unwrap();
+    let stored = |stage: &Stage| format!("{:x}", stage.log.values().next_back().unwrap().as_ref().unwrap());
+    assert_eq!(stored(&stage), "000101740601070101010a0202410199");
+    stage.reload();
+    assert_eq!(stage.groups.held("g").collect::<Vec<_>>(), [(PARTITION, 3)]);
+    assert_eq!(stage.groups.holding(), [(Rc::from("g"), PARTITION)]);
+    stage.store(7, 2, 8).unwrap();
+    assert!(stored(&stage).starts_with("0000") && stage.groups.holding().is_empty());
+}
+
+#[test]
+fn the_format_of_calls_does_not_change() {
+    fn hex(value: impl serde::Serialize) -> String {
+        format!("{:x}", Bytes::from(postcard::to_allocvec(&value).unwrap()))
+    }
+    let verbs = [DeadLetterVerb::Append { round: 7, batch: vec![9] }, DeadLetterVerb::Resume, DeadLetterVerb::ListHeld];
+    assert_eq!(verbs.map(LeaderVerb::DeadLetters).map(hex), ["0300070109", "0301", "0302"]);
+    let replies = [LeaderReply::Blocked(QueueFault::NoMemory.into()), LeaderReply::Held(vec![(PARTITION, 3)])];
+    assert_eq!(replies.map(hex), ["020e00", "0301010003"]);
+    // The releases of format levels 1 and 2 decode a reply as an option.
+    let claimed = Claimed { state_epoch: 4, progress: None };
+    assert_eq!([LeaderReply::Done, LeaderReply::Claimed(claimed.clone())].map(hex), [None, Some(claimed)].map(hex));
 }

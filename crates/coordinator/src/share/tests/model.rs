@@ -6,10 +6,17 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 
 use crate::share::delivery::{AcknowledgeType, Acknowledgement, AcquireMode, Acquired, FetchDemand, LockHolder};
-use crate::share::progress::{DeliveryMark, ShareProgress};
+use crate::share::progress::{DeliveryMark, HoldCause, ShareProgress};
 use crate::share::window::{ShareWindow, WindowConfig};
 
-const RULES: WindowConfig = WindowConfig { lock_ms: 100, deliveries_max: 4, in_flight_max: 12 };
+const RULES: WindowConfig = WindowConfig {
+    lock_ms: 100,
+    deliveries_max: 4,
+    in_flight_max: 12,
+    delay_ms: 0,
+    delay_ms_max: 70,
+    has_queue: false,
+};
 const BATCH: usize = 5;
 const LOG_END: usize = 20 * BATCH;
 
@@ -27,6 +34,8 @@ enum Step {
     Wait(u64),
     MoveLogStart(usize),
     Reload,
+    /// Commits the dead letters of so many records.
+    Archive(usize),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -46,6 +55,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => holder().prop_map(Step::Close),
         3 => (0..80u64).prop_map(Step::Wait),
         1 => (0..3usize).prop_map(Step::MoveLogStart),
+        3 => (1..6usize).prop_map(Step::Archive),
         1 => Just(Step::Reload),
     ]
 }
@@ -54,17 +64,31 @@ fn step() -> impl Strategy<Value = Step> {
 struct Record {
     failures: u8,
     lock: Option<(LockHolder, Tick)>,
+    delayed_until: u64,
+    held: Option<HoldCause>,
     is_complete: bool,
 }
 
 impl Record {
-    fn fail(&mut self) {
-        let failures = self.failures + 1;
-        *self = Record { failures, lock: None, is_complete: failures == RULES.deliveries_max };
+    fn fail(&mut self, now: Tick, rules: WindowConfig) {
+        if self.failures + 1 == rules.deliveries_max {
+            return self.give_up(rules, HoldCause::Exhausted);
+        }
+        self.failures += 1;
+        self.unlock(now, rules);
+    }
+
+    fn unlock(&mut self, now: Tick, rules: WindowConfig) {
+        let factor = [0, 1, 2, 4][usize::from(self.failures)];
+        (self.lock, self.delayed_until) = (None, now.0 + rules.delay_ms_max.min(factor * rules.delay_ms));
+    }
+
+    fn give_up(&mut self, rules: WindowConfig, cause: HoldCause) {
+        (self.lock, self.held, self.is_complete) = (None, rules.has_queue.then_some(cause), !rules.has_queue);
     }
 
     fn complete(&mut self) {
-        (self.lock, self.is_complete) = (None, true);
+        (self.lock, self.held, self.is_complete) = (None, None, true);
     }
 
     fn is_held_by(&self, wanted: LockHolder) -> bool {
@@ -74,6 +98,7 @@ impl Record {
 
 struct Pair {
     window: ShareWindow,
+    rules: WindowConfig,
     records: Vec<Record>,
     now: Tick,
 }
@@ -102,7 +127,10 @@ impl Pair {
 
     /// The model does not choose the records. It checks that the choice is allowed.
     fn check_fetch(&mut self, holder: LockHolder, mode: AcquireMode, records: i64) {
-        let is_free = |record: &Record| record.lock.is_none() && !record.is_complete;
+        let now = self.now;
+        let is_free = |record: &Record| {
+            record.lock.is_none() && record.held.is_none() && record.delayed_until <= now.0 && !record.is_complete
+        };
         let in_flight = self.start()..LOG_END.min(self.start() + RULES.in_flight_max as usize);
         let must_deliver = in_flight.into_iter().any(|offset| !is_void(offset) && is_free(&self.records[offset]));
         let acquired = self.fetch(FetchDemand { holder, mode, records, range_length: 7 });
@@ -129,37 +157,48 @@ impl Pair {
         let is_allowed = records.iter().zip(&ack_types).all(allows);
         for (record, ack_type) in records.iter_mut().zip(&ack_types).filter(|_| is_allowed) {
             match ack_type {
-                AcknowledgeType::Gap | AcknowledgeType::Accept | AcknowledgeType::Reject => record.complete(),
-                AcknowledgeType::Release => record.fail(),
+                AcknowledgeType::Gap | AcknowledgeType::Accept => record.complete(),
+                AcknowledgeType::Reject => record.give_up(self.rules, HoldCause::Rejected),
+                AcknowledgeType::Release => record.fail(self.now, self.rules),
                 AcknowledgeType::Renew => record.lock = Some((holder, self.now.plus_ms(RULES.lock_ms))),
             }
         }
         let sent = Acknowledgement::new(first as i64, (first + ack_types.len() - 1) as i64, ack_types).unwrap();
-        assert_eq!(self.window.acknowledge(self.now, RULES, holder, &[sent]).is_ok(), is_allowed);
+        assert_eq!(self.window.acknowledge(self.now, self.rules, holder, &[sent]).is_ok(), is_allowed);
     }
 
     fn take(&mut self, step: Step) {
+        let rules = self.rules;
         match step {
             Step::Fetch(holder, mode, records) => self.check_fetch(holder, mode, records),
             Step::Acknowledge(holder, at, ack_types) => self.check_acknowledge(holder, self.start() + at, ack_types),
             Step::Close(holder) => {
-                self.window.release(RULES, holder);
-                self.records.iter_mut().filter(|record| record.is_held_by(holder)).for_each(Record::fail);
+                self.window.release(self.now, rules, holder);
+                self.records
+                    .iter_mut()
+                    .filter(|record| record.is_held_by(holder))
+                    .for_each(|it| it.fail(self.now, rules));
             }
             Step::Wait(ms) => {
                 self.now = self.now.plus_ms(ms);
-                self.window.expire(self.now, RULES);
+                self.window.expire(self.now, rules);
                 let has_expired = |record: &&mut Record| record.lock.is_some_and(|(_, until)| until <= self.now);
-                self.records.iter_mut().filter(has_expired).for_each(Record::fail);
+                self.records.iter_mut().filter(has_expired).for_each(|it| it.fail(self.now, rules));
             }
             Step::MoveLogStart(by) => {
                 let log_start = LOG_END.min(self.start() + by);
-                self.window.follow_log_start(Offset(log_start as i64));
-                self.records[..log_start].iter_mut().for_each(Record::complete);
+                self.window.follow_log_start(rules, Offset(log_start as i64));
+                let stays = |record: &Record| record.held.is_some() || (rules.has_queue && record.lock.is_some());
+                self.records[..log_start].iter_mut().filter(|record| !stays(record)).for_each(Record::complete);
             }
             Step::Reload => {
-                self.window = ShareWindow::new(&self.window.progress(), Offset(LOG_END as i64));
-                self.records.iter_mut().for_each(|record| record.lock = None);
+                self.window = ShareWindow::new(self.now, rules, &self.window.progress(), Offset(LOG_END as i64));
+                self.records.iter_mut().for_each(|record| record.unlock(self.now, rules));
+            }
+            Step::Archive(count) => {
+                let held: Vec<_> = self.window.held().take(count).collect();
+                self.window.archive(&held);
+                self.records.iter_mut().filter(|record| record.held.is_some()).take(count).for_each(Record::complete);
             }
         }
     }
@@ -169,8 +208,12 @@ impl Pair {
         assert!(progress.is_valid() && progress.start.0 as usize == self.start());
         marks.extend(progress.runs.iter().flat_map(|run| vec![run.mark; run.length as usize]));
         marks.resize(self.records.len(), DeliveryMark(0));
-        let mark =
-            |record: &Record| if record.is_complete { DeliveryMark::COMPLETE } else { DeliveryMark(record.failures) };
+        let mark = |record: &Record| match record.held {
+            Some(cause) => DeliveryMark::archiving(cause, record.failures + 1),
+            None if record.is_complete => DeliveryMark::COMPLETE,
+            None => DeliveryMark(record.failures),
+        };
+        assert_eq!(self.window.has_held(), self.records.iter().any(|record| record.held.is_some()));
         assert_eq!(marks, self.records.iter().map(mark).collect::<Vec<_>>());
     }
 }
@@ -179,9 +222,13 @@ proptest! {
     #![proptest_config(Config { rng_seed: RngSeed::Fixed(932), failure_persistence: None, ..Config::with_cases(200) })]
 
     #[test]
-    fn the_window_agrees_with_the_model(steps in prop::collection::vec(step(), 200)) {
-        let window = ShareWindow::new(&ShareProgress::at(Offset::ZERO), Offset::ZERO);
-        let mut pair = Pair { window, records: vec![Record::default(); 2 * LOG_END], now: Tick(0) };
+    fn the_window_agrees_with_the_model(
+        steps in prop::collection::vec(step(), 200),
+        (has_queue, delays) in any::<(bool, bool)>(),
+    ) {
+        let rules = WindowConfig { has_queue, delay_ms: if delays { 20 } else { 0 }, ..RULES };
+        let window = ShareWindow::new(Tick(0), rules, &ShareProgress::at(Offset::ZERO), Offset::ZERO);
+        let mut pair = Pair { window, rules, records: vec![Record::default(); 2 * LOG_END], now: Tick(0) };
         for step in steps {
             let (before, version, is_reload) = (pair.window.progress(), pair.window.version(), matches!(step, Step::Reload));
             pair.take(step);

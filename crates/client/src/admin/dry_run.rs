@@ -68,7 +68,11 @@ impl Client {
     /// Returns the topics that the members of a group read. Returns `None` if the group has members
     /// that do not tell.
     pub async fn subscribed_topics(&self, group: &str) -> Result<Option<BTreeSet<String>>, ClientError> {
-        if self.describe_group(group).await?.group_type == "classic" {
+        let described = self.describe_group(group).await?;
+        if let Some(streams) = described.streams {
+            return Ok(Some(if described.members.is_empty() { BTreeSet::new() } else { streams.source_topics }));
+        }
+        if described.group_type == "classic" {
             let members = self.describe_with_rights(Target::Coordinator(group), group).await?.members;
             let topics = members.iter().map(|it| decode_subscription(&Bytes::copy_from_slice(&it.member_metadata)));
             return Ok(topics.collect::<Option<Vec<_>>>().map(|topics| topics.into_iter().flatten().collect()));

@@ -10,10 +10,12 @@ use ailurus_wire::list_groups::ListGroupsRequest;
 use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use ailurus_wire::offset_delete::{OffsetDeleteRequest, OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use ailurus_wire::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic};
+use ailurus_wire::streams_group_describe::StreamsGroupDescribeRequest;
 use ailurus_wire::{ApiKey, ErrorCode};
 use bytes::Bytes;
 
 use crate::admin::NamedResult;
+use crate::admin::streams_groups::{StreamsLayout, source_topics};
 use crate::client::incomplete;
 use crate::consumer::assignor::{Assignment, decode_assignment};
 use crate::consumer::offsets::TopicPartition;
@@ -30,7 +32,7 @@ pub struct GroupListing {
     /// `consumer` for consumer groups, otherwise the protocol type of the members. Empty for groups
     /// that only commit offsets.
     pub protocol_type: String,
-    /// `classic`, `consumer` (KIP-848) or `share`. Empty if the broker is too old to report it.
+    /// `classic`, `consumer`, `share` or `streams`. Empty if the broker is too old to report it.
     pub group_type: String,
     /// The node id of the group's coordinator.
     pub coordinator: i32,
@@ -41,11 +43,11 @@ pub struct GroupListing {
 pub struct GroupDescription {
     /// The group id.
     pub id: String,
-    /// `classic`, `consumer` or `share`.
+    /// `classic`, `consumer`, `share` or `streams`.
     pub group_type: &'static str,
     /// `Empty`, `Stable`, `Dead`, or a step of a rebalance: `PreparingRebalance` and
     /// `CompletingRebalance` for a classic group, `Assigning` and `Reconciling` for a consumer
-    /// group.
+    /// group or a streams group. A streams group that lacks topics is `NotReady`.
     pub state: String,
     /// See [`GroupListing::protocol_type`].
     pub protocol_type: String,
@@ -53,6 +55,8 @@ pub struct GroupDescription {
     pub protocol: String,
     /// The members.
     pub members: Vec<GroupMember>,
+    /// The tasks and processes of a streams group.
+    pub streams: Option<StreamsLayout>,
 }
 
 /// A member of a group.
@@ -122,10 +126,47 @@ impl Client {
     /// state `Dead` and newer ones return an error.
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         self.check_findable(group).await?;
-        match self.describe_consumer_group(group).await {
+        let classic = match self.describe_consumer_group(group).await {
             Err(error) if is_other_type(&error) => self.describe_classic_group(group).await,
+            described => return described,
+        };
+        if !classic.as_ref().is_err_and(is_other_type) {
+            return classic;
+        }
+        match Box::pin(self.describe_streams_group(group)).await {
+            Err(error) if is_other_type(&error) => classic,
             described => described,
         }
+    }
+
+    async fn describe_streams_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
+        let request = StreamsGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
+        let what = format!("group {group}");
+        let attempts = self.retry(&what, async || {
+            let mut response = self.call(Target::Coordinator(group), &request).await?;
+            let found = response.groups.pop().ok_or_else(|| incomplete(ApiKey::StreamsGroupDescribe, &what))?;
+            check(|| what.clone(), found.error_code, found.error_message.as_deref())?;
+            Ok(found)
+        });
+        let found = attempts.await?;
+        let topics = Vec::from_iter(source_topics(&found));
+        let layout = StreamsLayout::new(&found, &self.metadata(Some(&topics), false).await?);
+        let members = found.members.iter().zip(layout.assignments()).map(|(member, assignment)| GroupMember {
+            id: member.member_id.to_string(),
+            instance_id: member.instance_id.as_ref().map(ToString::to_string),
+            client_id: member.client_id.to_string(),
+            client_host: member.client_host.to_string(),
+            assignment: Some(assignment),
+        });
+        Ok(GroupDescription {
+            id: group.to_owned(),
+            group_type: "streams",
+            state: found.group_state.to_string(),
+            protocol_type: "streams".to_owned(),
+            protocol: found.assignor_name.as_deref().unwrap_or_default().to_owned(),
+            members: members.collect(),
+            streams: Some(layout),
+        })
     }
 
     async fn describe_consumer_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
@@ -142,6 +183,7 @@ impl Client {
                 protocol_type: "consumer".to_owned(),
                 protocol: found.assignor_name.to_string(),
                 members: found.members.iter().map(consumer).collect(),
+                streams: None,
             })
         })
         .await
@@ -161,6 +203,7 @@ impl Client {
                 protocol_type: found.protocol_type.to_string(),
                 protocol: found.protocol_data.to_string(),
                 members: found.members.iter().map(member).collect(),
+                streams: None,
             })
         })
         .await
@@ -323,7 +366,7 @@ impl Client {
     }
 }
 
-/// Returns whether the group may be a classic group, given this error of ConsumerGroupDescribe.
+/// Returns whether the group may have another type than the one that a request describes.
 fn is_other_type(error: &ClientError) -> bool {
     matches!(error, ClientError::Unsupported { .. })
         || matches!(error.code(), Some(ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion))

@@ -40,6 +40,7 @@ impl Client {
                 group_type: "share",
                 protocol: found.assignor_name.to_string(),
                 members: found.members.iter().map(member).collect(),
+                streams: None,
             })
         })
         .await

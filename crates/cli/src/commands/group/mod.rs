@@ -1,5 +1,8 @@
 //! `ailurus group`: lists, describes and deletes consumer groups; resets and deletes their offsets.
 
+mod dead_letters;
+mod streams;
+
 use std::collections::BTreeMap;
 
 use ailurus_client::TopicPartition;
@@ -9,6 +12,8 @@ use ailurus_wire::ErrorCode;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use self::dead_letters::DeadLettersCommand;
+use self::streams::TaskReport;
 use crate::args::names;
 use crate::args::position::Position;
 use crate::args::resolve::{Bounds, Offsets, bounds, parse_topic_partitions, partitions_of, resolve, tell_replaced};
@@ -26,7 +31,7 @@ pub(crate) enum GroupCommand {
     /// List groups with their lag.
     #[command(visible_alias = "ls")]
     List(ListGroupsArgs),
-    /// Show the members, offsets and lag of groups.
+    /// Show the members, offsets and lag of groups, and the tasks of streams groups.
     Describe(DescribeGroupArgs),
     /// Delete groups that have no members, with their offsets.
     #[command(visible_alias = "rm")]
@@ -37,23 +42,30 @@ pub(crate) enum GroupCommand {
     /// Delete the committed offsets of a group for some topics.
     #[command(visible_alias = "offset-delete")]
     DeleteOffsets(DeleteOffsets),
+    /// Show the dead letters of a share group, and send them back.
+    #[command(subcommand, visible_alias = "dlq", arg_required_else_help = true)]
+    DeadLetters(DeadLettersCommand),
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  ailurus group list\n  ailurus group list --state empty")]
+#[command(after_help = "Examples:\n  ailurus group list\n  ailurus group list --state empty --type streams")]
 pub(crate) struct ListGroupsArgs {
     /// Only groups in these states, separated by commas: stable, empty, preparingrebalance,
-    /// completingrebalance, assigning, reconciling, dead.
+    /// completingrebalance, assigning, reconciling, notready, dead.
     #[arg(long, value_name = "STATE", value_delimiter = ',', value_parser = parse_state)]
     state: Vec<String>,
+    /// Only groups of these types, separated by commas.
+    #[arg(long = "type", value_name = "TYPE", value_delimiter = ',', ignore_case = true)]
+    #[arg(value_parser = ["classic", "consumer", "share", "streams"])]
+    types: Vec<String>,
     /// Leave out the lag, and the requests for it.
     #[arg(long)]
     no_lag: bool,
 }
 
 /// The states of Kafka's groups, in lower case.
-const STATES: [&str; 7] =
-    ["stable", "empty", "preparingrebalance", "completingrebalance", "dead", "assigning", "reconciling"];
+const STATES: [&str; 8] =
+    ["stable", "empty", "preparingrebalance", "completingrebalance", "dead", "assigning", "reconciling", "notready"];
 
 fn parse_state(text: &str) -> Result<String, String> {
     let state = text.to_ascii_lowercase().replace(['-', '_', ' '], "");
@@ -79,7 +91,7 @@ pub(crate) struct DescribeGroupArgs {
     /// Names of the groups.
     #[arg(required = true, value_name = "GROUP")]
     groups: Vec<String>,
-    /// Also show the members and the partitions that they read.
+    /// Also show the members and the partitions or tasks that they have.
     #[arg(short, long)]
     members: bool,
 }
@@ -153,6 +165,7 @@ impl GroupCommand {
             GroupCommand::Delete(names) => names.delete(session).await,
             GroupCommand::Reset(reset) => reset.run(session).await,
             GroupCommand::DeleteOffsets(delete) => delete.run(session).await,
+            GroupCommand::DeadLetters(command) => command.run(session).await,
         }
     }
 }
@@ -162,6 +175,11 @@ impl ListGroupsArgs {
         let mut groups = session.client.list_groups().await?;
         let wanted = |state: &str| self.state.contains(&state.to_ascii_lowercase());
         groups.retain(|group| self.state.is_empty() || wanted(&group.state));
+        // A broker that reports no types has only classic groups.
+        let has_type = |group: &GroupListing, name: &str| {
+            name.eq_ignore_ascii_case(if group.group_type.is_empty() { "classic" } else { &group.group_type })
+        };
+        groups.retain(|group| self.types.is_empty() || self.types.iter().any(|name| has_type(group, name)));
         let lags = if self.no_lag { None } else { Some(session.client.group_lags(&groups).await) };
         let (json, sections) = list_report(&groups, lags.as_deref());
         session.output.show(&json, &sections)?;
@@ -290,7 +308,7 @@ fn describe_report(
     // Without a committed offset the lag is unknown, which is not the same as 0.
     let lags: Vec<i64> = partitions.iter().filter_map(lag).collect();
     let total = (!lags.is_empty()).then(|| lags.iter().sum::<i64>());
-    let json = json!({
+    let mut json = json!({
         "group": group.id, "state": group.state, "type": group.group_type, "coordinator": coordinator,
         "protocol_type": group.protocol_type, "protocol": group.protocol, "lag": total,
         "members": group.members.iter().map(member_json).collect::<Vec<_>>(),
@@ -329,7 +347,9 @@ fn describe_report(
         sections.push(Section::Table { headings, rows });
     }
     sections.extend(beyond_end_note(committed, bounds));
-    if members && !group.members.is_empty() {
+    if let Some(layout) = &group.streams {
+        TaskReport { layout, members: &group.members, lag_in: &lag }.add_to(&mut json, &mut sections, members);
+    } else if members && !group.members.is_empty() {
         let headings = vec!["MEMBER", "INSTANCE", "CLIENT", "HOST", "READS"];
         let rows = group.members.iter().map(member_row).collect();
         sections.push(Section::Table { headings, rows });
@@ -687,8 +707,8 @@ mod tests {
 
     #[test]
     fn describe_remarks_on_an_offset_after_the_end() {
-        let (id, state, protocol_type, protocol, members) = Default::default();
-        let group = GroupDescription { id, group_type: "classic", state, protocol_type, protocol, members };
+        let (id, state, protocol_type, protocol, members, streams) = Default::default();
+        let group = GroupDescription { id, group_type: "classic", state, protocol_type, protocol, members, streams };
         let place = ("t".to_owned(), 0);
         let bounds = Bounds { start: [(place.clone(), 0)].into(), end: [(place.clone(), 5)].into() };
         for (offset, has_note) in [(5, false), (6, true)] {
@@ -713,6 +733,7 @@ mod tests {
                 client_host: "/127.0.0.1".into(),
                 assignment: Some([("t".to_owned(), vec![0, 1])].into()),
             }],
+            streams: None,
         };
         let committed = BTreeMap::from([(("t".to_owned(), 0), committed(40)), (("gone".to_owned(), 0), committed(7))]);
         let end = Offsets::from([(("t".to_owned(), 0), 100), (("t".to_owned(), 1), 5)]);
@@ -750,6 +771,7 @@ m-1               c       /127.0.0.1  t:0,1
             protocol_type: String::new(),
             protocol: String::new(),
             members: vec![],
+            streams: None,
         };
         let (json, sections) = describe_report(&group, 1, &BTreeMap::new(), &Offsets::new(), &Bounds::default(), false);
         assert_eq!(json["lag"], Value::Null);
@@ -768,6 +790,7 @@ m-1               c       /127.0.0.1  t:0,1
             protocol_type: String::new(),
             protocol: String::new(),
             members: vec![],
+            streams: None,
         };
         let (json, sections) = describe_report(&group, 1, &committed, &Offsets::new(), &Bounds { start, end }, false);
         assert_eq!([0, 1].map(|at| json["partitions"][at]["beyond_end"].as_bool()), [Some(true), Some(false)]);

@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::ages::{AGES_MAX, RecordAges};
 use super::found::{FoundGroup, GroupId};
 use super::history::LagSamples;
+use super::tasks::{StreamThreadDetails, StreamsDetails};
 use crate::api::offsets::logs::{ClusterLogs, LedLog};
 use crate::api::offsets::notes::Notes;
 use crate::api::offsets::viewer::Viewer;
@@ -25,7 +26,7 @@ const PARTITIONS_MAX: usize = 2_000;
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct GroupDetails {
     id: String,
-    /// `classic`, `consumer` or `share`.
+    /// `classic`, `consumer`, `share` or `streams`.
     #[serde(rename = "type")]
     group_type: String,
     /// Kafka's name of the state, like `Stable` or `Empty`.
@@ -47,6 +48,7 @@ pub(super) struct GroupDetails {
     /// The 2,000 of these partitions with the most lag, by topic and number.
     partitions: Vec<GroupPartition>,
     members: Vec<GroupMemberDetails>,
+    streams: Option<StreamsDetails>,
     history: LagHistory,
     /// The time of this description in milliseconds since 1970.
     timestamp_ms: i64,
@@ -93,6 +95,7 @@ struct GroupMemberDetails {
     host: String,
     /// The assigned partitions by topic. Null if the group does not consume topics.
     assignment: Option<BTreeMap<String, Vec<i32>>>,
+    streams: Option<StreamThreadDetails>,
 }
 
 /// The lag of a group in the last hour, as far as its coordinator has sampled it.
@@ -120,6 +123,7 @@ async fn gather(context: &WorkContext, id: String) -> Result<GroupDetails, ApiEr
     let mut partitions = partitions(context, &group, &members, &mut notes).await;
     let (topics, lag, partition_count) = (topics(&partitions), known_lag(&partitions), partitions.len());
     let uncommitted_count = partitions.iter().filter(|it| it.offset.is_none()).count();
+    let streams = group.description.streams.as_ref().map(|it| StreamsDetails::new(it, &|at| lag_in(&partitions, at)));
     partitions.sort_by_key(|it| Reverse(it.lag));
     partitions.truncate(PARTITIONS_MAX);
     add_ages(context, &mut partitions, &mut notes).await;
@@ -139,6 +143,7 @@ async fn gather(context: &WorkContext, id: String) -> Result<GroupDetails, ApiEr
         uncommitted_count,
         partitions,
         members,
+        streams,
         history: history(context, &id, &mut notes).await,
         timestamp_ms: rt::unix_ms(),
         notes: notes.into_sentences(),
@@ -148,15 +153,16 @@ async fn gather(context: &WorkContext, id: String) -> Result<GroupDetails, ApiEr
 
 fn members(group: &GroupDescription) -> Vec<GroupMemberDetails> {
     // The assignments of other protocols, like that of Kafka Connect, have another format.
-    let consumes = matches!(&*group.protocol_type, "consumer" | "share");
-    let member = |member: &GroupMember| GroupMemberDetails {
+    let consumes = matches!(&*group.protocol_type, "consumer" | "share" | "streams");
+    let member = |(index, member): (usize, &GroupMember)| GroupMemberDetails {
         id: member.id.clone(),
         instance_id: member.instance_id.clone(),
         client_id: member.client_id.clone(),
         host: member.client_host.trim_start_matches('/').to_owned(),
         assignment: consumes.then(|| member.assignment.clone().unwrap_or_default()),
+        streams: group.streams.as_ref().map(|layout| layout.members[index].clone().into()),
     };
-    group.members.iter().map(member).collect()
+    group.members.iter().enumerate().map(member).collect()
 }
 
 /// Returns the partitions with offsets or assignments in order, in the topics that the user may
@@ -197,6 +203,11 @@ async fn partitions(
 
 fn unread(offset: i64, log: LedLog) -> i64 {
     (log.end - offset.max(log.start)).max(0)
+}
+
+/// Returns the lag in one of the `partitions`, which are sorted by topic and number.
+fn lag_in(partitions: &[GroupPartition], (topic, number): &TopicPartition) -> Option<i64> {
+    partitions[partitions.binary_search_by_key(&(topic, *number), |it| (&it.topic, it.partition)).ok()?].lag
 }
 
 fn known_lag(partitions: &[GroupPartition]) -> Option<i64> {

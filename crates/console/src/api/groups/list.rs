@@ -60,6 +60,7 @@ enum GroupKind {
     Classic,
     Consumer,
     Share,
+    Streams,
 }
 
 /// One page of the groups.
@@ -78,7 +79,7 @@ pub(super) struct GroupList {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 struct ListedGroup {
     id: String,
-    /// `classic`, `consumer` or `share`.
+    /// `classic`, `consumer`, `share` or `streams`.
     #[serde(rename = "type")]
     group_type: String,
     /// Kafka's name of the state, like `Stable` or `Empty`.
@@ -177,6 +178,7 @@ impl GroupKind {
             GroupKind::Classic => "classic",
             GroupKind::Consumer => "consumer",
             GroupKind::Share => "share",
+            GroupKind::Streams => "streams",
         }
     }
 }

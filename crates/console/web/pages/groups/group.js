@@ -4,7 +4,9 @@ import { badge, brokerHref, button, card, empty, figures, fill, format, h, href,
 import { live, notice, table, tabs } from "../../kit/index.js";
 import { deleteGroup, resetOffsets } from "./actions.js";
 import { lagChart } from "./chart.js";
-import { REFRESH_MS, shownId, stateBadge } from "./model.js";
+import { deadLetters } from "./dead-letters.js";
+import { memberName, REFRESH_MS, shownId, stateBadge, topicLink } from "./model.js";
+import { streamsNotices, taskTable, THREAD_COLUMNS } from "./tasks.js";
 
 /** @import { Column, View } from "../../kit/index.js" */
 /** @import { Group, Member, Progress } from "./model.js" */
@@ -26,6 +28,10 @@ const PARTITION_COLUMNS = [
 const MEMBER_COLUMNS = [
   { key: "client_id", title: "Client", sortable: true, value: (it) => `${it.client_id} ${it.id}`, cell: memberCell },
   { key: "host", title: "Host", sortable: true, wide: true },
+];
+
+/** @type {Column<Member>[]} */
+const CONSUMER_COLUMNS = [
   { key: "assignment", title: "Assignment", value: (it) => Object.keys(it.assignment ?? {}), cell: assignmentCell },
 ];
 
@@ -62,9 +68,13 @@ export async function renderGroup(view, id) {
     button("Delete", () => deleteGroup(view, group), { kind: "danger", icon: "trash", writes: true }),
   ];
   view.heading({ ...heading, badges, actions });
+  const tasks = { id: "tasks", label: "Tasks", render: () => (rows = taskTable(view, () => group)).element };
+  const queue = { id: "dead-letters", label: "Dead letters", render: () => deadLetters(view, id) };
   view.root.append(summary.element, tabs(view, [
+    ...(group.streams ? [tasks] : []),
     { id: "partitions", label: "Partitions", render: () => (rows = partitionTable(view, () => group)).element },
     { id: "members", label: "Members", render: () => (rows = memberTable(view, () => group)).element },
+    ...(group.type === "share" ? [queue] : []),
   ]));
 }
 
@@ -73,7 +83,7 @@ export async function renderGroup(view, id) {
  * @param {HTMLElement} chart
  */
 function overview(group, chart) {
-  const { lag, members, assignor, coordinator, partition_count: count, partitions } = group;
+  const { lag, members, assignor, coordinator, partition_count: count, partitions, streams } = group;
   const isIdle = members.length === 0;
   const extent = `${format.plural(count, "partition")} of ${format.plural(group.topics.length, "topic")}`;
   const uncommitted = group.uncommitted_count > 0 ? `; ${format.count(group.uncommitted_count)} without a commit` : "";
@@ -89,10 +99,16 @@ function overview(group, chart) {
         note: isIdle ? "no consumer has joined" : assignor && `assignor: ${assignor}`,
         tone: isIdle && lag ? "warn" : undefined,
       },
+      streams && {
+        label: "Tasks",
+        value: format.count(streams.task_count),
+        note: `in ${format.plural(streams.process_count, "process", "processes")}`,
+      },
       { label: "Coordinator", value: `Broker ${coordinator}`, href: brokerHref(coordinator, { isNode: true }) },
     ]),
     card({ title: "Lag over time", subtitle: "Unread records in each topic, for up to an hour" }, chart),
     count > partitions.length && notice("info", omitted),
+    streams && streamsNotices(streams),
   ];
 }
 
@@ -120,7 +136,7 @@ function memberTable(view, group) {
     label: "Members",
     search: "Search members",
     sort: "client_id",
-    columns: MEMBER_COLUMNS,
+    columns: [...MEMBER_COLUMNS, ...(group().streams ? THREAD_COLUMNS : CONSUMER_COLUMNS)],
     empty: empty("No members", "No consumer has joined this group, so its offsets can be reset."),
     rows: () => group().members,
   });
@@ -132,13 +148,7 @@ function memberTable(view, group) {
  */
 function readerName({ readers }, members) {
   if (readers.length !== 1) return readers.length === 0 ? "" : format.plural(readers.length, "member");
-  const member = members[readers[0]];
-  return member.instance_id ?? (member.client_id || member.id);
-}
-
-/** @param {string} topic */
-function topicLink(topic) {
-  return h("span", { class: "break" }, link(href(["topics", topic]), topic));
+  return memberName(members[readers[0]]);
 }
 
 /** @param {Progress} progress */

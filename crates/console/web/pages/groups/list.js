@@ -11,6 +11,7 @@ const TYPES = [
   { value: "classic", label: "Classic" },
   { value: "consumer", label: "Consumer" },
   { value: "share", label: "Share" },
+  { value: "streams", label: "Streams" },
 ];
 
 /** @type {Column<ListedGroup>[]} */

@@ -1,6 +1,6 @@
 // The API's answers about groups, and what all views of groups show alike.
 
-import { badge } from "../../kit/index.js";
+import { badge, h, href, link } from "../../kit/index.js";
 
 /**
  * @typedef {object} ListedGroup
@@ -32,7 +32,23 @@ import { badge } from "../../kit/index.js";
  * @property {string} client_id
  * @property {string} host
  * @property {Record<string, number[]> | null} assignment
+ * @property {Thread | null} streams
  */
+
+/** @typedef {{process_id: string, endpoint: string | null, active_tasks: string[], standby_tasks: string[]}} Thread */
+
+/**
+ * @typedef {object} Task
+ * @property {string} id
+ * @property {string} state
+ * @property {string[]} topics
+ * @property {number | null} lag
+ * @property {number | null} active
+ * @property {number | null} target
+ * @property {{member: number, lag: number | null}[]} standbys
+ */
+
+/** @typedef {{missing_topics: string[], process_count: number, task_count: number, tasks: Task[]}} Streams */
 
 /**
  * @typedef {object} Group
@@ -48,6 +64,7 @@ import { badge } from "../../kit/index.js";
  * @property {number} uncommitted_count
  * @property {Progress[]} partitions
  * @property {Member[]} members
+ * @property {Streams | null} streams
  * @property {{timestamps_ms: number[], topics: Record<string, (number | null)[]>}} history
  * @property {number} timestamp_ms
  * @property {string[]} notes
@@ -62,7 +79,18 @@ export const REFRESH_MS = 5000;
  */
 export function stateBadge(state) {
   if (state === "Stable") return badge(state, "good");
+  if (state === "NotReady") return badge("Not ready", "warn");
   return badge(state.replace("Rebalance", " rebalance"), state === "Empty" || state === "Dead" ? "neutral" : "warn");
+}
+
+/** @param {string} topic */
+export function topicLink(topic) {
+  return h("span", { class: "break" }, link(href(["topics", topic]), topic));
+}
+
+/** @param {Member} member */
+export function memberName(member) {
+  return member.instance_id ?? (member.client_id || member.id);
 }
 
 /**

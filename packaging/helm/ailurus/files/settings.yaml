@@ -55,7 +55,13 @@ settings:
   - controller.quota.window.num
   - controller.quota.window.size.seconds
   - default.replication.factor
+  - delegation.token.expiry.check.interval.ms
+  - delegation.token.expiry.time.ms
+  - delegation.token.max.lifetime.ms
+  - delegation.token.secret.key
   - delete.topic.enable
+  - errors.deadletterqueue.auto.create.topics.enable
+  - errors.deadletterqueue.topic.name.prefix
   - fetch.max.bytes
   - follower.replication.throttled.rate
   - group.consumer.assignment.interval.ms
@@ -71,6 +77,7 @@ settings:
   - group.consumer.min.heartbeat.interval.ms
   - group.consumer.min.session.timeout.ms
   - group.consumer.session.timeout.ms
+  - group.coordinator.rebalance.protocols
   - group.initial.rebalance.delay.ms
   - group.max.member.bytes
   - group.max.member.protocols
@@ -98,18 +105,22 @@ settings:
   - group.share.partition.max.record.locks
   - group.share.record.lock.duration.ms
   - group.share.session.timeout.ms
+  - group.streams.acceptable.recovery.lag
   - group.streams.assignment.interval.ms
   - group.streams.heartbeat.interval.ms
   - group.streams.initial.rebalance.delay.ms
   - group.streams.max.assignment.interval.ms
   - group.streams.max.heartbeat.interval.ms
   - group.streams.max.session.timeout.ms
+  - group.streams.max.size
   - group.streams.max.standby.replicas
   - group.streams.min.assignment.interval.ms
   - group.streams.min.heartbeat.interval.ms
   - group.streams.min.session.timeout.ms
   - group.streams.num.standby.replicas
+  - group.streams.rack.aware.assignment.tags
   - group.streams.session.timeout.ms
+  - group.streams.task.offset.interval.ms
   - inter.broker.listener.name
   - inter.broker.protocol.version
   - io.backend
@@ -163,6 +174,7 @@ settings:
   - max.connections.per.ip.overrides
   - max.connections.unauthenticated
   - max.decompressed.message.bytes
+  - max.delegation.tokens
   - max.group.configs
   - max.incremental.fetch.session.cache.slots
   - max.listener.configs
@@ -177,8 +189,12 @@ settings:
   - memory.bytes
   - message.max.bytes
   - min.insync.replicas
+  - mirror.aws.allowed.hosts
+  - mirror.aws.allowed.identities
   - mirror.fetch.bytes
   - mirror.secret.key
+  - mirror.token.allowed.urls
+  - mirror.token.file.allowed.hosts
   - node.id
   - num.io.threads
   - num.network.threads

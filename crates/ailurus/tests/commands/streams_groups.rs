@@ -91,6 +91,9 @@ fn a_streams_group_is_described_reset_and_deleted() {
     out("group delete-offsets app -t a --dry-run");
     out("group delete-offsets app -t a");
     assert_eq!(broker.json(&words("group list"))[0]["lag"], 1);
+    out("group delete-offsets app -t b");
+    let (code, fault) = broker.fault(&words("group reset app --to-earliest"));
+    assert!(code == 1 && fault.contains("group `app` has no committed offsets"), "{fault}");
     out("group delete app");
     assert_eq!(out("group list"), "no groups\n");
 }

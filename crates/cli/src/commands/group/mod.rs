@@ -533,14 +533,17 @@ impl Reset {
     /// Returns the committed offsets. Fails while the group has members, because they would
     /// overwrite the new offsets.
     async fn committed(&self, session: &Session) -> Result<Offsets, CommandError> {
-        let members = match session.client.describe_group(&self.group).await {
-            Ok(group) => group.members.len(),
-            // A group that does not exist has no members.
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => 0,
+        let (exists, members) = match session.client.describe_group(&self.group).await {
+            Ok(group) => (group.state != "Dead", group.members.len()),
+            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => (false, 0),
             Err(error) => return Err(error.into()),
         };
         check_inactive(members, "resetting offsets")?;
         let committed = consumer_offsets(session, &self.group).await?;
+        if exists && committed.is_empty() && self.topics.is_empty() {
+            let sentence = format!("group `{}` has no committed offsets", self.group);
+            return Err(CommandError::refused(sentence).hint("specify its topics with --topic"));
+        }
         Ok(committed.into_iter().map(|(place, committed)| (place, committed.offset)).collect())
     }
 

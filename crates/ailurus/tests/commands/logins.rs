@@ -99,7 +99,11 @@ fn a_command_takes_its_token_from_an_issuer_or_a_file() {
     configure("file:token");
     home.says(list, 0, "orders");
     save("token", "XYZZY\nXYZZY");
-    home.says(list, 2, "one token on one line");
+    home.says(list, 1, "one token on one line");
+
+    save("empty", "\n");
+    save("token", TOKEN);
+    home.says(&format!("{list} --sasl-token-file empty"), 0, "orders");
 }
 
 #[test]

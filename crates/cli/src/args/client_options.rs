@@ -21,7 +21,7 @@ use clap::{Args, ValueHint::FilePath};
 
 use crate::args::login::{self, TOKEN_FILE};
 use crate::args::providers::LocalHost;
-use crate::args::secret_files::{read, read_password, read_token};
+use crate::args::secret_files::{read, read_optional_token, read_password};
 pub(crate) use crate::args::secret_files::{read_text, warn_of_spaces, without_line_end};
 use crate::output::error::CommandError;
 
@@ -56,7 +56,7 @@ const ALIASES: [(&str, &str); 7] = [
     ("ssl.key.location", "ssl.keystore.key.location"),
 ];
 
-/// The properties of TLS and SASL that a file may have beside [`names::IN_FILES`]. Any other one is
+/// The properties of TLS and SASL that a file may have besides [`names::IN_FILES`]. Any other is
 /// refused, because a connection without it might be less protected than the file says.
 const UNDERSTOOD: [&str; 16] = [
     "sasl.jaas.config",
@@ -165,7 +165,7 @@ impl SecurityFlags {
             ("sasl.mechanism", self.sasl_mechanism.clone()),
             ("sasl.username", self.sasl_user.clone()),
             ("sasl.password", self.sasl_password_file.as_deref().map(read_password).transpose()?),
-            (TOKEN, self.sasl_token_file.as_deref().map(read_token).transpose()?),
+            (TOKEN, self.sasl_token_file.as_deref().map(read_optional_token).transpose()?),
             (TOKEN_FILE, self.sasl_token_file.clone()),
         ];
         let variables = VARIABLES.map(|(name, property)| (property, variable(name).filter(|value| !value.is_empty())));

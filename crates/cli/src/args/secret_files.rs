@@ -32,9 +32,20 @@ pub(crate) fn without_line_end(text: &str) -> &str {
 
 /// Reads a file that holds a bearer token.
 pub(super) fn read_token(file: &str) -> Result<String, CommandError> {
+    token_in(file, &read_text(file)?)
+}
+
+/// Like [`read_token`], but an empty file has an empty token, which counts as not given.
+pub(super) fn read_optional_token(file: &str) -> Result<String, CommandError> {
+    let text = read_text(file)?;
+    if text.trim().is_empty() { Ok(String::new()) } else { token_in(file, &text) }
+}
+
+/// Extracts the token. A malformed one has the same exit code as one that a broker refuses.
+fn token_in(file: &str, text: &str) -> Result<String, CommandError> {
     // The time matters only for the lifetime.
-    let token = BearerToken::of_file(&read_text(file)?, 0);
-    token.map(|token| token.expose().to_owned()).map_err(|why| CommandError::usage(format!("{file} {why}")))
+    let token = BearerToken::of_file(text, 0);
+    token.map(|token| token.expose().to_owned()).map_err(|why| CommandError::refused(format!("{file} {why}")))
 }
 
 /// Returns whether a file can be read more than once.

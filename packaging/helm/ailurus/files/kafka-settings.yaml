@@ -4,6 +4,7 @@ prefixes:
   - controller.performance.
   - controller.quorum.
   - controller.socket.
+  - errors.deadletterqueue.
   - group.consumer.assignor.offload.
   - group.consumer.regex.
   - group.coordinator.

@@ -84,7 +84,7 @@ ALL = [
     ),
     Difference("empty and repeated elements of lists", change=lambda it: it.value.endswith(",") or (it.operation == APPEND and not it.value) or (it.kind == BROKER and _repeats(it.value.split(",")))),
     Difference(
-        "settings of features that are not supported",
+        "synonyms of the settings of streams groups",
         response=r".*/configs/streams\.(assignor\.name|rack\.aware\.assignment\.tags)/synonyms: .*",
     ),
     Difference("the bounds of `max.decompressed.message.bytes`", change=lambda it: it.name == "max.decompressed.message.bytes"),

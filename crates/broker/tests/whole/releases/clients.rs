@@ -1,5 +1,7 @@
 //! The clients of a release continue their work where they left it.
 
+use std::collections::BTreeSet;
+
 use ailurus_client::{Client, Target};
 use ailurus_record::{BatchBuilder, BatchHeader, Limits, records};
 use ailurus_rt as rt;
@@ -156,8 +158,16 @@ pub(super) async fn check_transactions(client: &Client, fixture: &Fixture) {
         let is_skipped = positions["aborted"].as_array().unwrap().contains(&json!([first, producer]));
         assert_eq!(is_skipped, is_aborted, "whether consumers skip the records of {id:?}");
         let markers = found.values().filter(|it| it["type"] == "marker" && it["producer"][0] == *producer);
-        let keys: Vec<_> = markers.map(|it| it["key"].as_str().unwrap()).collect();
-        assert_eq!(keys, [if is_aborted { ABORT } else { COMMIT }], "the markers of {id:?}");
+        let markers: Vec<_> = markers.collect();
+        let keys: Vec<_> = markers.iter().map(|it| it["key"].as_str().unwrap()).collect();
+        // Leaders move after the restart, and a new coordinator repeats the markers of an ending
+        // transaction. The value of a marker has the epoch of its coordinator.
+        let coordinators = BTreeSet::from_iter(markers.iter().map(|it| it["value"].as_str())).len().max(1);
+        assert_eq!(
+            keys,
+            vec![if is_aborted { ABORT } else { COMMIT }; coordinators],
+            "the markers of {id:?}: {markers:?}"
+        );
 
         let committed = if is_aborted { &fixture.facts[&offset]["offset"] } else { &state["commits"] };
         assert_eq!((&found[&offset]["offset"], &found[&offset]["pending"]), (committed, &json!(false)), "{offset}");

@@ -263,6 +263,7 @@ fn features_are_listed_with_their_levels() {
             ("ailurus.version", 3),
             ("group.version", 1),
             ("share.version", 2),
+            ("streams.version", 1),
             ("transaction.version", 2),
         ];
         let finalized = finalized.map(|(name, level)| (name.to_string(), level)).to_vec();

@@ -7,7 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 
+use ailurus_wire::alter_share_group_offsets::{
+    AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
+};
 use ailurus_wire::describe_quorum::{DescribeQuorumRequest, PartitionData, TopicData};
+use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use serde_json::{Value, json};
 
 use super::{Site, until_health, words};
@@ -28,6 +32,7 @@ fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
         for scenes in [
             topics,
             groups,
+            dead_letters,
             rights,
             schemas,
             mirrors,
@@ -135,6 +140,28 @@ fn alone(name: &str, settings: &str, compared: &Compared, play: impl FnOnce(&Sce
     let dir = fresh(&format!("dry-run-{name}"));
     let broker = Broker::start(&dir, &words(&format!("-s shards=1 -s offsets.topic.num.partitions=2 {settings}")));
     play(&Scene { broker: &broker, dir: &dir, compared });
+}
+
+fn dead_letters(compared: &Compared) {
+    alone("dead-letters", "-s transaction.state.log.num.partitions=1", compared, |scene| {
+        scene.prepare("topic create t dlq.t --partitions 1 -c errors.deadletterqueue.group.enable=true");
+        let mut client = Client::connect(scene.broker.address());
+        client.call(3, &FindCoordinatorRequest { key: "g".into(), ..Default::default() });
+        let partitions = vec![AlterShareGroupOffsetsRequestPartition { partition_index: 0, start_offset: 0 }];
+        let topics = vec![AlterShareGroupOffsetsRequestTopic { topic_name: "t".into(), partitions }];
+        let request = AlterShareGroupOffsetsRequest { group_id: "g".into(), topics };
+        until("the group has offsets", || {
+            let response = client.call(0, &request);
+            response.error_code.is_none() && response.responses[0].partitions[0].error_code.is_none()
+        });
+        scene.prepare("config alter group g --set errors.deadletterqueue.topic.name=dlq.t");
+        scene.broker.feed(&words("produce t"), "a\n");
+        let headers = ["group=g", "topic=t", "partition=0", "offset=0"].map(|it| format!("-H __dlq.errors.{it}"));
+        scene.broker.feed(&words(&format!("produce dlq.t {}", headers.join(" "))), "a\nforged\n");
+        scene.compare(&["1 group dead-letters send-back missing --yes"]);
+        scene.compare(&["0 group dead-letters send-back g --yes --skip-unsendable"]);
+        assert_eq!(scene.broker.out(&words("consume t -e")), "a\na\n");
+    });
 }
 
 fn schemas(compared: &Compared) {

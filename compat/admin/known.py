@@ -106,6 +106,8 @@ ALL = [
     Difference("CreateTopics with `validate_only`", response=r"CreateTopics validate_only .*/topic_id: True, False"),
     Difference("settings in the response to CreateTopics", response=r"CreateTopics .*/configs/.*/(value: .*|config_source: [2-5], [2-5])"),
     Difference("OffsetCommit of a member whose group does not exist", response=r"OffsetCommit .*/error_code: 69, 22"),
+    # sequence.py sends such commits only to groups that exist.
+    Difference("a group's first OffsetCommit fails with `OFFSET_METADATA_TOO_LARGE`"),
     # moves.py cancels a reassignment before it begins the next one.
     Difference("a new target for a reassignment in progress"),
     # moves.py compares only their number.

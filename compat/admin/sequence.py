@@ -8,6 +8,8 @@ from .codec import Message
 
 GROUP_CHANGES = ("OffsetCommit", "OffsetDelete", "DeleteGroups")
 ALTERATIONS = ("AlterConfigs", "IncrementalAlterConfigs")
+#: The default of `offset.metadata.max.bytes`.
+METADATA_CHARACTERS_MAX = 4096
 
 
 class Sequence:
@@ -37,12 +39,20 @@ class Sequence:
             self.join_or_leave(self.draw.choice(self.requests.groups))
         elif chance < 0.09:
             self.write_back(*self.draw.choice(self.resources()))
-        elif not (known.avoids(request := self.requests.any()) or self.extends_mixed_topic(request)):
+        elif not (known.avoids(request := self.requests.any()) or self.extends_mixed_topic(request) or self.may_leave_empty_group(request)):
             self.send(request)
 
     def extends_mixed_topic(self, request: Request) -> bool:
         """Returns whether a request adds partitions to a topic that has no single replication factor."""
         return request.api == "CreatePartitions" and any(len(set(self.requests.factors.get(it["name"], []))) > 1 for it in request.body["topics"])
+
+    def may_leave_empty_group(self, request: Request) -> bool:
+        """Returns whether a request commits too much metadata for a group that does not exist."""
+        partitions = [it for topic in request.body["topics"] for it in topic["partitions"]] if request.api == "OffsetCommit" else []
+        if all(len(it["committed_metadata"] or "") <= METADATA_CHARACTERS_MAX for it in partitions):
+            return False
+        described = self.pair.agree(Request("DescribeGroups", 6, {"groups": [request.to]}, request.to))
+        return request.to not in self.members and clusters.error_codes(described) != {0}
 
     def send(self, request: Request) -> None:
         print(str(request)[:1500])

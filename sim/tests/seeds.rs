@@ -40,7 +40,8 @@ fn a_mirror_copies_its_source_and_each_seed_is_repeatable() {
 
 #[test]
 fn groups_lose_no_dead_letter_and_run_no_task_twice() {
-    for seed in seeds(2) {
+    // In seed 88, a worker accepts a record that another one has rejected meanwhile.
+    for seed in seeds(2).chain([88]) {
         let Report { violations, fingerprint, faults, .. } = groups::run(seed, None);
         assert!(violations.is_empty() && faults > 0, "seed {seed}: {violations:#?}");
         assert!(seed % 3 > 0 || groups::run(seed, None).fingerprint == fingerprint, "seed {seed}: two runs differ");

@@ -6,8 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
+use std::time::Duration;
 
 use ailurus_record::Record;
+use ailurus_rt::Instant;
 
 /// The topic that both groups read.
 pub(super) const JOBS: &str = "jobs";
@@ -15,6 +17,8 @@ pub(super) const JOBS: &str = "jobs";
 pub(super) const WORKERS: &str = "workers";
 /// The number of deliveries after which a record is exhausted.
 pub(super) const DELIVERY_LIMIT: i16 = 3;
+/// The duration of a record's lock, in milliseconds.
+pub(super) const LOCK_MS: u64 = 1000;
 /// The beginning of the names of the headers that a copy gains.
 const HEADER_PREFIX: &str = "__dlq.";
 
@@ -34,11 +38,29 @@ pub(super) enum Decision {
 pub(super) struct Acknowledgements {
     /// Those that may have reached a broker.
     pub(super) sent: BTreeSet<(Position, Decision)>,
-    /// Those that a broker has confirmed.
-    pub(super) confirmed: BTreeSet<(Position, Decision)>,
+    /// Those that a broker has confirmed while their workers still had the locks.
+    confirmed: BTreeSet<(Position, Decision)>,
+    /// The times at which each record has arrived at a worker.
+    deliveries: BTreeMap<Position, Vec<Instant>>,
 }
 
 impl Acknowledgements {
+    pub(super) fn on_delivered(&mut self, positions: &[Position], now: Instant) {
+        positions.iter().for_each(|position| self.deliveries.entry(*position).or_default().push(now));
+    }
+
+    /// Notes a successful acknowledgement of records whose fetch began at `fetched_at`.
+    ///
+    /// As in Kafka, it also succeeds, without any effect, for records before the start offset. So
+    /// it proves nothing if the lock may have expired, or if another worker has got the record.
+    pub(super) fn on_confirmed(&mut self, decisions: &[(Position, Decision)], fetched_at: Instant, now: Instant) {
+        // Brokers count locks in whole milliseconds.
+        let is_timely = now - fetched_at < Duration::from_millis(LOCK_MS - 1);
+        let is_alone =
+            |position: Position| self.deliveries[&position].iter().filter(|at| **at > fetched_at).count() <= 1;
+        self.confirmed.extend(decisions.iter().filter(|(position, _)| is_timely && is_alone(*position)));
+    }
+
     /// Returns whether an acknowledgement of each type was confirmed.
     pub(super) fn has_each_type(&self) -> bool {
         let is_confirmed = |decision: &Decision| self.confirmed.iter().any(|(_, other)| other == decision);

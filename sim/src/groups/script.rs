@@ -13,10 +13,10 @@ use ailurus_wire::ErrorCode;
 use ailurus_wire::streams_group_describe::StreamsGroupDescribeRequest;
 
 use super::board::{Attempt, GroupsBoard, Phase, connect, promptly};
-use super::letters::{DELIVERY_LIMIT, JOBS, Position, WORKERS};
+use super::letters::{DELIVERY_LIMIT, JOBS, LOCK_MS, Position, WORKERS};
 use super::member::{self, APPLICATION, HEARTBEAT_MS, SESSION_MS, STATEFUL, STATELESS};
 use super::tenures::TaskRole;
-use super::worker::{self, LOCK_MS};
+use super::worker;
 use crate::actor::{Context, any, pause};
 
 /// The number of partitions of the input, and of tasks of each subtopology.

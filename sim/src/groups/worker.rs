@@ -8,11 +8,9 @@ use ailurus_client::{Client, ShareGroupMember};
 use ailurus_rt as rt;
 
 use super::board::{Attempt, GroupsBoard, connect, promptly, require_success};
-use super::letters::{Decision, JOBS, Position, WORKERS};
+use super::letters::{Decision, JOBS, LOCK_MS, Position, WORKERS};
 use crate::actor::{Context, any, pause};
 
-/// The duration of a record's lock, in milliseconds.
-pub(super) const LOCK_MS: u64 = 1000;
 /// The most records in one fetch.
 const FETCH_RECORDS: i32 = 12;
 /// The most bytes in one fetch.
@@ -45,7 +43,9 @@ impl Worker<'_> {
         loop {
             let assigned = self.member.assignment().iter().flat_map(|(_, partitions)| partitions.iter().copied());
             for partition in Vec::from_iter(assigned) {
+                let fetched_at = rt::now();
                 let (leader, acquired) = promptly(self.acquire(partition)).await?;
+                self.board.acknowledgements.borrow_mut().on_delivered(&acquired, rt::now());
                 if self.board.mishap(60) {
                     return Ok(());
                 } else if self.board.mishap(60) {
@@ -54,7 +54,7 @@ impl Worker<'_> {
                     pause(2 * LOCK_MS).await;
                 }
                 for positions in acquired.chunk_by(|one, next| one.0 == next.0) {
-                    promptly(self.acknowledge(leader, positions)).await?;
+                    promptly(self.acknowledge(leader, positions, fetched_at)).await?;
                 }
             }
             pause(300).await;
@@ -77,7 +77,7 @@ impl Worker<'_> {
     }
 
     /// Acknowledges some records of one partition.
-    async fn acknowledge(&mut self, leader: i32, positions: &[Position]) -> Attempt<()> {
+    async fn acknowledge(&mut self, leader: i32, positions: &[Position], fetched_at: rt::Instant) -> Attempt<()> {
         let decisions: Vec<_> = positions.iter().map(|position| (*position, decide(position.1))).collect();
         tracing::debug!(?decisions, "a worker acknowledges");
         self.board.acknowledgements.borrow_mut().sent.extend(&decisions);
@@ -87,7 +87,7 @@ impl Worker<'_> {
         let response = self.member.acknowledge(&self.client, leader, &[&partition], &types).await?;
         let answer = response.responses.first().and_then(|topic| topic.partitions.first());
         require_success("an acknowledgement", answer.ok_or("the response has no partition")?.error_code)?;
-        self.board.acknowledgements.borrow_mut().confirmed.extend(decisions);
+        self.board.acknowledgements.borrow_mut().on_confirmed(&decisions, fetched_at, rt::now());
         Ok(())
     }
 }

@@ -9,7 +9,7 @@ PAGES = ["protocol.md", "operations/streams-groups.md", "operations/dead-letters
 ALL = {
     "OffsetCommit of a member whose group does not exist": r"a commit of .*/error_code: 69, 22",
     "OffsetFetch of a member whose group does not exist": r"a fetch of (a member|a later epoch)/groups/error_code: 0, 69",
-    "settings of features that are not supported": r"describing streams\.(assignor\.name|rack\.aware\.assignment\.tags)/synonyms/name: .*",
+    "synonyms of the settings of streams groups": r"describing streams\.(assignor\.name|rack\.aware\.assignment\.tags)/synonyms/name: .*",
     "an empty or repeated tag in `streams.rack.aware.assignment.tags`": r"streams\.rack\.aware\.assignment\.tags=zone,(zone)?: 40, 0",
     "the description of a new group whose internal topics exist": r"the description/topology/subtopologies/\w+/partitions: 0, \d+",
     "a static member repeats its join": r"a repeated join/error_code: 111, 0",

@@ -88,6 +88,8 @@ class Workspace:
         """
         lines = dep_info.read_text().splitlines()
         paths = [line.removesuffix(":") for line in lines if line.endswith(":")]
+        # Clippy names its settings by their absolute path, which reaches no program.
+        paths = ["clippy.toml" if path == str(self.source / "clippy.toml") else path for path in paths]
         if any(os.path.isabs(path) for path in paths) or any(line.startswith("# env-dep:") and "=/" in line for line in lines):
             return None
         # Cargo gives this file the time at which the last successful compilation began.

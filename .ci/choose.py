@@ -87,7 +87,13 @@ def find_base(repository: pathlib.Path) -> str | None:
 def changed_files(repository: pathlib.Path, base: str) -> list[str] | None:
     """Returns the files that differ from `base`, with both names of a renamed one, and the new files."""
     changed = git(repository, "diff", "--name-only", "--no-renames", f"{base}^{{commit}}", "--")
-    return None if changed is None else changed + (git(repository, "ls-files", "--others", "--exclude-standard") or [])
+    if changed is None:
+        return None
+    # The head comment of a Rust module is no part of any program.
+    counts = git(repository, "diff", "--numstat", "--no-renames", "--ignore-matching-lines=^//!", f"{base}^{{commit}}", "--")
+    beyond_heads = changed if counts is None else [line.split("\t", 2)[2] for line in counts]
+    changed = [path for path in changed if not path.endswith(".rs") or path in beyond_heads]
+    return changed + (git(repository, "ls-files", "--others", "--exclude-standard") or [])
 
 
 def by_changes(suites: list[Suite], since: str | None) -> list[Suite]:

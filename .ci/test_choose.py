@@ -57,6 +57,15 @@ class History(unittest.TestCase):
         command = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", "-c", "commit.gpgSign=false", *words]
         subprocess.run(command, cwd=self.repository, env=os.environ | {"GIT_COMMITTER_DATE": date}, check=True)
 
+    def test_the_head_comment_of_a_module_is_no_change(self):
+        for name in ("head.rs", "code.rs"):
+            (self.repository / name).write_text("//! Old.\nfn old() {}\n")
+        self.git("add", ".")
+        self.git("commit", "--quiet", "--message=old")
+        (self.repository / "head.rs").write_text("//! New.\nfn old() {}\n")
+        (self.repository / "code.rs").write_text("//! New.\nfn new() {}\n")
+        self.assertEqual(choose.changed_files(self.repository, "HEAD"), ["code.rs"])
+
     def commit(self, name, hour):
         (self.repository / name).write_text(name)
         self.git("add", ".")

@@ -215,7 +215,7 @@ fn expiry(identity: &TlsIdentity, authority: Option<&Certificate>) -> Expiry {
 }
 
 /// Returns a warning if a client that connects to `host` would refuse the certificate.
-fn missing_host(identity: &TlsIdentity, host: &str) -> Option<String> {
+pub(super) fn missing_host(identity: &TlsIdentity, host: &str) -> Option<String> {
     if ServerName::try_from(host).is_ok_and(|name| verify_host(&identity.certified.cert[0], &name).is_ok()) {
         return None;
     }

@@ -6,18 +6,20 @@
 #[allow(missing_docs, reason = "the message of each variant is its documentation")]
 pub enum TlsConfigError {
     #[error(
-        "{place} is a Java keystore (JKS), but only PEM is supported; convert it with `keytool -importkeystore \
+        "{place} is a Java keystore (JKS), but PEM is needed here; convert it with `keytool -importkeystore \
          -srckeystore {place} -destkeystore store.p12 -deststoretype PKCS12` and `openssl pkcs12 -in store.p12 \
          -nodes -out store.pem`"
     )]
     Jks { place: String },
     #[error(
-        "{place} is a PKCS12 store, but only PEM is supported; convert it with `openssl pkcs12 -in {place} -nodes \
+        "{place} is a PKCS12 store, but PEM is needed here; convert it with `openssl pkcs12 -in {place} -nodes \
          -out store.pem`"
     )]
     Pkcs12 { place: String },
+    #[error("{place} cannot be read: {reason}")]
+    Store { place: String, reason: String },
     #[error(
-        "{place} is binary (DER), but only PEM is supported; convert a certificate with `openssl x509 -inform DER \
+        "{place} is binary (DER), which is not read; convert a certificate with `openssl x509 -inform DER \
          -in {place} -out cert.pem`, and a key with `openssl pkey -inform DER -in {place} -out key.pem`"
     )]
     Der { place: String },
@@ -50,7 +52,7 @@ pub enum TlsConfigError {
     )]
     NoKey { place: String },
     #[error(
-        "the key in {place} is encrypted, which is not supported; decrypt it with `openssl pkey -in {place} -out \
+        "the key in {place} is encrypted, which is not supported here; decrypt it with `openssl pkey -in {place} -out \
          key.pem`, and let only its user read that file"
     )]
     EncryptedKey { place: String },

@@ -7,8 +7,10 @@ use zeroize::Zeroizing;
 
 use super::error::TlsConfigError;
 
-/// The first bytes of a JKS and of a JCEKS keystore.
-const JAVA_MAGICS: [[u8; 4]; 2] = [[0xfe, 0xed, 0xfe, 0xed], [0xce; 4]];
+/// The first bytes of a store in JKS.
+pub(super) const JKS_MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
+/// The first bytes of a store in JCEKS.
+pub(super) const JCEKS_MAGIC: [u8; 4] = [0xce; 4];
 /// The encoded OID with which a bundle of PKCS #7 begins: `signedData`.
 const SIGNED_DATA: [u8; 11] = [6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 2];
 /// Base64 that is shorter than this is no key and no certificate.
@@ -36,8 +38,13 @@ pub(super) fn text(bytes: &[u8], place: String) -> Result<Zeroizing<String>, Tls
     if is_base64(&text) { Err(TlsConfigError::Base64 { place }) } else { Ok(text) }
 }
 
+/// Returns whether a file begins like a store in PKCS #12.
+pub(super) fn is_pkcs12(bytes: &[u8]) -> bool {
+    matches!(binary(bytes, String::new()), Some(TlsConfigError::Pkcs12 { .. }))
+}
+
 fn binary(bytes: &[u8], place: String) -> Option<TlsConfigError> {
-    if JAVA_MAGICS.iter().any(|magic| bytes.starts_with(magic)) {
+    if bytes.starts_with(&JKS_MAGIC) || bytes.starts_with(&JCEKS_MAGIC) {
         return Some(TlsConfigError::Jks { place });
     }
     // The content of a sequence of ASN.1.

@@ -4,11 +4,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use rustls::crypto::ring::sign::any_supported_type;
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::{CertifiedKey, SigningKey};
 
 use super::certificate::{Certificate, show_time};
 use super::error::TlsConfigError;
 use super::pem::{Pem, certificates, private_key};
+use super::resolver::KeyResolver;
 
 /// The key and the certificates with which one end proves who it is.
 ///
@@ -19,17 +20,17 @@ pub struct TlsIdentity {
     pub(super) place: String,
     pub(super) certified: Arc<CertifiedKey>,
     pub(super) chain: Vec<Certificate>,
+    /// Other keys of the same store, for an end that does not accept this key.
+    pub(super) alternatives: Vec<Arc<CertifiedKey>>,
 }
 
 impl TlsIdentity {
     /// Reads the certificates of `chain` and the key of `key`, which may be the same text.
     pub fn parse(chain: &Pem, key: &Pem) -> Result<TlsIdentity, TlsConfigError> {
-        let signer = any_supported_type(&private_key(key)?)
-            .map_err(|_| TlsConfigError::UnsupportedKey { place: key.place() })?;
+        let (signer, public_key) = key_pair(key)?;
         let (encoded, place) = (certificates(chain)?, chain.place());
         let chain = encoded.iter().map(|der| Certificate::decode(der, &place)).collect::<Result<Vec<_>, _>>()?;
-        let public_key = signer.public_key().ok_or_else(|| TlsConfigError::UnsupportedKey { place: key.place() })?;
-        let disorder = match chain.iter().position(|certificate| certificate.public_key == *public_key) {
+        let disorder = match chain.iter().position(|certificate| certificate.public_key == public_key) {
             None => {
                 return Err(TlsConfigError::KeyMismatch { place, key: key.place(), subject: chain[0].subject.clone() });
             }
@@ -40,7 +41,12 @@ impl TlsIdentity {
         };
         match disorder {
             Some(reason) => Err(TlsConfigError::Order { place, reason }),
-            None => Ok(TlsIdentity { place, certified: Arc::new(CertifiedKey::new(encoded, signer)), chain }),
+            None => Ok(TlsIdentity {
+                place,
+                certified: Arc::new(CertifiedKey::new(encoded, signer)),
+                chain,
+                alternatives: Vec::new(),
+            }),
         }
     }
 
@@ -60,9 +66,17 @@ impl TlsIdentity {
         })
     }
 
-    pub(super) fn resolver(&self) -> Arc<SingleCertAndKey> {
-        Arc::new(self.certified.clone().into())
+    pub(super) fn resolver(&self) -> Arc<KeyResolver> {
+        Arc::new(KeyResolver([&self.certified].into_iter().chain(&self.alternatives).cloned().collect()))
     }
+}
+
+/// Returns the private key in `key`, and its encoded SubjectPublicKeyInfo.
+pub(super) fn key_pair(key: &Pem) -> Result<(Arc<dyn SigningKey>, Vec<u8>), TlsConfigError> {
+    let unsupported = || TlsConfigError::UnsupportedKey { place: key.place() };
+    let signer = any_supported_type(&private_key(key)?).map_err(|_| unsupported())?;
+    let public_key = signer.public_key().ok_or_else(unsupported)?.to_vec();
+    Ok((signer, public_key))
 }
 
 impl fmt::Debug for TlsIdentity {

@@ -5,9 +5,10 @@
 //! subject, and may be followed by `L` or `U` for lower or upper case. Patterns run in linear time,
 //! so they have no look-around and no back references.
 
-use regex_lite::{Captures, Regex};
+use regex_lite::Regex;
 
 use super::error::TlsConfigError;
+use crate::substitution::{Case, compile, replace};
 
 /// A parsed list of mapping rules.
 #[derive(Clone, Debug)]
@@ -17,13 +18,6 @@ pub struct MappingRules(Vec<Rule>);
 enum Rule {
     Default,
     Replace { whole: Regex, pattern: Regex, replacement: String, case: Case },
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Case {
-    Keep,
-    Lower,
-    Upper,
 }
 
 impl Default for MappingRules {
@@ -52,12 +46,7 @@ impl MappingRules {
 impl Rule {
     fn apply(&self, subject: &str) -> Option<String> {
         let Rule::Replace { whole, pattern, replacement, case } = self else { return Some(subject.to_owned()) };
-        let name = whole.is_match(subject).then(|| replace_all(pattern, subject, replacement))?;
-        Some(match case {
-            Case::Keep => name,
-            Case::Lower => name.to_lowercase(),
-            Case::Upper => name.to_uppercase(),
-        })
+        whole.is_match(subject).then(|| case.apply(replace(pattern, subject, replacement, usize::MAX)))
     }
 }
 
@@ -70,7 +59,7 @@ fn parse(text: &str) -> Result<Vec<Rule>, String> {
             None => {
                 let (pattern, after) = rest.strip_prefix("RULE:").and_then(until_slash).ok_or_else(malformed)?;
                 let (replacement, after) = until_slash(after).ok_or_else(malformed)?;
-                let (case, after) = case_of(after);
+                let (case, after) = Case::at_start(after);
                 let (pattern, whole) = (compile(pattern)?, compile(&format!("^(?:{pattern})$"))?);
                 (Rule::Replace { whole, pattern, replacement: replacement.to_owned(), case }, after)
             }
@@ -94,60 +83,4 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
             _ => {}
         }
     }
-}
-
-fn case_of(text: &str) -> (Case, &str) {
-    match text.split_at_checked(1) {
-        Some(("L", rest)) => (Case::Lower, rest),
-        Some(("U", rest)) => (Case::Upper, rest),
-        _ => (Case::Keep, text),
-    }
-}
-
-fn compile(pattern: &str) -> Result<Regex, String> {
-    Regex::new(pattern).map_err(|error| format!("the pattern `{pattern}` is not supported: {error}"))
-}
-
-/// Replaces each match as Java does, which also finds an empty match directly after another match.
-fn replace_all(pattern: &Regex, subject: &str, replacement: &str) -> String {
-    let (mut name, mut copied, mut from) = (String::new(), 0, 0);
-    while let Some(groups) = pattern.captures_at(subject, from) {
-        let found = groups.get(0).expect("group 0 is the match");
-        name.push_str(&subject[copied..found.start()]);
-        expand(&groups, replacement, &mut name);
-        (copied, from) = (found.end(), found.end());
-        if found.is_empty() {
-            let Some(next) = subject[from..].chars().next() else { break };
-            from += next.len_utf8();
-        }
-    }
-    name + &subject[copied..]
-}
-
-/// Appends `replacement` with its groups. A reference to a group that does not exist is plain text.
-fn expand(groups: &Captures<'_>, replacement: &str, name: &mut String) {
-    let mut rest = replacement.chars();
-    while let Some(character) = rest.next() {
-        match (character, reference(groups, rest.as_str())) {
-            ('\\', _) => name.extend(rest.next()),
-            ('$', Some((group, after))) => {
-                name.push_str(group);
-                rest = after.chars();
-            }
-            _ => name.push(character),
-        }
-    }
-}
-
-/// Returns the group that `text` names at its start, and the text behind. A number has as many
-/// digits as still give an existing group.
-fn reference<'g, 't>(groups: &Captures<'g>, text: &'t str) -> Option<(&'g str, &'t str)> {
-    if let Some((group, after)) = text.strip_prefix('{').and_then(|text| text.split_once('}')) {
-        return Some((groups.name(group).map_or("", |found| found.as_str()), after));
-    }
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    (1..=digits).rev().find_map(|digits| {
-        let number = text[..digits].parse().ok().filter(|number| *number < groups.len())?;
-        Some((groups.get(number).map_or("", |found| found.as_str()), &text[digits..]))
-    })
 }

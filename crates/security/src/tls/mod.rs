@@ -1,4 +1,4 @@
-//! The configuration of TLS: from keys and certificates in PEM to configurations of rustls, and
+//! The configuration of TLS: from keystores and truststores to configurations of rustls, and
 //! from a client's certificate to its principal.
 //!
 //! The callers read the files and pass a clock. A mistake that can be found without a connection is
@@ -6,12 +6,13 @@
 //!
 //! Reading order:
 //! - `error`; `formats`, `pem`: the files; `name`, `certificate`: the fields of a certificate;
-//!   `identity`: a key with its chain.
+//!   `identity`: a key with its chain; `resolver`: the choice among several keys.
 //! - `mapping`: from a subject to a principal; `brokers`: the subjects of brokers.
 //! - `algorithms`: versions and cipher suites; `signatures`: the algorithms of signatures.
 //! - `trust`: the trusted certificates, with `equivalent` for certificates that webpki cannot read
 //!   and `unsupported` for the reasons of refusals; `verify`: the checks of the other end.
 //! - `client`, `context`: the configurations; `shared`: the handle through which they are replaced.
+//! - `stores`: JKS, PKCS #12 and encrypted keys.
 
 mod algorithms;
 mod brokers;
@@ -25,8 +26,10 @@ mod identity;
 mod mapping;
 mod name;
 mod pem;
+mod resolver;
 mod shared;
 mod signatures;
+mod stores;
 #[cfg(test)]
 mod tests;
 mod trust;
@@ -43,3 +46,4 @@ pub use mapping::MappingRules;
 pub use pem::{Pem, certificates};
 pub use rustls;
 pub use shared::Tls;
+pub use stores::{KeystoreAccess, OpenKeystore, OpenTruststore, check_store_type};

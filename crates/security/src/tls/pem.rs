@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use zeroize::Zeroizing;
@@ -10,8 +12,11 @@ use super::error::TlsConfigError;
 use super::formats;
 
 const DASHES: &str = "-----";
+/// The bytes that one line of 64 characters encodes.
+const LINE_BYTES: usize = 48;
 
-/// The content of a file or of a setting that should be PEM. It is erased when it is dropped.
+/// The content of a file or of a setting with keys or certificates. It is erased when it is
+/// dropped. Only `OpenKeystore` and `OpenTruststore` accept other formats than PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Pem {
     place: String,
@@ -22,6 +27,28 @@ impl Pem {
     /// Wraps `bytes`. `place` is the name of their file or setting, for error messages.
     pub fn new(place: impl Into<String>, bytes: Vec<u8>) -> Pem {
         Pem { place: place.into(), bytes: Zeroizing::new(bytes) }
+    }
+
+    /// Encodes each of `blocks` with the same label.
+    pub(super) fn encode(place: String, label: &str, blocks: &[impl AsRef<[u8]>]) -> Pem {
+        let (begin, end) = (format!("{DASHES}BEGIN {label}{DASHES}\n"), format!("{DASHES}END {label}{DASHES}\n"));
+        let mut text = String::new();
+        for block in blocks.iter().map(AsRef::as_ref) {
+            // A text that grows would leave copies of a key in freed memory.
+            text.reserve(begin.len() + 2 * block.len() + end.len());
+            text.push_str(&begin);
+            for line in block.chunks(LINE_BYTES) {
+                STANDARD.encode_string(line, &mut text);
+                text.push('\n');
+            }
+            text.push_str(&end);
+        }
+        Pem::new(place, text.into_bytes())
+    }
+
+    /// Returns the content, which may include a private key.
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes
     }
 
     pub(super) fn place(&self) -> String {
@@ -35,7 +62,7 @@ impl Pem {
 
     /// Returns the text with each BEGIN and END marker on its own line. A value from a properties
     /// file has lost its line breaks.
-    fn lines(&self) -> Result<Zeroizing<String>, TlsConfigError> {
+    pub(super) fn lines(&self) -> Result<Zeroizing<String>, TlsConfigError> {
         let text = formats::text(&self.bytes, self.place())?;
         let mut lines = Zeroizing::new(String::with_capacity(2 * text.len() + 1));
         for piece in text.split(DASHES) {
@@ -62,7 +89,10 @@ impl fmt::Debug for Pem {
 
 /// Returns the certificates in `pem`, of which there is at least one.
 pub fn certificates(pem: &Pem) -> Result<Vec<CertificateDer<'static>>, TlsConfigError> {
-    let lines = pem.lines()?;
+    let all = pem.lines()?;
+    // The parser decodes each block, and would take the headers of an encrypted key for damage.
+    let mut lines = Zeroizing::new(String::with_capacity(all.len()));
+    lines.extend(all.split_inclusive('\n').filter(|line| !line.starts_with("Proc-Type:")));
     // The errors of the parser quote their line, which may be part of a key.
     match CertificateDer::pem_slice_iter(lines.as_bytes()).collect::<Result<Vec<_>, _>>() {
         Ok(found) if found.is_empty() => {

@@ -88,6 +88,12 @@ impl Trust {
 }
 
 impl TlsRole {
+    /// Returns whether the extended key usage of a certificate allows this role.
+    pub(super) fn is_allowed_by(self, certificate: &Certificate) -> bool {
+        let is_for_role = |id: &Any| self.purposes().iter().any(|it| it.as_bytes() == id.value());
+        certificate.purposes.as_ref().is_none_or(|named| named.iter().any(is_for_role))
+    }
+
     /// Returns the extended key usages of which a certificate needs one, if it names any.
     fn purposes(self) -> [&'static ObjectIdentifier; 2] {
         match self {
@@ -114,12 +120,10 @@ impl ExtendedKeyUsageValidator for TlsRole {
 
 /// Checks a certificate that is itself in the truststore.
 fn verify_alone(role: TlsRole, certificate: &Certificate, now: UnixTime) -> Result<(), CertificateError> {
-    let is_for_role =
-        |named: &Vec<Any>| named.iter().any(|id| role.purposes().iter().any(|it| it.as_bytes() == id.value()));
     match now.as_secs() as i64 {
         now if now < certificate.not_before => Err(CertificateError::NotValidYet),
         now if now > certificate.not_after => Err(CertificateError::Expired),
-        _ if !certificate.purposes.as_ref().is_none_or(is_for_role) => Err(CertificateError::InvalidPurpose),
+        _ if !role.is_allowed_by(certificate) => Err(CertificateError::InvalidPurpose),
         _ => Ok(()),
     }
 }

@@ -10,6 +10,7 @@ use super::*;
 
 mod files;
 mod kinds;
+mod stores;
 
 /// 2030-01-01, while the certificates of the tests are valid.
 const NOW_MS: i64 = 1_893_456_000_000;

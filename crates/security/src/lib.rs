@@ -10,6 +10,7 @@
 //! - `principal`: the identity of a client; `protocol`: the protection of a listener.
 //! - [`users`]: credentials; [`sasl`]: authentication; [`acl`]: rights; [`quota`]: limits.
 //! - [`delegation`]: tokens that act for a user.
+//! - [`kerberos`]: tickets and keytabs; `substitution`: the patterns in rules for user names.
 //! - [`login`]: the logins of this program's own clients, and their sources of tokens.
 //! - [`tls`]: keys, certificates and the configurations of rustls.
 //! - [`audit`]: the records of who did what.
@@ -21,6 +22,7 @@ pub mod audit;
 mod capacity;
 pub mod delegation;
 pub mod http;
+pub mod kerberos;
 pub mod login;
 mod principal;
 mod protocol;
@@ -29,6 +31,7 @@ mod refusal;
 pub mod sasl;
 pub mod sealed;
 mod state;
+mod substitution;
 pub mod tls;
 pub mod users;
 

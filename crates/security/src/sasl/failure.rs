@@ -1,5 +1,7 @@
 //! The reasons why an authentication fails.
 
+use crate::kerberos::error::KerberosError;
+
 /// The broker's message for a token that it does not accept (RFC 7628).
 pub(super) const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
@@ -37,6 +39,9 @@ pub enum Failure {
     /// The delegation token may be newer than this broker's state, so its client should try again.
     #[error("the delegation token is not valid here, and the controller cannot be asked about it")]
     Unconfirmed,
+    /// The Kerberos ticket or a later message of its exchange is refused.
+    #[error(transparent)]
+    Kerberos(#[from] KerberosError),
     /// The client has sent a request after the end of its session.
     #[error("the session has expired, and the client has not authenticated again")]
     Expired,
@@ -46,6 +51,14 @@ pub enum Failure {
 }
 
 impl Failure {
+    /// Returns whether the client should try again with the same credentials.
+    pub fn is_transient(self) -> bool {
+        match self {
+            Failure::Kerberos(error) => error.is_transient(),
+            _ => matches!(self, Failure::NoKeys | Failure::Unconfirmed),
+        }
+    }
+
     /// Returns the message for the client. It does not say whether the user exists.
     pub fn for_client(self) -> String {
         match self {
@@ -70,4 +83,7 @@ pub enum ClientFailure {
     /// The broker does not have the user's credential, so it may be an impostor.
     #[error("the broker could not prove that it knows the user's credential")]
     WrongSignature,
+    /// A message of GSSAPI fails its check, so the broker may be an impostor.
+    #[error("the broker's Kerberos message cannot be used: {0}")]
+    Kerberos(KerberosError),
 }

@@ -13,12 +13,14 @@ pub enum Mechanism {
     ScramSha512,
     /// The client sends a signed token (RFC 7628).
     OAuthBearer,
+    /// The client presents a Kerberos ticket (RFC 4752).
+    Gssapi,
 }
 
 impl Mechanism {
     /// All mechanisms.
-    pub const ALL: [Mechanism; 4] =
-        [Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::OAuthBearer];
+    pub const ALL: [Mechanism; 5] =
+        [Mechanism::Plain, Mechanism::ScramSha256, Mechanism::ScramSha512, Mechanism::OAuthBearer, Mechanism::Gssapi];
 
     /// Returns the mechanism with this name, in upper or lower case.
     pub fn from_name(name: &str) -> Option<Mechanism> {
@@ -32,6 +34,7 @@ impl Mechanism {
             Mechanism::ScramSha256 => ScramHash::Sha256.name(),
             Mechanism::ScramSha512 => ScramHash::Sha512.name(),
             Mechanism::OAuthBearer => "OAUTHBEARER",
+            Mechanism::Gssapi => "GSSAPI",
         }
     }
 
@@ -40,7 +43,7 @@ impl Mechanism {
         match self {
             Mechanism::ScramSha256 => Some(ScramHash::Sha256),
             Mechanism::ScramSha512 => Some(ScramHash::Sha512),
-            Mechanism::Plain | Mechanism::OAuthBearer => None,
+            Mechanism::Plain | Mechanism::OAuthBearer | Mechanism::Gssapi => None,
         }
     }
 }

@@ -28,8 +28,10 @@ use super::scram::{self, ScramProof, ScramServer};
 use super::{bearer, plain};
 use crate::capacity::NameLimit;
 use crate::delegation::DelegationTokenId;
+use crate::kerberos::acceptor::{AcceptedTicket, AcceptorExchange};
+use crate::kerberos::error::KerberosError;
 use crate::principal::Principal;
-use crate::users::Users;
+use crate::users::{Users, check_name};
 
 /// Number of ApiVersions requests before the handshake. Clients send one, and another if the broker
 /// does not know their version.
@@ -55,6 +57,9 @@ pub enum SaslStep {
     Challenge(Vec<u8>),
     /// Verify the proof, then call [`SaslSession::succeed`] or [`SaslSession::fail`].
     Verify(Proof),
+    /// The message has a Kerberos ticket. Check it, then call [`SaslSession::take_ticket`] or
+    /// [`SaslSession::fail`].
+    CheckTicket,
     /// The client has acknowledged this earlier failure. Send the error, and close the connection.
     Acknowledged(Failure),
 }
@@ -70,7 +75,7 @@ pub enum Proof {
     },
     /// A bearer token.
     Token(Zeroizing<String>),
-    /// A SCRAM proof, which is verified already.
+    /// A proof of SCRAM or Kerberos, which is verified already.
     Verified(Grant),
     /// The id of a delegation token as the client has sent it, and a SCRAM proof for its HMAC.
     Delegation(String, ScramProof),
@@ -96,6 +101,9 @@ enum SaslSessionState {
     },
     FirstMessage(Mechanism),
     ScramFinal(Box<ScramServer>),
+    CheckingTicket,
+    /// The ticket of this user is valid, and the last messages of Kerberos are outstanding.
+    KerberosFinal(String, Box<AcceptorExchange>),
     Verifying(Mechanism),
     /// A token was refused, and the client must acknowledge that.
     Refusing(Failure),
@@ -191,6 +199,18 @@ impl SaslSession {
         random: [u8; 24],
     ) -> Result<SaslStep, Failure> {
         match std::mem::replace(&mut self.state, SaslSessionState::Failed) {
+            SaslSessionState::FirstMessage(Mechanism::Gssapi) => {
+                self.state = SaslSessionState::CheckingTicket;
+                Ok(SaslStep::CheckTicket)
+            }
+            SaslSessionState::KerberosFinal(user, mut exchange) => {
+                if let Some(challenge) = exchange.step(message)? {
+                    self.state = SaslSessionState::KerberosFinal(user, exchange);
+                    return Ok(SaslStep::Challenge(challenge));
+                }
+                self.state = SaslSessionState::Verifying(Mechanism::Gssapi);
+                Ok(SaslStep::Verify(Proof::Verified(Grant { user, ..Grant::default() })))
+            }
             SaslSessionState::FirstMessage(mechanism) => self.first_step(mechanism, message, users, names, random),
             SaslSessionState::ScramFinal(server) => {
                 let user = server.user().to_owned();
@@ -243,6 +263,30 @@ impl SaslSession {
         Ok(())
     }
 
+    /// Continues the exchange with a valid ticket, and with the answer of the replay cache for it.
+    /// Returns the message for the client.
+    ///
+    /// # Errors
+    /// The reason for [`SaslSession::fail`].
+    ///
+    /// # Panics
+    /// If the latest step was not [`SaslStep::CheckTicket`].
+    pub fn take_ticket(
+        &mut self,
+        ticket: AcceptedTicket,
+        freshness: Result<(), KerberosError>,
+        names: NameLimit,
+    ) -> Result<Vec<u8>, Failure> {
+        let state = std::mem::replace(&mut self.state, SaslSessionState::Failed);
+        assert!(matches!(state, SaslSessionState::CheckingTicket), "only the first message has a ticket");
+        self.claimed = Some(ticket.client.to_string());
+        let user = freshness.and(ticket.user)?;
+        check_name(&user, names)
+            .map_err(|_| Failure::Protocol("the user name is longer than max.name.bytes, or is not printable"))?;
+        self.state = SaslSessionState::KerberosFinal(user, Box::new(ticket.exchange));
+        Ok(ticket.challenge)
+    }
+
     /// Ends the exchange with a verified identity. Returns the principal, and the time within which
     /// the client must authenticate again: the shorter of `lifetime_max` and that of the proof.
     ///
@@ -258,8 +302,9 @@ impl SaslSession {
         now: Duration,
     ) -> Result<(Principal, Option<Duration>), Failure> {
         assert!(matches!(self.state, SaslSessionState::Verifying(_)), "only a proof can be granted");
-        // With a delegation token, the client has named the token and not its owner.
-        if grant.delegation.is_none() && *self.claimed.get_or_insert_with(|| grant.user.clone()) != grant.user {
+        // The id of a delegation token and a Kerberos principal are not the names of their users.
+        let has_named_user = grant.delegation.is_none() && self.mechanism != Some(Mechanism::Gssapi);
+        if has_named_user && *self.claimed.get_or_insert_with(|| grant.user.clone()) != grant.user {
             return Err(OTHER_IDENTITY);
         }
         let principal = Principal::user(&grant.user);
@@ -303,9 +348,9 @@ impl SaslSession {
         matches!(self.state, SaslSessionState::Refusing(_))
     }
 
-    /// Returns whether the next message should contain a bearer token, which may be large.
+    /// Returns whether the next message should contain a token or a ticket, which may be large.
     pub fn awaits_token(&self) -> bool {
-        matches!(self.state, SaslSessionState::FirstMessage(Mechanism::OAuthBearer))
+        matches!(self.state, SaslSessionState::FirstMessage(Mechanism::OAuthBearer | Mechanism::Gssapi))
     }
 
     /// Returns the delegation token with which the client has last authenticated, if it used one.
@@ -319,7 +364,7 @@ impl SaslSession {
     }
 
     /// Returns the user that the client has named in the latest exchange. After a failure, this is
-    /// any text that the client has chosen.
+    /// any text that the client has chosen. With Kerberos, it is the principal of a valid ticket.
     pub fn presented_user(&self) -> Option<&str> {
         self.claimed.as_deref()
     }

@@ -58,7 +58,7 @@ fn exchange(
                 Some(user) => break Grant { user: user.into(), valid_for: Some(60 * SECOND), ..Grant::default() },
                 None => message = client.step(&session.fail(Failure::UnknownKey).unwrap()).unwrap().unwrap(),
             },
-            SaslStep::Verify(Proof::Delegation(..)) => return Err(Failure::Unconfirmed),
+            SaslStep::Verify(Proof::Delegation(..)) | SaslStep::CheckTicket => return Err(Failure::Unconfirmed),
             SaslStep::Acknowledged(failure) => return Err(failure),
         }
     };

@@ -22,7 +22,7 @@ import tomllib
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 #: The name, the folder of the manifest and the target folder of each workspace that CI builds.
-WORKSPACES = [("ailurus", ".", "target"), ("fuzz", "fuzz", "fuzz/target"), ("rdkafka", "compat/rdkafka", "target/compat/rdkafka")]
+WORKSPACES = [("ailurus", ".", "target"), ("fuzz", "fuzz", "fuzz/target"), ("rdkafka", "compat/rdkafka", "target/rdkafka")]
 #: These files change how C libraries are compiled, and Cargo does not know them.
 C_SETTINGS = [".ci/bin/cc", "compat/librdkafka/quick.mk"]
 #: Cargo names all files and folders of one compilation with the same hash.

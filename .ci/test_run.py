@@ -1,8 +1,9 @@
-"""Tests when `run` takes a suite for one that hangs."""
+"""Tests when `run` takes a suite for one that hangs, and which checkouts share their clients."""
 
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -21,6 +22,34 @@ def result_of(program, seconds):
         variables = os.environ | {"CARGO_TARGET_DIR": "target"}
         ended = subprocess.run(["bash", root / ".ci/run"], env=variables, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         return re.search(r"(?m)^quiet[ \d]+(.*)", ended.stdout)[1]
+
+
+def run_in(checkout, cache, command):
+    """Runs one suite in a checkout whose runs use the folder `cache`, and returns the exit code."""
+    (checkout / ".ci").mkdir(parents=True, exist_ok=True)
+    (checkout / ".ci/run").write_text(RUN.read_text())
+    (checkout / ".ci/choose.py").write_text(f"print('only|60|alone|{command}')")
+    variables = os.environ | {"CARGO_TARGET_DIR": "", "XDG_CACHE_HOME": str(cache)}
+    return subprocess.run(["bash", checkout / ".ci/run"], env=variables, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode
+
+
+class Clients(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cache = self.root / "cache"
+        self.assertEqual(run_in(self.root / "first", self.cache, "touch target/compat/client"), 0)
+
+    def test_a_new_checkout_has_the_clients_of_a_deleted_one(self):
+        shutil.rmtree(self.root / "first")
+        self.assertEqual(run_in(self.root / "second", self.cache, "test -f target/compat/client"), 0)
+
+    def test_a_checkout_keeps_its_own_clients(self):
+        (self.root / "second/target/compat/own").mkdir(parents=True)
+        self.assertEqual(run_in(self.root / "second", self.cache, "test -d target/compat/own"), 0)
+
+    def test_the_cache_can_be_deleted(self):
+        shutil.rmtree(self.cache)
+        self.assertEqual(run_in(self.root / "first", self.cache, "touch target/compat/client"), 0)
 
 
 class Silence(unittest.TestCase):

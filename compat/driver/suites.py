@@ -122,7 +122,7 @@ class KgoSuite(Suite):
 class RustSuite(Suite):
     """The crate rdkafka: compat/rdkafka, a workspace of its own."""
 
-    target = tools.CACHE / "rdkafka"
+    target = tools.TARGET / "rdkafka"
 
     def prepare(self, out: typing.TextIO) -> None:
         tools.need_program(out, "make", "make")

@@ -15,7 +15,8 @@ import typing
 COMPAT = pathlib.Path(__file__).resolve().parent.parent
 ROOT = COMPAT.parent
 TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
-CACHE = TARGET / "compat"
+#: `.ci/run` may make this a link. Virtual environments need the path that outlives the checkout.
+CACHE = (TARGET / "compat").resolve()
 LOGS = CACHE / "logs"
 LOGS.mkdir(parents=True, exist_ok=True)
 

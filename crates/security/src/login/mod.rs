@@ -20,7 +20,7 @@ mod token;
 
 pub use aws::{AwsIdentity, AwsRole, check_region, msk_token, region_of_host};
 pub use issuer::{IssuerClient, IssuerRequest, IssuerResponse};
-pub use plan::{BearerSource, LoginError, LoginPlan, file_of_url, uses_iam};
+pub use plan::{BearerSource, LoginError, LoginPlan, file_of_url, uses_iam, uses_kerberos};
 pub use profile::{AwsProfile, AwsProfiles};
 pub use signature::AwsKeys;
 pub use token::BearerToken;

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::sasl::JaasEntry;
+
 /// The mechanism of SASL, or [`MSK_MECHANISM`].
 pub const MECHANISM: &str = "sasl.mechanism";
 /// The user, or the id of a delegation token.
@@ -22,7 +24,18 @@ pub const CLIENT_SECRET: &str = "sasl.oauthbearer.client.secret";
 pub const ISSUER_CA: &str = "https.ca.pem";
 /// A file with [`ISSUER_CA`]. Only the command line reads it.
 pub const ISSUER_CA_FILE: &str = "https.ca.location";
+/// The password of [`ISSUER_CA_FILE`], if that is a store in JKS or PKCS #12.
+pub const ISSUER_CA_PASSWORD: &str = "https.ca.password";
+/// The beginning of all properties of Kerberos.
+pub const KERBEROS_PREFIX: &str = "sasl.kerberos.";
+/// The client's principal. [`USER`] stands in for it.
+pub const PRINCIPAL: &str = "sasl.kerberos.principal";
 
+pub(super) const SERVICE: &str = "sasl.kerberos.service.name";
+pub(super) const KEYTAB: &str = "sasl.kerberos.keytab";
+pub(super) const USES_KEYTAB: &str = "sasl.kerberos.use.keytab";
+pub(super) const CACHE: &str = "sasl.kerberos.ticket.cache";
+pub(super) const USES_CACHE: &str = "sasl.kerberos.use.ticket.cache";
 pub(super) const SCOPE: &str = "sasl.oauthbearer.scope";
 pub(super) const ENCODES_HEADER: &str = "sasl.oauthbearer.header.urlencode";
 pub(super) const EXTENSIONS: &str = "sasl.oauthbearer.extensions";
@@ -66,6 +79,14 @@ pub const IN_FILES: &[&str] = &[
     LOGIN_HANDLER,
     CLIENT_HANDLER,
     AWS_REGION,
+    SERVICE,
+    PRINCIPAL,
+    KEYTAB,
+    // These say how other clients run `kinit`, and have no effect.
+    "sasl.kerberos.kinit.cmd",
+    "sasl.kerberos.min.time.before.relogin",
+    "sasl.kerberos.ticket.renew.jitter",
+    "sasl.kerberos.ticket.renew.window.factor",
     // These tune Java's client, and have no effect.
     "sasl.login.connect.timeout.ms",
     "sasl.login.read.timeout.ms",
@@ -90,6 +111,7 @@ const JAAS_OPTIONS: &[(&str, &str)] = &[
     ("scope", SCOPE),
     ("ssl.truststore.certificates", ISSUER_CA),
     ("ssl.truststore.location", ISSUER_CA_FILE),
+    ("ssl.truststore.password", ISSUER_CA_PASSWORD),
     ("awsProfileName", AWS_PROFILE),
     ("awsRoleArn", AWS_ROLE),
     ("awsRoleSessionName", AWS_SESSION_NAME),
@@ -100,11 +122,27 @@ const JAAS_OPTIONS: &[(&str, &str)] = &[
     ("awsRoleSessionToken", AWS_SESSION_TOKEN),
 ];
 
+/// The options of Java's `Krb5LoginModule` with their properties.
+const KERBEROS_OPTIONS: &[(&str, &str)] = &[
+    ("serviceName", SERVICE),
+    ("principal", PRINCIPAL),
+    ("keyTab", KEYTAB),
+    ("useKeyTab", USES_KEYTAB),
+    ("ticketCache", CACHE),
+    ("useTicketCache", USES_CACHE),
+];
+
 /// Adds the options of `sasl.jaas.config` to `properties`. As in Java, unknown options are ignored,
-/// and a property of OAuth takes precedence over its option.
-pub fn add_jaas_options(properties: &mut BTreeMap<String, String>, options: BTreeMap<String, String>) {
-    for (option, value) in options {
-        let known = JAAS_OPTIONS.iter().find(|(known, _)| *known == option).map(|(_, name)| (*name).to_owned());
+/// and a property of OAuth or Kerberos takes precedence over its option.
+pub fn add_jaas_options(properties: &mut BTreeMap<String, String>, entry: JaasEntry) {
+    let is_kerberos = entry.module.ends_with(".Krb5LoginModule");
+    if is_kerberos {
+        // The empty value selects Kerberos even if the module has no options.
+        properties.entry(SERVICE.to_owned()).or_default();
+    }
+    let table = if is_kerberos { KERBEROS_OPTIONS } else { JAAS_OPTIONS };
+    for (option, value) in entry.options {
+        let known = table.iter().find(|(known, _)| *known == option).map(|(_, name)| (*name).to_owned());
         let extension = option.strip_prefix("extension_").map(|name| format!("{EXTENSION_PREFIX}{name}"));
         let Some(name) = known.or(extension) else { continue };
         if name == USER || name == PASSWORD || properties.get(&name).is_none_or(String::is_empty) {

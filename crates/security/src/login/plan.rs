@@ -6,11 +6,15 @@ use super::aws::{AwsIdentity, AwsRole, check_region};
 use super::issuer::IssuerClient;
 use super::names;
 use super::signature::AwsKeys;
+use crate::kerberos::client::{KerberosFile, KerberosIdentity};
 use crate::sasl::{Login, Mechanism};
 use crate::tls::{self, Pem};
 
 /// The Java package of Amazon's callback handlers. A shaded copy has a prefix before it.
 const MSK_PACKAGE: &str = "software.amazon.msk.auth.iam.";
+
+/// The service of brokers with Kerberos, as in librdkafka.
+const DEFAULT_SERVICE: &str = "kafka";
 
 /// The properties that select a way to obtain tokens, with the supported values.
 const CHOICES: [(&str, &[&str]); 3] = [
@@ -26,12 +30,14 @@ const CHOICES: [(&str, &[&str]); 3] = [
     ),
 ];
 
-/// A login, and the source of its tokens.
+/// A login, and the source of its tokens or tickets.
 pub struct LoginPlan {
     /// The login. With a source, its token is empty.
     pub login: Login,
-    /// `None` if the secret is fixed.
+    /// `None` unless the login has tokens that are renewed.
     pub source: Option<BearerSource>,
+    /// The source of tickets for GSSAPI, whose login has neither a user nor a secret.
+    pub kerberos: Option<KerberosIdentity>,
 }
 
 /// A source of bearer tokens.
@@ -76,14 +82,22 @@ impl LoginPlan {
         }
         match given.mechanism()? {
             Mechanism::OAuthBearer => given.with_token(),
-            mechanism => Ok(LoginPlan { login: given.with_password(mechanism)?, source: None }),
+            Mechanism::Gssapi => given.with_kerberos().map_err(LoginError::Invalid),
+            mechanism => given.with_password(mechanism).map(LoginPlan::fixed),
         }
+    }
+
+    /// Returns the plan of a login whose secret never changes.
+    pub fn fixed(login: Login) -> LoginPlan {
+        LoginPlan { login, source: None, kerberos: None }
     }
 
     /// Returns whether a mechanism, a user and a secret describe the whole login.
     pub fn is_simple(&self) -> bool {
         let (user, secret) = self.login.expose();
-        self.source.is_none() && self.login == Login::password(self.login.mechanism(), user, secret)
+        self.source.is_none()
+            && self.kerberos.is_none()
+            && self.login == Login::password(self.login.mechanism(), user, secret)
     }
 }
 
@@ -94,6 +108,11 @@ pub fn uses_iam(properties: &BTreeMap<String, String>) -> bool {
     given.get(names::MECHANISM).is_some_and(|name| name.eq_ignore_ascii_case(names::MSK_MECHANISM))
         || is_amazons(names::LOGIN_HANDLER)
         || is_amazons(names::CLIENT_HANDLER)
+}
+
+/// Returns whether the properties ask for Kerberos.
+pub fn uses_kerberos(properties: &BTreeMap<String, String>) -> bool {
+    matches!(LoginProperties(properties).mechanism(), Ok(Mechanism::Gssapi))
 }
 
 /// Returns the path in a `file:` URL. As in Java's client, it has no escapes.
@@ -125,10 +144,13 @@ impl LoginProperties<'_> {
 
     fn mechanism(&self) -> Result<Mechanism, LoginError> {
         let has_token = self.get(names::TOKEN).or(self.get(names::TOKEN_URL)).is_some() || uses_iam(self.0);
+        let has_kerberos = self.0.keys().any(|name| name.starts_with(names::KERBEROS_PREFIX));
+        let has_account = self.exact(names::USER).and(self.exact(names::PASSWORD)).is_some();
         match self.get(names::MECHANISM) {
             Some(name) if name.eq_ignore_ascii_case(names::MSK_MECHANISM) => Ok(Mechanism::OAuthBearer),
             Some(name) => Mechanism::from_name(name).ok_or_else(|| LoginError::Mechanism(name.to_owned())),
             None if has_token && self.exact(names::USER).is_none() => Ok(Mechanism::OAuthBearer),
+            None if has_kerberos && !has_account => Ok(Mechanism::Gssapi),
             None => Ok(Mechanism::ScramSha512),
         }
     }
@@ -145,6 +167,27 @@ impl LoginProperties<'_> {
         })
     }
 
+    /// Uses the files that the properties turn on or name. Without any, it uses the default files.
+    fn with_kerberos(&self) -> Result<LoginPlan, String> {
+        let is_asked = |switch, shown, file| match self.get(switch) {
+            Some(_) => self.is_on(switch, shown).map(Some),
+            None => Ok(self.get(file).map(|_| true)),
+        };
+        let cache = is_asked(names::USES_CACHE, "useTicketCache", names::CACHE)?;
+        let keytab = is_asked(names::USES_KEYTAB, "useKeyTab", names::KEYTAB)?;
+        if (cache, keytab) == (Some(false), Some(false)) {
+            return Err("GSSAPI needs useKeyTab=true or useTicketCache=true".to_owned());
+        }
+        let file = |name| self.owned(name).map_or(KerberosFile::Default, KerberosFile::Named);
+        let kerberos = Some(KerberosIdentity {
+            service: self.get(names::SERVICE).unwrap_or(DEFAULT_SERVICE).to_owned(),
+            principal: self.owned(names::PRINCIPAL).or_else(|| self.owned(names::USER)),
+            cache: cache.unwrap_or(keytab != Some(true)).then(|| file(names::CACHE)),
+            keytab: keytab.unwrap_or(cache != Some(true)).then(|| file(names::KEYTAB)),
+        });
+        Ok(LoginPlan { login: Login::password(Mechanism::Gssapi, "", ""), source: None, kerberos })
+    }
+
     fn with_token(&self) -> Result<LoginPlan, LoginError> {
         let source = match (self.get(names::TOKEN), self.get(names::TOKEN_URL)) {
             (Some(_), _) => None,
@@ -157,6 +200,7 @@ impl LoginProperties<'_> {
         Ok(LoginPlan {
             login: login.map_err(LoginError::Invalid)?,
             source: source.transpose().map_err(LoginError::Invalid)?,
+            kerberos: None,
         })
     }
 

@@ -22,9 +22,13 @@ fn keys(session_token: Option<&str>) -> AwsKeys {
 
 /// Parses properties that are separated by spaces, and options of JAAS.
 fn parse(properties: &str, options: &str) -> Result<LoginPlan, LoginError> {
+    parse_with_module(properties, "a", options)
+}
+
+fn parse_with_module(properties: &str, module: &str, options: &str) -> Result<LoginPlan, LoginError> {
     let pairs = properties.split_whitespace().map(|pair| pair.split_once('=').unwrap());
     let mut all = BTreeMap::from_iter(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    names::add_jaas_options(&mut all, JaasEntry::parse(&format!("a required {options};")).unwrap().options);
+    names::add_jaas_options(&mut all, JaasEntry::parse(&format!("{module} required {options};")).unwrap());
     LoginPlan::parse(&all)
 }
 
@@ -43,6 +47,38 @@ fn outcome(properties: &str, options: &str) -> String {
             let pair = STANDARD.decode(request.authorization.unwrap().strip_prefix("Basic ").unwrap()).unwrap();
             format!("{} {}", String::from_utf8(pair).unwrap(), request.form)
         }
+    }
+}
+
+#[test]
+fn properties_of_kerberos_choose_the_files() {
+    let java = "com.sun.security.auth.module.Krb5LoginModule";
+    for (properties, module, options, expected) in [
+        ("sasl.mechanism=gssapi sasl.username=u", "a", "", "kafka Some(u) Some(Default) Some(Default)"),
+        ("sasl.kerberos.keytab=/k sasl.kerberos.principal=p", "a", "", "kafka Some(p) None Some(Named(/k))"),
+        ("", java, "", "kafka None Some(Default) Some(Default)"),
+        (
+            "",
+            java,
+            "useKeyTab=true storeKey=true keyTab='/k' principal=p serviceName=s",
+            "s Some(p) None Some(Named(/k))",
+        ),
+        ("sasl.kerberos.service.name=s", java, "useTicketCache=TRUE", "s None Some(Default) None"),
+        ("", java, "useTicketCache=true ticketCache=/c useKeyTab=true", "kafka None Some(Named(/c)) Some(Default)"),
+        ("", java, "useKeyTab=false keyTab=/k", "kafka None Some(Default) None"),
+        ("", java, "useKeyTab=false useTicketCache=false", "GSSAPI needs useKeyTab=true or useTicketCache=true"),
+        ("", java, "useKeyTab=yes", "useKeyTab must be true or false"),
+        ("sasl.kerberos.service.name=s", "a", "username=u password=p", "SCRAM-SHA-512"),
+        ("", "a", "serviceName=s", "SCRAM-SHA-512 needs a user"),
+    ] {
+        let outcome = match parse_with_module(properties, module, options) {
+            Ok(LoginPlan { kerberos: Some(it), .. }) => {
+                format!("{} {:?} {:?} {:?}", it.service, it.principal, it.cache, it.keytab).replace('"', "")
+            }
+            Ok(plan) => plan.login.mechanism().name().to_owned(),
+            Err(error) => error.to_string(),
+        };
+        assert_eq!(outcome, expected, "{properties} {options}");
     }
 }
 

@@ -8,6 +8,7 @@ use super::failure::ClientFailure;
 use super::mechanism::Mechanism;
 use super::scram::{self, ScramClient};
 use super::{bearer, plain};
+use crate::kerberos::client::{GssInitiator, KerberosCredential, MessageSeed};
 
 /// The mechanism and the secret with which a client authenticates.
 #[derive(Clone, PartialEq, Eq)]
@@ -56,6 +57,11 @@ impl Login {
         (&self.user, &self.secret)
     }
 
+    /// Returns whether the user name is the id of a delegation token.
+    pub fn is_delegation_token(&self) -> bool {
+        self.is_delegation_token
+    }
+
     /// Returns the mechanism.
     pub fn mechanism(&self) -> Mechanism {
         self.mechanism
@@ -78,11 +84,13 @@ enum Awaiting {
     ScramFirst(ScramClient, Zeroizing<String>),
     /// The final message, which must be this one.
     ScramFinal(Vec<u8>),
+    Gssapi(Box<GssInitiator>),
     Nothing,
 }
 
 impl ClientExchange {
     /// Begins an exchange, and returns the first message. `random` must be unpredictable.
+    /// GSSAPI needs [`ClientExchange::with_ticket`] instead.
     pub fn start(login: &Login, random: [u8; 24]) -> (ClientExchange, Vec<u8>) {
         let (awaiting, message) = match login.mechanism.scram_hash() {
             Some(hash) => {
@@ -96,6 +104,12 @@ impl ClientExchange {
             None => (Awaiting::BearerOutcome, bearer::message(&login.secret, &login.extensions)),
         };
         (ClientExchange(awaiting), message)
+    }
+
+    /// Begins an exchange of GSSAPI, and returns the first message.
+    pub fn with_ticket(ticket: &KerberosCredential, seed: &MessageSeed) -> (ClientExchange, Vec<u8>) {
+        let (initiator, message) = GssInitiator::start(ticket, seed);
+        (ClientExchange(Awaiting::Gssapi(Box::new(initiator))), message)
     }
 
     /// Takes the broker's next message. Returns the answer, or `None` if the client is
@@ -113,6 +127,10 @@ impl ClientExchange {
                 Ok(Some(answer))
             }
             Awaiting::ScramFinal(expected) => scram::check_final(message, &expected).map(|()| None),
+            Awaiting::Gssapi(mut initiator) => {
+                let answer = initiator.step(message).map_err(ClientFailure::Kerberos)?;
+                Ok(answer.inspect(|_| self.0 = Awaiting::Gssapi(initiator)))
+            }
             Awaiting::PlainOutcome | Awaiting::Nothing => Err(ClientFailure::Malformed),
         }
     }

@@ -309,8 +309,8 @@ impl BrokerConnection {
     pub(crate) async fn write(&self, frame: Vec<Bytes>) -> Result<(), ClientError> {
         let mut turn = self.take_turn().await?;
         if self.login_at.get().is_some_and(|at| at <= rt::now()) {
-            // A new token may have another principal, which only a new connection can take.
-            let may_reconnect = self.security.tokens.is_some();
+            // A new token or ticket may have another principal, which needs a new connection.
+            let may_reconnect = self.security.tokens.is_some() || self.security.tickets.is_some();
             Box::pin(turn.log_in()).await.map_err(|error| if may_reconnect { self.lost() } else { error })?;
         }
         turn.write(frame).await?;

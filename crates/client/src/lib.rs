@@ -19,7 +19,7 @@
 //!
 //! Start with [`error`], [`address`], `security`, `connection` (one socket with many concurrent
 //! requests), [`client`] (routing and retries) and `metadata`. The operations are in `producer`,
-//! [`consumer`] and [`admin`]. `bearer` renews the tokens of a login.
+//! [`consumer`] and [`admin`]. `bearer` renews the tokens of a login, and `kerberos` its tickets.
 
 pub mod address;
 pub mod admin;
@@ -29,8 +29,10 @@ mod connection;
 pub mod consumer;
 pub mod error;
 mod exchange;
+mod kerberos;
 mod metadata;
 mod producer;
+mod race;
 mod security;
 mod transport;
 
@@ -47,6 +49,7 @@ pub use consumer::offsets::{FoundOffset, Isolation, TopicPartition, When};
 pub use consumer::request::{FetchBuilder, FetchPosition};
 pub use consumer::share_member::{OffsetAcknowledgements, ShareGroupMember};
 pub use error::ClientError;
+pub use kerberos::{KerberosEnvironment, TicketSupply, read_krb5_config};
 pub use metadata::{BrokerMetadata, Metadata, PartitionMetadata, TopicMetadata};
 pub use producer::partitioner::by_key as partition_of_key;
 pub use producer::transactional::{TransactionProtocol, TransactionalConfig, TransactionalProducer};

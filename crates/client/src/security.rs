@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ailurus_rt as rt;
 use ailurus_security::login::BearerSource;
-use ailurus_security::sasl::{ClientExchange, Login};
+use ailurus_security::sasl::{ClientExchange, Login, Mechanism};
 use ailurus_security::tls::rustls;
 use ailurus_wire::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use ailurus_wire::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
@@ -15,6 +15,7 @@ use ailurus_wire::{ErrorCode, Request, Str};
 
 use crate::ClientError;
 use crate::bearer::BearerSupply;
+use crate::kerberos::{LentTicket, TicketSupply, message_seed};
 
 /// The part of a session, in percent, after which the client authenticates again (KIP-368). The
 /// rest allows for the time that a request takes to reach the broker.
@@ -32,22 +33,58 @@ pub struct Security {
     pub login: Option<Login>,
     /// If set, each login takes its token from here.
     pub tokens: Option<Rc<BearerSupply>>,
+    /// The tickets of a login with GSSAPI.
+    pub tickets: Option<Rc<TicketSupply>>,
+}
+
+/// The secret of one login at one broker.
+pub(crate) enum PreparedLogin {
+    /// A password or the current token.
+    Secret(Login),
+    Ticket(LentTicket),
+}
+
+impl PreparedLogin {
+    fn mechanism(&self) -> Mechanism {
+        match self {
+            PreparedLogin::Secret(login) => login.mechanism(),
+            PreparedLogin::Ticket(_) => Mechanism::Gssapi,
+        }
+    }
+
+    fn start(&self) -> (ClientExchange, Vec<u8>) {
+        match self {
+            PreparedLogin::Secret(login) => ClientExchange::start(login, rt::secret_bytes()),
+            PreparedLogin::Ticket(ticket) => ClientExchange::with_ticket(&ticket.credential, &message_seed()),
+        }
+    }
+
+    /// Reports the broker's refusal. The returned error is retriable if a newer ticket may help.
+    fn on_refused(&self, peer: String, why: String) -> ClientError {
+        match self {
+            PreparedLogin::Ticket(ticket) if ticket.on_refused() => ClientError::Lost { peer, why },
+            _ => ClientError::Authentication { peer, why },
+        }
+    }
 }
 
 impl Security {
-    /// Returns the login for this broker, with the current token.
-    pub(crate) async fn login_for(&self, host: &str, port: u16) -> Result<Option<Login>, ClientError> {
-        let Some((login, tokens)) = self.login.as_ref().zip(self.tokens.as_ref()) else {
-            return Ok(self.login.clone());
-        };
+    /// Returns the login for this broker, with the current token or ticket.
+    pub(crate) async fn login_for(&self, host: &str, port: u16) -> Result<Option<PreparedLogin>, ClientError> {
+        let Some(login) = &self.login else { return Ok(None) };
         let failed = |why| ClientError::Authentication { peer: format!("{}:{port}", host.escape_debug()), why };
+        if login.mechanism() == Mechanism::Gssapi {
+            let tickets = self.tickets.as_ref().ok_or_else(|| failed("GSSAPI needs a keytab or a cache".to_owned()))?;
+            return Ok(Some(PreparedLogin::Ticket(Box::pin(tickets.ticket_for(host, port)).await.map_err(failed)?)));
+        }
+        let Some(tokens) = &self.tokens else { return Ok(Some(PreparedLogin::Secret(login.clone()))) };
         let token = tokens.token_for(host, port).await.map_err(failed)?;
         // Such a token is valid at all clusters of its region. A local proxy may add TLS.
         let is_local = host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
         if matches!(tokens.source(), BearerSource::Aws(_)) && self.tls.is_none() && !is_local {
             return Err(failed("IAM needs TLS; set security.protocol=SASL_SSL".to_owned()));
         }
-        Ok(Some(login.with_secret(token.expose())))
+        Ok(Some(PreparedLogin::Secret(login.with_secret(token.expose()))))
     }
 }
 
@@ -61,18 +98,21 @@ pub(crate) trait SaslChannel {
 }
 
 /// Authenticates with SASL. Returns the time at which this must be repeated, if the session ends.
-pub(crate) async fn log_in(channel: &mut impl SaslChannel, login: &Login) -> Result<Option<rt::Instant>, ClientError> {
+pub(crate) async fn log_in(
+    channel: &mut impl SaslChannel,
+    login: &PreparedLogin,
+) -> Result<Option<rt::Instant>, ClientError> {
     let (peer, mechanism) = (channel.peer().to_owned(), login.mechanism().name());
     let failed = |why: String| ClientError::Authentication { peer: peer.clone(), why };
     let handshake = channel.ask(&SaslHandshakeRequest { mechanism: mechanism.into() }).await?;
     why_refused(mechanism, &handshake).map_or(Ok(()), |why| Err(failed(why)))?;
-    let (mut exchange, mut token) = ClientExchange::start(login, rt::secret_bytes());
+    let (mut exchange, mut token) = login.start();
     loop {
         let sent_at = rt::now();
         let response = channel.ask(&SaslAuthenticateRequest { auth_bytes: token.into() }).await?;
         let SaslAuthenticateResponse { error_code, error_message, auth_bytes, session_lifetime_ms } = response;
         if error_code.is_error() {
-            return Err(failed(error_message.as_deref().unwrap_or(error_code.message()).to_owned()));
+            return Err(login.on_refused(peer, error_message.as_deref().unwrap_or(error_code.message()).to_owned()));
         }
         match exchange.step(&auth_bytes).map_err(|failure| failed(failure.to_string()))? {
             Some(next) => token = next,

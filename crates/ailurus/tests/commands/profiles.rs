@@ -52,7 +52,7 @@ fn profiles_are_created_changed_selected_and_deleted() {
         ("profile create x --admin-addr https://ann:XYZZY@a:1", 2, "write HOST:PORT"),
         ("profile create x --tls-ca missing", 5, "cannot read missing"),
         ("profile create x --sasl-password-file /dev/stdin", 2, "not a regular file"),
-        ("profile create x --sasl-mechanism GSSAPI", 2, "not supported"),
+        ("profile create x --sasl-mechanism NTLM", 2, "not supported"),
         ("profile create x --password-stdin", 2, "is empty"),
         ("profile set sasl-password=XYZZY", 2, "are flags"),
         ("profile set dev", 2, "nothing to change"),

@@ -10,9 +10,9 @@ use ailurus_client::Security;
 use ailurus_rt as rt;
 use ailurus_security::SecurityProtocol;
 use ailurus_security::login::names::{self, TOKEN};
-use ailurus_security::login::uses_iam;
+use ailurus_security::login::{uses_iam, uses_kerberos};
 use ailurus_security::sasl::JaasEntry;
-use ailurus_security::tls::{self, Pem, TlsIdentity};
+use ailurus_security::tls::{self, KeystoreAccess, OpenKeystore, OpenTruststore, Pem};
 use ailurus_settings::files::providers::{ConfigProviders, ProviderHost};
 use ailurus_settings::{Property, parse_properties};
 use ailurus_wire::alter_mirror::SourceCredentials;
@@ -24,6 +24,7 @@ use crate::args::providers::LocalHost;
 use crate::args::secret_files::{read, read_optional_token, read_password};
 pub(crate) use crate::args::secret_files::{read_text, warn_of_spaces, without_line_end};
 use crate::output::error::CommandError;
+use crate::output::report::tell;
 
 /// Heading of the flags in the help.
 pub(crate) const SECURITY: &str = "Security";
@@ -87,11 +88,11 @@ pub(crate) struct SecurityFlags {
     /// Connect with TLS. The other flags for TLS imply this [env: AILURUS_TLS=true].
     #[arg(long, global = true, help_heading = SECURITY, hide_short_help = true)]
     tls: bool,
-    /// PEM file with the authorities to trust, instead of the system's [env: AILURUS_TLS_CA].
+    /// File with the authorities to trust, instead of the system's [env: AILURUS_TLS_CA].
     #[arg(long, value_name = "FILE", value_hint = FilePath)]
     #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     tls_ca: Option<String>,
-    /// PEM file with the client's certificate [env: AILURUS_TLS_CERT].
+    /// PEM file or keystore with the client's certificate [env: AILURUS_TLS_CERT].
     #[arg(long, value_name = "FILE", value_hint = FilePath)]
     #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     tls_cert: Option<String>,
@@ -100,8 +101,8 @@ pub(crate) struct SecurityFlags {
     #[arg(long, value_name = "FILE", value_hint = FilePath)]
     #[arg(global = true, help_heading = SECURITY, hide_short_help = true)]
     tls_key: Option<String>,
-    /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM [default: SCRAM-SHA-512, or
-    /// OAUTHBEARER with a token] [env: AILURUS_SASL_MECHANISM].
+    /// PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM [default:
+    /// SCRAM-SHA-512, or OAUTHBEARER with a token] [env: AILURUS_SASL_MECHANISM].
     #[arg(long, value_name = "NAME", global = true, help_heading = SECURITY, hide_short_help = true)]
     sasl_mechanism: Option<String>,
     /// User to authenticate as [env: AILURUS_SASL_USER].
@@ -123,6 +124,13 @@ pub(crate) struct ClientProperties {
     values: BTreeMap<String, String>,
     /// The values that come from config providers. Errors leave them out.
     provided: Vec<String>,
+}
+
+/// The decrypted stores that the options name.
+#[derive(Default)]
+struct ClientStores {
+    trusted: OpenTruststore,
+    keys: Option<OpenKeystore>,
 }
 
 impl SecurityFlags {
@@ -175,6 +183,9 @@ impl SecurityFlags {
             Some(file) => ClientProperties::of_file(file)?,
             None => ClientProperties::default(),
         };
+        if given.contains_key(names::USER) {
+            options.values.entry(names::PRINCIPAL.to_owned()).and_modify(String::clear);
+        }
         options.values.extend(given);
         Ok(options)
     }
@@ -193,19 +204,20 @@ impl ClientProperties {
         ClientProperties::of(properties, host).map_err(|why| CommandError::usage(format!("{file}: {why}")))
     }
 
-    /// Returns the credentials for the source of a mirror, with the content of the named files.
+    /// Returns the credentials for the source of a mirror, with the content of the named files as
+    /// unencrypted PEM.
     pub(crate) fn for_mirror(&self) -> Result<SourceCredentials, CommandError> {
-        let (tls, login) = (self.tls_if_asked()?, self.login_with(|values| login::for_mirror(values, &self.provided))?);
-        let content = |location, inline: &str| match self.get(location) {
-            Some(file) => read(file).map(Bytes::from).map_err(|error| error.without(&self.provided)),
-            None => Ok(Bytes::from(self.get(inline).unwrap_or_default().to_owned())),
-        };
-        let certificate_chain = content("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
-        let key = content("ssl.keystore.key.location", "ssl.keystore.key")?;
+        let uses_tls = self.asks_for_tls()?;
+        let stores = if uses_tls { self.checked_stores()?.0 } else { ClientStores::default() };
+        let login = self.login_with(|values| login::for_mirror(values, &self.provided))?;
+        let own = stores.keys.map(|keys| keys.client_pem(&stores.trusted.certificates, rt::unix_ms() / 1000));
+        let content = |pem: Pem| Bytes::copy_from_slice(pem.bytes());
+        let (certificate_chain, private_key) =
+            own.map(|(chain, key)| (content(chain), content(key))).unwrap_or_default();
         Ok(SourceCredentials {
-            uses_tls: tls.is_some(),
-            trusted_certificates: content("ssl.truststore.location", "ssl.truststore.certificates")?,
-            private_key: if key.is_empty() { certificate_chain.clone() } else { key },
+            uses_tls,
+            trusted_certificates: stores.trusted.to_pem().into(),
+            private_key,
             certificate_chain,
             verifies_host: self.verifies_host(),
             protocols: self.list("ssl.enabled.protocols").map(Into::into).collect(),
@@ -256,7 +268,7 @@ impl ClientProperties {
         }
         if let Some(config) = values.remove("sasl.jaas.config") {
             let entry = JaasEntry::parse(&config).map_err(|why| format!("sasl.jaas.config {why}"))?;
-            names::add_jaas_options(&mut values, entry.options);
+            names::add_jaas_options(&mut values, entry);
         }
         Ok(ClientProperties { values, provided })
     }
@@ -271,13 +283,18 @@ impl ClientProperties {
         let is_other_user = has("sasl.username") && self.get("sasl.username") != profile.get("sasl.username");
         let is_for_token = profile.get("sasl.mechanism").is_some_and(|it| it.eq_ignore_ascii_case("OAUTHBEARER"))
             || uses_iam(&profile.values);
+        let is_other_login = match uses_kerberos(&profile.values) {
+            true => is_other_user || uses_kerberos(&self.values) && self.has_any(names::KERBEROS_PREFIX),
+            false => uses_kerberos(&self.values),
+        };
         let replaced = [
             ("ssl.", protocol.is_some_and(|it| !it.has_tls()) || matches!(self.get(USES_TLS), Some("false" | "0"))),
             ("ssl.truststore.", has("ssl.truststore.location") || has("ssl.truststore.certificates")),
-            ("ssl.keystore.", has("ssl.keystore.location") || has("ssl.keystore.certificate.chain")),
+            ("ssl.key", has("ssl.keystore.location") || has("ssl.keystore.certificate.chain")),
             ("ssl.keystore.key", has("ssl.keystore.key")),
             ("sasl.", protocol.is_some_and(|it| !it.has_sasl()) || has_token || is_other_user && is_for_token),
             ("sasl.password", is_other_user && profile.get("sasl.username").is_some()),
+            ("sasl.", is_other_login),
             (TOKEN, is_other_user),
             (names::IS_DELEGATED, is_other_user),
             ("https.", has_token),
@@ -320,7 +337,8 @@ impl ClientProperties {
 
     /// Returns the protection of the connections. Reads the files that the options name.
     pub(crate) fn security(&self) -> Result<Security, CommandError> {
-        Ok(Security { tls: self.tls_if_asked()?, ..self.login_with(login::for_command)? })
+        let tls = self.asks_for_tls()?.then(|| self.tls()).transpose()?;
+        Ok(Security { tls, ..self.login_with(login::for_command)? })
     }
 
     fn protocol(&self) -> SecurityProtocol {
@@ -342,7 +360,7 @@ impl ClientProperties {
         }
     }
 
-    fn tls_if_asked(&self) -> Result<Option<std::sync::Arc<tls::rustls::ClientConfig>>, CommandError> {
+    fn asks_for_tls(&self) -> Result<bool, CommandError> {
         let is_asked = match self.get(USES_TLS) {
             Some("true" | "1") => true,
             Some("false" | "0") | None => false,
@@ -350,40 +368,54 @@ impl ClientProperties {
                 return Err(CommandError::usage(format!("AILURUS_TLS must be true or false, not `{other}`")));
             }
         };
-        (self.protocol().has_tls() || is_asked || self.has_any("ssl.")).then(|| self.tls()).transpose()
+        Ok(self.protocol().has_tls() || is_asked || self.has_any("ssl."))
     }
 
     /// Returns the configuration of TLS, whether the options ask for TLS or not.
     pub(crate) fn tls(&self) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, CommandError> {
-        self.build_tls().map_err(|error| error.without(&self.provided))
+        Ok(self.checked_stores()?.1)
     }
 
-    fn build_tls(&self) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, CommandError> {
+    /// Returns the stores, and the configuration of TLS with them.
+    fn checked_stores(&self) -> Result<(ClientStores, std::sync::Arc<tls::rustls::ClientConfig>), CommandError> {
+        let stores = self.open_stores().map_err(|error| error.without(&self.provided))?;
+        let config = self.build_tls(&stores).map_err(|error| error.without(&self.provided))?;
+        Ok((stores, config))
+    }
+
+    fn open_stores(&self) -> Result<ClientStores, CommandError> {
         for name in ["ssl.truststore.type", "ssl.keystore.type"] {
-            if let Some(kind) = self.get(name).filter(|kind| !kind.eq_ignore_ascii_case("PEM")) {
-                return Err(CommandError::usage(format!("{name} is {kind}, but only PEM is supported"))
-                    .hint("`openssl pkcs12 -nodes -in FILE` converts a store in the format PKCS12"));
-            }
+            self.get(name).map_or(Ok(()), |kind| tls::check_store_type(name, kind)).map_err(CommandError::usage)?;
         }
-        let trusted = match self.pem("ssl.truststore.location", "ssl.truststore.certificates")? {
-            Some(pem) => tls::certificates(&pem).map_err(CommandError::usage)?,
-            None => rustls_native_certs::load_native_certs().certs,
+        let mut stores = ClientStores::default();
+        if let Some(file) = self.pem("ssl.truststore.location", "ssl.truststore.certificates")? {
+            let access = KeystoreAccess::for_trust(self.get("ssl.truststore.password"));
+            stores.trusted = OpenTruststore::open(&file, &access).map_err(CommandError::usage)?;
+        }
+        let key = self.pem("ssl.keystore.key.location", "ssl.keystore.key")?;
+        if let Some(file) = self.pem("ssl.keystore.location", "ssl.keystore.certificate.chain")? {
+            let access = KeystoreAccess::for_keys(self.get("ssl.keystore.password"), self.get("ssl.key.password"));
+            stores.keys = Some(OpenKeystore::open(&file, key.as_ref(), &access).map_err(CommandError::usage)?);
+        } else if key.is_some() {
+            return Err(CommandError::usage("the key has no certificate").hint("name it with --tls-cert"));
+        }
+        for warning in stores.keys.iter().flat_map(|keys| &keys.warnings).chain(&stores.trusted.warning) {
+            tell(&format!("warning: {}", CommandError::usage(warning).without(&self.provided).sentence()));
+        }
+        Ok(stores)
+    }
+
+    fn build_tls(&self, stores: &ClientStores) -> Result<std::sync::Arc<tls::rustls::ClientConfig>, CommandError> {
+        let trusted = match &stores.trusted.certificates[..] {
+            [] => rustls_native_certs::load_native_certs().certs,
+            named => named.to_vec(),
         };
         if trusted.is_empty() {
             return Err(
                 CommandError::usage("this machine trusts no certificate authority").hint("name one with --tls-ca")
             );
         }
-        let chain = self.pem("ssl.keystore.location", "ssl.keystore.certificate.chain")?;
-        let identity = match (chain, self.pem("ssl.keystore.key.location", "ssl.keystore.key")?) {
-            (Some(chain), key) => {
-                Some(TlsIdentity::parse(&chain, key.as_ref().unwrap_or(&chain)).map_err(CommandError::usage)?)
-            }
-            (None, Some(_)) => {
-                return Err(CommandError::usage("the key has no certificate").hint("name it with --tls-cert"));
-            }
-            (None, None) => None,
-        };
+        let identity = stores.keys.as_ref().map(|keys| keys.client_identity(&trusted, rt::unix_ms() / 1000));
         let options = tls::ClientOptions {
             trusted,
             identity,
@@ -455,13 +487,15 @@ mod tests {
             ("sasl.username=a", "needs a password"),
             ("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://a", "client.id"),
             ("sasl.mechanism=OAUTHBEARER", "needs a token"),
-            ("sasl.mechanism=GSSAPI", "GSSAPI is not supported"),
+            ("sasl.mechanism=NTLM", "NTLM is not supported"),
+            ("security.protocol=SASL_PLAINTEXT\nsasl.jaas.config=a.Krb5LoginModule required;", "GSSAPI"),
+            ("sasl.kerberos.keytab=/k\nsasl.kerberos.kinit.cmd=kinit", "GSSAPI"),
             ("security.protocol=TLS", "security.protocol must be"),
             ("security.protocol=SSL\nssl.provider=x", "ssl.provider is not supported"),
             ("security.protocl=SSL", "did you mean security.protocol?"),
             ("SECURITY_PROTOCOL=SSL", "did you mean security.protocol?"),
             ("sasl.usrname=a", "did you mean sasl.username?"),
-            ("ssl.truststore.type=JKS", "only PEM is supported"),
+            ("ssl.truststore.type=BCFKS", "must be JKS, PKCS12 or PEM"),
             ("ssl.ca.location=/does/not/exist", "cannot read /does/not/exist"),
         ];
         for (text, part) in cases {
@@ -495,6 +529,18 @@ mod tests {
     }
 
     #[test]
+    fn a_mirror_gets_the_truststore_of_its_issuer_without_the_password() {
+        let store = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/testdata/stores/trust.p12");
+        let text = format!(
+            "sasl.oauthbearer.token.endpoint.url=https://localhost\nsasl.jaas.config=a.OAuthBearerLoginModule required \
+             clientId='a' clientSecret='b' ssl.truststore.location='{store}' ssl.truststore.password='XYZZY-store';"
+        );
+        let sent = parse(&text).unwrap().for_mirror().unwrap().login_properties;
+        assert!(sent.iter().any(|it| &it.value[..] == include_str!("../../../security/testdata/stores/ca.pem")));
+        assert!(!sent.iter().any(|it| it.value.contains("XYZZY")));
+    }
+
+    #[test]
     fn a_profile_fills_in_only_what_fits() {
         let profile = "security.protocol=SASL_SSL\nssl.keystore.location=c\nssl.key.location=k\n\
                        sasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password=p";
@@ -504,6 +550,7 @@ mod tests {
             ("sasl.password=q", "PLAIN q ann true k c"),
             ("sasl.username=bob", "PLAIN bob true k c"),
             ("sasl.oauthbearer.token.endpoint.url=u", "u true k c"),
+            ("sasl.kerberos.keytab=t", "t true k c"),
             ("ssl.keystore.location=d", "PLAIN p ann true d"),
             ("security.protocol=PLAINTEXT", "PLAINTEXT"),
         ] {

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::{BearerEffects, BearerSupply, Security};
+use ailurus_client::{BearerEffects, BearerSupply, KerberosEnvironment, Security, TicketSupply};
 use ailurus_security::login::{BearerSource, LoginError, LoginPlan, file_of_url, names};
 use ailurus_security::sasl::Mechanism;
+use ailurus_security::tls::{KeystoreAccess, OpenTruststore, Pem};
 use ailurus_settings::files::text;
 use ailurus_wire::alter_mirror::{LoginProperty, SourceCredentials};
 
-use crate::args::secret_files::{is_regular, read_text, read_token};
+use crate::args::secret_files::{is_regular, read, read_token};
 use crate::output::error::CommandError;
 use crate::output::report::tell;
 
@@ -16,7 +17,7 @@ use crate::output::report::tell;
 pub(super) const TOKEN_FILE: &str = "sasl.token.file";
 
 /// The hint for an unknown mechanism.
-pub(crate) const MECHANISMS: &str = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM";
+pub(crate) const MECHANISMS: &str = "use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI or AWS_MSK_IAM";
 
 const EFFECTS: BearerEffects = BearerEffects {
     ask_issuer: ailurus_http_client::ask_issuer,
@@ -26,9 +27,15 @@ const EFFECTS: BearerEffects = BearerEffects {
     warn: |why| tell(&format!("warning: cannot renew the token: {why}")),
 };
 
+const KERBEROS: KerberosEnvironment = KerberosEnvironment {
+    config: None,
+    variable: EFFECTS.variable,
+    warn: |why| tell(&format!("warning: cannot renew the Kerberos ticket: {why}")),
+};
+
 /// Returns the login of a command, without TLS.
 pub(super) fn for_command(options: &BTreeMap<String, String>) -> Result<Security, CommandError> {
-    let LoginPlan { mut login, source } = parse(&properties(options)?)?;
+    let LoginPlan { mut login, source, kerberos } = parse(&properties(options)?)?;
     let file = match &source {
         Some(BearerSource::File(file)) => {
             login = login.with_secret(&read_token(file)?);
@@ -45,6 +52,7 @@ pub(super) fn for_command(options: &BTreeMap<String, String>) -> Result<Security
         tls: None,
         login: Some(login),
         tokens: source.map(|source| BearerSupply::new(source, None, EFFECTS)),
+        tickets: kerberos.map(|identity| TicketSupply::new(identity, None, KERBEROS)),
     })
 }
 
@@ -84,8 +92,10 @@ fn properties(options: &BTreeMap<String, String>) -> Result<BTreeMap<String, Str
     // With `probe`, librdkafka looks for the system's trusted authorities.
     let file = options.get(names::ISSUER_CA_FILE).filter(|file| !["", "probe"].contains(&file.as_str()));
     if let Some(file) = file.filter(|_| has_url && !options.contains_key(names::TOKEN)) {
-        let pem = read_text(file).map_err(|error| error.hint("the truststore for the issuer must be a PEM file"))?;
-        properties.insert(names::ISSUER_CA.to_owned(), pem);
+        let access = KeystoreAccess::for_trust(options.get(names::ISSUER_CA_PASSWORD).map(String::as_str));
+        let trusted = OpenTruststore::open(&Pem::new(file, read(file)?), &access)
+            .map_err(|error| CommandError::usage(format!("the truststore for the issuer: {error}")))?;
+        properties.insert(names::ISSUER_CA.to_owned(), trusted.to_pem());
     }
     Ok(properties)
 }

@@ -218,6 +218,9 @@ fn hint(error: &ClientError) -> Option<&'static str> {
         ClientError::Tls { .. } => {
             "--tls turns TLS on, --tls-ca names the broker's authority, and --tls-cert identifies the client"
         }
+        ClientError::Authentication { why, .. } if why.contains("Kerberos") => {
+            "KRB5_CONFIG names krb5.conf, KRB5CCNAME the cache of kinit, and --command-config a keytab and the service"
+        }
         ClientError::Authentication { .. } => {
             "--sasl-mechanism, --sasl-user and AILURUS_SASL_PASSWORD, or --command-config, say how to authenticate"
         }

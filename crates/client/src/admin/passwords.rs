@@ -70,6 +70,7 @@ impl Client {
         let security = Security {
             login: Some(Login::password(mechanism, user, password)),
             tokens: None,
+            tickets: None,
             ..config.security.clone()
         };
         match Client::new(ClientConfig { security, watches_cluster: false, ..config.clone() }).broker_versions().await {

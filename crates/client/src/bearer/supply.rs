@@ -36,7 +36,7 @@ pub struct BearerSupply {
     task: OnceCell<rt::Task<()>>,
 }
 
-/// The brokers that may get a token.
+/// The brokers that may get a token or a ticket.
 pub struct AllowedHosts {
     /// The name of the setting with the patterns, for errors.
     pub setting: &'static str,
@@ -117,7 +117,7 @@ impl fmt::Debug for BearerSupply {
 }
 
 impl AllowedHosts {
-    fn check(&self, host: &str, port: u16) -> Result<(), String> {
+    pub(crate) fn check(&self, host: &str, port: u16) -> Result<(), String> {
         let host = host.to_ascii_lowercase();
         // A resolver might end a name at another character, before the part that matches.
         let is_plain = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte));

@@ -11,12 +11,10 @@ mod retries;
 mod watch;
 
 use std::cell::{Cell, RefCell};
-use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::rc::Rc;
-use std::task::Poll;
 use std::time::Duration;
 
 use ailurus_base::HashMap;
@@ -35,6 +33,7 @@ use crate::connection::{AdmitResponse, BrokerConnection};
 use crate::error::check;
 use crate::exchange::{Exchange, TypedExchange};
 use crate::metadata::{Cache, Metadata, TopicMetadata};
+use crate::race::take_first;
 use crate::{ClientError, RequestTransport, Security, address};
 
 /// Configuration of a client.
@@ -735,7 +734,7 @@ impl Client {
     }
 
     async fn dial(&self, host: &str, port: u16) -> Result<Rc<BrokerConnection>, ClientError> {
-        // The wait for an issuer is no part of the time to connect.
+        // The wait for an issuer or a KDC is no part of the time to connect.
         Box::pin(self.0.config.security.login_for(host, port)).await?;
         let mut last = ClientError::Address(format!("host `{host}` has no address"));
         for addr in address::resolve(host, port).await? {
@@ -757,20 +756,6 @@ impl Client {
         let (config, admit) = (&self.0.config, self.0.admit.borrow().clone());
         BrokerConnection::open(host, addr, &config.client_id, config.frame_max, admit, &config.security).await
     }
-}
-
-/// Waits for the first of `futures` to complete, and removes it.
-async fn take_first<F: Future>(futures: &mut Vec<Pin<Box<F>>>) -> F::Output {
-    poll_fn(|context| {
-        for place in 0..futures.len() {
-            if let Poll::Ready(output) = futures[place].as_mut().poll(context) {
-                futures.remove(place);
-                return Poll::Ready(output);
-            }
-        }
-        Poll::Pending
-    })
-    .await
 }
 
 /// Returns whether a broker that works answers requests of `api` within seconds. If it does not,

@@ -110,7 +110,7 @@ fn listed_login(
             properties.insert(names::TOKEN.to_owned(), given.secret.to_string());
         }
     }
-    level.allows(FormatLevel::THIRD, "a mirror with renewed tokens, IAM or a delegation token")?;
+    level.allows(FormatLevel::THIRD, "a mirror with renewed tokens, IAM, Kerberos or a delegation token")?;
     Ok(Some(StoredLogin { properties }))
 }
 
@@ -126,12 +126,13 @@ pub(super) async fn open(
     let plain = sealed::unseal(stored, key(settings));
     let plain = plain.ok_or("the credentials were stored with another mirror.secret.key than this broker has")?;
     let ((tls, plan), mut security) = (decode(&plain)?, Security::default());
-    if let Some(LoginPlan { login, source }) = plan {
+    if let Some(LoginPlan { login, source, kerberos }) = plan {
         if matches!(source, Some(BearerSource::Aws(_))) && tls.as_ref().is_some_and(|tls| !tls.verifies_host) {
             return Err("IAM needs verified host names; remove ssl.endpoint.identification.algorithm".to_owned());
         }
         security.login = Some(login);
         security.tokens = source.map(|source| supplies.get(stored, source, settings)).transpose()?;
+        security.tickets = kerberos.map(|identity| supplies.tickets(stored, identity, settings)).transpose()?;
     }
     if let Some(stored) = tls {
         let options = options(stored).await.map_err(|error| error.to_string())?;
@@ -151,8 +152,10 @@ fn decode(plain: &[u8]) -> Result<(Option<StoredTls>, Option<LoginPlan>), String
         let StoredLogin { properties } = postcard::from_bytes(rest).map_err(incomplete)?;
         LoginPlan::parse(&properties).map_err(|error| error.to_string())?
     } else {
-        let mechanism = Mechanism::from_name(&name).ok_or("the mechanism of SASL is not supported")?;
-        LoginPlan { login: Login::password(mechanism, &user, &Zeroizing::new(secret)), source: None }
+        // A login with GSSAPI is always a list of properties.
+        let mechanism = Mechanism::from_name(&name).filter(|it| *it != Mechanism::Gssapi);
+        let mechanism = mechanism.ok_or("the mechanism of SASL is not supported")?;
+        LoginPlan::fixed(Login::password(mechanism, &user, &Zeroizing::new(secret)))
     };
     Ok((tls, Some(plan)))
 }

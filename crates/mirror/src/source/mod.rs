@@ -88,6 +88,9 @@ impl SourceCluster {
     /// Returns what an operator should know about the login at the source.
     pub(crate) fn login_notes(&self) -> Vec<String> {
         let security = &self.client.config().security;
+        if let Some(why) = security.tickets.as_ref().and_then(|tickets| tickets.failure()) {
+            return vec![format!("the Kerberos ticket cannot be renewed: {why}")];
+        }
         let Some(tokens) = &security.tokens else {
             let has_token = security.login.as_ref().is_some_and(|login| login.mechanism() == Mechanism::OAuthBearer);
             return Vec::from_iter(has_token.then(|| FIXED_TOKEN_NOTE.to_owned()));

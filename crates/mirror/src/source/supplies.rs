@@ -1,4 +1,4 @@
-//! The supplies of tokens on one shard, and the sources that the operator allows for them.
+//! The supplies of tokens and tickets on one shard, and the sources that the operator allows.
 //!
 //! The right to create a mirror is not the right to use a broker's files, network or identity. So
 //! each broker checks its own settings, which no request can change, before it uses a source.
@@ -8,20 +8,24 @@ use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
 use ailurus_base::text::matches_pattern;
-use ailurus_client::{AllowedHosts, BearerEffects, BearerSupply};
+use ailurus_client::{AllowedHosts, BearerEffects, BearerSupply, KerberosEnvironment, TicketSupply};
+use ailurus_security::kerberos::client::{KerberosFile, KerberosIdentity, without_file_type};
 use ailurus_security::login::{BearerSource, file_of_url};
 use ailurus_settings::BrokerConfig;
 
-/// The supplies that are in use, so that all clients of a source share one token.
+/// The supplies that are in use, so that all clients of a source share their tokens or tickets.
 pub(crate) struct SourceSupplies {
     effects: BearerEffects,
-    /// By the sealed credentials.
-    in_use: RefCell<BTreeMap<Vec<u8>, Weak<BearerSupply>>>,
+    tokens: SuppliesInUse<BearerSupply>,
+    tickets: SuppliesInUse<TicketSupply>,
 }
+
+/// Supplies by their sealed credentials.
+type SuppliesInUse<T> = RefCell<BTreeMap<Vec<u8>, Weak<T>>>;
 
 impl SourceSupplies {
     pub(crate) fn new(effects: BearerEffects) -> Rc<SourceSupplies> {
-        Rc::new(SourceSupplies { effects, in_use: RefCell::default() })
+        Rc::new(SourceSupplies { effects, tokens: RefCell::default(), tickets: RefCell::default() })
     }
 
     /// Returns the supply for the credentials `sealed`, which name `source`.
@@ -32,12 +36,47 @@ impl SourceSupplies {
         settings: &BrokerConfig,
     ) -> Result<Rc<BearerSupply>, String> {
         let hosts = admit(&source, settings)?;
-        let mut in_use = self.in_use.borrow_mut();
-        in_use.retain(|_, supply| supply.strong_count() > 0);
-        let known = in_use.get(sealed).and_then(Weak::upgrade);
-        let supply = known.unwrap_or_else(|| BearerSupply::new(source, hosts, self.effects));
-        in_use.insert(sealed.to_vec(), Rc::downgrade(&supply));
-        Ok(supply)
+        Ok(shared(&self.tokens, sealed, || BearerSupply::new(source, hosts, self.effects)))
+    }
+
+    /// Returns the supply for the credentials `sealed`, which name `identity`.
+    pub(super) fn tickets(
+        &self,
+        sealed: &[u8],
+        identity: KerberosIdentity,
+        settings: &BrokerConfig,
+    ) -> Result<Rc<TicketSupply>, String> {
+        let identity = admit_files(identity, &settings.mirror_kerberos_allowed_files)?;
+        let patterns = settings.mirror_kerberos_allowed_hosts.clone();
+        let hosts = AllowedHosts { setting: "mirror.kerberos.allowed.hosts", patterns };
+        let environment = KerberosEnvironment {
+            config: settings.sasl_kerberos_config.clone(),
+            variable: self.effects.variable,
+            warn: |error| tracing::warn!(error, "cannot renew the Kerberos ticket of a mirror; trying again"),
+        };
+        Ok(shared(&self.tickets, sealed, || TicketSupply::new(identity, Some(hosts), environment)))
+    }
+}
+
+fn shared<T>(in_use: &SuppliesInUse<T>, sealed: &[u8], create: impl FnOnce() -> Rc<T>) -> Rc<T> {
+    let mut in_use = in_use.borrow_mut();
+    in_use.retain(|_, supply| supply.strong_count() > 0);
+    let supply = in_use.get(sealed).and_then(Weak::upgrade).unwrap_or_else(create);
+    in_use.insert(sealed.to_vec(), Rc::downgrade(&supply));
+    supply
+}
+
+/// Checks that the named files are allowed, and returns `identity` without the default files.
+fn admit_files(identity: KerberosIdentity, allowed: &[String]) -> Result<KerberosIdentity, String> {
+    const SETTING: &str = "the broker's mirror.kerberos.allowed.files";
+    let admit = |file, kind| {
+        let Some(KerberosFile::Named(name)) = file else { return Ok(None) };
+        let listed = allowed.iter().find(|it| without_file_type(it) == without_file_type(&name));
+        listed.map(|it| Some(KerberosFile::Named(it.clone()))).ok_or_else(|| format!("the {kind} is not in {SETTING}"))
+    };
+    match (admit(identity.cache, "credential cache")?, admit(identity.keytab, "keytab")?) {
+        (None, None) => Err(format!("a mirror with Kerberos must name a keyTab or a ticketCache in {SETTING}")),
+        (cache, keytab) => Ok(KerberosIdentity { cache, keytab, ..identity }),
     }
 }
 

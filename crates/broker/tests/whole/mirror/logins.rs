@@ -25,6 +25,7 @@ const ALLOWING: Settings = &[("mirror.token.allowed.urls", issuer::URL)];
 const ACCOUNT: Settings = &[(TOKEN_URL, issuer::URL), (CLIENT_ID, "mirror"), (CLIENT_SECRET, "XYZZY")];
 const FILE: Settings = &[(TOKEN_URL, "file:/token")];
 const IAM: (&str, &str) = (MECHANISM, "AWS_MSK_IAM");
+const KEYTAB: (&str, &str) = ("sasl.kerberos.keytab", "FILE:/mirror.keytab");
 
 /// A pause of twice this time would delay a record beyond its step.
 const STEP: Duration = Duration::from_millis(500);
@@ -65,9 +66,9 @@ fn beside_source(level: FormatLevel, test: impl AsyncFnOnce() + 'static) {
 
 fn client(properties: Settings, hosts: Option<AllowedHosts>) -> Client {
     let properties = BTreeMap::from_iter(properties.iter().map(|(name, value)| (name.to_string(), value.to_string())));
-    let LoginPlan { login, source } = LoginPlan::parse(&properties).unwrap();
+    let LoginPlan { login, source, .. } = LoginPlan::parse(&properties).unwrap();
     let tokens = Some(BearerSupply::new(source.unwrap(), hosts, issuer::EFFECTS));
-    let security = Security { tls: None, login: Some(login), tokens };
+    let security = Security { tls: None, login: Some(login), tokens, tickets: None };
     Client::new(ClientConfig { bootstrap: vec!["127.0.0.1:9093".into()], security, ..ClientConfig::default() })
 }
 
@@ -157,6 +158,28 @@ fn a_broker_uses_only_what_its_settings_allow() {
 }
 
 #[test]
+fn kerberos_uses_only_the_allowed_files_and_hosts() {
+    let allowing =
+        &[("mirror.kerberos.allowed.files", "/mirror.keytab"), ("mirror.kerberos.allowed.hosts", "old1:9093")];
+    with_settings(SOURCE, allowing, async |_old, new| {
+        let cases: [(&str, Settings, &str); 6] = [
+            ("old1:9093", &[(MECHANISM, "GSSAPI")], "must name a keyTab or a ticketCache"),
+            ("old1:9093", &[(KEYTAB.0, "/broker.keytab")], "the keytab is not in"),
+            ("old1:9093", &[(KEYTAB.0, "/mirror.keytab/../broker.keytab")], "the keytab is not in"),
+            ("old1:9093", &[KEYTAB, ("sasl.kerberos.ticket.cache", "/cache")], "the credential cache is not in"),
+            ("old1:9092", &[KEYTAB], "mirror.kerberos.allowed.hosts"),
+            ("old1:9093", &[KEYTAB], "cannot read /mirror.keytab"),
+        ];
+        for (address, properties, reason) in cases {
+            new.expect_refusal(create(address, properties), reason).await;
+        }
+        let mut bare = create("old1:9093", &[]);
+        bare.credentials.mechanism = "GSSAPI".into();
+        new.expect_refusal(bare, "the mechanism of SASL is not supported").await;
+    });
+}
+
+#[test]
 fn an_advertised_host_must_be_allowed_too() {
     beside_source(FormatLevel::NEWEST, async || {
         let client = client(ACCOUNT, Some(AllowedHosts { setting: "the list", patterns: vec!["127.0.0.1".into()] }));
@@ -170,9 +193,10 @@ fn an_advertised_host_must_be_allowed_too() {
 fn only_a_fixed_token_works_below_the_third_format_level() {
     beside_source(FormatLevel::SECOND, async || {
         let client = Client::new(ClientConfig::default());
-        // The second request has logged in when it is refused.
+        // The last request has logged in when it is refused.
         for (request, reason) in [
             (create("localhost:9093", ACCOUNT), "upgrade finalize"),
+            (create("localhost:9093", &[KEYTAB]), "upgrade finalize"),
             (create_with_local_file("localhost:9093"), "needs two clusters"),
         ] {
             assert_refused(client.alter_mirror(&request).await, ErrorCode::InvalidRequest, reason);

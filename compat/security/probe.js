@@ -26,7 +26,9 @@ function connect(c) {
 
 async function write(c) {
   const retry = { retries: c.pause_ms ? 0 : 8 }
-  const own = c.transaction ? { transactionalId: c.transaction, idempotent: true, maxInFlightRequests: 1 } : {}
+  // The broker would refuse an idempotent producer that rounded its id, which exceeds 2^53.
+  const plain = { idempotent: c.name.endsWith('.PLAIN') }
+  const own = c.transaction ? { transactionalId: c.transaction, idempotent: true, maxInFlightRequests: 1 } : plain
   const producer = connect(c).producer({ createPartitioner: Partitioners.DefaultPartitioner, retry, ...own })
   const batch = { topic: c.topic, messages: Array.from({ length: c.partitions }, (_, partition) => ({ partition, value: c.name })) }
   await producer.connect()

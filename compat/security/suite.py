@@ -9,6 +9,8 @@ import audit  # noqa: E402
 import clients  # noqa: E402
 import commands  # noqa: E402
 import connections  # noqa: E402
+import producers  # noqa: E402
+import keystores  # noqa: E402
 import quotas  # noqa: E402
 import secured  # noqa: E402
 
@@ -18,6 +20,8 @@ CHECKS = {
     "sessions": connections.check_sessions,
     "clients": clients.check,
     "commands": commands.check,
+    "producers": producers.check,
+    "keystores": keystores.check,
     "quotas": quotas.check,
     "audit": audit.check,
     "reload": connections.check_reload,

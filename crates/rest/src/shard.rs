@@ -36,6 +36,7 @@ pub(crate) struct RestShard {
 
 /// The clients whose requests are those of one caller.
 pub(crate) struct CallerClient {
+    pub(crate) principal: Principal,
     pub(crate) client: Client,
     pub(crate) schemas: Registry,
     created_at: rt::Instant,
@@ -62,7 +63,8 @@ impl RestShard {
         let client_id = format!("ailurus-{}", user.listener.name());
         let config = ClientConfig { client_id, timeout: OPERATION_TIME_MAX, ..Default::default() };
         let client = Client::over(Rc::new(self.relay.transport(user.clone())), config);
-        let created = Rc::new(CallerClient { schemas: Registry::of(client.clone()), client, created_at: now });
+        let (principal, schemas) = (user.principal.clone(), Registry::of(client.clone()));
+        let created = Rc::new(CallerClient { principal, schemas, client, created_at: now });
         clients.insert(key, created.clone());
         created
     }

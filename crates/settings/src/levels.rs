@@ -37,6 +37,7 @@ const STORED: &[(&str, FormatLevel)] = &[
     ("errors.deadletterqueue.topic.name.prefix", FormatLevel::THIRD),
     ("share.redelivery.delay.ms", FormatLevel::THIRD),
     ("share.redelivery.delay.max.ms", FormatLevel::THIRD),
+    ("producer.id.principal.binding.enable", FormatLevel::THIRD),
     ("slow.request.threshold.ms", FormatLevel::THIRD),
     ("slow.request.sample.interval", FormatLevel::THIRD),
 ];

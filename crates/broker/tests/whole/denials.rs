@@ -257,6 +257,8 @@ fn the_mode_of_the_authorizer_needs_the_right_to_change_acls() {
         };
         assert_eq!(replace(&alice, "log.retention.ms", "1000").await, OK);
         assert_eq!(replace(&alice, "authorizer.mode", "observe").await, ErrorCode::ClusterAuthorizationFailed);
+        let unbound = replace(&alice, "producer.id.principal.binding.enable", "false").await;
+        assert_eq!(unbound, ErrorCode::ClusterAuthorizationFailed);
         assert_eq!(replace(&admin, "authorizer.mode", "enforce").await, OK);
         // This would remove the stored mode.
         assert_eq!(replace(&alice, "log.retention.ms", "1000").await, ErrorCode::ClusterAuthorizationFailed);

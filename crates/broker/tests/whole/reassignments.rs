@@ -23,7 +23,7 @@ const DIRECT: &[(&str, &str)] = &[("shard.direct", "true"), ("balance.rest.ms", 
 const OK: ErrorCode = ErrorCode::None;
 
 /// Returns the request that gives the first partitions of `t` these replicas, or cancels that.
-fn reassignment(targets: &[Option<&[i32]>]) -> AlterPartitionReassignmentsRequest {
+pub(super) fn reassignment(targets: &[Option<&[i32]>]) -> AlterPartitionReassignmentsRequest {
     let partition = |(partition_index, ids): (i32, &Option<&[i32]>)| ReassignablePartition {
         partition_index,
         replicas: ids.map(<[i32]>::to_vec),

@@ -147,7 +147,7 @@ impl To {
     }
 }
 
-fn produce(producer: ProducerIdAndEpoch, sequence: i32) -> ProduceRequest {
+pub(super) fn produce(producer: ProducerIdAndEpoch, sequence: i32) -> ProduceRequest {
     let mut batch = BatchBuilder::new().producer(producer.id, producer.epoch, sequence).transactional();
     batch.push(rt::unix_ms(), None, Some(b"value"), &[]);
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
@@ -155,7 +155,7 @@ fn produce(producer: ProducerIdAndEpoch, sequence: i32) -> ProduceRequest {
     ProduceRequest { transactional_id: Some("x".into()), acks: -1, timeout_ms: 5_000, topic_data }
 }
 
-fn add(producer: ProducerIdAndEpoch, topics: &[&str]) -> AddPartitionsToTxnRequest {
+pub(super) fn add(producer: ProducerIdAndEpoch, topics: &[&str]) -> AddPartitionsToTxnRequest {
     let topic = |name: &&str| AddPartitionsToTxnTopic { name: (*name).into(), partitions: vec![0] };
     AddPartitionsToTxnRequest {
         v3_and_below_transactional_id: "x".into(),
@@ -171,12 +171,12 @@ async fn added(broker: Broker, version: i16, producer: ProducerIdAndEpoch, topic
     results.iter().map(|topic| topic.results_by_partition[0].partition_error_code).collect()
 }
 
-fn end(producer: ProducerIdAndEpoch, committed: bool) -> EndTxnRequest {
+pub(super) fn end(producer: ProducerIdAndEpoch, committed: bool) -> EndTxnRequest {
     EndTxnRequest { transactional_id: "x".into(), producer_id: producer.id, producer_epoch: producer.epoch, committed }
 }
 
 /// Returns a commit for partitions of the topic "t", or from version 6 on of these topics.
-fn offsets(
+pub(super) fn offsets(
     producer: ProducerIdAndEpoch,
     partitions: &[(TopicId, i32)],
     committed_offset: i64,

@@ -7,12 +7,15 @@ use std::rc::Rc;
 
 use ailurus_model::{Offset, TopicIdPartition};
 use ailurus_partition::TransactionOutcome;
+use ailurus_partition::producers::ids::ProducerOwner;
 use ailurus_rt::{self as rt, Instant, Lane, Sharded};
+use ailurus_security::Principal;
 use ailurus_service::routing;
 
 use super::driver::{self, TransactionRuntime};
 use super::messages::{MarkerError, MarkerRequest, TransactionRequest, TransactionResponse};
 use super::offsets::{self, TransactionalCommit};
+use super::owners::{assigns_owners, idempotent_id};
 use super::request::{AddPartitionsToTxn, TransactionError, TransactionFilter};
 use super::rules::{EndTxn, InitProducerId};
 use super::service::TransactionService;
@@ -57,10 +60,12 @@ impl Transactions {
         self.parts.local().shard.runtimes.partition_of(id)
     }
 
-    /// Returns an unused producer id for a producer without transactions, or `None` if the
-    /// controller cannot be reached.
-    pub async fn next_producer_id(&self) -> Option<i64> {
-        self.parts.local().shard.next_producer_id().await
+    /// Returns an unused producer id for a producer of `principal` without transactions, or `None`
+    /// if the controller cannot be reached.
+    pub async fn next_producer_id(&self, principal: &Principal) -> Option<i64> {
+        let part = self.parts.local();
+        let serial = part.shard.next_producer_id().await?;
+        Some(idempotent_id(&part.shard.cluster, principal, serial))
     }
 
     /// Handles InitProducerId: fences earlier producers of the id, and aborts their transaction.
@@ -74,7 +79,9 @@ impl Transactions {
         timeout_ms: i32,
         resumes: Option<ProducerIdAndEpoch>,
     ) -> Result<ProducerIdAndEpoch, TransactionError> {
-        let request = InitProducerId { timeout_ms, resumes };
+        let has_owner = assigns_owners(&self.parts.local().shard.cluster);
+        let owner = if has_owner { ProducerOwner::TransactionalId } else { ProducerOwner::Nobody };
+        let request = InitProducerId { timeout_ms, resumes, owner };
         self.on_owner(self.partition_of(&id), async move |part| {
             part.shard.decide(&id, |stm, now, ids, effects| stm.init(now, &id, request, ids, effects)).await
         })

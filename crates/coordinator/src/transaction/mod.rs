@@ -26,7 +26,7 @@
 //! - `shard`: the state machines of a shard; `markers`: appends markers; `service`: loads
 //!   partitions, sends markers and serves other brokers; `offsets`: commits offsets in a
 //!   transaction
-//! - `handle`: the interface for the Kafka API
+//! - `owners`: the owners of producer ids; `handle`: the interface for the Kafka API
 
 mod driver;
 mod format;
@@ -34,6 +34,7 @@ mod handle;
 mod markers;
 mod messages;
 mod offsets;
+mod owners;
 mod request;
 mod rules;
 mod service;
@@ -47,6 +48,7 @@ pub use format::TransactionRecord;
 pub use handle::{TransactionOverview, Transactions};
 pub use messages::MarkerError;
 pub use offsets::TransactionalCommit;
+pub use owners::{is_protected_serial, producer_id_of};
 pub use request::{AddMode, AddPartitionsToTxn, TransactionError, TransactionFilter, VERIFICATIONS_MAX};
 pub use state::{ProducerIdAndEpoch, TransactionMetadata, TransactionPartitions, TransactionState, TransactionVersion};
 pub use stm::TransactionCounts;

@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use ailurus_partition::TransactionOutcome;
+use ailurus_partition::producers::ids::{ProducerOwner, serial_of};
 
 use super::request::{AddMode, AddPartitionsToTxn, TransactionError};
 use super::state::TransactionState::{Complete, Empty, Ongoing, Prepare};
@@ -23,6 +24,8 @@ pub(super) struct InitProducerId {
     pub(super) timeout_ms: i32,
     /// The id and epoch of a running producer that only needs a new epoch (KIP-360).
     pub(super) resumes: Option<ProducerIdAndEpoch>,
+    /// The owner that the producer id gets, unless it has one. Its serial number stays the same.
+    pub(super) owner: ProducerOwner,
 }
 
 /// An EndTxn request.
@@ -41,7 +44,7 @@ impl TransactionMetadata {
         now_ms: i64,
     ) -> TransactionMetadata {
         TransactionMetadata {
-            producer,
+            producer: ProducerIdAndEpoch { id: request.owner.id(producer.id), ..producer },
             previous: request.resumes,
             next_id: None,
             timeout_ms: request.timeout_ms,
@@ -137,8 +140,9 @@ impl TransactionMetadata {
     /// Checks that `producer` may use the id.
     fn check(&self, producer: ProducerIdAndEpoch) -> Result<(), TransactionError> {
         let current = self.successor();
-        let is_known =
-            [Some(current), Some(self.producer), self.previous].iter().flatten().any(|it| it.id == producer.id);
+        // An earlier instance may use the same serial number as an id without an owner.
+        let is_same = |known: &ProducerIdAndEpoch| known.id == producer.id || serial_of(known.id) == producer.id;
+        let is_known = [Some(current), Some(self.producer), self.previous].iter().flatten().any(is_same);
         match producer == current && current.epoch <= EPOCH_MAX {
             true => Ok(()),
             false if is_known => Err(TransactionError::Fenced),
@@ -202,6 +206,7 @@ fn next_producer(current: ProducerIdAndEpoch, ids: &mut Range<i64>) -> Result<Pr
     if current.epoch < EPOCH_MAX {
         Ok(ProducerIdAndEpoch { epoch: current.epoch + 1, ..current })
     } else {
-        new_producer(ids)
+        let (owner, _) = ProducerOwner::split(current.id);
+        new_producer(ids).map(|new| ProducerIdAndEpoch { id: owner.id(new.id), ..new })
     }
 }

@@ -11,10 +11,12 @@ use std::rc::Rc;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::{ClusterShard, TRANSACTIONS_TOPIC};
 use ailurus_model::{Offset, PartitionId};
+use ailurus_partition::producers::ids::SERIAL_END;
 use ailurus_rt::{self as rt, Instant};
 use ailurus_stm::{Now, Runtimes, until_space};
 
 use super::driver::{self, TransactionRuntime};
+use super::owners::assigns_owners;
 use super::request::{AddPartitionsToTxn, TransactionError};
 use super::stm::{TransactionConfig, TransactionEffects, TransactionMemory, TransactionStm};
 use crate::error::CoordinatorError;
@@ -125,6 +127,12 @@ impl TransactionShard {
         let Ok(Reply::ProducerIds(first)) = self.cluster.submit(Command::ReserveProducerIds(BLOCK)).await else {
             return false;
         };
+        if first + BLOCK >= SERIAL_END && assigns_owners(&self.cluster) {
+            tracing::warn!(
+                first,
+                "producer ids are too high to show their owners, so only transactional batches are checked"
+            );
+        }
         // Several requests may have reserved a block at the same time.
         let mut ids = self.usable_ids();
         if ids.is_empty() {

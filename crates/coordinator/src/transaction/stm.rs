@@ -144,8 +144,9 @@ impl TransactionStm {
         }
         let Some(current) = self.get(id) else {
             self.make_room(now, id, effects)?;
-            let producer = new_producer(ids)?;
-            effects.store(id, Some(TransactionMetadata::initialized(producer, request, now.unix_ms)));
+            let first = TransactionMetadata::initialized(new_producer(ids)?, request, now.unix_ms);
+            let producer = first.producer;
+            effects.store(id, Some(first));
             return Ok(producer);
         };
         let next = current.init(request, ids, now.unix_ms)?;

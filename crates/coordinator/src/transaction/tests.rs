@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use ailurus_partition::TransactionOutcome;
+use ailurus_partition::producers::ids::ProducerOwner;
 use ailurus_rt::Instant;
 use ailurus_stm::{Now, Tick};
 use bytes::Bytes;
@@ -72,11 +73,13 @@ impl Coordinator {
         let option = |name| words.iter().find_map(|word| word.strip_prefix(name)?.parse::<u64>().ok());
         let (now, connected_at) = (self.now, at(option("connection=").unwrap_or(self.now.tick.0)));
         let version = if words.contains(&"v2") { TransactionVersion::Two } else { TransactionVersion::One };
+        let owner = if words.contains(&"owned") { ProducerOwner::TransactionalId } else { ProducerOwner::Nobody };
         let show = |producer: ProducerIdAndEpoch| format!("{}/{}", producer.id, producer.epoch);
         match *words {
             ["init", id, ..] => {
                 let timeout_ms = option("timeout=").unwrap_or(5000) as i32;
-                let request = InitProducerId { timeout_ms, resumes: words.get(2).and_then(|word| producer(word)) };
+                let request =
+                    InitProducerId { timeout_ms, resumes: words.get(2).and_then(|word| producer(word)), owner };
                 return self.stm.init(now, id, request, &mut self.ids, effects).map(show);
             }
             [verb @ ("commit" | "abort"), id, who, ..] => {
@@ -99,8 +102,8 @@ impl Coordinator {
                 self.stm.expire(self.now, effects);
             }
             ["failover"] => self.stm = self.loaded(self.held.clone()),
-            ["given", id, who] => {
-                let request = InitProducerId { timeout_ms: 5000, resumes: None };
+            ["given", id, who, ..] => {
+                let request = InitProducerId { timeout_ms: 5000, resumes: None, owner };
                 let value = Some(TransactionMetadata::initialized(producer(who).unwrap(), request, now.unix_ms));
                 effects.records.push(TransactionRecord { id: id.to_owned(), value });
             }

@@ -39,6 +39,9 @@ const GROUP: i8 = 32;
 /// versions of the messages can carry.
 const NAME_BYTES_MAX: usize = i16::MAX as usize;
 
+/// Maximum number of settings in a change that reloads stores. A listener has four such settings.
+const RELOAD_SETTINGS_MAX: usize = 64;
+
 /// Counts the groups and subscriptions of one request. Any name is such a resource, so the cluster
 /// does not bound their number. A name of a few bytes takes kilobytes in a response.
 #[derive(Default)]
@@ -60,8 +63,8 @@ impl NamedCount {
     }
 }
 
-/// The broker setting that switches the enforcement of ACLs on and off.
-const AUTHORIZER_MODE: &str = "authorizer.mode";
+/// The broker settings that switch checks of the authorizer on and off.
+const AUTHORIZER_SWITCHES: [&str; 2] = ["authorizer.mode", "producer.id.principal.binding.enable"];
 
 /// The topic setting without which producers and consumers would misread the ids of schemas.
 const SCHEMA_CONTEXT: &str = "confluent.schema.validation.context.name";
@@ -82,17 +85,17 @@ fn check(request: &RequestContext, operation: acl::Operation, kind: i8, name: &s
     right.map_err(errors::explained)
 }
 
-/// Checks that a client that may change [`AUTHORIZER_MODE`] has the right to change ACLs.
-fn check_authorizer_mode(request: &RequestContext, change: &ConfigChange) -> Result<(), Explained> {
+/// Checks that a client that may change [`AUTHORIZER_SWITCHES`] has the right to change ACLs.
+fn check_authorizer_switches(request: &RequestContext, change: &ConfigChange) -> Result<(), Explained> {
     let ConfigResource::Broker(broker) = change.resource else { return Ok(()) };
-    let is_changed = match &change.how {
-        HowToAlter::Incremental(alterations) => alterations.iter().any(|it| it.name == AUTHORIZER_MODE),
+    let is_changed = AUTHORIZER_SWITCHES.into_iter().any(|switch| match &change.how {
+        HowToAlter::Incremental(alterations) => alterations.iter().any(|it| it.name == switch),
         // A setting that is left out loses its value.
         HowToAlter::Replace(settings) => {
-            settings.iter().any(|(name, _)| name == AUTHORIZER_MODE)
-                || request.cluster().state().broker_configs(broker).contains_key(AUTHORIZER_MODE)
+            settings.iter().any(|(name, _)| name == switch)
+                || request.cluster().state().broker_configs(broker).contains_key(switch)
         }
-    };
+    });
     if is_changed { request.check_cluster(acl::Operation::Alter).map_err(errors::explained) } else { Ok(()) }
 }
 
@@ -125,6 +128,21 @@ fn check_dead_letter_queue(request: &RequestContext, change: &ConfigChange) -> R
     };
     let why = "this change needs the right Write on the topic of the dead-letter queue";
     request.check_topic(acl::Operation::Write, &topic).map_err(|code| (code, why.to_owned()))
+}
+
+/// Removes the alterations that set a keystore or truststore of this broker to its current path.
+/// Kafka reloads a store upon such a request. This broker watches its files, and stores nothing.
+fn without_store_reloads(request: &RequestContext, resource: &ConfigResource, mut how: HowToAlter) -> HowToAlter {
+    if let (ConfigResource::Broker(Some(broker)), HowToAlter::Incremental(all)) = (resource, &mut how)
+        && *broker == request.cluster().node()
+        && all.len() <= RELOAD_SETTINGS_MAX
+    {
+        let layers = request.cluster().layers();
+        let is_current =
+            |it: &Alteration| it.value.as_ref().is_some_and(|value| layers.has_store_setting(&it.name, value));
+        all.retain(|it| it.operation != AlterOperation::Set || !is_current(it));
+    }
+    how
 }
 
 /// Returns the resource to which a request refers.
@@ -356,10 +374,11 @@ impl AlteredResource {
                 TOPIC => refusal_without_topic(request, &name, &how, refusal),
                 _ => refusal,
             })?;
+            let how = without_store_reloads(request, &resource, how);
             let change = ConfigChange { resource: named.admit(request.shard(), resource)?, how };
             check_registry_setting(request, &change)?;
             check_dead_letter_queue(request, &change)?;
-            check_authorizer_mode(request, &change).map(|()| ResourceChange::Stored(change))
+            check_authorizer_switches(request, &change).map(|()| ResourceChange::Stored(change))
         };
         AlteredResource { change: change(), kind, name }
     }
@@ -421,15 +440,33 @@ async fn alter(
     } else if changes.is_empty() {
         Vec::new()
     } else {
-        match request.submit(Command::AlterConfigs(changes)).await {
-            Ok(Reply::Configs(outcomes)) => outcomes,
-            _ => vec![Err(ConfigRefusal::Unavailable); places.len()],
-        }
+        store(request, changes).await
     };
     for (place, outcome) in places.into_iter().zip(outcomes) {
         results[place] = outcome.map_err(errors::of_config);
     }
     results
+}
+
+/// Lets the controller store the changes. A group's new dead-letter queue is in effect on every
+/// broker when this returns.
+async fn store(request: &RequestContext, changes: Vec<ConfigChange>) -> Vec<Result<(), ConfigRefusal>> {
+    let of_queues = Vec::from_iter(changes.iter().map(names_queue_setting));
+    let Ok(Reply::Configs(outcomes)) = request.submit(Command::AlterConfigs(changes)).await else {
+        return vec![Err(ConfigRefusal::Unavailable); of_queues.len()];
+    };
+    if outcomes.iter().zip(of_queues).any(|(outcome, is_of_queue)| is_of_queue && outcome.is_ok()) {
+        request.cluster().outlast_state_leases().await;
+    }
+    outcomes
+}
+
+fn names_queue_setting(change: &ConfigChange) -> bool {
+    let is_of_queue = |name: &String| name == DEAD_LETTER_TOPIC || name == DEAD_LETTER_COPY;
+    match &change.how {
+        HowToAlter::Incremental(alterations) => alterations.iter().any(|it| is_of_queue(&it.name)),
+        HowToAlter::Replace(settings) => settings.iter().any(|(name, _)| is_of_queue(name)),
+    }
 }
 
 fn told(result: Result<(), Explained>) -> (ErrorCode, Option<Str>) {

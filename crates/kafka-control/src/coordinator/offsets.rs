@@ -183,21 +183,30 @@ fn commit_partition(partition: &offset_commit::OffsetCommitRequestPartition) -> 
     }
 }
 
+fn txn_commit_partition(partition: &txn_offset_commit::TxnOffsetCommitRequestPartition) -> CommitPartition {
+    CommitPartition {
+        partition: partition.partition_index,
+        offset: partition.committed_offset,
+        leader_epoch: partition.committed_leader_epoch,
+        metadata: partition.committed_metadata.as_ref().map(Str::to_string).unwrap_or_default(),
+    }
+}
+
 pub(crate) async fn txn_offset_commit(
     request: &mut RequestContext,
     body: txn_offset_commit::TxnOffsetCommitRequest,
 ) -> txn_offset_commit::TxnOffsetCommitResponse {
     let partitions = |topic: &txn_offset_commit::TxnOffsetCommitRequestTopic| {
-        let offset = |partition: &txn_offset_commit::TxnOffsetCommitRequestPartition| CommitPartition {
-            partition: partition.partition_index,
-            offset: partition.committed_offset,
-            leader_epoch: partition.committed_leader_epoch,
-            metadata: partition.committed_metadata.as_ref().map(Str::to_string).unwrap_or_default(),
-        };
-        (topic.name.clone(), topic.partitions.iter().map(offset).collect())
+        (topic.name.clone(), topic.partitions.iter().map(txn_commit_partition).collect())
     };
     let right = request.check_transactional_id(Operation::Write, &body.transactional_id);
     let right = right.and_then(|()| request.check_group(Operation::Read, &body.group_id));
+    let producer = ProducerIdAndEpoch { id: body.producer_id, epoch: body.producer_epoch };
+    // The coordinator is asked first, because no await may follow the lookup of the topics.
+    let ownership = match right {
+        Ok(()) => request.check_transactional_producer(&body.transactional_id, producer).await,
+        Err(_) => Ok(()),
+    };
     let ids: Vec<TopicId> = body.topics.iter().map(|topic| topic.topic_id).collect();
     let topics = body.topics.iter().map(partitions).collect();
     let (answers, topics) = match request.version() {
@@ -215,11 +224,14 @@ pub(crate) async fn txn_offset_commit(
         topics,
         ..CommitRequest::default()
     };
-    let producer = ProducerIdAndEpoch { id: body.producer_id, epoch: body.producer_epoch };
     let how =
         if request.version() >= ADDS_VERSION_MIN { AddMode::Add(TransactionVersion::Two) } else { AddMode::Verify };
     let commit = TransactionalCommit { id: body.transactional_id.to_string(), producer, how, offsets };
-    let results = match request.transactions().commit_offsets(commit, request.connected_at()).await {
+    let committed = match ownership {
+        Ok(()) => request.transactions().commit_offsets(commit, request.connected_at()).await,
+        Err(error) => Err(error),
+    };
+    let results = match committed {
         Ok(results) if request.version() < IDS_VERSION_MIN && body.generation_id >= 0 => {
             answers.filled(with_old_member_errors(results))
         }

@@ -54,7 +54,8 @@ async fn without_transactions(request: &RequestContext) -> Result<ProducerIdAndE
     {
         return Err(ErrorCode::ClusterAuthorizationFailed);
     }
-    let id = request.transactions().next_producer_id().await;
+    let principal = request.client().principal().clone();
+    let id = request.transactions().next_producer_id(&principal).await;
     id.map(|id| ProducerIdAndEpoch { id, epoch: 0 }).ok_or_else(|| {
         request.close_if_cut_off();
         // As in Kafka. After COORDINATOR_NOT_AVAILABLE, the Java client would look for the

@@ -13,6 +13,7 @@ use ailurus_wire::ApiKey;
 use crate::audit::pending::PendingAudits;
 use crate::connection::affinity::Affinity;
 use crate::connection::awaited_offsets::{AwaitedOffsets, is_librdkafka};
+use crate::connection::own_producers::OwnProducers;
 use crate::listener::{ClientListener, HttpListener};
 use crate::throttling::throttle::Throttle;
 
@@ -47,6 +48,7 @@ pub struct ClientContext {
     fetch_session: Cell<i32>,
     affinity: RefCell<Affinity>,
     awaited_offsets: RefCell<Option<Box<AwaitedOffsets>>>,
+    own_producers: OwnProducers,
     throttle: Throttle,
     pending_audits: PendingAudits,
 }
@@ -66,6 +68,7 @@ impl ClientContext {
             fetch_session: Cell::new(0),
             affinity: RefCell::default(),
             awaited_offsets: RefCell::default(),
+            own_producers: OwnProducers::default(),
             throttle: Throttle::default(),
             pending_audits: PendingAudits::default(),
         }
@@ -146,6 +149,12 @@ impl ClientContext {
     /// Records that the client has authenticated.
     pub(crate) fn set_principal(&self, principal: Principal) {
         self.principal.replace(principal);
+        self.own_producers.set_idempotent(None);
+    }
+
+    /// Returns the producer ids that the connection is known to own.
+    pub(crate) fn own_producers(&self) -> &OwnProducers {
+        &self.own_producers
     }
 
     /// Returns the state of the client's quotas.

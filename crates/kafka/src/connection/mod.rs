@@ -35,6 +35,7 @@ pub(crate) mod frame_reader;
 pub(crate) mod handshake;
 pub(crate) mod liveness;
 pub(crate) mod moves;
+pub(crate) mod own_producers;
 pub(crate) mod refusals;
 pub(crate) mod sweeper;
 

@@ -253,9 +253,10 @@ impl<'a> PartitionMirror<'a> {
         (producers.transactions().open().len(), producers.transactions().oldest().map(|open| open.first))
     }
 
-    /// Returns the highest id of the producers that the partition remembers.
+    /// Returns the highest id of the producers that the partition remembers. An id with an owner
+    /// counts as its serial number, and ids that no cluster reaches are left out.
     pub fn producer_id_max(self) -> Option<i64> {
-        self.partition.producers().id_max()
+        self.partition.producers().serial_max()
     }
 
     /// Returns the open transactions.

@@ -38,6 +38,8 @@
 //! sequence numbers follow each other, except where the log lost batches or compaction removed one,
 //! and in the logs of coordinators.
 
+pub mod ids;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use ailurus_model::{Format, Offset};
@@ -257,9 +259,10 @@ impl Producers {
         }
     }
 
-    /// Returns the highest id of a known producer.
-    pub(crate) fn id_max(&self) -> Option<i64> {
-        self.by_id.last_key_value().map(|(id, _)| *id)
+    /// Returns the highest plausible serial number in the id of a known producer.
+    pub(crate) fn serial_max(&self) -> Option<i64> {
+        let highest = ids::PLAUSIBLE.into_iter().filter_map(|range| self.by_id.range(range).next_back());
+        highest.map(|(id, _)| ids::serial_of(*id)).max()
     }
 
     fn forget_oldest(&mut self) {

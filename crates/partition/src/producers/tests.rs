@@ -55,6 +55,21 @@ fn story(batches: &[(i16, i32, i32)]) -> Vec<String> {
 }
 
 #[test]
+fn the_highest_serial_number_is_found_among_the_ids_of_all_owners() {
+    use ids::ProducerOwner::{Nobody, Principal, TransactionalId};
+    let mut producers = Producers::default();
+    for (serial, owner) in (1..).zip([Principal(9), TransactionalId, Nobody, Principal(0)]) {
+        producers.replay(
+            &ProducerBatch { producer_id: owner.id(serial), ..batch(0, 0, 0) },
+            Offset(serial),
+            Offset(0),
+            0,
+        );
+        assert_eq!(producers.serial_max(), Some(serial));
+    }
+}
+
+#[test]
 fn sequences_must_be_consecutive() {
     assert_eq!(story(&[(0, 0, 4), (0, 5, 5), (0, 7, 7), (0, 6, 6)]), ["at 0", "at 5", "wants 6", "at 6"]);
 }

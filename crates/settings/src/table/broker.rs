@@ -68,6 +68,10 @@ settings! {
     mirror_aws_allowed_hosts: Vec<String> = "mirror.aws.allowed.hosts" { example: "*.orders.a1b2c3.c2.kafka.eu-west-1.amazonaws.com" }
     "The ARNs of roles and the names of profiles that mirrors may choose instead of the broker's own identity in AWS. `*` matches any characters."
     mirror_aws_allowed_identities: Vec<String> = "mirror.aws.allowed.identities" { example: "arn:aws:iam::123456789012:role/mirror" }
+    "The exact paths of the keytabs and credential caches on the broker with which mirrors may log in with Kerberos."
+    mirror_kerberos_allowed_files: Vec<String> = "mirror.kerberos.allowed.files" { example: "/etc/ailurus/mirror.keytab" }
+    "The brokers at which mirrors may log in with Kerberos, each as `HOST` or `HOST:PORT`. `*` matches any characters."
+    mirror_kerberos_allowed_hosts: Vec<String> = "mirror.kerberos.allowed.hosts" { example: "*.kafka.example.net:9093" }
     "Size of the records that one shard requests at a time from the source of a mirror. A distant source needs more. If unset, a 32nd of the shard's part of `memory.bytes`, between 1 and 32 MiB."
     mirror_fetch_bytes: Option<i64> = "mirror.fetch.bytes" { unit: Bytes, valid: Between(1024, 1 << 30), example: "16777216" }
     "Address on which the broker lets programs write and read records over HTTP. If unset, it does not. `--mode dev` uses port 8082 on the host of the first of `listeners`."
@@ -93,11 +97,17 @@ settings! {
     cluster_ssl_mode: String = "cluster.ssl.mode" { default: Some("off"), valid: OneOf(&["off", "accept", "connect", "require"]), example: "require" }
     "Subjects of the certificates of brokers, separated by semicolons. `*` stands for any text within one value. No other certificate may use `cluster.listener`, even if its CA is trusted. If unset, only the subject of this broker's own certificate."
     cluster_ssl_principals: Option<String> = "cluster.ssl.principals" { example: "CN=*,OU=brokers" }
-    "PEM file with the key and the certificates for connections between brokers. If unset, the settings `ssl.keystore.*` apply."
+    "Keystore for connections between brokers. If unset, the settings `ssl.keystore.*` apply."
     cluster_ssl_keystore_location: Option<String> = "cluster.ssl.keystore.location" { example: "/etc/ailurus/cluster.pem" }
     "PEM file with the key for connections between brokers, if it is not in `cluster.ssl.keystore.location`."
     cluster_ssl_keystore_key_location: Option<String> = "cluster.ssl.keystore.key.location" { example: "/etc/ailurus/cluster.key" }
-    "PEM file with the CAs of the brokers. If unset, the settings `ssl.truststore.*` apply."
+    "Password of the keystore for connections between brokers. If unset, `ssl.keystore.password`."
+    cluster_ssl_keystore_password: Option<Secret> = "cluster.ssl.keystore.password" {}
+    "Password of the key for connections between brokers. If unset, `cluster.ssl.keystore.password`, or else `ssl.key.password`."
+    cluster_ssl_key_password: Option<Secret> = "cluster.ssl.key.password" {}
+    "Password of the truststore with the CAs of the brokers. If unset, `ssl.truststore.password`."
+    cluster_ssl_truststore_password: Option<Secret> = "cluster.ssl.truststore.password" {}
+    "Truststore with the CAs of the brokers. If unset, the settings `ssl.truststore.*` apply."
     cluster_ssl_truststore_location: Option<String> = "cluster.ssl.truststore.location" { example: "/etc/ailurus/ca.pem" }
     "A follower that hears nothing from its leader for this time, or for up to twice as long, begins an election. Use the same value on all brokers."
     raft_election_timeout_ms: i32 = "raft.election.timeout.ms" { unit: Milliseconds, default: Some("1200"), valid: Between(100, 60_000), example: "400" }
@@ -106,10 +116,18 @@ settings! {
     "Bytes per second that this broker copies from the segments of other brokers, for replicas that are new or far behind. Each shard has an equal part."
     raft_catch_up_bytes_per_second: i64 = "raft.catch.up.bytes.per.second" { unit: Bytes, default: Some("209715200"), valid: AtLeast(1 << 20), example: "52428800" }
 
-    "Mechanisms with which clients authenticate on listeners with SASL. Kafka's default, GSSAPI, is not supported."
-    sasl_enabled_mechanisms: Vec<String> = "sasl.enabled.mechanisms" { default: Some("SCRAM-SHA-256,SCRAM-SHA-512"), valid: OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]), example: "PLAIN,OAUTHBEARER" }
-    "As `listener.name.NAME.plain.sasl.jaas.config`: the users of PLAIN, each as `user_NAME=\"PASSWORD\"`. Without them, PLAIN accepts the users that are stored in the cluster. Other mechanisms do not need this setting."
+    "Mechanisms with which clients authenticate on listeners with SASL. Kafka's default is GSSAPI."
+    sasl_enabled_mechanisms: Vec<String> = "sasl.enabled.mechanisms" { default: Some("SCRAM-SHA-256,SCRAM-SHA-512"), valid: OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"]), example: "PLAIN,OAUTHBEARER" }
+    "As `listener.name.NAME.plain.sasl.jaas.config`: the users of PLAIN, each as `user_NAME=\"PASSWORD\"`. Without them, PLAIN accepts the users that are stored in the cluster. As `listener.name.NAME.gssapi.sasl.jaas.config`: the `keyTab` and the `principal` of `Krb5LoginModule`. Other mechanisms do not need this setting."
     sasl_jaas_config: Option<Secret> = "sasl.jaas.config" { example: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";" }
+    "First component of the broker's Kerberos principals. It selects the keys of the keytab if `sasl.jaas.config` names no principal, or `*`. If unset, it is `kafka`."
+    sasl_kerberos_service_name: Option<String> = "sasl.kerberos.service.name" { example: "kafka" }
+    "Rules that turn a Kerberos principal into the name of a user: `RULE:[COUNT:FORMAT](FILTER)s/PATTERN/REPLACEMENT/`, or `DEFAULT` for the first component of a principal of the default realm. The first matching rule applies. A client without one is refused."
+    sasl_kerberos_principal_to_local_rules: Vec<String> = "sasl.kerberos.principal.to.local.rules" { default: Some("DEFAULT"), example: "RULE:[1:$1@$0](.*@PARTNER)s/@.*//,DEFAULT" }
+    "Realm whose principals the rule `DEFAULT` admits. If unset, it is `default_realm` in `krb5.conf`, or else the realm of the broker's principal."
+    sasl_kerberos_default_realm: Option<String> = "sasl.kerberos.default.realm" { example: "EXAMPLE.COM" }
+    "Path of `krb5.conf` for listeners with GSSAPI, and for mirrors. If unset, it is the variable `KRB5_CONFIG`, or else `/etc/krb5.conf` if that file exists."
+    sasl_kerberos_config: Option<String> = "sasl.kerberos.config" { example: "/etc/ailurus/krb5.conf" }
     "Name of a user that the broker creates at its start if the cluster has no users."
     sasl_bootstrap_user: Option<String> = "sasl.bootstrap.user" { example: "admin" }
     "Password of `sasl.bootstrap.user`."
@@ -124,7 +142,7 @@ settings! {
     delegation_token_expiry_time_ms: i64 = "delegation.token.expiry.time.ms" { unit: Milliseconds, default: Some("86400000"), valid: AtLeast(1), example: "3600000" }
     "Interval at which the controller removes the delegation tokens that have expired. It does so at least once a day."
     delegation_token_expiry_check_interval_ms: i64 = "delegation.token.expiry.check.interval.ms" { unit: Milliseconds, default: Some("3600000"), valid: AtLeast(1), example: "60000" }
-    "Maximum size of a request with a bearer token before authentication. All other requests before authentication have at most 16 KiB."
+    "Maximum size of a request with a bearer token or a Kerberos ticket before authentication. All other requests before authentication have at most 16 KiB."
     sasl_server_max_receive_size: i32 = "sasl.server.max.receive.size" { unit: Bytes, default: Some("524288"), valid: Between(1, 1 << 20), example: "65536" }
     "Time within which a client must authenticate again on its connection (KIP-368). 0 means never. The expiry of a bearer token or a delegation token ends a session in any case."
     connections_max_reauth_ms: i64 = "connections.max.reauth.ms" { unit: Milliseconds, default: Some("0"), valid: AtLeast(0), example: "3600000" }
@@ -157,33 +175,35 @@ settings! {
     authorizer_class_name: String = "authorizer.class.name" { default: Some(""), valid: OneOf(&["", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "kafka.security.authorizer.AclAuthorizer"]), example: "org.apache.kafka.metadata.authorizer.StandardAuthorizer" }
     "With `observe`, operations that the ACLs deny are logged and counted, but carried out. Use this to test the ACLs of a running cluster. Kafka has no such setting."
     authorizer_mode: String = "authorizer.mode" { scope: LIVE, default: Some("enforce"), valid: OneOf(&["enforce", "observe"]), example: "observe" }
+    "Whether, with an authorizer, only the principal that obtained the id of an idempotent producer may use it. Turn it off if running producers change their principals. Transactions are protected either way. Kafka has no such setting."
+    producer_id_principal_binding_enable: bool = "producer.id.principal.binding.enable" { scope: LIVE, default: Some("true"), example: "false" }
     "Principals that have all rights, whatever the ACLs say. They are separated by semicolons. Brokers need no entry."
     super_users: String = "super.users" { default: Some(""), valid: Principals, example: "User:admin;User:CN=ops,O=Example" }
     "Whether every client has all rights on the resources for which no ACL exists."
     allow_everyone_if_no_acl_found: bool = "allow.everyone.if.no.acl.found" { default: Some("false"), example: "true" }
 
-    "Format of the keystore. Only `PEM` is supported; Kafka's default is `JKS`."
+    "Format of the keystore: `JKS`, `PKCS12` or `PEM`. With each of these, the content of the file decides how it is read."
     ssl_keystore_type: String = "ssl.keystore.type" { default: Some("PEM"), example: "PEM" }
-    "PEM file with the unencrypted private key, the broker's certificate, and the intermediate certificates. It is reloaded when it changes."
+    "File in JKS, PKCS #12 or PEM with the private key, the broker's certificate, and the intermediate certificates. It is reloaded when it changes."
     ssl_keystore_location: Option<String> = "ssl.keystore.location" { example: "/etc/ailurus/keystore.pem" }
     "PEM file with the private key, if it is not in `ssl.keystore.location`. It is reloaded when it changes."
     ssl_keystore_key_location: Option<String> = "ssl.keystore.key.location" { example: "/etc/tls/tls.key" }
-    "The unencrypted private key as PEM text, instead of a file."
+    "The private key as PEM text, instead of a file."
     ssl_keystore_key: Option<Secret> = "ssl.keystore.key" {}
     "The broker's certificate and the intermediate certificates as PEM text, instead of a file."
     ssl_keystore_certificate_chain: Option<Secret> = "ssl.keystore.certificate.chain" {}
-    "A PEM file has no password; the value has no effect."
-    ssl_keystore_password: Option<Secret> = "ssl.keystore.password" { active: false }
-    "Encrypted keys are refused; the value has no effect."
-    ssl_key_password: Option<Secret> = "ssl.key.password" { active: false }
-    "Format of the truststore. Only `PEM` is supported; Kafka's default is `JKS`."
+    "Password of a keystore in JKS or PKCS #12."
+    ssl_keystore_password: Option<Secret> = "ssl.keystore.password" {}
+    "Password of an encrypted private key. If unset, a key in JKS or PKCS #12 has the password of its store."
+    ssl_key_password: Option<Secret> = "ssl.key.password" {}
+    "Format of the truststore: `JKS`, `PKCS12` or `PEM`. With each of these, the content of the file decides how it is read."
     ssl_truststore_type: String = "ssl.truststore.type" { default: Some("PEM"), example: "PEM" }
-    "PEM file with the CAs that issue the certificates of clients. It is reloaded when it changes. The CAs of the operating system are never trusted for clients."
+    "File in JKS, PKCS #12 or PEM with the CAs that issue the certificates of clients. It is reloaded when it changes. The CAs of the operating system are never trusted for clients."
     ssl_truststore_location: Option<String> = "ssl.truststore.location" { example: "/etc/ailurus/ca.pem" }
     "The trusted CAs as PEM text, instead of a file."
     ssl_truststore_certificates: Option<Secret> = "ssl.truststore.certificates" {}
-    "A PEM file has no password; the value has no effect."
-    ssl_truststore_password: Option<Secret> = "ssl.truststore.password" { active: false }
+    "Password of a truststore in JKS or PKCS #12. If unset, the integrity of the file is not verified."
+    ssl_truststore_password: Option<Secret> = "ssl.truststore.password" {}
     "Whether clients of a listener with TLS are asked for a certificate. With `requested`, a client without one is `User:ANONYMOUS`. For a listener with `SASL_SSL`, only `listener.name.NAME.ssl.client.auth` applies."
     ssl_client_auth: String = "ssl.client.auth" { default: Some("none"), valid: OneOfAnyCase(&["none", "requested", "required"]), example: "required" }
     "Versions of TLS that clients may use. `TLSv1.2` and `TLSv1.3` are available."

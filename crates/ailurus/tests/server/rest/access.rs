@@ -51,6 +51,11 @@ fn each_request_has_the_rights_of_its_caller() {
     registry.headers = ANN.into();
     assert_eq!(registry.post("/subjects/s/versions", &json!({ "schema": "\"int\"" })).error().0, 403);
 
+    // A caller must not get the producer id that another one has left in the pool.
+    broker.out(&words("acl add --allow User:ann --producer --topic joint"));
+    write(&mut root, "joint", 0, &[json!(1)]);
+    write(&mut ann, "joint", 0, &[json!(2)]);
+
     ann.begin("GET", "/topics/open/events", "");
     assert_eq!((ann.head().status, ann.chunk().as_str()), (200, "id: 0:1\n\n"));
     assert_eq!(registry.get("/subjects").status, 200);

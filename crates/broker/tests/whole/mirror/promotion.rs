@@ -2,6 +2,7 @@
 
 use ailurus_client::{Isolation, Target, When};
 use ailurus_model::Acks;
+use ailurus_partition::producers::ids::{ProducerOwner, SERIAL_END};
 use ailurus_wire::init_producer_id::InitProducerIdRequest;
 
 use super::scripted::{ScriptedSource, batch_at};
@@ -152,14 +153,17 @@ fn a_producer_with_the_id_of_a_mirrored_one_loses_no_batch() {
             send(&old, index, sequence).await;
         }
         let highest = (1 << 41) + 9;
-        old.send("t", 3, batch(&["a"]).producer(highest, 0, 0)).await.unwrap();
+        old.send("t", 3, batch(&["a"]).producer(ProducerOwner::Principal(7).id(highest), 0, 0)).await.unwrap();
+        for invented in [SERIAL_END - 1, 1 << 50, i64::MAX] {
+            old.send("t", 3, batch(&["a"]).producer(invented, 0, 0)).await.unwrap();
+        }
         new.alter(old.as_source()).await;
         new.promote().await;
         check(0).await;
         for broker in 1..=3 {
             let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
             let given = new.client.call(Target::Node(broker), &request).await.unwrap();
-            assert!(given.producer_id > highest, "broker {broker}: {given:?}");
+            assert!((highest + 1..2 * highest).contains(&given.producer_id), "broker {broker}: {given:?}");
         }
 
         let leader = new.leader("t", 1).await;

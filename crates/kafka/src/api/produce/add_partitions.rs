@@ -4,6 +4,9 @@
 //! that is appended with a valid guard therefore belongs to the transaction that the coordinator
 //! has confirmed, and the marker of that transaction is still to come.
 //!
+//! A partition does not know the transactional id of an open transaction. Later batches therefore
+//! need the connection's proof that their producer id belongs to the id in the request.
+//!
 //! All of this happens within the request's turn, so later batches of the connection cannot
 //! overtake the first one.
 
@@ -12,7 +15,8 @@ use std::rc::Rc;
 
 use ailurus_cluster::ClusterShard;
 use ailurus_coordinator::transaction::{
-    AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionPartitions, TransactionVersion, VERIFICATIONS_MAX,
+    AddMode, AddPartitionsToTxn, ProducerIdAndEpoch, TransactionError, TransactionPartitions, TransactionVersion,
+    VERIFICATIONS_MAX,
 };
 use ailurus_model::TopicIdPartition;
 use ailurus_partition::{Partition, TransactionConfirmed, VerificationGuard};
@@ -56,6 +60,12 @@ pub(crate) async fn add_partitions(
                     break;
                 }
                 verify(request, id, producer, &unverified, &mut items, response).await;
+            }
+            if items.iter().any(|item| producer_of(item).is_some())
+                && let Err(error) = request.check_transactional_producer(id, producer).await
+            {
+                let refused = items.extract_if(.., |item| producer_of(item).is_some()).collect();
+                refuse(request, error, refused, response).await;
             }
             return items;
         }
@@ -101,37 +111,54 @@ async fn verify(
     let how =
         if request.version() >= ADDS_VERSION_MIN { AddMode::Add(TransactionVersion::Two) } else { AddMode::Verify };
     let partitions = named(request.cluster(), unverified.iter().map(|(place, _)| items[*place].target));
-    match request
-        .transactions()
-        .add_partitions(AddPartitionsToTxn { id: id.to_owned(), producer, how, partitions })
-        .await
-    {
+    let question = AddPartitionsToTxn { id: id.to_owned(), producer, how, partitions };
+    let answer = request.transactions().add_partitions(question).await;
+    request.note_verification(id, producer.id, answer.map(drop));
+    match answer {
         Ok(opened_at) => {
             for (place, guard) in unverified {
                 items[*place].confirmed = Some(Box::new(TransactionConfirmed { guard: *guard, opened_at }));
             }
         }
         Err(error) => {
-            request.note_transaction_refusal(error);
-            let (code, message) = errors::of_add_partitions(error, request.version() >= ABORTABLE_VERSION_MIN);
             let places: BTreeSet<RequestPosition> = unverified.iter().map(|(index, _)| items[*index].place).collect();
-            let refused: Vec<ProduceItem> = items.extract_if(.., |item| places.contains(&item.place)).collect();
-            fill(response, refused.iter().map(|item| (item.place, Err(AppendFailure::because(code, message)))));
-            if code == ErrorCode::NotEnoughReplicas {
-                note_refused(request.cluster(), refused).await;
-            }
+            let refused = items.extract_if(.., |item| places.contains(&item.place)).collect();
+            refuse(request, error, refused, response).await;
         }
     }
 }
 
+/// Enters batches that the coordinator has not confirmed in `response`.
+async fn refuse(
+    request: &RequestContext,
+    error: TransactionError,
+    items: Vec<ProduceItem>,
+    response: &mut ProduceResponse,
+) {
+    request.note_transaction_refusal(error);
+    let (code, message) = errors::of_add_partitions(error, request.version() >= ABORTABLE_VERSION_MIN);
+    let places: Vec<RequestPosition> = items.iter().map(|item| item.place).collect();
+    let noted = match code {
+        ErrorCode::NotEnoughReplicas => note_refused(request.cluster(), items).await,
+        _ => vec![Ok(()); places.len()],
+    };
+    // After the coordinator's error, a client would try again at a broker that is not the leader.
+    let failure = |noted| match noted {
+        Err(ErrorCode::NotLeaderOrFollower) => Err(AppendFailure::of(ErrorCode::NotLeaderOrFollower)),
+        _ => Err(AppendFailure::because(code, message)),
+    };
+    fill(response, places.into_iter().zip(noted.into_iter().map(failure)));
+}
+
 /// Tells the partitions that these batches will be sent again, so that no later one overtakes them.
-async fn note_refused(cluster: &ClusterShard, items: Vec<ProduceItem>) {
+/// Returns an error for each partition that this broker does not lead.
+async fn note_refused(cluster: &ClusterShard, items: Vec<ProduceItem>) -> Vec<Result<(), ErrorCode>> {
     let wanted = items.into_iter().map(|item| Ok((item.target, item.batch))).collect();
     let note = |partition: Rc<Partition>, batch| {
         partition.refused(&batch, rt::unix_ms());
         std::future::ready(Ok(()))
     };
-    ask_leaders(cluster, wanted, None, note).await;
+    ask_leaders(cluster, wanted, None, note).await
 }
 
 /// Returns the partitions by the names of their topics. A topic that was deleted meanwhile is left

@@ -199,6 +199,9 @@ async fn accept_batch(
             "zstd needs Produce version 7 or above",
         ));
     }
+    if let Err(reason) = request.check_producer(&batch.header, *topic) {
+        return Err(AppendFailure::because(ErrorCode::ClusterAuthorizationFailed, reason));
+    }
     Ok((TopicIdPartition { topic: *topic, partition: PartitionId(index) }, batch))
 }
 

@@ -2,14 +2,16 @@
 //!
 //! Invariants:
 //! - A producer belongs to one request at a time, so a batch that is retried is stored once.
+//! - A producer serves only the principal that has obtained its id.
 //! - After a failed batch, no later one of its partition is sent, and its producer is dropped.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use ailurus_client::Client;
 use ailurus_model::{Acks, TimestampType};
 use ailurus_rt as rt;
+use ailurus_security::Principal;
 use bytes::Bytes;
 
 use super::batches::{BatchCollector, BatchPlace, CollectedBatches, ProxyProducer, RecordRules};
@@ -18,10 +20,12 @@ use crate::proxy::context::ProxyContext;
 
 /// The number of partitions after which a producer is not used again.
 const PRODUCER_PARTITIONS_MAX: usize = 512;
+/// The number of unused producers that are kept. Beyond it the least recently used one is dropped.
+const IDLE_PRODUCERS_MAX: usize = 256;
 
-/// The producers that no request uses. There are at most as many as requests have run at once.
+/// The producers that no request uses, with their principals. The most recently used one is first.
 #[derive(Default)]
-pub(in crate::proxy) struct ProducerPool(RefCell<Vec<ProxyProducer>>);
+pub(in crate::proxy) struct ProducerPool(RefCell<VecDeque<(Principal, ProxyProducer)>>);
 
 /// The first offset of each stored batch, and the failure of the next one, by partition.
 pub(super) struct BatchOutcomes(BTreeMap<i32, (Vec<Option<i64>>, Option<RestError>)>);
@@ -43,8 +47,7 @@ impl ProducerPool {
         if partitions == 0 {
             return Err(RestError::unavailable(format_args!("topic {topic} has no partitions yet")));
         }
-        let idle = self.0.borrow_mut().pop();
-        let producer = match idle {
+        let producer = match self.take(&context.caller.principal) {
             Some(producer) => producer,
             None => {
                 let (id, epoch) = context.client().init_producer_id().await?;
@@ -59,8 +62,18 @@ impl ProducerPool {
         Ok(BatchCollector::new(topic.to_owned(), partitions, rules, context.shared.next_turn(), producer))
     }
 
-    pub(super) fn give_back(&self, producer: Option<ProxyProducer>) {
-        self.0.borrow_mut().extend(producer.filter(|it| it.sequences.len() <= PRODUCER_PARTITIONS_MAX));
+    fn take(&self, principal: &Principal) -> Option<ProxyProducer> {
+        let mut idle = self.0.borrow_mut();
+        let place = idle.iter().position(|(owner, _)| owner == principal)?;
+        idle.remove(place).map(|(_, producer)| producer)
+    }
+
+    pub(super) fn give_back(&self, context: &ProxyContext, producer: Option<ProxyProducer>) {
+        if let Some(producer) = producer.filter(|it| it.sequences.len() <= PRODUCER_PARTITIONS_MAX) {
+            let mut idle = self.0.borrow_mut();
+            idle.push_front((context.caller.principal.clone(), producer));
+            idle.truncate(IDLE_PRODUCERS_MAX);
+        }
     }
 
     /// Sends the batches of all partitions at the same time, and those of one partition in order.
@@ -74,7 +87,7 @@ impl ProducerPool {
         for (partition, task) in tasks {
             outcomes.insert(partition, task.await);
         }
-        self.give_back(outcomes.values().all(|(_, failure)| failure.is_none()).then_some(producer));
+        self.give_back(context, outcomes.values().all(|(_, failure)| failure.is_none()).then_some(producer));
         BatchOutcomes(outcomes)
     }
 }

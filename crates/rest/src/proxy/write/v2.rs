@@ -87,7 +87,7 @@ pub(in crate::proxy) async fn produce(
         Err(error) => Err((collector.abandon(), error)),
     }));
     let (batches, places) = collected.await.map_err(|(producer, error)| {
-        producers.give_back(producer);
+        producers.give_back(context, producer);
         error
     })?;
     let outcomes = producers.send(context, batches).await;

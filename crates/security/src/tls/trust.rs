@@ -21,6 +21,9 @@ use super::signatures::{Algorithm, supported};
 use super::unsupported;
 
 const PLACE: &str = "the truststore";
+/// Maximum size of the subjects that a listener names to clients. A message of the handshake has
+/// less than 64 KiB, and Java accepts only 32 KiB.
+const HINT_BYTES_MAX: usize = 31 << 10;
 
 static SERVER_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.1");
 static CLIENT_AUTH: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.6.1.5.5.7.3.2");
@@ -51,6 +54,13 @@ impl Trust {
             subjects: store(trusted.iter())?.subjects(),
             authorities: store(trusted.iter().filter(is_authority))?,
         })
+    }
+
+    /// Returns the subjects by which a client chooses its certificate. If they are too many, the
+    /// list is empty, which allows any certificate to be sent.
+    pub(super) fn hints(&self) -> &[DistinguishedName] {
+        let bytes: usize = self.subjects.iter().map(|subject| size_of::<u16>() + subject.as_ref().len()).sum();
+        if bytes > HINT_BYTES_MAX { &[] } else { &self.subjects }
     }
 
     /// Checks that `own` is trusted, valid at `now`, and meant for `role`.

@@ -114,7 +114,7 @@ impl ClientCertVerifier for ClientCheck {
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         // A broker has one certificate, so it needs no help to choose.
-        if self.subjects.is_some() { &[] } else { &self.trust.subjects }
+        if self.subjects.is_some() { &[] } else { self.trust.hints() }
     }
 
     fn verify_client_cert(

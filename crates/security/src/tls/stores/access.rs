@@ -14,7 +14,7 @@ const FILE_ITERATIONS_MAX: u32 = 4 * ITERATIONS_MAX;
 /// Bytes that are erased when they are dropped.
 pub(super) type ErasedBytes = Zeroizing<Vec<u8>>;
 
-/// The passwords of a keystore or a truststore. As in Kafka, an empty password counts as unset.
+/// The passwords of a keystore or a truststore. An empty password counts as unset.
 #[derive(Clone)]
 pub struct KeystoreAccess {
     pub(super) store: StorePassword,
@@ -38,6 +38,20 @@ impl KeystoreAccess {
         KeystoreAccess { store, ..KeystoreAccess::for_keys(None, None) }
     }
 
+    /// Replaces the password of the store by that of another setting, if this setting has a value.
+    /// A key then has this password too.
+    pub fn with_store_password(self, setting: &'static str, text: Option<&str>) -> KeystoreAccess {
+        let (store, key) = (StorePassword::new(setting, text), StorePassword::new(self.key.setting, None));
+        if store.is_set() { KeystoreAccess { store, key, ..self } } else { self }
+    }
+
+    /// Replaces the password of the key by that of another setting, if this setting has a value.
+    /// Errors also ask for this setting if the key has no password yet.
+    pub fn with_key_password(self, setting: &'static str, text: Option<&str>) -> KeystoreAccess {
+        let key = StorePassword::new(setting, text);
+        if key.is_set() || !self.key.is_set() { KeystoreAccess { key, ..self } } else { self }
+    }
+
     /// Replaces the limit for the sum of a file's iterations.
     pub fn with_iterations_max(self, iterations_max: u32) -> KeystoreAccess {
         KeystoreAccess { iterations_max, ..self }
@@ -51,7 +65,7 @@ impl KeystoreAccess {
 /// A password with the name of its setting.
 #[derive(Clone)]
 pub(super) struct StorePassword {
-    setting: &'static str,
+    pub(super) setting: &'static str,
     text: Zeroizing<String>,
 }
 

@@ -46,7 +46,7 @@ impl<'a> BerReader<'a> {
         self.enter(SEQUENCE)
     }
 
-    /// Reads an integer as unsigned. A larger one than `u32::MAX` saturates.
+    /// Reads an integer as unsigned. A value above `u32::MAX` saturates.
     pub(super) fn number(&mut self) -> Result<u32, KeystoreFault> {
         Ok(unsigned(self.enter(INTEGER)?.0))
     }

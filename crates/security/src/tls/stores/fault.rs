@@ -12,8 +12,8 @@ pub(super) enum KeystoreFault {
     NoPassword(&'static str),
     #[error("{0} is wrong, or the file is damaged")]
     WrongPassword(&'static str),
-    #[error("its key has a password of its own; set ssl.key.password")]
-    NoKeyPassword,
+    #[error("its key has a password of its own; set {0}")]
+    NoKeyPassword(&'static str),
     #[error(
         "it is protected with the algorithm {0}, which is not supported; export it again with the default \
          algorithms of keytool or OpenSSL"

@@ -70,6 +70,8 @@ impl OpenKeystore {
         let mut context =
             attempt(0).or_else(|error| (1..identities.len()).find_map(|at| attempt(at).ok()).ok_or(error))?;
         context.warnings.extend_from_slice(&self.warnings);
+        let invalid = self.keys.iter().filter_map(|key| key.identity.check_dates(now).err());
+        context.warnings.extend(invalid.map(|error| format!("a key is left out until its store changes: {error}")));
         Ok(context)
     }
 
@@ -90,7 +92,7 @@ impl OpenKeystore {
         access: &KeystoreAccess,
         budget: &mut IterationBudget,
     ) -> Result<OpenKeystore, TlsConfigError> {
-        let certificates: Vec<_> = entries.certificates.iter().filter_map(ChainCandidate::of).collect();
+        let certificates = ChainCandidate::all(&entries.certificates);
         let (mut keys, mut errors) = (Vec::new(), Vec::new());
         for entry in &entries.keys {
             let key = match private_key::of_entry(file, entry, access, budget) {

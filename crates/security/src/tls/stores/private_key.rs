@@ -36,7 +36,7 @@ pub(super) fn of_entry(
         (false, _) => entry.encoded.clone(),
         (true, true) => decrypt_key(&entry.encoded, &access.key, budget)?,
         (true, false) => match decrypt_key(&entry.encoded, &access.store, budget) {
-            Err(KeystoreFault::WrongPassword(_)) => return Err(KeystoreFault::NoKeyPassword),
+            Err(KeystoreFault::WrongPassword(_)) => return Err(KeystoreFault::NoKeyPassword(access.key.setting)),
             other => other?,
         },
     };

@@ -26,8 +26,15 @@ pub struct OpenTruststore {
 impl OpenTruststore {
     /// Reads a file in JKS, PKCS #12 or PEM, which must have a trusted certificate.
     pub fn open(file: &Pem, access: &KeystoreAccess) -> Result<OpenTruststore, TlsConfigError> {
+        let opened = OpenTruststore::open_or_empty(file, access)?;
+        if opened.certificates.is_empty() { Err(KeystoreFault::NoTrusted.of(file)) } else { Ok(opened) }
+    }
+
+    /// Like [`OpenTruststore::open`], but only warns of an empty store in JKS or PKCS #12. A
+    /// listener that does not ask for certificates may have such a placeholder.
+    pub fn open_or_empty(file: &Pem, access: &KeystoreAccess) -> Result<OpenTruststore, TlsConfigError> {
         match read_entries(file.bytes(), &access.store, &mut access.budget()).map_err(|fault| fault.of(file))? {
-            Some(entries) => OpenTruststore::of_entries(file, entries),
+            Some(entries) => Ok(OpenTruststore::of_entries(file, entries)),
             None => Ok(OpenTruststore {
                 certificates: certificates(file)?,
                 warning: file.left_out().map(|it| it.to_string()),
@@ -40,14 +47,15 @@ impl OpenTruststore {
         String::from_utf8_lossy(Pem::encode(String::new(), "CERTIFICATE", &self.certificates).bytes()).into_owned()
     }
 
-    fn of_entries(file: &Pem, entries: KeystoreEntries) -> Result<OpenTruststore, TlsConfigError> {
+    fn of_entries(file: &Pem, entries: KeystoreEntries) -> OpenTruststore {
         let KeystoreEntries { keys, certificates } = entries;
         let is_list = keys.is_empty() && !certificates.iter().any(|it| it.is_marked_trusted);
         let is_trusted =
             |it: &CertificateEntry| is_list || it.is_marked_trusted || keys.iter().any(|key| it.is_linked_to(key));
         let (trusted, others): (Vec<_>, Vec<_>) = certificates.into_iter().partition(is_trusted);
         if trusted.is_empty() {
-            return Err(KeystoreFault::NoTrusted.of(file));
+            let warning = Some(format!("the truststore {} has no trusted certificate", file.place()));
+            return OpenTruststore { certificates: Vec::new(), warning };
         }
         let lacks_authority = !others.is_empty() && !trusted.iter().any(|it| it.is_marked_trusted);
         let warning = lacks_authority.then(|| {
@@ -57,6 +65,6 @@ impl OpenTruststore {
                 file.place()
             )
         });
-        Ok(OpenTruststore { certificates: trusted.into_iter().map(|it| it.der).collect(), warning })
+        OpenTruststore { certificates: trusted.into_iter().map(|it| it.der).collect(), warning }
     }
 }

@@ -69,11 +69,28 @@ fn a_truststore_has_its_trusted_entries_and_the_certificates_of_its_keys() {
 }
 
 #[test]
+fn a_listener_may_have_an_empty_or_a_large_truststore() {
+    let own = keys(&file("plain.p12"), "", "").unwrap();
+    let empty = Pem::new("empty", [&b"\xfe\xed\xfe\xed\0\0\0\x02"[..], &[0; 24]].concat());
+    let empty = OpenTruststore::open_or_empty(&empty, &KeystoreAccess::for_trust(None)).unwrap();
+    let with = |auth, trusted| own.context(&for_clients(auth), trusted, || NOW_MS);
+    assert!(empty.warning.is_some() && with(ClientAuth::None, &empty.certificates).is_ok());
+    assert_says(with(ClientAuth::Requested, &empty.certificates), "needs the CAs");
+
+    let client = client_with(&own);
+    let other = Holder::self_signed(params(&"x".repeat(700))).trusted().remove(0);
+    let large = [vec![other; 100], client.trusted.clone()].concat();
+    let server = Tls::new(with(ClientAuth::Required, &large).unwrap());
+    assert_eq!(meet(config(&client), "localhost", &server).unwrap(), "User:CN=own");
+}
+
+#[test]
 fn each_end_finds_its_key_among_several() {
     let several = keys(&file("several.jks"), STORE, "").unwrap();
     assert!(matches!(&several.warnings[..], [dsa] if dsa.contains("is not supported")), "{several:?}");
     let (server, client) = (listener(&several, "ca.pem"), client_with(&several));
     assert_eq!(server.context().expiry.subject, "CN=own");
+    assert!(server.context().warnings.iter().any(|it| it.contains("left out") && it.contains("CN=expired")));
     for key in ["RSA", "ECDSA"] {
         let cipher_suites = vec![format!("TLS_ECDHE_{key}_WITH_AES_128_GCM_SHA256")];
         let client = ClientOptions { protocols: words("TLSv1.2"), cipher_suites, ..client.clone() };
@@ -110,6 +127,13 @@ fn mistakes_name_the_setting_or_the_remedy() {
     }
     assert_says(trust(&file("trust.p12"), ""), "set ssl.truststore.password");
     assert_says(trust(&file("trust.jks"), KEY), "ssl.truststore.password is wrong");
+    let for_brokers = |store| {
+        let access = KeystoreAccess::for_keys(Some(STORE), Some(KEY)).with_store_password("own.store", store);
+        OpenKeystore::open(&file("java8.jks"), None, &access.with_key_password("own.key", None))
+    };
+    assert!(for_brokers(None).is_ok());
+    assert_says(for_brokers(Some(KEY)), "own.store is wrong");
+    assert_says(for_brokers(Some(STORE)), "set own.key");
     assert_says(check_store_type("ssl.keystore.type", "PKCS11"), "keys in hardware");
     assert_eq!(check_store_type("ssl.keystore.type", "pkcs12"), Ok(()));
 }

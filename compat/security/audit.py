@@ -22,7 +22,7 @@ EVENTS = [
 ]
 WRONG_PASSWORD = "wrong-secret"
 #: All passwords end with the first text, tokens begin with the second, and keys contain the third.
-SECRETS = ["-secret", "eyJhbGci", "PRIVATE KEY"]
+SECRETS = ["-secret", "XYZZY", "eyJhbGci", "PRIVATE KEY"]
 
 
 def check(secured: Secured) -> str:

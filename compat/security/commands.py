@@ -31,6 +31,10 @@ class Tools:
         settings |= {"ssl.truststore.type": "PEM", "ssl.truststore.location": secured.authority.certificate}
         properties.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
         connection = ["--bootstrap-server", secured.address("SASL"), "--command-config", str(properties)]
+        return self.run_with(tool, words, connection)
+
+    def run_with(self, tool: str, words: str, connection: list[str]) -> tuple[int, str]:
+        """Like `run`, with these flags for the connection."""
         print(json.dumps([tool, *connection, *words.split()]), file=self._child.stdin, flush=True)
         code, output = json.loads(self._child.stdout.readline())
         print(f"$ {tool} {words}\n{output}")

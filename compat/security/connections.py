@@ -16,7 +16,7 @@ def check_addresses(secured: Secured) -> str:
     keystore = str(secured.authority.issue_client("visitor"))
     for name, listener in secured.listeners.items():
         identity = {"ssl.key.location": keystore, "ssl.certificate.location": keystore} if listener.protocol == "SSL" else {}
-        settings = secured.librdkafka(name, None if identity else "admin") | identity
+        settings = secured.librdkafka(name, None if identity else "admin") | ({} if name == "STORES" else identity)
         admin = AdminClient(settings | {"broker.address.family": "v4"})
         expected = {id: addresses[name] for id, addresses in secured.addresses.items()}
         answers = {"Metadata": admin.list_topics(timeout=60).brokers.values(), "DescribeCluster": admin.describe_cluster().result().nodes}

@@ -21,6 +21,9 @@ PASSWORDS = {name: f"{name}-secret" for name in ("admin", "alice", "walter", "ma
 MECHANISMS = ["PLAIN", *secure.SCRAM_MECHANISMS, "OAUTHBEARER"]
 #: The lifetime of a session on the listener REAUTH.
 SESSION_SECONDS = 4
+#: The stores of the listener STORES and of its clients, which have a CA of their own.
+STORES = pathlib.Path(__file__).resolve().parents[2] / "crates/security/testdata/stores"
+STORE_PASSWORD, KEY_PASSWORD = "XYZZY-store", "XYZZY-key"
 
 
 @dataclasses.dataclass
@@ -46,6 +49,9 @@ class Secured:
         protocol = self.listeners[listener].protocol
         settings = {"bootstrap.servers": self.address(listener), "security.protocol": protocol}
         settings |= {"ssl.ca.location": str(self.authority.certificate)} if "SSL" in protocol else {}
+        if listener == "STORES":
+            settings |= {"ssl.keystore.location": str(STORES / "java11.p12"), "ssl.keystore.password": STORE_PASSWORD}
+            settings |= {"ssl.ca.location": str(STORES / "ca.pem")}
         return settings | ({"sasl.mechanism": mechanism, "sasl.username": user, "sasl.password": PASSWORDS[user]} if user else {})
 
 
@@ -127,7 +133,17 @@ def _listeners() -> list[Listener]:
     }
     mutual = {"ssl.client.auth": "required"}
     lifetimes = {f"{mechanism.lower()}.connections.max.reauth.ms": str(1000 * SESSION_SECONDS) for mechanism in MECHANISMS}
+    stores = {
+        "ssl.keystore.type": "JKS",
+        "ssl.keystore.location": str(STORES / "java8.jks"),
+        "ssl.keystore.password": STORE_PASSWORD,
+        "ssl.key.password": KEY_PASSWORD,
+        "ssl.truststore.type": "PKCS12",
+        "ssl.truststore.location": str(STORES / "trust.p12"),
+        "ssl.truststore.password": STORE_PASSWORD,
+    }
     return [
+        Listener("STORES", "SSL", mutual | stores),
         Listener("TLS12", "SSL", mutual | {"ssl.enabled.protocols": "TLSv1.2"}),
         Listener("TLS13", "SSL", mutual | {"ssl.enabled.protocols": "TLSv1.3"}, secure.Authority.ALIAS),
         Listener("OPTIONAL", "SSL", {"ssl.client.auth": "requested"}),

@@ -23,7 +23,7 @@ class Secured {
         settings.put("ssl.truststore.location", Files.writeString(folder.resolve("truststore.pem"), truststore).toString());
     }
 
-    /** Returns the keys and certificates of a store. The tests use JKS, and Ailurus reads only PEM. */
+    /** Returns the keys and certificates of a store. The tests use JKS, and the brokers get PEM. */
     private static String asPem(Map<String, String> settings, String kind) throws IOException {
         StringBuilder pem = new StringBuilder();
         try {

@@ -6,6 +6,7 @@ mod filters;
 mod habits;
 mod input;
 mod interface;
+mod keystores;
 mod lists;
 mod logins;
 mod names;

@@ -16,7 +16,7 @@ use ailurus_rt as rt;
 use ailurus_security::tls::{Context, ServerOptions, Tls, show_time};
 use ailurus_settings::BrokerConfig;
 
-use crate::listen::keystore::{Keystore, KeystoreTexts, broker_options, client_options};
+use crate::listen::keystore::{Keystore, KeystoreTexts, ListenerStores, broker_options, client_options};
 
 /// The interval at which the files are read. A change counts once two reads agree: a list of
 /// certificates that is being written may be valid and incomplete.
@@ -56,11 +56,19 @@ impl Certificates {
 
     async fn watch(&self, listener: &str, keystore: Keystore, options: ServerOptions) -> Result<Tls, String> {
         let loaded = keystore.read().await?;
-        let context = loaded.context(&options).map_err(|error| error.to_string())?;
+        let context = keystore.decrypt(loaded.clone()).await?.context(options.clone()).await?;
         warn_of_mistakes(listener, &context);
         let status = Status { listener: listener.to_owned(), tls: Tls::new(context), is_stale: Arc::default() };
-        let watcher = Watcher { status: status.clone(), options, loaded, pending: None, failure: None };
-        let task = rt::spawn(rt::TaskClass::Admin, watcher.run(keystore));
+        let watcher = Watcher {
+            status: status.clone(),
+            keystore,
+            options,
+            loaded,
+            pending: None,
+            decrypted: None,
+            failure: None,
+        };
+        let task = rt::spawn(rt::TaskClass::Admin, watcher.run());
         self.watched.borrow_mut().push((status.clone(), task));
         Ok(status.tls)
     }
@@ -83,48 +91,57 @@ impl Status {
 /// The reloading of one listener's certificates.
 struct Watcher {
     status: Status,
+    keystore: Keystore,
     options: ServerOptions,
     /// The texts of the configuration in use.
     loaded: KeystoreTexts,
     /// The result of the last read, if it differs from `loaded`.
     pending: Option<Result<KeystoreTexts, String>>,
+    /// The result of decrypting `pending`. Keys are derived only once for each change.
+    decrypted: Option<Result<Arc<ListenerStores>, String>>,
     /// The reason why the files cannot be used. It is logged once.
     failure: Option<String>,
 }
 
 impl Watcher {
-    async fn run(mut self, keystore: Keystore) {
+    async fn run(mut self) {
         let mut reminded_at: Option<rt::Instant> = None;
         loop {
             if reminded_at.is_none_or(|at| at.elapsed() >= REMINDER_INTERVAL) && self.warn_of_expiry() {
                 reminded_at = Some(rt::now());
             }
             rt::sleep(POLL_INTERVAL).await;
-            self.observe(keystore.read().await);
+            let read = self.keystore.read().await;
+            self.observe(read).await;
         }
     }
 
     /// Takes the result of one read. Files that have failed are tried again each time, because a
     /// certificate may have become valid.
-    fn observe(&mut self, read: Result<KeystoreTexts, String>) {
+    async fn observe(&mut self, read: Result<KeystoreTexts, String>) {
         if read.as_ref() == Ok(&self.loaded) {
-            self.pending = None;
+            (self.pending, self.decrypted) = (None, None);
             self.set_failure(None);
         } else if self.pending.as_ref() == Some(&read) {
-            let failure = read.and_then(|texts| self.load(texts)).err();
+            let failure = async { self.load(read?).await }.await.err();
             self.set_failure(failure);
         } else {
-            self.pending = Some(read);
+            (self.pending, self.decrypted) = (Some(read), None);
         }
     }
 
-    fn load(&mut self, texts: KeystoreTexts) -> Result<(), String> {
-        let context = texts.context(&self.options).map_err(|error| error.to_string())?;
+    async fn load(&mut self, texts: KeystoreTexts) -> Result<(), String> {
+        let decrypted = match self.decrypted.take() {
+            Some(known) => known,
+            None => self.keystore.decrypt(texts.clone()).await,
+        };
+        self.decrypted = Some(decrypted.clone());
+        let context = decrypted?.context(self.options.clone()).await?;
         let listener = &self.status.listener;
         tracing::info!(listener, expires = show_time(context.expiry.at), "certificates reloaded");
         warn_of_mistakes(listener, &context);
         self.status.tls.replace(context);
-        (self.loaded, self.pending) = (texts, None);
+        (self.loaded, self.pending, self.decrypted) = (texts, None, None);
         Ok(())
     }
 

@@ -2,40 +2,57 @@
 //! listener with TLS.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use ailurus_client::error::plain;
 use ailurus_kafka::ClientListener;
 use ailurus_rt as rt;
-use ailurus_security::tls::{self, ClientAuth, Context, MappingRules, Peers, Pem, ServerOptions, TlsIdentity};
+use ailurus_security::tls::{
+    self, ClientAuth, Context, KeystoreAccess, MappingRules, OpenKeystore, OpenTruststore, Peers, Pem, ServerOptions,
+};
 use ailurus_settings::{BrokerConfig, BrokerSettings, Secret};
 
-/// The place of a PEM text, with the setting that names it.
-#[derive(Clone)]
+/// The place of a store or of a PEM text, with the setting that names it.
 enum PemLocation {
     File { setting: &'static str, path: String },
     Inline { setting: &'static str, text: Secret },
 }
 
-/// The places of a listener's key, its chain and its trusted CAs.
+/// The places of a listener's key, its chain and its trusted CAs, with their passwords.
 pub(crate) struct Keystore {
-    key: PemLocation,
+    /// Unset if the key is in the same file as the chain.
+    key: Option<PemLocation>,
     chain: PemLocation,
     trusted: Option<PemLocation>,
+    key_access: KeystoreAccess,
+    trust_access: KeystoreAccess,
 }
 
 /// The texts of a [`Keystore`] at one moment.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct KeystoreTexts {
-    key: Pem,
+    key: Option<Pem>,
     chain: Pem,
     trusted: Option<Pem>,
+}
+
+/// The decrypted content of [`KeystoreTexts`].
+pub(crate) struct ListenerStores {
+    keys: OpenKeystore,
+    trusted: OpenTruststore,
 }
 
 impl Keystore {
     /// Returns the places for a listener of clients.
     pub(crate) fn for_clients(config: &BrokerConfig) -> Result<Keystore, String> {
         let (key, chain) = key_and_chain(config)?;
-        Ok(Keystore { key, chain, trusted: truststore(config)? })
+        Ok(Keystore {
+            key,
+            chain,
+            trusted: truststore(config)?,
+            key_access: key_access(config),
+            trust_access: trust_access(config),
+        })
     }
 
     /// Returns the places for the connections between brokers.
@@ -43,7 +60,7 @@ impl Keystore {
         let own_key = file("cluster.ssl.keystore.key.location", &config.cluster_ssl_keystore_key_location);
         let (key, chain) = match (own_key, file("cluster.ssl.keystore.location", &config.cluster_ssl_keystore_location))
         {
-            (key, Some(chain)) => (key.unwrap_or_else(|| chain.clone()), chain),
+            (key, Some(chain)) => (key, chain),
             (Some(_), None) => {
                 return Err("cluster.ssl.keystore.key.location needs cluster.ssl.keystore.location".into());
             }
@@ -53,28 +70,40 @@ impl Keystore {
             None => truststore(config)?,
             own => own,
         };
-        Ok(Keystore { key, chain, trusted })
+        let key_access = key_access(config)
+            .with_store_password("cluster.ssl.keystore.password", exposed(&config.cluster_ssl_keystore_password))
+            .with_key_password("cluster.ssl.key.password", exposed(&config.cluster_ssl_key_password));
+        let trust_access = trust_access(config)
+            .with_store_password("cluster.ssl.truststore.password", exposed(&config.cluster_ssl_truststore_password));
+        Ok(Keystore { key, chain, trusted, key_access, trust_access })
     }
 
     /// Reads all texts. Symbolic links are followed anew each time.
     pub(crate) async fn read(&self) -> Result<KeystoreTexts, String> {
-        let (chain, key) = (self.chain.read().await?, self.key.read().await?);
-        let trusted = match &self.trusted {
-            Some(place) => Some(place.read().await?),
-            None => None,
-        };
-        Ok(KeystoreTexts { key, chain, trusted })
+        let chain = self.chain.read().await?;
+        Ok(KeystoreTexts { chain, key: read_optional(&self.key).await?, trusted: read_optional(&self.trusted).await? })
+    }
+
+    /// Decrypts the texts on the thread pool, because deriving keys from passwords is slow.
+    pub(crate) async fn decrypt(&self, texts: KeystoreTexts) -> Result<Arc<ListenerStores>, String> {
+        let (key_access, trust_access) = (self.key_access.clone(), self.trust_access.clone());
+        let opened = rt::run_blocking(move || {
+            let keys = OpenKeystore::open(&texts.chain, texts.key.as_ref(), &key_access)?;
+            let trusted = texts.trusted.map(|file| OpenTruststore::open_or_empty(&file, &trust_access)).transpose()?;
+            Ok(Arc::new(ListenerStores { keys, trusted: trusted.unwrap_or_default() }))
+        });
+        opened.await.map_err(|error: tls::TlsConfigError| error.to_string())
     }
 }
 
-impl KeystoreTexts {
-    /// Checks the texts, and returns the configuration of a listener with them.
-    pub(crate) fn context(&self, options: &ServerOptions) -> Result<Context, tls::TlsConfigError> {
-        let identity = TlsIdentity::parse(&self.chain, &self.key)?;
-        let trusted = self.trusted.as_ref().map(tls::certificates).transpose()?;
-        let mut context = Context::new(options, &identity, &trusted.unwrap_or_default(), rt::unix_ms)?;
-        let left_out = self.trusted.iter().chain([&self.chain]).filter_map(Pem::left_out);
-        context.warnings.extend(left_out.map(|reason| reason.to_string()));
+impl ListenerStores {
+    /// Checks the stores, and returns the configuration of a listener with them. This runs on the
+    /// thread pool, because a truststore may have thousands of certificates.
+    pub(crate) async fn context(self: Arc<Self>, options: ServerOptions) -> Result<Context, String> {
+        let warning = self.trusted.warning.clone();
+        let checked = rt::run_blocking(move || self.keys.context(&options, &self.trusted.certificates, rt::unix_ms));
+        let mut context = checked.await.map_err(|error| error.to_string())?;
+        context.warnings.extend(warning);
         Ok(context)
     }
 }
@@ -141,37 +170,48 @@ pub(crate) fn broker_options(config: &BrokerConfig) -> ServerOptions {
     ServerOptions { peers, protocols: vec!["TLSv1.3".into()], cipher_suites: Vec::new() }
 }
 
-fn key_and_chain(config: &BrokerConfig) -> Result<(PemLocation, PemLocation), String> {
+fn key_and_chain(config: &BrokerConfig) -> Result<(Option<PemLocation>, PemLocation), String> {
     let store = file("ssl.keystore.location", &config.ssl_keystore_location);
-    check_type("ssl.keystore.type", &config.ssl_keystore_type, &config.ssl_keystore_location)?;
+    check_type("ssl.keystore.type", &config.ssl_keystore_type)?;
     let chain = either(store, inline("ssl.keystore.certificate.chain", &config.ssl_keystore_certificate_chain))?
         .ok_or(
-            "TLS needs a key and a certificate: set ssl.keystore.location to a PEM file with both, or create them with \
+            "TLS needs a key and a certificate: set ssl.keystore.location to a file with both, or create them with \
          `ailurus security init`",
         )?;
     let key_file = file("ssl.keystore.key.location", &config.ssl_keystore_key_location);
     match (either(key_file, inline("ssl.keystore.key", &config.ssl_keystore_key))?, &chain) {
-        (Some(key), _) => Ok((key, chain)),
-        (None, PemLocation::File { .. }) => Ok((chain.clone(), chain)),
         (None, PemLocation::Inline { .. }) => Err("ssl.keystore.certificate.chain needs ssl.keystore.key".into()),
+        (key, _) => Ok((key, chain)),
     }
 }
 
 fn truststore(config: &BrokerConfig) -> Result<Option<PemLocation>, String> {
-    check_type("ssl.truststore.type", &config.ssl_truststore_type, &config.ssl_truststore_location)?;
+    check_type("ssl.truststore.type", &config.ssl_truststore_type)?;
     let store = file("ssl.truststore.location", &config.ssl_truststore_location);
     either(store, inline("ssl.truststore.certificates", &config.ssl_truststore_certificates))
 }
 
-/// Refuses the types of Java with the commands that convert them.
-fn check_type(setting: &str, kind: &str, location: &Option<String>) -> Result<(), String> {
-    let place = location.clone().unwrap_or_else(|| "STORE".into());
-    let error = match &kind.to_ascii_uppercase()[..] {
-        "PEM" => return Ok(()),
-        "PKCS12" => tls::TlsConfigError::Pkcs12 { place },
-        _ => tls::TlsConfigError::Jks { place },
-    };
-    Err(format!("{setting} must be PEM, not {kind}: {error}"))
+fn check_type(setting: &'static str, kind: &str) -> Result<(), String> {
+    tls::check_store_type(setting, kind).map_err(|error| error.to_string())
+}
+
+async fn read_optional(place: &Option<PemLocation>) -> Result<Option<Pem>, String> {
+    match place {
+        Some(place) => place.read().await.map(Some),
+        None => Ok(None),
+    }
+}
+
+fn key_access(config: &BrokerConfig) -> KeystoreAccess {
+    KeystoreAccess::for_keys(exposed(&config.ssl_keystore_password), exposed(&config.ssl_key_password))
+}
+
+fn trust_access(config: &BrokerConfig) -> KeystoreAccess {
+    KeystoreAccess::for_trust(exposed(&config.ssl_truststore_password))
+}
+
+fn exposed(password: &Option<Secret>) -> Option<&str> {
+    password.as_ref().map(Secret::expose)
 }
 
 fn file(setting: &'static str, path: &Option<String>) -> Option<PemLocation> {

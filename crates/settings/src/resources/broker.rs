@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::files::providers::ConfigProviders;
 use crate::registry;
-use crate::resources::overrides::{Override, row_of};
+use crate::resources::overrides::{Override, fold, row_of};
 use crate::schema::setting::Setting;
 use crate::table::BrokerConfig;
 use crate::{ConfigSource as Source, ConfigSynonym, Invalid, StartupError, Texts};
@@ -241,6 +241,11 @@ impl BrokerSettings {
         self.of_listener(listener).overridden(listener, Some(mechanism))
     }
 
+    /// Returns whether GSSAPI is among the mechanisms of a listener.
+    pub(crate) fn offers_kerberos(&self, listener: &str) -> bool {
+        self.of_listener(listener).config().sasl_enabled_mechanisms.iter().any(|mechanism| mechanism == "GSSAPI")
+    }
+
     /// Returns the value of `listener.name.LISTENER.SETTING`, without regard to the plain setting.
     pub fn listener_value(&self, listener: &str, setting: &str) -> Option<&str> {
         let found = self.overrides().filter(|(it, ..)| it.row.name == setting && it.is_for(listener, None));
@@ -252,6 +257,28 @@ impl BrokerSettings {
         let found = self.overrides().filter(|(it, ..)| it.is_for(listener, mechanism));
         own.extend(found.map(|(it, value, _)| (it.row.name.to_owned(), value.to_owned())));
         self.with_own(own)
+    }
+
+    /// Returns whether `name` is the location or the type of a listener's keystore or truststore,
+    /// and has this value already. Values from config providers are hidden, so they never match.
+    pub fn has_store_setting(&self, name: &str, value: &str) -> bool {
+        let Some(Override { scope, row, .. }) = Override::parse(name) else { return false };
+        let is_hidden = self.provided.iter().flatten().any(|provided| provided.ends_with(row.name));
+        let is_for_listener = || {
+            self.config()
+                .client_listeners()
+                .is_ok_and(|all| all.iter().any(|it| fold(&it.endpoint.listener) == fold(scope)))
+        };
+        match row.name {
+            "ssl.keystore.location" | "ssl.truststore.location" => {
+                !is_hidden && is_for_listener() && self.of_listener(scope).get(row.name).as_deref() == Some(value)
+            }
+            // These types are equivalent, because the content of a store decides its format.
+            "ssl.keystore.type" | "ssl.truststore.type" => {
+                ["JKS", "PKCS12", "PEM"].iter().any(|kind| kind.eq_ignore_ascii_case(value)) && is_for_listener()
+            }
+            _ => false,
+        }
     }
 
     /// Returns whether any value is a secret, or the location of a private key.

@@ -67,11 +67,12 @@ impl BrokerSettings {
         if let Some(path) = environment.get_or_read("KAFKA_TLS_TRUSTSTORE_FILE")? {
             self.derive("ssl.truststore.location", &path, "KAFKA_TLS_TRUSTSTORE_FILE")?;
         }
-        if let Some(password) = environment.get_or_read("KAFKA_CERTIFICATE_PASSWORD")? {
-            self.derive("ssl.key.password", &password, "KAFKA_CERTIFICATE_PASSWORD")?;
-        }
         let is_pem = environment.get_or_read(TYPE)?.is_some_and(|kind| kind.eq_ignore_ascii_case("PEM"));
-        // The error about a store of Java says how to convert it.
+        if let Some(password) = environment.get_or_read("KAFKA_CERTIFICATE_PASSWORD")? {
+            for (_, setting) in PASSWORDS.into_iter().filter(|(_, setting)| !is_pem || *setting == "ssl.key.password") {
+                self.derive(setting, &password, "KAFKA_CERTIFICATE_PASSWORD")?;
+            }
+        }
         let ending = if is_pem { "pem" } else { "jks" };
         if !self.is_written("ssl.truststore.certificates")
             && let Some(path) = find(&format!("kafka.truststore.{ending}"))

@@ -45,6 +45,7 @@ def write_credentials(folder: pathlib.Path) -> None:
     (folder / "keystore.pem").write_text("".join(parts))
     # This is the format that keytool writes, also to files that are named *.jks.
     openssl("pkcs12 -export -in broker.pem -inkey broker.key.pem -passout pass:store-secret -out keystore.jks")
+    openssl("pkcs12 -export -in ca.pem -nokeys -passout pass:store-secret -out truststore.jks")
 
 
 def check(program: pathlib.Path, name: str, credentials: pathlib.Path) -> bool:

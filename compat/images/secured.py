@@ -87,7 +87,14 @@ def with_certificates() -> None:
         broker.wait_healthy()
         expect(ADDRESS, produce(ADDRESS, *known), *known)
         assert_refused("certificate required", *anonymous)
+        assert "converted to PEM" not in attempt("podman", "logs", broker.id).stderr
         broker.stop()
+    # Java would refuse this password of the key, and would not trust the CA in this truststore.
+    lenient = environment | {"KAFKA_SSL_KEY_PASSWORD": "unused", "KAFKA_SSL_TRUSTSTORE_FILENAME": "keys.jks"}
+    with Container(f"--publish={ADDRESS}:9092", MOUNT, *variables(lenient), COMPATIBLE) as broker:
+        broker.wait_healthy()
+        expect(ADDRESS, produce(ADDRESS, *known), *known)
+        assert attempt("podman", "logs", broker.id).stderr.count("converted to PEM") == 2
     for mistake, reason in [
         ({"KAFKA_SSL_TRUSTSTORE_PASSWORD": "wrong"}, "trust.jks cannot be read"),
         ({"KAFKA_SSL_KEYSTORE_FILENAME": "trust.jks"}, "has no private key"),

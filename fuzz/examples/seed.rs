@@ -46,7 +46,7 @@ fn between_brokers(kinds: &[ItemKind]) -> Vec<u8> {
 }
 
 /// Returns one exchange of each mechanism, as the events of the fuzz target.
-fn exchanges() -> [Vec<u8>; 5] {
+fn exchanges() -> [Vec<u8>; 6] {
     let testdata = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/security/testdata");
     let read = |name| fs::read_to_string(testdata.join(name)).expect("the file is checked in");
     // The broker's nonce is made of zero bytes.
@@ -58,6 +58,7 @@ fn exchanges() -> [Vec<u8>; 5] {
         join(&["\0SCRAM-SHA-256", "\x01n,a=alice,n=alice,r=n,x=y", &proof]),
         join(&["\0SCRAM-SHA-256", "\x01n,,n=AAAAAAAAAAAAAAAAAAAAAA,r=n,tokenauth=true", &proof]),
         join(&["\0OAUTHBEARER", &bearer, "\0OAUTHBEARER", &bearer, "\x01\x01"]),
+        join(&["\0GSSAPI", "\x01\x60\0"]),
         join(&[&format!("\x03{}", read("jwks.json"))]),
     ]
 }
@@ -68,7 +69,7 @@ fn main() {
     };
     fs::create_dir_all(folder).expect("the corpus folder can be made");
     if target == "sasl" {
-        for (number, bytes) in exchanges().iter().enumerate() {
+        for (number, bytes) in exchanges().into_iter().chain(ailurus_fuzz::kerberos::seeds()).enumerate() {
             fs::write(Path::new(folder).join(format!("seed-{number}")), bytes).expect("the corpus can be written");
         }
         return;

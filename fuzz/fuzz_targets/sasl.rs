@@ -2,12 +2,14 @@
 //!
 //! The input is a list of events, separated by the byte 0xff. The first byte of an event says what
 //! the client does, and the rest is its message. No input may panic, and only the one signed token
-//! may authenticate: the fuzzer does not know any password.
+//! may authenticate: the fuzzer does not know any password. An input that begins with
+//! `kerberos::MARK` is a message of Kerberos instead, which may contain 0xff.
 #![no_main]
 
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use ailurus_fuzz::kerberos;
 use ailurus_security::delegation::{
     DelegationChange, DelegationKey, DelegationToken, DelegationTokenId, DelegationTokens,
 };
@@ -71,11 +73,17 @@ fn take(session: &mut SaslSession, message: &[u8]) -> Result<bool, Failure> {
     let users = STATE.users();
     match session.step(message, users, Default::default(), [0; 24])? {
         SaslStep::Verify(proof) => session.succeed(&verify(proof, users)?, None, Duration::ZERO).map(|_| true),
+        SaslStep::CheckTicket => {
+            session.take_ticket(kerberos::accept(message)?, Ok(()), Default::default()).map(|_| false)
+        }
         SaslStep::Challenge(_) | SaslStep::Acknowledged(_) => Ok(false),
     }
 }
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    if let [kerberos::MARK, input @ ..] = data {
+        return kerberos::check(input);
+    }
     let (mut session, mut is_authenticated) = (SaslSession::default(), false);
     for (action, message) in data.split(|byte| *byte == 0xff).filter_map(<[u8]>::split_first) {
         let outcome = match action % 4 {

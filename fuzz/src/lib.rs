@@ -1,6 +1,8 @@
 //! The checks that the fuzz targets apply to the decoders: they never panic, they allocate no more
 //! memory than promised, and every decoded message can be encoded and decoded again.
 
+pub mod kerberos;
+
 use std::alloc::System;
 
 use ailurus_wire::{Message, Reader, WireError};

@@ -67,7 +67,7 @@ def test_variables_have_no_effect(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AILURUS_CONFIG", "missing.toml")
     monkeypatch.setenv("AILURUS_NUM_PARTITIONS", "7")
     monkeypatch.setenv("KAFKA_NUM_PARTITIONS", "8")
-    monkeypatch.setenv("KAFKA_CFG_SASL_ENABLED_MECHANISMS", "GSSAPI")
+    monkeypatch.setenv("KAFKA_CFG_SASL_ENABLED_MECHANISMS", "NTLM")
     with ailurus.start() as cluster:
         assert setting(cluster.bootstrap_servers, "num.partitions") == "1"
 

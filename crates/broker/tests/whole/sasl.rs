@@ -101,8 +101,12 @@ impl Wire {
         Some(decode_response(&mut self.receive().await?, version).unwrap().1)
     }
 
-    async fn call_raw(&mut self, message: &[u8]) -> Option<Bytes> {
-        self.1.write(vec![[&(message.len() as u32).to_be_bytes(), message].concat().into()]).await.ok()?;
+    pub(super) async fn send_raw(&mut self, message: &[u8]) -> Option<()> {
+        self.1.write(vec![[&(message.len() as u32).to_be_bytes(), message].concat().into()]).await.ok()
+    }
+
+    pub(super) async fn call_raw(&mut self, message: &[u8]) -> Option<Bytes> {
+        self.send_raw(message).await?;
         self.receive().await
     }
 

@@ -8,6 +8,7 @@ use ailurus_cluster::name_limit;
 use ailurus_security::sasl::{ListedUsers, Mechanism, TokenRules};
 use ailurus_settings::BrokerConfig;
 
+use super::kerberos::config::KerberosListenerConfig;
 use crate::listener::ClientListener;
 
 const URL_SETTING: &str = "sasl.oauthbearer.jwks.endpoint.url";
@@ -22,6 +23,8 @@ pub(crate) struct SaslConfig {
     pub(super) listed: ListedUsers,
     /// Set if OAUTHBEARER is enabled.
     pub(super) issuer: Option<Issuer>,
+    /// Set if GSSAPI is enabled.
+    pub(super) kerberos: Option<KerberosListenerConfig>,
     pub(super) failure_delay: Duration,
     pub(super) message_bytes_max: usize,
 }
@@ -52,12 +55,14 @@ impl SaslConfig {
         let listed = settings
             .sasl_jaas_config
             .as_ref()
+            .filter(|_| mechanism != Mechanism::Gssapi)
             .map(|jaas| ListedUsers::parse(jaas.expose(), name_limit(settings)))
             .transpose();
         let listed = listed.map_err(|reason| format!("sasl.jaas.config of {} {reason}", mechanism.name()))?;
         match mechanism {
             Mechanism::Plain => self.listed = listed.unwrap_or_default(),
             Mechanism::OAuthBearer => self.issuer = Some(Issuer::of(settings)?),
+            Mechanism::Gssapi => self.kerberos = Some(KerberosListenerConfig::of(settings)?),
             Mechanism::ScramSha256 | Mechanism::ScramSha512 => {}
         }
         let lifetime = milliseconds(settings.connections_max_reauth_ms);

@@ -9,6 +9,7 @@ use ailurus_wire::sasl_authenticate::SaslAuthenticateResponse;
 use ailurus_wire::sasl_handshake::SaslHandshakeResponse;
 use ailurus_wire::{ApiKey, ErrorCode, Str};
 
+use super::kerberos::tickets;
 use super::outcome::report;
 use super::{delegation, verify};
 use crate::connection::client_context::ClientContext;
@@ -69,7 +70,7 @@ pub(super) async fn opening_step(
 ) -> Option<SaslAuthenticateResponse> {
     match try_step(shard, client, message).await {
         Ok(response) => Some(response),
-        Err(failure @ (Failure::NoKeys | Failure::Unconfirmed)) => {
+        Err(failure) if failure.is_transient() => {
             fail(shard, client, failure).await;
             None
         }
@@ -94,6 +95,7 @@ async fn try_step(
     let step = client.session().step(message, shard.cluster().state().security().users(), names, rt::secret_bytes())?;
     let grant = match step {
         SaslStep::Challenge(message) => return Ok(challenge(message)),
+        SaslStep::CheckTicket => return Box::pin(tickets::verify(shard, client, message)).await.map(challenge),
         SaslStep::Acknowledged(failure) => return Ok(refusal(failure)),
         SaslStep::Verify(proof) => verify::proof(shard, client, proof).await?,
     };

@@ -13,12 +13,15 @@
 //!   re-authentication (`api::sasl`); `outcome`: logs and metrics.
 //! - [`verify`]: checks passwords and tokens; `passwords`: limits the CPU time for passwords;
 //!   `keys` and `refresh`: the public keys for bearer tokens; [`delegation`]: delegation tokens.
+//! - `kerberos`: keytabs and tickets; `by_address`: limits for each client address.
 //! - [`startup`]: checks the settings, and creates the first user.
 
+mod by_address;
 pub(crate) mod config;
 pub mod delegation;
 pub(crate) mod exchange;
 pub mod http;
+mod kerberos;
 mod keys;
 pub(crate) mod opening;
 pub(crate) mod outcome;

@@ -6,7 +6,8 @@
 
 use ailurus_base::sync::Units;
 use ailurus_rt::{ConnRx, ConnTx};
-use ailurus_security::sasl::Failure;
+use ailurus_security::kerberos::gss::CONTEXT_TOKEN_TAG;
+use ailurus_security::sasl::{Failure, Mechanism};
 use ailurus_wire::api_versions::ApiVersionsRequest;
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseTopic};
 use ailurus_wire::sasl_authenticate::SaslAuthenticateRequest;
@@ -19,9 +20,11 @@ use crate::api::api_versions;
 use crate::connection::client_context::ClientContext;
 use crate::shard::KafkaShard;
 
-/// Maximum size of a frame in bytes, unless it contains a bearer token. Most tokens fit too. Each
-/// connection may hold this much without waiting for memory.
+/// Maximum size of a frame in bytes, unless it contains a bearer token or a ticket. Most of them
+/// fit too. Each connection may hold this much without waiting for memory.
 const SMALL_FRAME_BYTES: usize = 16 << 10;
+
+const TOO_LARGE: &str = "a request is too large for a client that has not authenticated";
 
 /// The reason why the loop ends early.
 enum AuthenticationEnd {
@@ -49,7 +52,7 @@ pub(crate) async fn authenticate(shard: &KafkaShard, client: &ClientContext, rx:
 struct InitialAuthentication<'a> {
     shard: &'a KafkaShard,
     client: &'a ClientContext,
-    /// Set by SaslHandshake version 0. After it, frames are bare messages of the mechanism.
+    /// Whether frames are bare messages of the mechanism, as after SaslHandshake version 0.
     is_raw: bool,
 }
 
@@ -57,28 +60,51 @@ impl InitialAuthentication<'_> {
     async fn run(&mut self, rx: &mut ConnRx, tx: &mut ConnTx) -> Result<(), AuthenticationEnd> {
         while !self.client.session().is_authenticated() {
             let (frame, memory) = self.read(rx).await?;
+            self.detect_bare_ticket(&frame).await?;
             let response = if self.is_raw { self.answer_raw(frame).await? } else { self.answer(frame).await? };
             drop(memory);
-            if tx.write(response).await.is_err() || self.client.session().has_failed() {
+            let is_sent = response.is_empty() || tx.write(response).await.is_ok();
+            if !is_sent || self.client.session().has_failed() {
                 return Err(AuthenticationEnd::Closed);
             }
         }
         Ok(())
     }
 
+    /// Returns whether the client may begin with a Kerberos ticket in place of a handshake. Kafka
+    /// allowed this before version 4, and releases of Sarama and franz-go rely on it.
+    fn allows_bare_ticket(&self) -> bool {
+        self.client.session().mechanism().is_none()
+            && self.shard.sasl().config(self.client.listener().index).kerberos.is_some()
+    }
+
+    /// Begins GSSAPI if `frame` is such a ticket. No API key begins with the same byte.
+    async fn detect_bare_ticket(&mut self, frame: &[u8]) -> Result<(), AuthenticationEnd> {
+        if !self.allows_bare_ticket() {
+            return Ok(());
+        }
+        if frame.first() == Some(&CONTEXT_TOKEN_TAG) {
+            self.is_raw = true;
+            exchange::handshake(self.shard, self.client, Mechanism::Gssapi.name()).await;
+        } else if frame.len() > SMALL_FRAME_BYTES {
+            return Err(AuthenticationEnd::Refused(Failure::Protocol(TOO_LARGE)));
+        }
+        Ok(())
+    }
+
     /// Reads a frame. A large one comes with its share of the shard's memory for such frames.
-    async fn read(&self, rx: &mut ConnRx) -> Result<(Bytes, Option<Units>), AuthenticationEnd> {
+    async fn read(&self, rx: &mut ConnRx) -> Result<(Bytes, Option<[Units; 2]>), AuthenticationEnd> {
         let prefix = receive(rx, LENGTH_BYTES).await?[..].try_into().expect("as many bytes as were asked for");
         let length = u32::from_be_bytes(prefix) as usize;
         if length <= SMALL_FRAME_BYTES {
             return Ok((receive(rx, length).await?, None));
         }
         let sasl = self.shard.sasl();
-        if !self.client.session().awaits_token() || length > sasl.config(self.client.listener().index).message_bytes_max
-        {
+        let may_be_large = self.allows_bare_ticket() || self.client.session().awaits_token();
+        if !may_be_large || length > sasl.config(self.client.listener().index).message_bytes_max {
             return Err(AuthenticationEnd::Refused(Failure::Protocol(why_too_large(prefix))));
         }
-        let memory = sasl.large_frames.acquire(length as u64).await;
+        let memory = sasl.reserve_large_frame(self.client.address().ip(), length as u64).await;
         Ok((receive(rx, length).await?, Some(memory)))
     }
 
@@ -128,6 +154,11 @@ impl InitialAuthentication<'_> {
         if response.error_code != ErrorCode::None {
             return Err(AuthenticationEnd::Closed);
         }
+        // GSSAPI ends with a message of the client. The other mechanisms end with an answer.
+        let session = self.client.session();
+        if session.is_authenticated() && session.mechanism() == Some(Mechanism::Gssapi) {
+            return Ok(Vec::new());
+        }
         let length = (response.auth_bytes.len() as u32).to_be_bytes();
         Ok(vec![Bytes::copy_from_slice(&length), response.auth_bytes])
     }
@@ -157,6 +188,6 @@ fn why_too_large(prefix: [u8; LENGTH_BYTES]) -> &'static str {
     match prefix {
         // The start of a TLS record: a handshake of protocol version 3.x.
         [0x16, 0x03, ..] => "the client speaks TLS, and this listener is SASL_PLAINTEXT",
-        _ => "a request is too large for a client that has not authenticated",
+        _ => TOO_LARGE,
     }
 }

@@ -21,9 +21,11 @@ pub(super) fn report(shard: &KafkaShard, client: &ClientContext, is_repeated: bo
     shard.sasl().count(listener.index, event);
     let (host, mechanism) = (client.address().ip(), mechanism.map_or("SASL", Mechanism::name));
     // Only the name of a user that exists is logged. Any other name may be a password that was
-    // typed into the wrong field. With a delegation token, the name is the token's id.
+    // typed into the wrong field. With a delegation token, the name is the token's id. With
+    // Kerberos, it is the principal of a valid ticket.
     let has_token = outcome.is_ok() && session.delegation().is_some();
-    let user = session.presented_user().filter(|_| has_token || outcome == Err(Failure::WrongPassword));
+    let is_proven = has_token || session.mechanism() == Some(Mechanism::Gssapi);
+    let user = session.presented_user().filter(|_| is_proven || outcome == Err(Failure::WrongPassword));
     if let Some(recorder) = shard.recorder() {
         let failure = outcome.err().map(|failure| failure.to_string());
         AuditHandle::new(recorder, client, None).note(AuditAction::Authentication {

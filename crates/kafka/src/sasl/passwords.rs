@@ -9,13 +9,15 @@
 
 use std::cell::{OnceCell, RefCell};
 use std::net::IpAddr;
-use std::rc::{Rc, Weak};
+use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::HashSet;
 use ailurus_base::sync::{Semaphore, Units, oneshot};
-use ailurus_base::{HashMap, HashSet};
 use ailurus_rt as rt;
 use ailurus_security::sasl::{Failure, PasswordCheck};
+
+use super::by_address::AddressSemaphores;
 
 /// Number of right passwords that a shard remembers, with 32 bytes each. At the limit, it forgets
 /// all of them.
@@ -33,7 +35,7 @@ pub(super) struct Passwords {
     /// Held during a check and the pause after it.
     turn: Rc<Semaphore>,
     /// The place in the queue of each address that waits for a check.
-    places: RefCell<HashMap<IpAddr, Weak<Semaphore>>>,
+    places: AddressSemaphores,
 }
 
 impl Default for Passwords {
@@ -42,7 +44,7 @@ impl Default for Passwords {
             key: OnceCell::new(),
             remembered: RefCell::default(),
             turn: Semaphore::new(1),
-            places: RefCell::default(),
+            places: AddressSemaphores::new(1),
         }
     }
 }
@@ -55,7 +57,7 @@ impl Passwords {
         if is_remembered() {
             return Ok(());
         }
-        let place = self.place_of(address).acquire(1).await;
+        let place = self.places.acquire(address, 1).await;
         let turn = self.turn.acquire(1).await;
         if is_remembered() {
             return Ok(());
@@ -72,19 +74,6 @@ impl Passwords {
         }
         remembered.insert(fingerprint);
         Ok(())
-    }
-
-    fn place_of(&self, address: IpAddr) -> Rc<Semaphore> {
-        let mut places = self.places.borrow_mut();
-        if let Some(place) = places.get(&address).and_then(Weak::upgrade) {
-            return place;
-        }
-        if places.len() == places.capacity() {
-            places.retain(|_, place| place.strong_count() > 0);
-        }
-        let place = Semaphore::new(1);
-        places.insert(address, Rc::downgrade(&place));
-        place
     }
 }
 

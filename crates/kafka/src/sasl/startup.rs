@@ -15,6 +15,7 @@ use ailurus_security::users::{self, Credential, DecoyKey, ITERATIONS, ScramHash}
 use ailurus_settings::{BrokerConfig, BrokerSettings};
 
 use super::config::{KeyLocation, SaslConfig};
+use super::kerberos::files::LoadedKeytab;
 use crate::listener::ClientListener;
 use crate::shard::KafkaShard;
 
@@ -25,8 +26,8 @@ const FIRST_USER_RETRY: Duration = Duration::from_secs(1);
 /// The first users are one command of the controller. Their passwords delay the first start.
 const FIRST_USERS_MAX: usize = 1000;
 
-/// Checks the settings of SASL. Key sets in files must be readable. Those on the web are not
-/// checked, because a broker must be able to start while the issuer is down.
+/// Checks the settings of SASL. Keytabs and key sets in files must be readable. Key sets on the web
+/// are not checked, because a broker must be able to start while the issuer is down.
 ///
 /// # Errors
 /// A message for the operator.
@@ -39,7 +40,11 @@ pub async fn check(settings: &BrokerSettings) -> Result<(), String> {
 }
 
 async fn check_listener(listener: &ClientListener) -> Result<(), String> {
-    if let Some(KeyLocation::File(path)) = SaslConfig::of(listener)?.issuer.map(|issuer| issuer.keys) {
+    let config = SaslConfig::of(listener)?;
+    if let Some(kerberos) = &config.kerberos {
+        LoadedKeytab::load(kerberos).await?;
+    }
+    if let Some(KeyLocation::File(path)) = config.issuer.map(|issuer| issuer.keys) {
         let read = rt::fs::read(&path).await.map_err(|error| error.to_string());
         let keys = read.and_then(|bytes| KeySet::parse(&bytes));
         keys.map_err(|reason| format!("sasl.oauthbearer.jwks.endpoint.url: {}: {reason}", path.display()))?;
@@ -82,8 +87,14 @@ fn first_users(config: &BrokerConfig) -> Result<BTreeMap<String, String>, String
 /// # Panics
 /// If [`check`] refuses the settings.
 pub(crate) async fn start(shard: &KafkaShard) {
-    let config = |listener: &Arc<ClientListener>| SaslConfig::of(listener).expect("the settings were checked");
-    let configs: Vec<_> = shard.listeners().iter().map(config).map(Arc::new).collect();
+    let mut configs = Vec::new();
+    for listener in shard.listeners() {
+        let config = SaslConfig::of(listener).expect("the settings were checked");
+        if let Some(kerberos) = config.kerberos.clone() {
+            shard.sasl().kerberos.add_listener(listener.index, kerberos).await;
+        }
+        configs.push(Arc::new(config));
+    }
     shard.sharded().map(Lane::Kafka, move |shard: &Rc<KafkaShard>| shard.sasl().configure(&configs)).await;
     if shard.settings().delegation_token_secret_key.is_some() && shard.settings().allow_everyone_if_no_acl_found {
         tracing::warn!(

@@ -2,14 +2,17 @@
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ailurus_base::sync::Semaphore;
+use ailurus_base::sync::{Semaphore, Units};
 use ailurus_rt as rt;
 use ailurus_security::sasl::Mechanism;
 
+use super::by_address::AddressSemaphores;
 use super::config::SaslConfig;
+use super::kerberos::state::KerberosState;
 use super::keys::Keys;
 use super::passwords::Passwords;
 
@@ -46,7 +49,9 @@ pub(crate) struct SaslState {
     /// The settings and the keys of each listener, by its index.
     listeners: OnceCell<Vec<(Arc<SaslConfig>, Keys)>>,
     pub(super) passwords: Passwords,
-    pub(super) large_frames: Rc<Semaphore>,
+    large_frames: Rc<Semaphore>,
+    large_frames_by_address: AddressSemaphores,
+    pub(super) kerberos: KerberosState,
     /// Held while the verifiers of a new delegation token are computed.
     pub(super) new_tokens: Rc<Semaphore>,
     counts: RefCell<SaslCounts>,
@@ -60,6 +65,8 @@ impl SaslState {
             listeners: OnceCell::new(),
             passwords: Passwords::default(),
             large_frames: Semaphore::new(LARGE_FRAMES_BYTES),
+            large_frames_by_address: AddressSemaphores::new(LARGE_FRAMES_BYTES / 2),
+            kerberos: KerberosState::new(),
             new_tokens: Semaphore::new(1),
             counts: RefCell::default(),
             tasks: RefCell::default(),
@@ -78,6 +85,12 @@ impl SaslState {
 
     pub(super) fn keys(&self, listener: usize) -> &Keys {
         &self.listener(listener).1
+    }
+
+    /// Waits for the memory for a large frame. Stalled frames of one address hold at most half of
+    /// that memory, unless a single frame is larger.
+    pub(super) async fn reserve_large_frame(&self, address: IpAddr, bytes: u64) -> [Units; 2] {
+        [self.large_frames_by_address.acquire(address, bytes).await, self.large_frames.acquire(bytes).await]
     }
 
     fn listener(&self, index: usize) -> &(Arc<SaslConfig>, Keys) {

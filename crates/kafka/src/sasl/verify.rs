@@ -62,7 +62,8 @@ pub(crate) fn is_deleted_user(shard: &KafkaShard, client: &ClientContext) -> boo
 pub fn accepts_stored_passwords(shard: &KafkaShard) -> bool {
     shard.listeners().iter().any(|listener| {
         let config = shard.sasl().config(listener.index);
-        config.has_stored_passwords() && config.mechanisms.iter().any(|mechanism| *mechanism != Mechanism::OAuthBearer)
+        let has_password = |mechanism: &Mechanism| *mechanism == Mechanism::Plain || mechanism.scram_hash().is_some();
+        config.has_stored_passwords() && config.mechanisms.iter().any(has_password)
     })
 }
 

@@ -7,7 +7,8 @@
 //! Reading order:
 //! - [`name`]: principals; [`crypto`]: keys and encryption; [`keytab`]: files with keys.
 //! - `asn1`: the encoding of [`ticket`] and [`messages`]; [`gss`]: the tokens around them.
-//! - [`acceptor`]: the broker's side; [`client`]: the other side; [`error`]: why a message is refused.
+//! - [`acceptor`]: the broker's side; [`client`]: the other side.
+//! - [`error`]: why a message is refused.
 
 pub mod acceptor;
 mod asn1;

@@ -55,6 +55,7 @@ pub(crate) const WITHOUT_EFFECT: &[&str] = &[
     "replication.quota.",
     "request.timeout.ms",
     "reserved.broker.max.id",
+    "sasl.kerberos.ticket.renew.",
     "sasl.mechanism.controller.protocol",
     "sasl.mechanism.inter.broker.protocol",
     "server.max.startup.time.ms",

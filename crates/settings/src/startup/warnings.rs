@@ -20,6 +20,7 @@ impl BrokerSettings {
         let is_for_quorum = |name: &str| name == "process.roles" && self.has_kafka_quorum();
         for (name, value) in written.iter().filter(|(name, _)| !is_for_quorum(name)) {
             let reason = NoEffect::of_broker(name).map(|it| it.reason).or_else(|| unused(&config, name, value));
+            let reason = reason.or_else(|| self.unused_for_kerberos(&config, name));
             if let Some(reason) = reason.map(str::to_owned).or_else(|| self.outranked(name)) {
                 by_reason.entry(reason).or_default().push(name);
             }
@@ -32,6 +33,19 @@ impl BrokerSettings {
             .iter()
             .filter_map(|(name, value)| doubt(name, value).map(|doubt| format!("{} {doubt}", name.escape_default())));
         without_effect.chain(doubts).chain(self.remarks.iter().cloned()).collect()
+    }
+
+    /// Returns why a setting of Kerberos has no effect. Kafka enables GSSAPI by default.
+    fn unused_for_kerberos(&self, config: &BrokerConfig, name: &str) -> Option<&'static str> {
+        if !name.contains("sasl.kerberos.") && !name.contains(".gssapi.") {
+            return None;
+        }
+        let (listeners, of_one) = (config.client_listeners().ok()?, Override::parse(name));
+        let uses =
+            |listener: &str| of_one.as_ref().is_none_or(|it| it.concerns(listener)) && self.offers_kerberos(listener);
+        let is_for_mirrors = name == "sasl.kerberos.config" && !config.mirror_kerberos_allowed_files.is_empty();
+        let is_used = is_for_mirrors || listeners.iter().any(|it| uses(&it.endpoint.listener));
+        (!is_used).then_some("No listener in question has GSSAPI in sasl.enabled.mechanisms")
     }
 
     /// Returns why a setting loses against another name for it, although no later layer overrides
@@ -65,8 +79,10 @@ fn unused(config: &BrokerConfig, name: &str, value: &str) -> Option<&'static str
     let cases = [
         (begins(&["ssl."]) && !has_tls, "No listener in question has the protocol SSL or SASL_SSL"),
         (
-            // The first user also serves for the admin listener.
-            begins(&["sasl.", "connections.max.reauth."]) && !begins(&["sasl.bootstrap."]) && !any("SASL"),
+            // The first user also serves for the admin listener, and krb5.conf for mirrors.
+            begins(&["sasl.", "connections.max.reauth."])
+                && !begins(&["sasl.bootstrap.", "sasl.kerberos.config"])
+                && !any("SASL"),
             "No listener in question has the protocol SASL_PLAINTEXT or SASL_SSL",
         ),
         (

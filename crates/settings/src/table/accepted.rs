@@ -94,7 +94,7 @@ const FOR_TOOLS: &str = "Each broker is also a controller; the value is only sho
 const THREADS: &str = "Work runs on shards, not on thread pools; the value is stored and has no effect.";
 const AT_ONCE: &str = "Assignments are computed at once, on the group's shard; the value has no effect.";
 const NO_WARMUP: &str = "The assignor uses no warm-up tasks, as in Kafka; the value has no effect.";
-const KERBEROS: &str = "Kerberos is not supported; the value is stored and has no effect.";
+const KERBEROS: &str = "Brokers do not log in to each other with Kerberos; the value is stored and has no effect.";
 
 /// Returns the row of a broker setting in milliseconds.
 const fn fixed_ms(name: &'static str, default: &'static str, min: i64, doc: &'static str) -> Setting {

@@ -122,8 +122,8 @@ settings! {
     sasl_jaas_config: Option<Secret> = "sasl.jaas.config" { example: "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=\"secret\";" }
     "First component of the broker's Kerberos principals. It selects the keys of the keytab if `sasl.jaas.config` names no principal, or `*`. If unset, it is `kafka`."
     sasl_kerberos_service_name: Option<String> = "sasl.kerberos.service.name" { example: "kafka" }
-    "Rules that turn a Kerberos principal into the name of a user: `RULE:[COUNT:FORMAT](FILTER)s/PATTERN/REPLACEMENT/`, or `DEFAULT` for the first component of a principal of the default realm. The first matching rule applies. A client without one is refused."
-    sasl_kerberos_principal_to_local_rules: Vec<String> = "sasl.kerberos.principal.to.local.rules" { default: Some("DEFAULT"), example: "RULE:[1:$1@$0](.*@PARTNER)s/@.*//,DEFAULT" }
+    "Rules that turn a Kerberos principal into the name of a user: `RULE:[COUNT:FORMAT]` with an optional `(FILTER)` and `s/PATTERN/REPLACEMENT/`, or `DEFAULT` for the first component of a principal of the default realm. The first matching rule applies. A client without one is refused."
+    sasl_kerberos_principal_to_local_rules: Vec<String> = "sasl.kerberos.principal.to.local.rules" { default: Some("DEFAULT"), example: "RULE:[1:$1.$0]/L,DEFAULT" }
     "Realm whose principals the rule `DEFAULT` admits. If unset, it is `default_realm` in `krb5.conf`, or else the realm of the broker's principal."
     sasl_kerberos_default_realm: Option<String> = "sasl.kerberos.default.realm" { example: "EXAMPLE.COM" }
     "Path of `krb5.conf` for listeners with GSSAPI, and for mirrors. If unset, it is the variable `KRB5_CONFIG`, or else `/etc/krb5.conf` if that file exists."

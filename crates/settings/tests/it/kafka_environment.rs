@@ -234,6 +234,41 @@ fn a_jaas_file_lists_the_users_of_each_listener() {
 }
 
 #[test]
+fn a_jaas_file_and_the_options_of_java_configure_kerberos() {
+    const ENTRY: &str = "com.sun.security.auth.module.Krb5LoginModule required keyTab=\"/keytab\";";
+    const MECHANISMS: &str = "listener.name.sasl_plaintext.sasl.enabled.mechanisms";
+    const LOGIN: &str = "listener.name.sasl_plaintext.gssapi.sasl.jaas.config";
+    let (text, variables) = (format!("KafkaServer {{ {ENTRY} }};"), format!("{SASL} | KRB5_CONFIG=/mit | {JAAS_FILE}"));
+    for (more, expected) in [
+        ("", &format!("{LOGIN}={ENTRY} | {MECHANISMS}=GSSAPI | sasl.kerberos.config=/mit")[..]),
+        (" -Djava.security.krb5.conf=/java", "sasl.kerberos.config=/java"),
+        (" -Djava.security.krb5.realm=R", "sasl.kerberos.default.realm=R"),
+        (" | AILURUS_SASL_KERBEROS_CONFIG=/own", "sasl.kerberos.config=/own"),
+        (" | KAFKA_SASL_ENABLED_MECHANISMS=PLAIN", &format!("{MECHANISMS}= | sasl.kerberos.config=")),
+        (&format!(" | KAFKA_SASL_JAAS_CONFIG={ENTRY}"), &format!("{LOGIN}=")),
+    ] {
+        let warnings = gives(&format!("{variables}{more}"), &[("/jaas", &text)], expected).warnings().concat();
+        assert_eq!(warnings.contains("has GSSAPI in"), more.contains("PLAIN"), "{warnings}");
+    }
+}
+
+#[test]
+fn mirrors_get_their_kerberos_configuration_without_a_listener() {
+    let variables = "AILURUS_MIRROR_KERBEROS_ALLOWED_FILES=/keytab | KAFKA_OPTS=-Djava.security.krb5.conf=/java";
+    assert_eq!(gives(variables, &[], "sasl.kerberos.config=/java").warnings(), [""; 0]);
+}
+
+#[test]
+fn the_kerberos_settings_of_clients_do_not_stop_a_start() {
+    for variable in ["SERVICE_NAME=kafka", "SERVICENAME=kafka", "CONF=/a", "KEYTAB=/a", "TICKET_RENEW_JITTER=x"] {
+        let variables = format!("{SASL} | KAFKA_SASL_KERBEROS_{variable}");
+        gives(&variables, &[], "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512");
+    }
+    let file = [("server.properties", "sasl.kerberos.ticket.renew.window.factor=0.8")];
+    assert!(gives(SASL, &file, "").warnings().concat().contains("window.factor has no effect"));
+}
+
+#[test]
 fn the_path_of_a_jaas_file_may_be_quoted() {
     const OPTION: &str = "-Djava.security.auth.login.config";
     let text = format!("KafkaServer {{ {PLAIN} user_a=\"x\"; }};");
@@ -290,6 +325,14 @@ fn certificates_are_found_where_the_images_look() {
     }
     stops(bitnami, &[], "no readable kafka.keystore.pem");
     stops(&format!("{bitnami} | KAFKA_TLS_CLIENT_AUTH=yes"), &files, "KAFKA_TLS_CLIENT_AUTH");
+    let java = "/bitnami/kafka/config/certs/kafka.keystore.jks";
+    gives(
+        "KAFKA_CFG_LISTENERS=SSL://:9092 | KAFKA_CERTIFICATE_PASSWORD=x | KAFKA_CFG_SSL_KEY_PASSWORD=y",
+        &[(java, "")],
+        &format!(
+            "ssl.keystore.location={java} | ssl.keystore.password=x | ssl.truststore.password=x | ssl.key.password=y"
+        ),
+    );
 
     let apache = "KAFKA_LISTENERS=SSL://:9092 | KAFKA_SSL_KEYSTORE_FILENAME=a.pem | KAFKA_SSL_KEY_CREDENTIALS=word";
     let expected = "ssl.keystore.location=/etc/kafka/secrets/a.pem | ssl.key.password=x | ssl.client.auth=none";
@@ -353,7 +396,6 @@ fn each_of_kafkas_security_settings_is_applied_or_refused() {
     let of_clients = [
         "sasl.client.",
         "sasl.kerberos.min.",
-        "sasl.kerberos.service.name",
         "sasl.kerberos.ticket.",
         "sasl.login.",
         "sasl.mechanism.",

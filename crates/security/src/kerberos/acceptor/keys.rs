@@ -14,7 +14,7 @@ use crate::kerberos::keytab::{Keytab, KeytabEntry};
 use crate::kerberos::messages::usage;
 use crate::kerberos::ticket::{Ticket, TicketContent};
 
-/// The most keys that are tried for one ticket. Any stranger can cause this work.
+/// The most keys that are tried for one ticket. An unauthenticated client can cause this work.
 const TRIALS_MAX: usize = 4;
 
 /// The most principals that a message about a keytab lists.
@@ -52,7 +52,8 @@ impl ServiceKeys {
         // Tools append new keys. Old keytabs have only the lowest byte of a version.
         let mut candidates: Vec<_> = self.0.iter().rev().filter(|entry| entry.key.etype() == etype).collect();
         candidates.sort_by_key(|it| Reverse((is_named(it), it.version as u8 == version as u8, it.version)));
-        for entry in candidates.into_iter().take(TRIALS_MAX) {
+        let mut tried = BTreeSet::new();
+        for entry in candidates.into_iter().filter(|entry| tried.insert(entry.key.bytes())).take(TRIALS_MAX) {
             match ticket.content.open(&entry.key, usage::TICKET) {
                 Err(KerberosError::Integrity) => {}
                 opened => return TicketContent::decode(&opened?),

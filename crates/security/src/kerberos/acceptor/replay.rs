@@ -1,8 +1,8 @@
 //! Refuses an authenticator that the broker has seen before.
 //!
 //! The cache remembers the latest authenticators. When it forgets one, it refuses from then on all
-//! authenticators of that client which are not newer. So a full cache neither admits a replay nor
-//! stops new logins.
+//! authenticators of that client's group which are not newer. So a full cache neither admits a
+//! replay nor stops new logins.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -31,7 +31,7 @@ impl ReplayEntry {
     }
 }
 
-/// The authenticators that a broker has accepted. An empty cache has no memory.
+/// The authenticators that a broker has accepted. An empty cache allocates nothing.
 #[derive(Default)]
 pub struct ReplayCache {
     ids: BTreeSet<u64>,

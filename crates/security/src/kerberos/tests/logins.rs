@@ -91,6 +91,7 @@ fn only_the_keys_of_the_broker_open_a_ticket() {
         (|it| it.service = entry("kafka/host", 1, 1), "User:ann"),
         (|it| it.service = entry("KAFKA/Host@r", 0xbeef_0002, 2), "User:ann"),
         (|it| it.service = entry("kafka/alias", 77, 9), "User:ann"),
+        (|it| it.keytab.extend(vec![entry("kafka/host", 10, 99); 4]), "User:ann"),
         (|it| it.service = entry("kafka/host", 77, 1), "key version 77"),
         (|it| it.service = entry("kafka/host", 11, 11), "version 11 and the type aes256-cts-hmac-sha1-96"),
         (|it| it.service = entry("kafka/host", 1, 60), "no key"),

@@ -10,10 +10,11 @@
 //! - `variables`: what a variable's name means; `precedence`: which of several variables wins.
 //! - `options`: the system properties in the options for the JVM.
 //! - `tls`, `users`: the images' own variables for certificates and for users.
-//! - `java_tls`: the options of Java's TLS.
+//! - `java_tls`: the options of Java's TLS; `kerberos`: those of Kerberos.
 //! - `quorum`: turns the controller quorum into seeds.
 
 mod java_tls;
+mod kerberos;
 mod options;
 mod precedence;
 mod quorum;
@@ -66,6 +67,7 @@ impl BrokerSettings {
         self.adopt_certificates(&environment)?;
         self.adopt_java_tls(&environment, &named)?;
         self.adopt_users(&environment)?;
+        self.adopt_kerberos(&environment)?;
         self.adopt_quorum(&named)
     }
 

@@ -2,9 +2,9 @@
 
 use std::fmt::Write;
 
-use super::options;
 use super::values::KafkaEnvironment;
 use super::variables::JAAS_PROPERTY;
+use super::{kerberos, options};
 use crate::files::jaas;
 use crate::{BrokerSettings, StartupError};
 
@@ -64,8 +64,13 @@ impl BrokerSettings {
             for entry in section.iter().flat_map(|section| &section.entries) {
                 match entry.split_whitespace().next().unwrap_or_default() {
                     PLAIN => self.list_users(listener, entry, path)?,
+                    kerberos::LOGIN_MODULE => self.adopt_keytab(listener, entry, path)?,
                     module if WITHOUT_USERS.contains(&module) => {}
-                    _ => return Err(refused("Ailurus has only the login modules of PLAIN, SCRAM and OAUTHBEARER")),
+                    _ => {
+                        return Err(refused(
+                            "Ailurus has only the login modules of PLAIN, SCRAM, OAUTHBEARER and Kerberos",
+                        ));
+                    }
                 }
             }
         }

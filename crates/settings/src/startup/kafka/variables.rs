@@ -1,6 +1,6 @@
 //! Tells from the name of a variable what Kafka's images would do with it.
 
-use super::{java_tls, options};
+use super::{java_tls, kerberos, options};
 use crate::files::providers::is_declaration;
 use crate::resources::overrides::{self, fold, row_of};
 use crate::startup::environment::describes_service;
@@ -55,6 +55,10 @@ const SECURITY_OF_BROKERS: [&str; 16] = [
 /// Names that differ only slightly from a broker's setting, but that clients and images use.
 const NOT_TYPOS: [&str; 5] = ["listener", "sasl.mechanism", "sasl.mechanisms", "ssl.enabled", "tls.client.auth"];
 
+/// Settings that clients have too, in several spellings. A similar name does not stop a start.
+const ALSO_OF_CLIENTS: [&str; 3] =
+    ["sasl.kerberos.config", "sasl.kerberos.default.realm", "sasl.kerberos.service.name"];
+
 /// Values that ask nothing of a broker: one that only producers have, and Kafka's default.
 const WITHOUT_MEANING: [(&str, &str); 2] = [
     ("compression.type", "none"),
@@ -77,7 +81,7 @@ pub(super) fn meaning(variable: &str, value: &str) -> Meaning {
         _ if row_of(&name).is_some() || java_tls::reads(&name) || is_declaration(&name) => Meaning::Setting(name),
         _ if describes_service(&fold(&name), value) || value.trim().is_empty() => Meaning::Other,
         // `adopt_users` reads the JAAS file.
-        "opts" if options::property(value, JAAS_PROPERTY).is_some() => Meaning::Other,
+        "opts" if options::property(value, JAAS_PROPERTY).is_some() || kerberos::reads(value) => Meaning::Other,
         _ if OF_JAVA.iter().any(|start| rest.starts_with(start)) => Meaning::Java,
         "node.id.command" | "broker.id.command" | "controller.quorum.voters.command" => Meaning::Command,
         // Bitnami's account for the controller's port; the protocol of that port decides.
@@ -96,7 +100,9 @@ fn is_unsafe_to_ignore(name: &str, is_for_broker: bool, is_typo: bool) -> bool {
     unknown_names::needs_java(name)
         || SECURITY_OF_BROKERS.iter().any(|start| name.starts_with(start))
         || is_for_broker && unknown_names::is_of_security(name)
-        || is_typo && unknown_names::typo_of(name).is_some_and(unknown_names::protects)
+        || is_typo
+            && unknown_names::typo_of(name)
+                .is_some_and(|near| unknown_names::protects(near) && !ALSO_OF_CLIENTS.contains(&near))
 }
 
 /// Returns the setting for a variable without its prefix. `_` stands for `.`, `__` for `_`, and

@@ -210,6 +210,14 @@ fn missing(error: &ClientError) -> Option<Missing> {
     }
 }
 
+fn login_hint(why: &str) -> &'static str {
+    if why.contains("Kerberos") || why.contains("ticket") {
+        "KRB5_CONFIG names krb5.conf, KRB5CCNAME the cache of kinit, and --command-config a keytab and the service"
+    } else {
+        "--sasl-mechanism, --sasl-user and AILURUS_SASL_PASSWORD, or --command-config, say how to authenticate"
+    }
+}
+
 fn hint(error: &ClientError) -> Option<&'static str> {
     Some(match error {
         ClientError::Unreachable { last, .. } if last.contains("closed") || last.contains("reset") => {
@@ -218,12 +226,7 @@ fn hint(error: &ClientError) -> Option<&'static str> {
         ClientError::Tls { .. } => {
             "--tls turns TLS on, --tls-ca names the broker's authority, and --tls-cert identifies the client"
         }
-        ClientError::Authentication { why, .. } if why.contains("Kerberos") => {
-            "KRB5_CONFIG names krb5.conf, KRB5CCNAME the cache of kinit, and --command-config a keytab and the service"
-        }
-        ClientError::Authentication { .. } => {
-            "--sasl-mechanism, --sasl-user and AILURUS_SASL_PASSWORD, or --command-config, say how to authenticate"
-        }
+        ClientError::Authentication { why, .. } => login_hint(why),
         ClientError::Unreachable { addresses, .. } if addresses == DEFAULT_BOOTSTRAP => {
             "start a broker with `ailurus start --mode dev`, or specify another address with --bootstrap; \
              a broker that waits for its seeds or for a majority accepts no clients yet, and its log says so"

@@ -249,6 +249,13 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "kerberos",
+        about: "three clients and a mirror log in with Kerberos, and the command line also to Apache Kafka",
+        command: "compat/run --full kerberos",
+        minutes_max: 20,
+        summary: last_line,
+    },
+    Step {
         name: "balance",
         about: "200 times, brokers and shards come and go under real clients",
         command: "compat/run --full balance",

@@ -36,9 +36,9 @@ pub(super) enum Decision {
 /// The acknowledgements of all workers.
 #[derive(Default)]
 pub(super) struct Acknowledgements {
-    /// Those that may have reached a broker.
+    /// The decisions that may have reached a broker.
     pub(super) sent: BTreeSet<(Position, Decision)>,
-    /// Those that a broker has confirmed while their workers still had the locks.
+    /// The decisions that a broker has confirmed while their workers still had the locks.
     confirmed: BTreeSet<(Position, Decision)>,
     /// The times at which each record has arrived at a worker.
     deliveries: BTreeMap<Position, Vec<Instant>>,

@@ -6,8 +6,8 @@ use ailurus_security::login::{IssuerRequest, IssuerResponse};
 /// The id, the secret and the session token of keys for AWS.
 type AwsKeyParts = (String, String, Option<String>);
 
-/// What a program provides for its sources of tokens. A simulation brings its own functions. None
-/// of them may block the shard, and their errors have no secrets.
+/// The functions that a program provides for its sources of tokens. A simulation brings its own.
+/// None of them may block the shard, and their errors have no secrets.
 #[derive(Clone, Copy)]
 pub struct BearerEffects {
     /// Sends an HTTP request.

@@ -208,7 +208,7 @@ impl SourceCredentials {
 pub struct LoginProperty {
     /// The name of the property.
     pub name: Str,
-    /// Its value, which may be a secret.
+    /// The value of the property, which may be a secret.
     pub value: Str,
 }
 

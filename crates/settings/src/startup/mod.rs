@@ -9,6 +9,7 @@
 //! - `kafka`: the variables of Kafka's container images.
 //! - `membership`: recognizing the settings of a member of a Kafka cluster.
 //! - `providers`: values that refer to files and variables.
+//! - `tolerated`: the wrong values that only cause a warning.
 //! - `candidates`: where each value came from.
 //! - `warnings`: the settings that do not do what they seem to say.
 
@@ -19,6 +20,7 @@ mod kafka;
 mod membership;
 mod pair;
 pub(crate) mod providers;
+mod tolerated;
 mod toml_file;
 pub(crate) mod unknown_names;
 mod warnings;

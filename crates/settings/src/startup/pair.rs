@@ -3,7 +3,7 @@
 use crate::files::providers;
 use crate::resources::overrides::row_of;
 use crate::schema::value::list;
-use crate::startup::unknown_names;
+use crate::startup::{tolerated, unknown_names};
 use crate::{BrokerSettings, Layer, StartupError, Valid};
 
 pub(super) const ZOOKEEPER: &str = "zookeeper.connect";
@@ -67,6 +67,10 @@ impl BrokerSettings {
         if row_of(name).is_none() {
             return self.apply_foreign(form, name, value);
         }
+        if let Some(warning) = tolerated::warning(name, value) {
+            self.remarks.push(format!("{place}: {warning}"));
+            return Ok(());
+        }
         let earlier = self.layer(Layer::File).get(name).cloned();
         self.set_from(form.layer(), name, value, place)?;
         if earlier.is_some() && earlier.as_ref() != self.layer(Layer::File).get(name) {
@@ -81,7 +85,10 @@ impl BrokerSettings {
             match unknown_names::typo_of(name) {
                 None => {}
                 // Kafka's files may have the settings of any version and of any plugin.
-                Some(near) if form == SettingSyntax::Properties && !unknown_names::protects(near) => {
+                Some(near)
+                    if (form == SettingSyntax::Properties && !unknown_names::protects(near))
+                        || tolerated::is_lenient(near) =>
+                {
                     self.remarks.push(format!("{} (ignored)", StartupError::unknown(name)));
                     return Ok(());
                 }

@@ -6,6 +6,19 @@ use ailurus_settings::{BrokerSettings, ConfigType, Setting, StartupError, Valid,
 
 const KAFKA_NAMES: &str = include_str!("../../testdata/kafka-4-broker-names.txt");
 
+/// The numbers and switches of which release `03f02289` ignores every value.
+const IGNORED_BY_RELEASE: [&str; 9] = [
+    "errors.deadletterqueue.auto.create.topics.enable",
+    "group.streams.acceptable.recovery.lag",
+    "group.streams.max.size",
+    "group.streams.task.offset.interval.ms",
+    "remote.log.manager.copy.max.bytes.per.second",
+    "remote.log.manager.fetch.max.bytes.per.second",
+    "remote.storage.new.topics.enable",
+    "remote.storage.scrub.bytes.per.second",
+    "remote.storage.scrub.interval.ms",
+];
+
 /// One way to write a setting.
 #[derive(Debug)]
 pub(crate) enum Written {
@@ -89,12 +102,36 @@ fn every_setting_means_the_same_in_every_form() {
             let mut settings = BrokerSettings::default();
             let found = written.load(&mut settings).ok().map(|ignored| {
                 assert_eq!(ignored, [], "{written:?}");
-                settings.chosen(row.name).unwrap().to_owned()
+                settings.chosen(row.name).map(str::to_owned)
             });
-            assert_eq!(found, expected, "{written:?}");
+            let is_accepted = expected.is_some() || IGNORED_BY_RELEASE.contains(&row.name);
+            assert_eq!(found, is_accepted.then(|| expected.clone()), "{written:?}");
         }
     }
     assert!(accepted > 2 * broker_settings().count(), "only {accepted} values were valid");
+}
+
+#[test]
+fn a_wrong_value_that_a_release_ignores_causes_a_warning() {
+    let protecting = [
+        "delegation.token.expiry.check.interval.ms",
+        "delegation.token.expiry.time.ms",
+        "delegation.token.max.lifetime.ms",
+        "max.delegation.tokens",
+        "remote.storage.read.only",
+    ];
+    let wrong = IGNORED_BY_RELEASE.into_iter().flat_map(|name| ["", "many", "-7"].map(|value| (name, value)));
+    for (name, value) in wrong.chain(protecting.map(|name| (name, ""))).chain([("group.streams.min.size", "1")]) {
+        for written in four_forms(name, value) {
+            let mut settings = BrokerSettings::default();
+            assert_eq!(written.load(&mut settings), Ok(Vec::new()), "{written:?}");
+            assert_eq!((settings.check(), settings.chosen(name)), (Ok(()), None), "{written:?}");
+            assert!(settings.warnings().iter().any(|it| it.contains(name) && it.ends_with("(ignored)")), "{written:?}");
+        }
+    }
+    for name in protecting {
+        assert!(BrokerSettings::default().set_pair(&format!("{name}=many")).is_err(), "{name}");
+    }
 }
 
 #[test]

@@ -16,7 +16,7 @@ pub struct StreamsTaskId {
 impl StreamsTaskId {
     /// Compares the ids of the subtopologies. Most tasks share the id in memory with their
     /// neighbours, so its text is rarely read.
-    fn cmp_subtopology(&self, other: &Self) -> Ordering {
+    pub(crate) fn cmp_subtopology(&self, other: &Self) -> Ordering {
         if Arc::ptr_eq(&self.subtopology, &other.subtopology) {
             Ordering::Equal
         } else {

@@ -24,7 +24,7 @@ use crate::codec::{
     FormatError, RecordDecoder, put_compact_list, put_compact_nullable, put_compact_string, put_string, put_tags,
 };
 use crate::group::request::streams::{QueryEndpoint, StreamsProfile};
-use crate::group::tasks::{StreamsRole, StreamsTaskId, TaskRoles, by_subtopology, grouped};
+use crate::group::tasks::{StreamsRole, StreamsTaskId, TaskRoles, grouped};
 use crate::group::topology::{
     CopartitionedTopics, GroupSubtopology, GroupTopology, InternalTopicSpec, SUBTOPOLOGY_ID_BYTES_MAX,
 };
@@ -240,10 +240,14 @@ fn read_endpoint(from: &mut RecordDecoder<'_>) -> Result<Option<QueryEndpoint>, 
 }
 
 fn put_target(out: &mut Vec<u8>, target: &TaskRoles) {
+    let mut tasks = Vec::with_capacity(target.len());
     for role in [StreamsRole::Active, StreamsRole::Standby] {
-        put_structs(out, by_subtopology(target, role).into_iter(), |out, (id, partitions)| {
-            put_compact_string(out, id);
-            put_numbers(out, partitions.into_iter());
+        tasks.clear();
+        tasks.extend(target.iter().filter(|(_, has)| **has == role).map(|(task, _)| task));
+        let runs = Vec::from_iter(tasks.chunk_by(|one, next| one.cmp_subtopology(next).is_eq()));
+        put_structs(out, runs.into_iter(), |out, run| {
+            put_compact_string(out, &run[0].subtopology);
+            put_numbers(out, run.iter().map(|task| task.partition));
         });
     }
     out.put_u8(EMPTY_LIST);

@@ -82,7 +82,10 @@ impl<'a> TaskDemand<'a> {
         }
         let claims = self.claims(&numbers, reports);
         let problem = StickyProblem { is_stateful, processes: self.processes, standbys: self.standbys, claims };
-        let mut targets = vec![Vec::new(); self.stored.members().len()];
+        let count = problem.processes.len();
+        let share =
+            (tasks.len() + problem.standbys * problem.is_stateful.iter().filter(|is| **is).count()) / count.max(1);
+        let mut targets = Vec::from_iter((0..count).map(|_| Vec::with_capacity(share + 1)));
         for (task, members) in tasks.iter().zip(assignor::assign(problem)) {
             targets[members.active].push((task, &StreamsRole::Active));
             members.standbys.into_iter().for_each(|member| targets[member].push((task, &StreamsRole::Standby)));

@@ -1,6 +1,6 @@
 //! The sticky assignor of streams groups. Pure. Tasks, members and processes are numbers from 0.
 //!
-//! Its goals, from the most important one on:
+//! The assignor has these goals, from the most important one on:
 //!
 //! 1. Each task is active on one member, and no process has a task twice.
 //! 2. The numbers of active tasks of any two members differ by at most one.
@@ -196,7 +196,7 @@ impl<'a> ActiveTasks<'a> {
     /// Gives each remaining task to the least loaded member.
     fn complete(mut self) -> Vec<TaskMembers> {
         let mut lightest = || {
-            let member = self.loads.lightest().next().expect("there is a member");
+            let member = self.loads.lightest();
             self.loads.add(member);
             member
         };
@@ -227,7 +227,7 @@ fn add_standbys(problem: &StickyProblem, tasks: &mut [TaskMembers], loads: &mut 
     lacking.sort_by_key(|task| (problem.processes[task.active], task.active));
     for task in lacking {
         while task.standbys.len() < problem.standbys {
-            let member = loads.lightest().find(|member| !task.occupy(&problem.processes, *member));
+            let member = loads.lightest_allowed(|member| !task.occupy(&problem.processes, member));
             let member = member.expect("there are more processes than standbys");
             task.standbys.push(member);
             loads.add(member);
@@ -240,15 +240,15 @@ fn add_standbys(problem: &StickyProblem, tasks: &mut [TaskMembers], loads: &mut 
 fn balance_standbys(processes: &[usize], tasks: &mut [TaskMembers], loads: &mut MemberLoads<'_>) {
     let average = tasks.iter().map(|task| 1 + task.standbys.len()).sum::<usize>() / processes.len();
     for threshold in [average + 1, average, 0] {
-        let lowest = loads.lightest().next().map_or(0, |member| loads.of(member));
+        let lowest = loads.of(loads.lightest());
         for task in tasks.iter_mut() {
             for index in 0..task.standbys.len() {
                 let (from, load) = (task.standbys[index], loads.of(task.standbys[index]));
-                let is_allowed = |to: &usize| processes[*to] == processes[from] || !task.occupy(processes, *to);
+                let is_allowed = |to: usize| processes[to] == processes[from] || !task.occupy(processes, to);
                 if load <= threshold.max(lowest + 1) {
                     continue;
                 }
-                let Some(to) = loads.lightest().take_while(|to| loads.of(*to) + 1 < load).find(is_allowed) else {
+                let Some(to) = loads.lightest_allowed(is_allowed).filter(|to| loads.of(*to) + 1 < load) else {
                     continue;
                 };
                 // Within its process, a standby keeps its state.

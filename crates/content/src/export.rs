@@ -65,6 +65,7 @@ impl ContentExport {
         let sections = fields([
             ("settings", settings(visible).filter(|_| has(ContentKind::Settings))),
             ("topics", list(ContentKind::Topics, topics)),
+            ("groups", list(ContentKind::Groups, groups)),
             ("users", list(ContentKind::Users, users)),
             ("roles", list(ContentKind::Roles, roles)),
             ("acls", list(ContentKind::Acls, acls)),
@@ -128,6 +129,10 @@ fn topics(cluster: &ObservedCluster) -> Vec<WrittenMapping> {
         fields(numbers.into_iter().chain([("settings", settings(topic.declarable_settings()))]))
     })
     .collect()
+}
+
+fn groups(cluster: &ObservedCluster) -> Vec<WrittenMapping> {
+    cluster.groups.iter().map(|(id, own)| fields([("name", text(id)), ("settings", settings(own.iter()))])).collect()
 }
 
 fn users(cluster: &ObservedCluster) -> Vec<WrittenMapping> {

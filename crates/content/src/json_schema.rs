@@ -38,6 +38,7 @@ fn shape(of: &ValueShape) -> Value {
         ValueShape::List(item) => json!({ "anyOf": [{ "type": "array", "items": shape(item) }, shape(item)] }),
         ValueShape::Mapping(rows) => mapping(rows),
         ValueShape::TopicSettings => settings(registry::topic_settings()),
+        ValueShape::GroupSettings => settings(registry::group_settings()),
         ValueShape::BrokerSettings => {
             let mut schema = settings(registry::broker_settings().filter(|row| row.scope == Scope::BrokerDynamic));
             schema["patternProperties"] = json!({ "^listener\\.name\\.": {} });

@@ -21,12 +21,13 @@ pub enum ContentKind {
     Quotas,
     Schemas,
     Topics,
+    Groups,
     Mirrors,
 }
 
 impl ContentKind {
     /// All kinds, in the order in which they are applied.
-    pub const ALL: [ContentKind; 8] = [
+    pub const ALL: [ContentKind; 9] = [
         Self::Settings,
         Self::Users,
         Self::Roles,
@@ -34,6 +35,7 @@ impl ContentKind {
         Self::Quotas,
         Self::Schemas,
         Self::Topics,
+        Self::Groups,
         Self::Mirrors,
     ];
 
@@ -56,6 +58,7 @@ impl ContentKind {
             Self::Quotas => ("quotas", "quota"),
             Self::Schemas => ("schemas", "subject"),
             Self::Topics => ("topics", "topic"),
+            Self::Groups => ("groups", "group"),
             Self::Mirrors => ("mirrors", "mirror"),
         }
     }
@@ -80,6 +83,8 @@ pub struct ClusterContent {
     pub settings: BTreeMap<String, Declared<SettingContent>>,
     /// The topics by name.
     pub topics: BTreeMap<String, Declared<TopicContent>>,
+    /// The settings of groups, by the ids of the groups.
+    pub groups: BTreeMap<String, Declared<Texts>>,
     /// The users of SCRAM and PLAIN by name.
     pub users: BTreeMap<String, Declared<UserContent>>,
     /// The ACLs.
@@ -103,6 +108,8 @@ pub struct ClusterContent {
 pub struct KeptNames {
     /// Topics.
     pub topics: Vec<String>,
+    /// Groups.
+    pub groups: Vec<String>,
     /// Users, together with their ACLs, roles and quotas.
     pub users: Vec<String>,
     /// Subjects.
@@ -256,6 +263,7 @@ impl ClusterContent {
             ContentKind::Quotas => self.quotas.is_empty(),
             ContentKind::Schemas => self.schemas.is_empty() && self.compatibility.is_empty(),
             ContentKind::Topics => self.topics.is_empty(),
+            ContentKind::Groups => self.groups.is_empty(),
             ContentKind::Mirrors => self.mirrors.is_empty(),
         };
         ContentKind::ALL.into_iter().filter(|kind| !is_empty(kind)).collect()
@@ -271,6 +279,7 @@ impl ClusterContent {
             ContentKind::Quotas => self.quotas.clear(),
             ContentKind::Schemas => (self.schemas, self.compatibility) = Default::default(),
             ContentKind::Topics => self.topics.clear(),
+            ContentKind::Groups => self.groups.clear(),
             ContentKind::Mirrors => self.mirrors.clear(),
         }
     }

@@ -26,6 +26,8 @@ pub struct ObservedCluster {
     pub is_ailurus: bool,
     /// The user name of the caller. `None` if the client cannot know it.
     pub caller: Option<String>,
+    /// The other user who has requested the caller's delegation token. The token ends with it.
+    pub token_requester: Option<String>,
     /// The kinds that the brokers do not have, each with the reason.
     pub unsupported: BTreeMap<ContentKind, String>,
     /// The dynamic settings of all brokers. The value of a secret one is `None`.
@@ -34,6 +36,8 @@ pub struct ObservedCluster {
     pub topic_defaults: Texts,
     /// The topics by name.
     pub topics: BTreeMap<String, ObservedTopic>,
+    /// The settings that groups have themselves, by the ids of the groups.
+    pub groups: BTreeMap<String, Texts>,
     /// The users by name.
     pub users: BTreeMap<String, ObservedUser>,
     /// The ACLs.

@@ -52,6 +52,7 @@ fn cluster_with(content: &ClusterContent) -> ObservedCluster {
         cluster.mirrors.insert(name, ObservedMirror { definition, copies, is_promoted: false, has_acls });
     }
     ObservedCluster {
+        groups: content.groups.iter().map(|(id, it)| (id.clone(), it.value.clone())).collect(),
         acls: content.acls.keys().cloned().collect(),
         roles: content.roles.keys().cloned().collect(),
         quotas: content.quotas.iter().map(|(clients, it)| (clients.clone(), it.value.clone())).collect(),

@@ -4,6 +4,15 @@ use super::secured::{Home, PASSWORD};
 use super::{text, words};
 use crate::support::interface::check_json;
 
+fn write_properties(home: &Home, id: &str, hmac: &str) {
+    let properties = format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n\
+         sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
+         username=\"{id}\" password=\"{hmac}\" tokenauth=\"true\";\n"
+    );
+    std::fs::write(home.dir.join("token.properties"), properties).unwrap();
+}
+
 #[test]
 fn a_token_is_created_used_renewed_and_expired() {
     let home = Home::new("tokens");
@@ -25,12 +34,7 @@ fn a_token_is_created_used_renewed_and_expired() {
         assert!(text(&printed).contains(id) && !text(&printed).contains(hmac), "{line}");
     }
 
-    let properties = format!(
-        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n\
-         sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \
-         username=\"{id}\" password=\"{hmac}\" tokenauth=\"true\";\n"
-    );
-    std::fs::write(home.dir.join("token.properties"), properties).unwrap();
+    write_properties(&home, id, hmac);
     let with_token = |line: &str| format!("{line} -b {secured} --command-config token.properties");
     broker.out(&words("acl add --allow User:etl --operation all --topic own"));
     home.says(&with_token("topic create own"), 0, "own");
@@ -52,4 +56,24 @@ fn a_token_is_created_used_renewed_and_expired() {
     home.says(&as_root("config describe broker 1 delegation.token.secret.key"), 0, "delegation.token.secret.key");
     let log = std::fs::read_to_string(home.dir.join("broker.log")).unwrap();
     assert!(!log.contains(hmac) && !log.contains("XYZZY"));
+}
+
+#[test]
+fn pruning_with_a_token_spares_its_owner_and_its_requester() {
+    let home = Home::new("tokens-prune");
+    let (broker, secured) = home.start_broker(&["--set=delegation.token.secret.key=XYZZY-key"]);
+    for user in ["etl", "other", "listed"] {
+        broker.feed(&words(&format!("user create {user} --password-stdin")), "secret");
+        broker.out(&words(&format!("acl add --allow User:{user} --operation all --cluster --topic own")));
+    }
+    let create = format!("AILURUS_SASL_PASSWORD={PASSWORD} token create --owner User:etl --sasl-user root");
+    let token = home.json(&format!("{create} -b {secured}"));
+    write_properties(&home, token["token"].as_str().unwrap(), token["hmac"].as_str().unwrap());
+    let content = "users: {name: listed}\nacls: {allow: User:listed, operations: all, cluster: true, topics: own}";
+    std::fs::write(home.dir.join("a.yaml"), content).unwrap();
+    let login = format!("-b {secured} --command-config token.properties");
+    home.says(&format!("apply -f a.yaml --prune --yes {login}"), 0, "made 3 changes");
+    let users = home.json(&format!("export --only users {login}"))["users"].to_string();
+    assert!(users.contains("etl") && users.contains("root") && !users.contains("other"), "{users}");
+    home.says(&format!("topic create own {login}"), 0, "own");
 }

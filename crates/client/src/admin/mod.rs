@@ -10,7 +10,9 @@ pub(crate) mod acls;
 pub mod damage;
 pub mod dead_letters;
 pub(crate) mod dry_run;
+mod group_settings;
 pub mod groups;
+pub mod identity;
 pub mod mirrors;
 pub mod passwords;
 pub mod quotas;
@@ -352,18 +354,36 @@ impl Client {
         topics: &[(String, Vec<ConfigUpdate>)],
         validate_only: bool,
     ) -> Result<Vec<NamedResult<()>>, ClientError> {
-        let resource = |(topic, changes): &(String, Vec<ConfigUpdate>)| {
-            let (resource_type, name) = Resource::Topic(topic.clone()).wire();
+        self.alter_each("topics", Resource::Topic, topics, validate_only).await
+    }
+
+    /// Like [`Client::alter_topic_configs`], for groups.
+    pub async fn alter_group_configs(
+        &self,
+        groups: &[(String, Vec<ConfigUpdate>)],
+        validate_only: bool,
+    ) -> Result<Vec<NamedResult<()>>, ClientError> {
+        self.alter_each("groups", Resource::Group, groups, validate_only).await
+    }
+
+    async fn alter_each(
+        &self,
+        plural: &str,
+        kind: fn(String) -> Resource,
+        all: &[(String, Vec<ConfigUpdate>)],
+        validate_only: bool,
+    ) -> Result<Vec<NamedResult<()>>, ClientError> {
+        let resource = |(name, changes): &(String, Vec<ConfigUpdate>)| {
+            let (resource_type, name) = kind(name.clone()).wire();
             let configs = changes.iter().map(alterable).collect();
             AlterConfigsResource { resource_type, resource_name: name.into(), configs }
         };
-        let request =
-            IncrementalAlterConfigsRequest { resources: topics.iter().map(resource).collect(), validate_only };
-        self.retry("changing the settings of topics", async || {
+        let request = IncrementalAlterConfigsRequest { resources: all.iter().map(resource).collect(), validate_only };
+        self.retry(&format!("changing the settings of {plural}"), async || {
             let mut outcomes = Vec::new();
-            for topic in self.call(Target::Any, &request).await?.responses {
-                let name = topic.resource_name.to_string();
-                match check(|| format!("topic {name}"), topic.error_code, topic.error_message.as_deref()) {
+            for result in self.call(Target::Any, &request).await?.responses {
+                let name = result.resource_name.to_string();
+                match check(|| kind(name.clone()).to_string(), result.error_code, result.error_message.as_deref()) {
                     Err(error) if may_pass(&error) => return Err(error),
                     outcome => outcomes.push((name, outcome)),
                 }

@@ -97,6 +97,8 @@ pub enum ChangeOperation {
     TopicSettings(String, Vec<(String, Option<String>)>),
     /// Deletes a topic.
     DeleteTopic(String),
+    /// Sets or resets settings of a group.
+    GroupSettings(String, Vec<(String, Option<String>)>),
     /// Sets the password for these mechanisms, with their iterations.
     SetPassword(String, BTreeMap<ScramHash, u32>),
     /// Deletes these credentials of a user.

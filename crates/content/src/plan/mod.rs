@@ -6,11 +6,12 @@
 //! - Each change moves the cluster towards the files by itself. So after any part of a plan, a new
 //!   plan completes the work.
 //!
-//! [`change`] has the result, and `draft` the rules for pruning. `topics`, `security` and
+//! [`change`] has the result, and `draft` the rules for pruning. `topics`, `groups`, `security` and
 //! `services` plan the kinds. [`retention`] finds the changes that delete records.
 
 pub(crate) mod change;
 mod draft;
+mod groups;
 pub(crate) mod retention;
 mod security;
 mod services;
@@ -42,6 +43,7 @@ pub fn plan(content: &ClusterContent, cluster: &ObservedCluster, options: PlanOp
             ContentKind::Acls => security::acls(&mut draft),
             ContentKind::Quotas => security::quotas(&mut draft),
             ContentKind::Schemas => services::schemas(&mut draft),
+            ContentKind::Groups => groups::plan(&mut draft),
             ContentKind::Mirrors => services::mirrors(&mut draft),
         }
     }
@@ -77,6 +79,7 @@ fn first_place(content: &ClusterContent, kind: ContentKind) -> Option<&FilePlace
             content.schemas.first().map(|it| &it.place).or(content.compatibility.values().next().map(|it| &it.place))
         }
         ContentKind::Topics => content.topics.values().next().map(|it| &it.place),
+        ContentKind::Groups => content.groups.values().next().map(|it| &it.place),
         ContentKind::Mirrors => content.mirrors.values().next().map(|it| &it.place),
     }
 }

@@ -1,7 +1,7 @@
 //! Plans users, roles, ACLs and quotas.
 //!
-//! Invariant: pruning takes neither the login nor a right from the caller. If the client cannot
-//! know its principal, every right to alter the cluster stays, with which all others can be given.
+//! Invariant: pruning takes neither the login nor a right from the caller. If the brokers do not
+//! tell its principal, no user, member of a role or ACL is pruned.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,11 +11,21 @@ use ailurus_security::users::ITERATIONS;
 
 use super::change::{ChangeOperation, ChangeVerb, FieldChange, PlannedChange};
 use super::draft::{HIDDEN, PlanDraft};
-use crate::model::ContentKind::{Acls, Quotas, Roles, Users};
+use crate::model::ContentKind::{self, Acls, Quotas, Roles, Users};
 use crate::model::{Declared, LimitedClients, matches_any, show_clients};
 use crate::observed::ObservedCluster;
 
 const OWN_RIGHTS: &str = "this command may need it";
+
+/// Returns whether the caller is known, so that pruning can spare it. Otherwise the plan says why
+/// objects of this kind stay.
+fn knows_caller(draft: &mut PlanDraft<'_>, kind: ContentKind) -> bool {
+    if draft.cluster.caller.is_none() && draft.options.prunes {
+        let why = "the brokers do not tell which user this login is; log in with a password";
+        draft.note(format!("no {} are pruned: {why}", kind.name()));
+    }
+    draft.cluster.caller.is_some()
+}
 
 pub(super) fn users(draft: &mut PlanDraft<'_>) {
     let (content, cluster) = (draft.content, draft.cluster);
@@ -48,11 +58,16 @@ pub(super) fn users(draft: &mut PlanDraft<'_>) {
         let change = PlannedChange::new(verb, Users, name, ChangeOperation::SetPassword(name.clone(), credentials));
         draft.add(change.declared(place, fields));
     }
+    if !knows_caller(draft, Users) {
+        return;
+    }
     let is_unlisted = |name: &String| !content.users.contains_key(name) && !matches_any(&content.kept.users, name);
     for (name, user) in cluster.users.iter().filter(|(name, _)| is_unlisted(name)) {
         let operation = ChangeOperation::DeleteUser(name.clone(), user.credentials.keys().copied().collect());
-        let reason = (cluster.caller.as_ref() == Some(name)).then(|| "this command logs in with it".to_owned());
-        draft.prune(PlannedChange::new(ChangeVerb::Delete, Users, name, operation), reason);
+        let reason = (cluster.caller.as_ref() == Some(name)).then_some("this command logs in with it");
+        let is_requester = cluster.token_requester.as_ref() == Some(name);
+        let reason = reason.or(is_requester.then_some("the token of this command would end with it"));
+        draft.prune(PlannedChange::new(ChangeVerb::Delete, Users, name, operation), reason.map(str::to_owned));
     }
 }
 
@@ -88,13 +103,11 @@ pub(super) fn roles(draft: &mut PlanDraft<'_>) {
     for (membership, place) in content.roles.iter().filter(|(it, _)| !cluster.roles.contains(it)) {
         draft.add(change(ChangeVerb::Create, membership).declared(place, []));
     }
+    if !knows_caller(draft, Roles) {
+        return;
+    }
     for membership in cluster.roles.iter().filter(|it| !content.roles.contains_key(it)) {
-        let is_own = match &cluster.caller {
-            Some(caller) => membership.member.strip_prefix("User:") == Some(caller),
-            None => {
-                cluster.acls.iter().any(|acl| alters_cluster(acl) && role_of(&acl.principal) == Some(&membership.role))
-            }
-        };
+        let is_own = membership.member.strip_prefix("User:") == cluster.caller.as_deref();
         if !is_kept(draft, &membership.member) {
             draft.prune(change(ChangeVerb::Delete, membership), is_own.then(|| OWN_RIGHTS.to_owned()));
         }
@@ -114,6 +127,9 @@ pub(super) fn acls(draft: &mut PlanDraft<'_>) {
         if draft.options.prunes {
             draft.note(format!("no ACL is pruned while mirror {name} copies ACLs"));
         }
+        return;
+    }
+    if !knows_caller(draft, Acls) {
         return;
     }
     let roles_with = |is_member: &dyn Fn(&str) -> bool| -> BTreeSet<&str> {

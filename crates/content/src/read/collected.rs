@@ -112,7 +112,7 @@ impl ReadContent {
         let value = TopicContent {
             partitions,
             replicas,
-            settings: self.topic_settings(ContentKind::Topics, topic.get(settings))?,
+            settings: self.own_settings(ContentKind::Topics, topic.get(settings))?,
         };
         declare(&mut self.content.topics, name.to_owned(), &format!("topic {name}"), value, place)
     }
@@ -129,19 +129,23 @@ impl ReadContent {
         result
     }
 
-    pub(super) fn topic_settings(&mut self, kind: ContentKind, node: Option<&YamlNode>) -> ReadResult<Texts> {
-        self.settings_of(kind, |this| this.read_topic_settings(node))
+    /// Reads the settings of a group, of a topic, or of the topics of a mirror.
+    pub(super) fn own_settings(&mut self, kind: ContentKind, node: Option<&YamlNode>) -> ReadResult<Texts> {
+        self.settings_of(kind, |this| this.read_own_settings(kind, node))
     }
 
     pub(super) fn add_cluster_settings(&mut self, node: Option<&YamlNode>) -> ReadResult<()> {
         self.settings_of(ContentKind::Settings, |this| this.read_cluster_settings(node))
     }
 
-    fn read_topic_settings(&mut self, node: Option<&YamlNode>) -> ReadResult<Texts> {
+    fn read_own_settings(&mut self, kind: ContentKind, node: Option<&YamlNode>) -> ReadResult<Texts> {
         let mut settings = Texts::new();
         for entry in setting_entries(node)? {
-            let row = registry::topic(&entry.key);
-            if row.is_none() {
+            let row =
+                if kind == ContentKind::Groups { registry::group(&entry.key) } else { registry::topic(&entry.key) };
+            if row.is_none() && kind == ContentKind::Groups {
+                self.doubt_name(entry, "groups", registry::nearest(&entry.key, registry::group_settings()));
+            } else if row.is_none() {
                 self.doubt_name(entry, "topics", registry::nearest(&entry.key, registry::topic_settings()));
             }
             settings.insert(entry.key.to_string(), self.setting_text(entry, row)?);

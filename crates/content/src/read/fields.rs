@@ -22,12 +22,15 @@ pub(crate) enum ValueShape {
     List(&'static ValueShape),
     Mapping(&'static [FieldRow]),
     TopicSettings,
+    GroupSettings,
     BrokerSettings,
     /// Anything, because the field has no effect here.
     Ignored,
 }
 
-use ValueShape::{Amount, Boolean, BrokerSettings, Count, Ignored, List, Mapping, Text, TopicSettings, Word};
+use ValueShape::{
+    Amount, Boolean, BrokerSettings, Count, GroupSettings, Ignored, List, Mapping, Text, TopicSettings, Word,
+};
 
 const fn optional(name: &'static str, shape: ValueShape, doc: &'static str) -> FieldRow {
     FieldRow { name, shape, is_required: false, doc }
@@ -67,6 +70,7 @@ pub(crate) const OPERATIONS: &[&str] = &[
 pub(crate) const DOCUMENT: &[FieldRow] = &[
     optional("settings", BrokerSettings, "Dynamic settings of all brokers."),
     optional("topics", List(&Mapping(TOPIC)), "Topics."),
+    optional("groups", List(&Mapping(GROUP)), "The settings of consumer, share and streams groups."),
     optional("users", List(&Mapping(USER)), "Users of SCRAM and PLAIN."),
     optional("roles", List(&Mapping(ROLE)), "Roles. ACLs name a role as Role:NAME."),
     optional("acls", List(&Mapping(ACL)), "ACLs. An entry stands for each combination of its lists."),
@@ -82,6 +86,11 @@ pub(crate) const TOPIC: &[FieldRow] = &[
     optional("partitions", PARTITIONS, "The number of partitions. It can only grow."),
     optional("replicas", REPLICAS, "The replication factor."),
     optional("settings", TopicSettings, "All settings that differ from the defaults of the brokers."),
+];
+
+pub(crate) const GROUP: &[FieldRow] = &[
+    required("name", Text, "The id of the group."),
+    optional("settings", GroupSettings, "All settings that differ from the defaults of the brokers."),
 ];
 
 pub(crate) const SECRET: &[FieldRow] = &[
@@ -159,6 +168,7 @@ pub(crate) const MIRROR: &[FieldRow] = &[
 
 pub(crate) const KEEP: &[FieldRow] = &[
     optional("topics", TEXTS, "Topics, like \"*-changelog\"."),
+    optional("groups", TEXTS, "Groups whose settings stay."),
     optional("users", TEXTS, "Users, with their ACLs, roles and quotas."),
     optional("subjects", TEXTS, "Subjects."),
 ];

@@ -29,8 +29,9 @@ pub(crate) const CLIENT_FIELDS: [(&str, &str, &str); 3] =
 type EntryReader = fn(&mut ReadContent, &CheckedMapping<'_>) -> ReadResult<()>;
 
 /// The sections that are lists: the field, the name of an entry, its fields, and its reader.
-const LISTS: [(&str, &str, &[FieldRow], EntryReader); 7] = [
+const LISTS: [(&str, &str, &[FieldRow], EntryReader); 8] = [
     ("topics", "a topic", fields::TOPIC, topic),
+    ("groups", "a group", fields::GROUP, group),
     ("users", "a user", fields::USER, user),
     ("roles", "a role", fields::ROLE, role),
     ("acls", "an ACL", fields::ACL, acl),
@@ -64,6 +65,7 @@ fn single_sections(into: &mut ReadContent, document: &CheckedMapping<'_>) -> Rea
             .kept
             .users
             .extend(kept_patterns(&keep, "users")?.iter().map(|it| it.trim_start_matches("User:").to_owned()));
+        into.content.kept.groups.extend(kept_patterns(&keep, "groups")?);
         into.content.kept.subjects.extend(kept_patterns(&keep, "subjects")?);
     }
     Ok(())
@@ -92,6 +94,11 @@ fn kept_patterns(keep: &CheckedMapping<'_>, field: &str) -> ReadResult<Vec<Strin
 
 fn topic(into: &mut ReadContent, topic: &CheckedMapping<'_>) -> ReadResult<()> {
     into.add_topic(topic.name("name")?, topic, "settings", topic.place())
+}
+
+fn group(into: &mut ReadContent, group: &CheckedMapping<'_>) -> ReadResult<()> {
+    let (name, settings) = (group.name("name")?, into.own_settings(ContentKind::Groups, group.get("settings"))?);
+    declare(&mut into.content.groups, name.to_owned(), &format!("group {name}"), settings, group.place())
 }
 
 fn user(into: &mut ReadContent, user: &CheckedMapping<'_>) -> ReadResult<()> {
@@ -209,7 +216,7 @@ fn mirror(into: &mut ReadContent, mirror: &CheckedMapping<'_>) -> ReadResult<()>
         topics: mirror.some_texts("topics")?.unwrap_or(vec!["*".to_owned()]),
         exclude: mirror.texts("exclude")?,
         limit: mirror.amount("limit", Unit::Bytes)?.map_or(0, |limit| limit.ceil() as i64),
-        settings: into.topic_settings(ContentKind::Mirrors, mirror.get("settings"))?,
+        settings: into.own_settings(ContentKind::Mirrors, mirror.get("settings"))?,
         copies_groups: copies("groups")?,
         copies_acls: copies("acls")?,
         copies_schemas: copies("schemas")?,

@@ -58,3 +58,5 @@ mirrors:
     limit: 50MiB
     settings: {replication.factor: 3}
     acls: false
+groups:
+  - {name: workers, settings: {errors.deadletterqueue.topic.name: dlq.jobs, share.redelivery.delay.ms: 2s}}

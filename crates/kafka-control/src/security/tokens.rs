@@ -14,6 +14,7 @@ use ailurus_rt as rt;
 use ailurus_security::acl::Operation;
 use ailurus_security::delegation::{
     DelegationCommand, DelegationKey, DelegationParties, DelegationRefusal, DelegationToken, DelegationTokenId,
+    IDENTITY_QUERY,
 };
 use ailurus_wire::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
 use ailurus_wire::describe_delegation_token::{
@@ -42,7 +43,13 @@ pub(crate) async fn create_delegation_token(
         Some(name) => (body.owner_principal_type.clone().unwrap_or_default(), name),
         None => (Str::from_static(USER), user(request).into()),
     };
-    let created = create(request, &principal_type, &principal_name, &body).await;
+    let (created, requester) = match &body.renewers[..] {
+        // The query asks for no token, so its refusal is neither logged nor audited.
+        [only] if &*only.principal_type == IDENTITY_QUERY => {
+            (Err(ErrorCode::InvalidPrincipalType), request.token_requester().unwrap_or_else(|| user(request)))
+        }
+        _ => (create(request, &principal_type, &principal_name, &body).await, user(request)),
+    };
     let outcome = created.unwrap_or_else(|error_code| CreateDelegationTokenResponse {
         error_code,
         issue_timestamp_ms: NO_TIME,
@@ -50,7 +57,7 @@ pub(crate) async fn create_delegation_token(
         max_timestamp_ms: NO_TIME,
         ..Default::default()
     });
-    let (token_requester_principal_type, token_requester_principal_name) = requester_fields(request, &user(request));
+    let (token_requester_principal_type, token_requester_principal_name) = requester_fields(request, &requester);
     CreateDelegationTokenResponse {
         principal_type,
         principal_name,
@@ -206,7 +213,7 @@ async fn find(request: &RequestContext, hmac: &[u8]) -> Result<Arc<DelegationTok
     request.check_token_requests(Operation::Alter)?;
     let key = key_for_changes(request).await?;
     let token = request.cluster().state().delegation_tokens().find(hmac).cloned();
-    token.filter(|token| key.hmac_of(token).is_some()).ok_or(ErrorCode::DelegationTokenNotFound)
+    token.filter(|token| key.hmac_of(token).is_some()).ok_or_else(|| request.refuse_unknown_token())
 }
 
 /// Lets a token expire after `period_ms` or at its end, and returns that time.

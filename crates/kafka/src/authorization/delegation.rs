@@ -58,6 +58,21 @@ impl RequestContext {
             && self.allows(Operation::Describe, ResourceType::DelegationToken, &id)
     }
 
+    /// Returns the user who has requested the token with which the client has logged in.
+    pub fn token_requester(&self) -> Option<String> {
+        let id = self.client().has_sasl().then(|| self.client().session().delegation())??;
+        Some(self.cluster().state().delegation_tokens().get(id)?.parties.requester.clone())
+    }
+
+    /// Audits an attempt to change a token with an unknown HMAC, and returns its error.
+    pub fn refuse_unknown_token(&self) -> ErrorCode {
+        if let Some(audit_handle) = self.audit_handle() {
+            let (kind, decision) = (ResourceType::DelegationToken, AccessDecision::Denied);
+            audit_handle.note(AuditAction::Authorization(Operation::Alter, kind, "*", decision));
+        }
+        ErrorCode::DelegationTokenNotFound
+    }
+
     /// Records a decision. Returns false if its record is required and cannot be written.
     fn audit_on_user(&self, operation: Operation, user: &str, decision: AccessDecision) -> bool {
         let action = AuditAction::Authorization(operation, ResourceType::User, user, decision);

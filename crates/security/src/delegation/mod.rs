@@ -18,3 +18,7 @@ pub use key::{DelegationKey, hmac_text};
 pub(crate) use key::{TOKEN_ITERATIONS, salt};
 pub use store::{DelegationChange, DelegationCommand, DelegationRefusal, DelegationTokens};
 pub use token::{DelegationParties, DelegationToken, DelegationTokenId, HmacVerifiers};
+
+/// The type of the renewer in a CreateDelegationToken request that only asks who the client is.
+/// Kafka has no request for this, but it refuses such a renewer and names the client's principal.
+pub const IDENTITY_QUERY: &str = "IdentityQuery";

@@ -305,3 +305,20 @@ fn an_export_does_not_rely_on_the_numbers_of_deleted_versions() {
     home.says(&format!("export --out b.yaml {at}"), 0, "warning: subject money has deleted versions");
     assert!(std::fs::read_to_string(home.dir.join("b.yaml")).unwrap().contains("`ailurus schema import`"));
 }
+
+#[test]
+fn the_settings_of_groups_are_exported_applied_and_pruned() {
+    let home = Home::new("apply-groups");
+    let (broker, _) = home.start_broker(&[]);
+    let at = format!("-b {}", broker.address());
+    broker.out(&words("config alter group workers --set errors.deadletterqueue.topic.name=dlq.jobs"));
+    let exported = broker.out(&words("export"));
+    assert!(exported.contains("errors.deadletterqueue.topic.name: dlq.jobs"), "{exported}");
+    write(&home, "export.yaml", &exported);
+    write(&home, "other.yaml", "groups: {name: other, settings: {share.redelivery.delay.ms: 2s}}");
+    home.says(&format!("apply -f other.yaml --prune {at}"), 2, "remove settings of 1 group");
+    home.says(&format!("apply -f other.yaml --prune --yes {at}"), 0, "made 2 changes");
+    home.says(&format!("apply -f other.yaml --prune --dry-run {at}"), 0, MATCHES);
+    home.says(&format!("apply -f export.yaml --prune --yes {at}"), 0, "made 2 changes");
+    assert_eq!(broker.out(&words("export")), exported);
+}

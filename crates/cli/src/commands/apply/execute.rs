@@ -19,7 +19,7 @@ use crate::args::units::counted;
 use crate::output::error::CommandError;
 use crate::output::report::tell;
 
-/// The maximum number of topics in one request. Each request is a step of the progress.
+/// The maximum number of topics or groups in one request. Each request is a step of the progress.
 const TOPICS_PER_REQUEST: usize = 200;
 /// The number of new partitions at which a request is full. Kafka refuses more than 10,000 records
 /// of metadata in one.
@@ -109,7 +109,7 @@ impl PlanExecution<'_> {
     /// Lets the brokers check the changes of topics and settings without making them. A caller who
     /// may only read gets no answer, which is no fault of the files.
     pub(super) async fn validate(&self) -> Vec<ChangeStatus> {
-        use ChangeOperation::{AddPartitions, CreateTopic, Settings, TopicSettings};
+        use ChangeOperation::{AddPartitions, CreateTopic, GroupSettings, Settings, TopicSettings};
         // New rules or defaults may allow a change that the present ones refuse.
         let changes_rules = self.plan.changes.iter().any(|change| {
             matches!(&change.operation, Settings(updates) if updates.iter().any(|(name, _)| affects_rules(name)))
@@ -117,7 +117,7 @@ impl PlanExecution<'_> {
         let (mut statuses, mut excused) = (Vec::new(), Vec::new());
         while let Some(step) = self.step_at(statuses.len()) {
             let checked = match step[0].operation {
-                Settings(_) | CreateTopic(_) | AddPartitions(..) | TopicSettings(..) => {
+                Settings(_) | CreateTopic(_) | AddPartitions(..) | TopicSettings(..) | GroupSettings(..) => {
                     Box::pin(self.send(step, true)).await
                 }
                 _ => vec![ChangeStatus::Planned; step.len()],
@@ -153,6 +153,7 @@ impl PlanExecution<'_> {
             ChangeOperation::CreateTopic(_)
             | ChangeOperation::AddPartitions(..)
             | ChangeOperation::TopicSettings(..)
+            | ChangeOperation::GroupSettings(..)
             | ChangeOperation::DeleteTopic(_) => TOPICS_PER_REQUEST,
             ChangeOperation::Acl(_) => ACLS_PER_REQUEST,
             ChangeOperation::DeleteSubject(_) => usize::MAX,
@@ -180,6 +181,7 @@ impl PlanExecution<'_> {
             }
             ChangeOperation::AddPartitions(..) => client.create_partitions(&batch.totals, validate_only).await,
             ChangeOperation::TopicSettings(..) => client.alter_topic_configs(&batch.updates, validate_only).await,
+            ChangeOperation::GroupSettings(..) => client.alter_group_configs(&batch.updates, validate_only).await,
             ChangeOperation::DeleteTopic(_) => client.delete_topics(&batch.names).await,
             ChangeOperation::DeleteSubject(_) => return self.delete_subjects(&batch.names).await,
             ChangeOperation::Acl(_) => {
@@ -325,12 +327,12 @@ impl ChangeBatch {
                 });
             }
             ChangeOperation::AddPartitions(name, total) => self.totals.push((name, total)),
-            ChangeOperation::TopicSettings(topic, updates) => {
+            ChangeOperation::TopicSettings(owner, updates) | ChangeOperation::GroupSettings(owner, updates) => {
                 let update = |(name, value)| match value {
                     Some(value) => ConfigUpdate::Set(name, value),
                     None => ConfigUpdate::Delete(name),
                 };
-                self.updates.push((topic, updates.into_iter().map(update).collect()));
+                self.updates.push((owner, updates.into_iter().map(update).collect()));
             }
             ChangeOperation::DeleteTopic(name) | ChangeOperation::DeleteSubject(name) => self.names.push(name),
             ChangeOperation::Acl(acl) => self.acls.push(acl),

@@ -1,4 +1,4 @@
-//! Reads the state of a cluster that a plan or an export needs. Only reads are sent.
+//! Reads the state of a cluster that a plan or an export needs. No request changes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,6 @@ use ailurus_registry_client::{
 };
 use ailurus_schema::SchemaFormat;
 use ailurus_security::acl::RoleMembership;
-use ailurus_security::sasl::Mechanism;
 use ailurus_settings::Texts;
 use ailurus_wire::describe_mirrors::DescribedMirror;
 use ailurus_wire::{ErrorCode, Str};
@@ -54,6 +53,10 @@ impl TargetCluster {
         kinds.extend(has(ContentKind::Settings).then_some(ContentKind::Topics));
         let is_wanted = |topic: &str| has(ContentKind::Settings) || files.content.topics.contains_key(topic);
         let mut cluster = self.read(&kinds, &is_wanted, prunes).await?;
+        if has(ContentKind::Users) || has(ContentKind::Roles) || has(ContentKind::Acls) {
+            let identity = self.client.identity().await?;
+            (cluster.caller, cluster.token_requester) = (identity.user, identity.token_requester);
+        }
         if !cluster.topics.is_empty() || has(ContentKind::Settings) {
             // Without the defaults, a plan assumes the worst.
             cluster.topic_defaults = topic_defaults(&self.client).await.unwrap_or_default();
@@ -116,7 +119,7 @@ impl TargetCluster {
         prunes: bool,
     ) -> Result<ObservedCluster, CommandError> {
         let is_ailurus = self.client.is_ailurus().await?;
-        let mut cluster = ObservedCluster { is_ailurus, caller: self.caller(), ..ObservedCluster::default() };
+        let mut cluster = ObservedCluster { is_ailurus, ..ObservedCluster::default() };
         let owned = [ContentKind::Topics, ContentKind::Acls, ContentKind::Schemas];
         let has_owners = owned.iter().any(|kind| kinds.contains(kind));
         for kind in reading_order() {
@@ -179,6 +182,7 @@ impl TargetCluster {
                     cluster.subjects.extend(self.registry.subjects(&context, SoftDeleted::Hidden).await?);
                 }
             }
+            ContentKind::Groups => cluster.groups = client.group_overrides().await?,
             ContentKind::Topics => self.read_topics(is_wanted, cluster).await?,
             ContentKind::Mirrors => {
                 let mirrors = client.describe_mirrors(None, false).await?;
@@ -217,16 +221,6 @@ impl TargetCluster {
             }
         }
         Ok(())
-    }
-
-    /// Returns the name of the client's user. A certificate or a token gets its name from rules
-    /// that only the brokers know.
-    fn caller(&self) -> Option<String> {
-        let security = &self.client.config().security;
-        match &security.login {
-            Some(login) => (login.mechanism() != Mechanism::OAuthBearer).then(|| login.expose().0.to_owned()),
-            None => security.tls.is_none().then(|| "ANONYMOUS".to_owned()),
-        }
     }
 
     async fn has_password(
@@ -321,7 +315,14 @@ fn unpin_references(cluster: &mut ObservedCluster, versions: &BTreeMap<String, V
 }
 
 pub(super) fn is_forbidden(error: &ClientError) -> bool {
-    matches!(error.code(), Some(ErrorCode::ClusterAuthorizationFailed | ErrorCode::TopicAuthorizationFailed))
+    matches!(
+        error.code(),
+        Some(
+            ErrorCode::ClusterAuthorizationFailed
+                | ErrorCode::GroupAuthorizationFailed
+                | ErrorCode::TopicAuthorizationFailed
+        )
+    )
 }
 
 /// Returns the reason if a failure means that the cluster cannot have objects of a kind. Every

@@ -52,6 +52,7 @@ pub(super) fn on_ignored_settings(plan: &ContentPlan) -> Vec<String> {
         change.fields.iter().filter(|field| field.after.is_some()).filter_map(move |field| {
             let warning = match change.kind {
                 ContentKind::Topics => NoEffect::of_topic(&field.name),
+                ContentKind::Groups => NoEffect::of_group(&field.name),
                 ContentKind::Settings => NoEffect::of_broker(&field.name),
                 _ => None,
             };

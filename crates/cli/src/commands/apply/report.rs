@@ -1,6 +1,6 @@
 //! Shows a plan and its outcome, for people and for programs.
 
-use ailurus_content::{ChangeVerb, ContentPlan, FieldChange, PlannedChange};
+use ailurus_content::{ChangeVerb, ContentKind, ContentPlan, FieldChange, PlannedChange};
 use serde_json::{Map, Value, json};
 
 use super::execute::ChangeStatus;
@@ -35,12 +35,15 @@ pub(super) fn notes(plan: &ContentPlan) -> Vec<String> {
 
 /// Returns the action that the user is asked about, if the plan destroys something.
 pub(super) fn question(plan: &ContentPlan) -> Option<String> {
-    let count = |is_deletion: bool| {
-        plan.changes.iter().filter(|it| it.destroys && (it.verb == ChangeVerb::Delete) == is_deletion).count() as i64
-    };
-    let deletions = (count(true) > 0).then(|| format!("delete {}", counted(count(true), "object")));
-    let parts: Vec<String> =
-        deletions.into_iter().chain((count(false) > 0).then(|| "let topics keep less".to_owned())).collect();
+    let destroying = || plan.changes.iter().filter(|change| change.destroys);
+    let deleted = destroying().filter(|change| change.verb == ChangeVerb::Delete).count();
+    let groups = destroying().filter(|change| change.kind == ContentKind::Groups).count();
+    let parts = [
+        (deleted > 0).then(|| format!("delete {}", counted(deleted as i64, "object"))),
+        (groups > 0).then(|| format!("remove settings of {}", counted(groups as i64, "group"))),
+        (destroying().count() > deleted + groups).then(|| "let topics keep less".to_owned()),
+    ];
+    let parts = Vec::from_iter(parts.into_iter().flatten());
     (!parts.is_empty()).then(|| parts.join(" and "))
 }
 

@@ -6,6 +6,7 @@ use ailurus_wire::ErrorCode;
 use ailurus_wire::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
+use ailurus_wire::end_txn::EndTxnRequest;
 use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use serde_json::{Value, json};
 
@@ -47,12 +48,23 @@ impl Scene {
         Scene { broker, client }
     }
 
-    /// Writes copies, each given as `GROUP TOPIC PARTITION OFFSET [VALUE [TOPIC-ID]]`.
+    /// Writes copies, each given as `GROUP TOPIC PARTITION OFFSET [VALUE [TOPIC-ID]]`. The id of
+    /// the queue, the timestamp and the state of the transaction may follow.
     fn queue(&mut self, copies: &[impl AsRef<str>]) {
         let mut batch = BatchBuilder::new();
         for copy in copies {
             let fields = Vec::from_iter(copy.as_ref().split(' ').map(str::as_bytes));
-            let names = ["group", "topic", "partition", "offset", "message", "topic.id"];
+            let names = [
+                "group",
+                "topic",
+                "partition",
+                "offset",
+                "message",
+                "topic.id",
+                "queue.id",
+                "timestamp",
+                "transaction",
+            ];
             let names = names.map(|name| format!("__dlq.errors.{name}"));
             let mut headers = Vec::from_iter(names.iter().zip(&fields).map(|(name, it)| (name.as_bytes(), Some(*it))));
             headers.rotate_left(1);
@@ -146,6 +158,55 @@ fn unsendable_dead_letters_are_skipped_only_on_request() {
     assert_eq!(scene.values(), "c aborted b c");
     assert!(!json!(scene.records(0)).to_string().contains("__dlq"));
     assert_eq!(scene.report(DESCRIBE, 0)["waiting"], 0);
+}
+
+#[test]
+fn dead_letters_from_another_cluster_are_matched_by_their_timestamps() {
+    let mut scene = Scene::on(start("send-back-mirrored"));
+    let (mut originals, now) = (BatchBuilder::new(), jiff::Timestamp::now().as_millisecond());
+    for (timestamp, value) in [(now, b"a"), (now, b"b"), (now, b"c"), (now + 1_800_000, b"d")] {
+        originals.push(timestamp, None, Some(value), &[]);
+    }
+    assert_eq!(scene.client.produce("t", originals.build()), ErrorCode::None);
+    let queue = scene.broker.json(&words("topic describe dlq.q"));
+    scene.queue(&[
+        &format!("g t 0 0 a other other {now}"),
+        "g t 0 1 b other other",
+        "g t 0 2 c other other 77",
+        &format!("g t 0 2 c other {} {now}", queue[0]["id"].as_str().unwrap()),
+        "g t 0 3 d other other",
+    ]);
+    assert_eq!(scene.report(&format!("{SEND} --skip-unsendable"), 0)["unsendable_count"], 3);
+    assert_eq!(scene.values(), "a b c d a b");
+}
+
+#[test]
+fn a_dead_letter_waits_for_its_open_transaction_and_is_not_skipped() {
+    for (committed, values) in [(true, "open a b a open b"), (false, "open a b a b")] {
+        let mut scene = Scene::on(start(&format!("send-back-open-{committed}")));
+        let end = EndTxnRequest { committed, ..open_transaction(&mut scene.client, "open") };
+        scene.broker.feed(&words("produce t -p 0"), "a\nb\n");
+        scene.queue(&["g t 0 1", "g t 0 0", "g t 0 2"]);
+        let skipping = format!("{SEND} --skip-unsendable");
+        for (line, sent) in [(&*skipping, 1), (SEND, 0)] {
+            let report = scene.report(line, 1);
+            assert_eq!(json!([report["sent"], report["postponed"]]), json!([sent, 1]));
+        }
+        assert_eq!(scene.client.call(5, &end).error_code, ErrorCode::None);
+        until("the transaction has ended", || scene.broker.run(&words(&skipping), "").status.success());
+        assert_eq!(scene.values(), values);
+    }
+}
+
+#[test]
+fn the_copy_of_a_record_that_may_be_aborted_is_not_sent() {
+    let mut scene = Scene::on(start("send-back-aborted"));
+    scene.broker.feed(&words("produce t -p 0"), "a\nb\nc\n");
+    scene.broker.out(&words("topic trim t -p 0 -o 3"));
+    scene.queue(&["g t 0 0 a x x 1 aborted", "g t 0 1 b x x 1 open", "g t 0 2 c x x 1"]);
+    let reasons = scene.report(&format!("{SEND} --from-copies --skip-unsendable"), 0)["unsendable"].to_string();
+    assert!(reasons.contains("not a committed record") && reasons.contains("not known to be committed"), "{reasons}");
+    assert_eq!(scene.values(), "c");
 }
 
 #[test]

@@ -116,6 +116,7 @@ impl SendBackArgs {
         json["sent"] = json!(if is_dry_run { 0 } else { tally.letters });
         json["sendable"] = json!(tally.letters);
         json["from_copies"] = json!(tally.from_copies);
+        json["postponed"] = json!(tally.postponed);
         let verb = if is_dry_run { "would send" } else { "sent" };
         let line = format!("{verb} {} of group {} back", counted(tally.letters, "dead letter"), self.group);
         session.output.show(&json, &[vec![Section::line(line)], tables(tally)].concat())?;
@@ -130,6 +131,14 @@ impl SendBackArgs {
             tell(&format!("warning: this skips {unsendable}, which later runs do not try again"));
             let id = queue.progress_id();
             tell(&format!("   note: a reset of group `{id}` returns to them, and repeats the later dead letters"));
+        }
+        if tally.postponed > 0 {
+            let why = format!(
+                "in {} of the queue, dead letters wait for open transactions",
+                counted(tally.postponed, "partition")
+            );
+            return Err(CommandError::refused(why)
+                .hint("repeat the command when these have ended; `ailurus transaction list` shows them"));
         }
         Ok(())
     }

@@ -14,6 +14,8 @@ const HEADER_PREFIX: &[u8] = b"__dlq.errors.";
 const HEADER_OVERHEAD_BYTES: usize = 96;
 /// Characters of a cause that are kept.
 const CAUSE_CHARS_MAX: usize = 200;
+/// Time by which the clock of a producer may be ahead of that of a broker.
+const CLOCK_SKEW_MS_MAX: i64 = 5000;
 
 /// A partition in which the group has offsets.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,18 +72,32 @@ impl LetterContent {
         batch.push(timestamp, self.key.as_deref(), self.value.as_deref(), &headers);
     }
 
-    /// Removes the headers that the broker has appended, of which `topic` is the first. Earlier
-    /// ones with such names belong to an original that was a dead letter itself.
+    /// Returns the index of the first header that the broker has appended, which is `topic`.
+    /// Earlier ones with such names belong to an original that was a dead letter itself.
+    fn context_start(&self) -> usize {
+        self.headers.iter().rposition(|(name, _)| name.strip_prefix(HEADER_PREFIX) == Some(&b"topic"[..])).unwrap_or(0)
+    }
+
+    /// Removes the headers that the broker has appended.
     fn without_context(mut self) -> Self {
-        let first = self.headers.iter().rposition(|(name, _)| name.strip_prefix(HEADER_PREFIX) == Some(&b"topic"[..]));
-        let appended = self.headers.split_off(first.unwrap_or(0));
+        let appended = self.headers.split_off(self.context_start());
         self.headers.extend(appended.into_iter().filter(|(name, _)| !name.starts_with(HEADER_PREFIX)));
         self
     }
 
     /// Returns the text of a broker's header. Of several, the last one counts, as in Kafka.
     fn header(&self, suffix: &str) -> Option<&str> {
-        let found = self.headers.iter().rfind(|(name, _)| name.strip_prefix(HEADER_PREFIX) == Some(suffix.as_bytes()));
+        self.header_from(0, suffix)
+    }
+
+    /// Like [`LetterContent::header`], for a header that the broker does not always append.
+    fn optional_header(&self, suffix: &str) -> Option<&str> {
+        self.header_from(self.context_start(), suffix)
+    }
+
+    fn header_from(&self, start: usize, suffix: &str) -> Option<&str> {
+        let found =
+            self.headers[start..].iter().rfind(|(name, _)| name.strip_prefix(HEADER_PREFIX) == Some(suffix.as_bytes()));
         str::from_utf8(found?.1.as_deref()?).ok()
     }
 
@@ -101,6 +117,8 @@ pub(super) struct QueuedLetter {
     pub(super) content: LetterContent,
     /// Whether the original was looked for and is gone.
     pub(super) is_from_copy: bool,
+    /// Whether the dead letter was written in another cluster, in which its topic has another id.
+    is_mirrored: bool,
 }
 
 impl QueuedLetter {
@@ -108,6 +126,7 @@ impl QueuedLetter {
     pub(super) fn parse(
         content: LetterContent,
         group: &str,
+        queue_id: &str,
         sources: &BTreeMap<TopicPartition, Rc<ConsumedPartition>>,
     ) -> Result<Option<Self>, Unsendable> {
         if content.header("group") != Some(group) {
@@ -115,13 +134,35 @@ impl QueuedLetter {
         }
         let (place, offset) = content.named_origin().ok_or(Unsendable::Malformed)?;
         let source = sources.get(&place).ok_or(Unsendable::UnknownSource)?.clone();
-        // Kafka does not write this header.
-        if content.header("topic.id").is_some_and(|id| id != source.topic_id) {
+        // Kafka does not write these headers. A mirror gives new ids to the topic and the queue.
+        let differs = |header, id: &str| content.header(header).is_some_and(|named| named != id);
+        let is_mirrored = differs("topic.id", &source.topic_id);
+        if is_mirrored && !differs("queue.id", queue_id) {
             return Err(Unsendable::Mismatch);
         }
         let cause = content.header("message").unwrap_or("not given").chars().take(CAUSE_CHARS_MAX).collect();
         let origin = OriginalPlace { source, offset };
-        Ok(Some(QueuedLetter { origin, cause, queued_ms: content.timestamp, content, is_from_copy: false }))
+        Ok(Some(QueuedLetter {
+            origin,
+            cause,
+            queued_ms: content.timestamp,
+            content,
+            is_from_copy: false,
+            is_mirrored,
+        }))
+    }
+
+    /// Returns whether `record` can be the original. In a mirror, timestamps take the place of the
+    /// topic's id. Without a copy, they reveal a topic that was created again only if its producers
+    /// use the current time.
+    fn is_about(&self, record: &LetterContent) -> bool {
+        let copy = &self.content;
+        let fits_in_time = match copy.optional_header("timestamp") {
+            Some(timestamp) => timestamp.parse() == Ok(record.timestamp),
+            None => record.timestamp <= self.queued_ms.saturating_add(CLOCK_SKEW_MS_MAX),
+        };
+        let has_content = copy.value.is_none() || (&record.key, &record.value) == (&copy.key, &copy.value);
+        has_content && (fits_in_time || !self.is_mirrored)
     }
 
     /// Chooses the content that goes back. The original is preferred, because it cannot be forged,
@@ -131,10 +172,12 @@ impl QueuedLetter {
         original: Result<LetterContent, Unsendable>,
         trusts_copy: bool,
     ) -> Result<Self, Unsendable> {
-        let (copy, has_value) = (&self.content, self.content.value.is_some());
+        let (has_value, transaction) = (self.content.value.is_some(), self.content.optional_header("transaction"));
         match original {
-            Ok(it) if has_value && (&it.key, &it.value) != (&copy.key, &copy.value) => Err(Unsendable::Mismatch),
+            Ok(it) if !self.is_about(&it) => Err(Unsendable::Mismatch),
             Ok(content) => Ok(QueuedLetter { content, ..self }),
+            Err(Unsendable::Gone) if transaction == Some("aborted") => Err(Unsendable::Aborted),
+            Err(Unsendable::Gone) if transaction.is_some() => Err(Unsendable::UnknownOutcome),
             Err(Unsendable::Gone) if has_value && !trusts_copy => Err(Unsendable::OnlyCopy),
             Err(Unsendable::Gone) if has_value => {
                 Ok(QueuedLetter { content: self.content.without_context(), is_from_copy: true, ..self })

@@ -8,7 +8,8 @@
 //! - Nothing is deleted from the queue, which other groups may share.
 //! - Any writer of the queue can forge headers. So a record goes only to a partition in
 //!   which the group has offsets, and a copy is used only on request, if its original is gone.
-//! - A copy without a value is never sent.
+//! - A copy without a value is never sent, and neither is a record that may be aborted.
+//! - The progress never passes a dead letter whose original waits for the end of a transaction.
 //!
 //! # Reading order
 //!

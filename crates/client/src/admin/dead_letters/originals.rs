@@ -47,6 +47,7 @@ impl RoundOriginals {
             let original = match kept.records.remove(offset) {
                 Some(original) => original,
                 None if kept.uncommitted.iter().any(|range| range.contains(offset)) => Err(Unsendable::Aborted),
+                None if kept.undecided.iter().any(|range| range.contains(offset)) => Err(Unsendable::Undecided),
                 None => Err(Unsendable::Gone),
             };
             self.read_ahead.insert(OriginalPlace { source: first.source.clone(), offset: *offset }, original);

@@ -103,6 +103,8 @@ struct QueueCursor {
 /// The reason why a round ends early.
 enum RoundBreak {
     Unsendable,
+    /// A later pass continues with this partition of the queue.
+    Postponed,
     Failed(ClientError),
 }
 
@@ -138,10 +140,16 @@ impl<'a> QueuePass<'a> {
             let mut cursor =
                 QueueCursor { place, next, has_stored_progress, recent, batch: Vec::new(), batch_bytes: 0 };
             while cursor.next < end {
-                let may_continue = Box::pin(self.round(&mut cursor, end)).await?;
+                let (from, outcome) = (cursor.next, Box::pin(self.round(&mut cursor, end)).await);
                 observe(&self.tally);
-                if !may_continue || self.options.time_max.is_some_and(|time| rt::now() >= started + time) {
-                    break 'pass;
+                let is_late = self.options.time_max.is_some_and(|time| rt::now() >= started + time);
+                match outcome {
+                    Err(RoundBreak::Failed(error)) => return Err(error),
+                    Err(RoundBreak::Unsendable) => break 'pass,
+                    // Without progress, the next pass would end at the same place.
+                    _ if is_late && cursor.next > from => break 'pass,
+                    Err(RoundBreak::Postponed) => break,
+                    Ok(()) => {}
                 }
             }
         }
@@ -179,12 +187,11 @@ impl<'a> QueuePass<'a> {
         ClientError::refused(format!("{topic} partition {partition}"), ErrorCode::OffsetOutOfRange, Some(&why))
     }
 
-    /// Returns false if the pass has stopped before an unsendable dead letter.
-    async fn round(&mut self, cursor: &mut QueueCursor, end: i64) -> Result<bool, ClientError> {
+    async fn round(&mut self, cursor: &mut QueueCursor, end: i64) -> Result<(), RoundBreak> {
         let (client, from) = (&self.queue.client, cursor.next);
         let kept = KeptRecords::read(client, self.options.process, &cursor.place, from..end, &|_| true).await?;
         if kept.next == from {
-            return Err(self.after_the_end(&cursor.place));
+            return Err(self.after_the_end(&cursor.place).into());
         }
         if let Some(writer) = self.writer.as_mut().filter(|writer| !writer.has_stored_progress()) {
             // If the progress cannot be stored, the pass must fail before it writes a record.
@@ -195,15 +202,16 @@ impl<'a> QueuePass<'a> {
             Some(writer) => writer.finish(&cursor.place, cursor.next, &cursor.recent.encode()).await,
             None => Ok(()),
         };
-        self.tally.unread -= cursor.next - from;
+        let reached = if matches!(handled, Err(RoundBreak::Postponed)) { end } else { cursor.next };
+        self.tally.unread -= reached - from;
         match handled {
-            Err(RoundBreak::Failed(error)) => Err(error),
-            handled => finished.map(|()| handled.is_ok()),
+            Err(RoundBreak::Failed(_)) => handled,
+            _ => finished.map_err(RoundBreak::Failed).and(handled),
         }
     }
 
     async fn handle_all(&mut self, cursor: &mut QueueCursor, kept: KeptRecords) -> Result<(), RoundBreak> {
-        let parse = |content| QueuedLetter::parse(content, &self.queue.group, &self.sources);
+        let parse = |content| QueuedLetter::parse(content, &self.queue.group, &self.queue.topic_id, &self.sources);
         let records = Vec::from_iter(kept.records.into_iter().map(|(offset, it)| (offset, it.and_then(parse))));
         let origins = records.iter().filter_map(|(_, it)| Some(it.as_ref().ok()?.as_ref()?.origin.clone()));
         let mut originals = RoundOriginals::new(self.options.process, origins.collect());
@@ -302,7 +310,12 @@ impl<'a> QueuePass<'a> {
         cursor.next = offset + 1;
     }
 
-    fn note_unsendable(&mut self, cursor: &QueueCursor, offset: i64, reason: Unsendable) -> Result<(), RoundBreak> {
+    fn note_unsendable(&mut self, cursor: &mut QueueCursor, offset: i64, reason: Unsendable) -> Result<(), RoundBreak> {
+        if reason == Unsendable::Undecided {
+            self.tally.postponed += 1;
+            cursor.next = offset;
+            return Err(RoundBreak::Postponed);
+        }
         self.tally.add_unsendable(UnsendableLetter { partition: cursor.place.1, offset, reason });
         match self.options.purpose {
             PassPurpose::Send { skips_unsendable: false } => Err(RoundBreak::Unsendable),

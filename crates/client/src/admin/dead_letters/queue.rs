@@ -19,6 +19,8 @@ pub struct GroupQueue {
     pub group: String,
     /// The topic of the queue.
     pub topic: String,
+    /// The id of that topic. Empty if the topic does not exist.
+    pub(super) topic_id: String,
     /// The offset in each partition at which a pass ends. Empty if the topic does not exist.
     pub ends: Vec<i64>,
 }
@@ -36,11 +38,12 @@ impl GroupQueue {
             let settings = client.describe_configs(&Resource::Group(group.to_owned()), false).await?;
             let named = settings.into_iter().find(|it| it.name == GroupQueue::SETTING).and_then(|it| it.value);
             let Some(topic) = named.filter(|topic| !topic.is_empty()) else { return Ok(None) };
-            let count = match client.topic(&topic, false).await {
-                Err(error) if error.missing_topic().is_some() => 0,
-                found => found?.partitions.len(),
+            let (count, topic_id) = match client.topic(&topic, false).await {
+                Err(error) if error.missing_topic().is_some() => (0, String::new()),
+                found => found.map(|it| (it.partitions.len(), it.id.to_string()))?,
             };
-            let mut queue = GroupQueue { client: client.clone(), group: group.to_owned(), topic, ends: vec![0; count] };
+            let mut queue =
+                GroupQueue { client: client.clone(), group: group.to_owned(), topic, topic_id, ends: vec![0; count] };
             queue.ends = queue.offsets(When::Latest).await?;
             Ok(Some(queue))
         })

@@ -24,6 +24,8 @@ pub(super) const KEPT_BYTES_MAX: usize = 2 << 20;
 /// A read ends once it has kept this many records. This is also the size of a transaction.
 const KEPT_RECORDS_MAX: usize = 1000;
 
+const NO_RECORDS: &str = "the leader has sent no records in time";
+
 /// The process in which records are read. It decides how much memory they may take.
 #[derive(Clone, Copy, Debug)]
 pub enum ReadingProcess {
@@ -64,6 +66,8 @@ pub(super) struct KeptRecords {
     pub(super) records: BTreeMap<i64, Result<LetterContent, Unsendable>>,
     /// The offsets of markers and of aborted records.
     pub(super) uncommitted: Vec<Range<i64>>,
+    /// The offsets of transactional records from the last stable offset on.
+    pub(super) undecided: Vec<Range<i64>>,
     /// The first offset that was not read. A read advances unless it begins after the last record.
     pub(super) next: i64,
     bytes: usize,
@@ -85,8 +89,9 @@ impl KeptRecords {
                 let starts = client.list_offsets(std::slice::from_ref(place), When::Earliest, Isolation::ReadCommitted);
                 kept.next = starts.await?[place].offset.clamp(offsets.start, offsets.end);
             }
-            batches => {
-                let decoded = kept.decode(&batches?, process, offsets.end, is_wanted).await;
+            fetched => {
+                let (batches, isolation) = fetched?;
+                let decoded = kept.decode(&batches, isolation, process, offsets.end, is_wanted).await;
                 decoded.map_err(|error| ClientError::Damaged { what, error })?;
             }
         }
@@ -96,6 +101,7 @@ impl KeptRecords {
     async fn decode(
         &mut self,
         batches: &FetchedBatches,
+        isolation: Isolation,
         process: ReadingProcess,
         end: i64,
         is_wanted: &dyn Fn(i64) -> bool,
@@ -104,7 +110,9 @@ impl KeptRecords {
         for batch in batches.iter() {
             let batch = batch?;
             let offsets = batch.header.base_offset..batch.header.next_offset().0;
-            if batch.has_consumer_records {
+            if batch.has_consumer_records && batch.header.is_transactional() && isolation != Isolation::ReadCommitted {
+                self.undecided.push(offsets.clone());
+            } else if batch.has_consumer_records {
                 let visit = |record: Result<Record, OversizedRecord>| {
                     let offset = record.as_ref().map_or_else(|oversized| oversized.offset, |record| record.offset).0;
                     if !self.is_full() && (self.next..end).contains(&offset) && is_wanted(offset) {
@@ -138,10 +146,32 @@ impl KeptRecords {
     }
 }
 
-/// Fetches once. The result is empty only at the end of the partition.
-async fn fetch(client: &Client, place: &TopicPartition, from: i64, what: &str) -> Result<FetchedBatches, ClientError> {
+/// Fetches stable records, or the others if an open transaction holds `from` back. The result is
+/// empty only at the end of the partition.
+async fn fetch(
+    client: &Client,
+    place: &TopicPartition,
+    from: i64,
+    what: &str,
+) -> Result<(FetchedBatches, Isolation), ClientError> {
+    for isolation in [Isolation::ReadCommitted, Isolation::ReadUncommitted] {
+        if let Some(batches) = fetch_with(isolation, client, place, from, what).await? {
+            return Ok((batches, isolation));
+        }
+    }
+    Err(ClientError::refused(what, ErrorCode::OffsetNotAvailable, Some(NO_RECORDS)))
+}
+
+/// Fetches once. Returns `None` if there is no record because `from` is not stable.
+async fn fetch_with(
+    isolation: Isolation,
+    client: &Client,
+    place: &TopicPartition,
+    from: i64,
+    what: &str,
+) -> Result<Option<FetchedBatches>, ClientError> {
     let builder = FetchBuilder::new([FetchPosition::new(&place.0, place.1, from)], FETCH_BYTES_MAX);
-    let request = builder.isolation(Isolation::ReadCommitted).build(FETCH_WAIT, FETCH_BYTES_MAX);
+    let request = builder.isolation(isolation).build(FETCH_WAIT, FETCH_BYTES_MAX);
     let response = client.call_in(Target::Leader(&place.0, place.1), FetchBuilder::VERSIONS_BY_NAME, &request).await?;
     check(|| what.to_owned(), response.error_code, None)?;
     let later = |why| Err(ClientError::refused(what, ErrorCode::OffsetNotAvailable, Some(why)));
@@ -153,10 +183,10 @@ async fn fetch(client: &Client, place: &TopicPartition, from: i64, what: &str) -
     check(|| what.to_owned(), data.error_code, None)?;
     let batches = FetchedBatches::of(data);
     if !batches.is_empty() || (0..=from).contains(&data.high_watermark) {
-        return Ok(batches);
+        return Ok(Some(batches));
     }
     match (0..=from).contains(&data.last_stable_offset) {
-        true => later("an open transaction holds the record back"),
-        false => later("the leader has sent no records in time"),
+        true => Ok(None),
+        false => later(NO_RECORDS),
     }
 }

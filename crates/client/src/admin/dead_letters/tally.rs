@@ -28,7 +28,10 @@ pub struct LetterTally {
     pub unsendable_count: i64,
     /// The first of these.
     pub unsendable: Vec<UnsendableLetter>,
-    /// The offsets before the end that the pass has not reached.
+    /// The partitions of the queue in which a dead letter is [`Unsendable::Undecided`]. The pass
+    /// has left it and the records after it to a later pass, and does not count them.
+    pub postponed: i64,
+    /// The other offsets before the end that the pass has not reached.
     pub unread: i64,
 }
 
@@ -64,6 +67,12 @@ pub enum Unsendable {
     /// Sending the record would commit what its producer has aborted.
     #[error("the original is not a committed record")]
     Aborted,
+    /// The transaction of the original, or an earlier one in its partition, is open.
+    #[error("an open transaction holds the original back")]
+    Undecided,
+    /// The original is gone, and may have been aborted after it was copied.
+    #[error("the original is gone, and was not known to be committed when it was copied")]
+    UnknownOutcome,
     /// The record is above this limit in bytes.
     #[error("it is larger than {} MiB; the command line sends up to 128 MiB", .0 >> 20)]
     TooLarge(usize),

@@ -95,6 +95,8 @@ pub(super) struct LetterCounts {
     unsendable_count: i64,
     /// The first 20 dead letters that cannot be sent back.
     unsendable: Vec<UnsendableDetails>,
+    /// The partitions of the queue whose further records wait for an open transaction.
+    postponed: i64,
     /// The offsets before the end that the request has not reached.
     unread: i64,
 }
@@ -209,6 +211,7 @@ impl From<LetterTally> for LetterCounts {
             foreign: tally.foreign,
             unsendable_count: tally.unsendable_count,
             unsendable: tally.unsendable.into_iter().map(details).collect(),
+            postponed: tally.postponed,
             unread: tally.unread,
         }
     }

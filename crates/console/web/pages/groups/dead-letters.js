@@ -18,10 +18,13 @@ import { shownId, topicLink } from "./model.js";
  * @property {number} foreign
  * @property {number} unsendable_count
  * @property {Unsendable[]} unsendable
+ * @property {number} postponed
  * @property {number} unread
  */
 
 /** @typedef {{topic: string | null, blocked_by: string[] | null, counts: Counts}} Queue */
+
+const POSTPONED = "Some dead letters wait for open transactions. Send them back when these have ended.";
 
 /**
  * Returns the content of the tab. It loads only on demand, because counting reads the queue.
@@ -100,6 +103,7 @@ async function sendBack(view, id, { topic, ends, counts }) {
         throw new Error("Sending has stopped before a dead letter that cannot be sent back.");
       }
       run.skipped += step.unsendable_count;
+      if (step.unread === 0 && step.postponed > 0) throw new Error(POSTPONED);
       if (step.unread === 0) return;
     }
   }
@@ -113,11 +117,12 @@ async function sendBack(view, id, { topic, ends, counts }) {
 }
 
 /** @param {Counts} counts */
-function effects({ letters, unread, maybe_repeated: old }) {
+function effects({ letters, unread, postponed, maybe_repeated: old }) {
   const more = unread > 0 ? `, and those among ${format.plural(unread, "further record")} of the queue,` : "";
   return [
     h("p", null, `This writes ${format.plural(letters, "dead letter")}${more} to the original partitions.`),
     notice("warn", "All groups that read these topics get the records again, as the newest of their keys."),
+    postponed > 0 && notice("warn", POSTPONED),
     old > 0 && notice("warn", `A run more than 7 days ago may have sent ${format.count(old)} of them already.`),
   ];
 }

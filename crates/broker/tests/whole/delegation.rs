@@ -10,7 +10,7 @@ use ailurus_rt as rt;
 use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_security::acl::{Operation, ResourceType};
 use ailurus_security::delegation::{
-    DelegationChange, DelegationKey, DelegationParties, DelegationToken, DelegationTokenId, hmac_text,
+    DelegationChange, DelegationKey, DelegationParties, DelegationToken, DelegationTokenId, IDENTITY_QUERY, hmac_text,
 };
 use ailurus_security::sasl::{ClientExchange, Login, Mechanism};
 use ailurus_wire::ErrorCode::{
@@ -366,6 +366,33 @@ fn the_audit_log_follows_a_token_without_its_secret() {
         }
         let text = json!(log).to_string();
         assert!(!text.contains(&hmac_text(&token.hmac)) && !text.contains("XYZZY"));
+    });
+}
+
+#[test]
+fn the_audit_log_has_each_end_of_a_token_and_each_wrong_hmac() {
+    run(&mut machine(), &[("audit.enable", "true"), ("sasl.bootstrap.users", "alice=secret")], |broker| async move {
+        rt::sleep(Duration::from_secs(1)).await;
+        let (alice, root) = (user(broker, "alice").await, user(broker, "root").await);
+        let brief = CreateDelegationTokenRequest { max_lifetime_ms: 5, ..create("", &[]) };
+        let (expired, revoked) = (root.call(3, &brief).await, alice.call(3, &create("", &[])).await);
+        for mechanism in [1, 2] {
+            let deletions = vec![ScramCredentialDeletion { name: "alice".into(), mechanism }];
+            broker.call(0, &AlterUserScramCredentialsRequest { deletions, upsertions: Vec::new() }).await;
+        }
+        assert_eq!(root.call(2, &renew(&revoked, -1)).await.error_code, DelegationTokenNotFound);
+        let query = broker.call(3, &create("", &[&format!("{IDENTITY_QUERY}:self")])).await;
+        assert_eq!((query.error_code, &*query.principal_name), (InvalidPrincipalType, "ANONYMOUS"));
+        rt::sleep(Duration::from_secs(45)).await;
+        let log = audit::log("localhost").await;
+        for pattern in [
+            json!({ "operation": "DeleteExpired", "details": { "tokens": [&*expired.token_id] } }),
+            json!({ "operation": "Revoke", "details": { "tokens": [&*revoked.token_id] } }),
+            json!({ "api": "RenewDelegationToken", "outcome": "denied", "principal": "User:root" }),
+            json!({ "outcome": "denied" }),
+        ] {
+            assert_eq!(audit::count(&log, &pattern), 1, "{pattern} in {log:#?}");
+        }
     });
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ailurus_model::FormatLevel;
 use ailurus_security::SecurityChange;
-use ailurus_security::delegation::{DelegationCommand, DelegationRefusal};
+use ailurus_security::delegation::{DelegationChange, DelegationCommand, DelegationRefusal, DelegationTokenId};
 use ailurus_security::users::UserChange;
 use ailurus_settings::BrokerConfig;
 
@@ -41,6 +41,33 @@ pub(super) fn revoke_for_deleted_users(state: &ClusterState, changes: &[Change])
     let tokens = state.delegation_tokens();
     let removed = tokens.remove_if(|it| deleted.contains(&it.parties.owner) || deleted.contains(&it.parties.requester));
     removed.into_iter().map(Change::Delegation).collect()
+}
+
+/// The tokens that a delta removes for another reason than a request to expire them.
+#[derive(Debug, Default)]
+pub struct EndedTokens {
+    /// The tokens whose time has passed.
+    pub expired: Vec<DelegationTokenId>,
+    /// The tokens whose owners or requesters are deleted.
+    pub revoked: Vec<DelegationTokenId>,
+}
+
+impl EndedTokens {
+    /// Returns the tokens that `changes` remove from `state`.
+    pub(crate) fn of(state: &ClusterState, changes: &[Change], now_ms: i64) -> Self {
+        let removed = changes.iter().filter_map(|change| match change {
+            Change::Delegation(DelegationChange::Removed(id)) => Some(*id),
+            _ => None,
+        });
+        if changes.iter().any(|change| deleted_user(change).is_some()) {
+            return EndedTokens { revoked: removed.collect(), expired: Vec::new() };
+        }
+        // A request to expire a token causes one change, and has its own record.
+        let is_expired = |id: &DelegationTokenId| {
+            changes.len() > 1 || state.delegation_tokens().get(*id).is_some_and(|token| token.is_expired(now_ms))
+        };
+        EndedTokens { expired: removed.filter(is_expired).collect(), revoked: Vec::new() }
+    }
 }
 
 fn deleted_user(change: &Change) -> Option<&String> {

@@ -34,6 +34,7 @@ use ailurus_rt::{self as rt, Lane, Sharded};
 pub use error::{NodeStartError, RescuePlan};
 
 use crate::balancing::{balancer, cores, measuring};
+use crate::controller::delegation::EndedTokens;
 use crate::controller::events::{Event, events};
 use crate::controller::{emptied, features, membership};
 use crate::health::delay_reports;
@@ -186,6 +187,9 @@ async fn publish(cluster: Rc<ClusterShard>, delta: Arc<Delta>) {
     }
     let placed = Arc::new(cluster.view().place(&delta));
     let events = events(&cluster.state(), &cluster.layers(), cluster.node(), &delta);
+    if let Some(auditor) = cluster.auditor().filter(|_| cluster.controller_id() == Some(cluster.node())) {
+        auditor.note_ended(&EndedTokens::of(&cluster.state(), &delta.changes, rt::unix_ms()));
+    }
     let take_in = move |local: &Rc<ClusterShard>| local.apply(&delta, &placed);
     cluster.sharded().map(Lane::Cluster, take_in).await;
     events.iter().for_each(Event::log);

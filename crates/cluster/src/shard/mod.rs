@@ -11,7 +11,9 @@
 //!   with `log_config` and `limits`.
 //! - `leading`: the duties of leaders; [`damage`]: damaged records.
 //! - [`locality`]: the replica from which a consumer reads.
+//! - [`auditor`]: the audit log, for the broker's own changes.
 
+pub mod auditor;
 pub(crate) mod configs;
 pub mod damage;
 pub(crate) mod leading;
@@ -26,7 +28,7 @@ pub(crate) mod view;
 use std::cell::{Cell, OnceCell, Ref, RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use ailurus_base::sync::{Notify, Semaphore};
@@ -58,6 +60,7 @@ use crate::node::options::ClusterOptions;
 use crate::peers::gateway::Gateway;
 use crate::peers::messages::{ITEMS_MAX, PeerRequest, ReplicaPosition, call};
 use crate::peers::transport::Transport;
+use crate::shard::auditor::BrokerAuditor;
 use crate::shard::limits::ClientLimits;
 use crate::shard::reconciler::Reconciler;
 use crate::shard::status::{BrokerStatus, PartitionStatus, Presence};
@@ -72,6 +75,8 @@ const POSITIONS_TIME_MAX: Duration = Duration::from_secs(2);
 const RECONNECT_TIME: Duration = Duration::from_secs(2);
 /// Time limit of [`ClusterShard::catch_up`]. It is short, because clients wait meanwhile.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(500);
+/// Time for which a shard may rely on its state after it has caught up with the controller.
+const STATE_LEASE: Duration = Duration::from_millis(500);
 
 /// Maximum number of orders in one command, so that its delta stays small.
 const ORDERS_MAX: usize = 1000;
@@ -92,6 +97,7 @@ pub struct ClusterShard {
     known_delays: RefCell<KnownDelays>,
     store_server: RefCell<Option<StoreServer>>,
     authorizer: Option<Authorizer>,
+    auditor: RefCell<Option<Weak<dyn BrokerAuditor>>>,
     /// Held by the append that waits for memory, so that appends keep their order.
     append_turn: Rc<Semaphore>,
     /// Held while the controller is asked for its latest state.
@@ -123,6 +129,7 @@ impl ClusterShard {
         let authorizer = || Authorizer::new(&settings.super_users, settings.allow_everyone_if_no_acl_found);
         ClusterShard {
             store_server: RefCell::default(),
+            auditor: RefCell::default(),
             authorizer: (!settings.authorizer_class_name.is_empty()).then(authorizer),
             reconciler: Reconciler::new(
                 views,
@@ -409,6 +416,26 @@ impl ClusterShard {
         })
     }
 
+    /// Like [`ClusterShard::submit`], but the audit log records the command as the broker's own.
+    ///
+    /// # Errors
+    /// [`Unavailable`], also if a lossless audit log is stalled.
+    pub async fn submit_audited(&self, command: Command) -> Result<Reply, Unavailable> {
+        match self.auditor() {
+            Some(auditor) => auditor.submit(command).await,
+            None => self.submit(command).await,
+        }
+    }
+
+    /// Sets the audit log of this shard.
+    pub fn set_auditor(&self, auditor: Weak<dyn BrokerAuditor>) {
+        self.auditor.replace(Some(auditor));
+    }
+
+    pub(crate) fn auditor(&self) -> Option<Rc<dyn BrokerAuditor>> {
+        self.auditor.borrow().as_ref()?.upgrade()
+    }
+
     /// Sends `orders` to the controller, and returns the result of each.
     ///
     /// # Errors
@@ -437,6 +464,26 @@ impl ClusterShard {
             Ok::<(), Unavailable>(())
         };
         matches!(Box::pin(rt::timeout(CATCH_UP_TIME_MAX, ask)).await, Ok(Ok(())))
+    }
+
+    /// Returns whether this shard has caught up recently. If so, it has each change after which
+    /// [`ClusterShard::outlast_state_leases`] has returned on any broker.
+    pub fn has_state_lease(&self) -> bool {
+        let at = self.caught_up_at.get();
+        (at != rt::Instant::ZERO && at.elapsed() < STATE_LEASE) || !self.view.has_peers()
+    }
+
+    /// Like [`ClusterShard::catch_up`], but asks the controller only if the lease has ended.
+    pub async fn renew_state_lease(&self) -> bool {
+        self.has_state_lease() || self.catch_up().await
+    }
+
+    /// Waits until all leases that have begun before this call have ended, even by a clock that
+    /// runs a tenth slower.
+    pub async fn outlast_state_leases(&self) {
+        if self.view.has_peers() {
+            rt::sleep(STATE_LEASE + STATE_LEASE / 8).await;
+        }
     }
 
     /// Returns whether so many brokers are unreachable that they may carry on without this one.

@@ -9,6 +9,11 @@
 //! So the claim is *doubted* when a session adds the partition, or when it was last confirmed long
 //! ago. That session, or in the second case every session, acquires no record until the
 //! coordinator has resolved the doubt.
+//!
+//! A group may have a dead-letter queue of which this shard has not heard yet. Without a lease on
+//! the cluster's state, records that are given up are therefore held *as a precaution*. In a
+//! cluster that uses no queues, the precaution *yields* to a full window while no controller
+//! answers, because groups must not stop for a feature that is not used.
 
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
@@ -88,6 +93,10 @@ pub struct SharePartition {
     is_fetched: Cell<bool>,
     /// Notified when the window holds records for their dead letters.
     holding: Notify,
+    /// Whether all held records are held only as a precaution.
+    is_precaution: Cell<bool>,
+    /// Whether these records are completed when the window is full.
+    precaution_yields: Cell<bool>,
     /// The reason why the latest dead letters were not written, and the time of the first failure.
     blocked: RefCell<Option<(QueueFault, Instant)>>,
     /// Notified when the task has work, and when it has finished some.
@@ -117,6 +126,8 @@ impl SharePartition {
             used_at: Cell::new(rt::now()),
             is_fetched: Cell::new(false),
             holding: Notify::new(),
+            is_precaution: Cell::new(false),
+            precaution_yields: Cell::new(false),
             blocked: RefCell::default(),
             changed: Notify::new(),
             waiters: RefCell::default(),
@@ -161,6 +172,7 @@ impl SharePartition {
             delay_ms: config.share_redelivery_delay_ms.unsigned_abs().into(),
             delay_ms_max: config.share_redelivery_delay_max_ms.unsigned_abs().into(),
             has_queue: queue::is_in_use(&self.cluster, &config),
+            may_have_queue: queue::may_be_unknown(&self.cluster),
         }
     }
 
@@ -226,6 +238,10 @@ impl SharePartition {
         let available = self.change(|window, now, rules| {
             window.expire(now, rules);
             window.follow_log_start(rules, partition.log_start());
+            let yields = self.precaution_yields.get() && self.is_precaution() && !rules.has_queue;
+            if yields && window.next_available(Offset::ZERO, rules).is_none() {
+                window.archive_all();
+            }
             window.next_available(from, rules)
         });
         match available {
@@ -292,14 +308,26 @@ impl SharePartition {
         Ok(held)
     }
 
+    /// Returns whether no record is held for a queue that this shard has known.
+    pub(super) fn is_precaution(&self) -> bool {
+        self.is_precaution.get()
+    }
+
     /// Notes an attempt to write dead letters, with its fault if it has failed.
     pub(super) fn note_round(&self, fault: Option<&QueueFault>) {
+        let yields = fault.is_some() && self.is_precaution() && queue::are_unused(&self.cluster);
+        if !self.precaution_yields.replace(yields) && yields {
+            self.wake_fetches();
+        }
         let before = self.blocked.take();
         let Some(fault) = fault else { return };
         if before.as_ref().is_none_or(|(known, _)| known != fault) {
             let config = self.config();
             let (group, topic) = (rt::log_excerpt(&self.group_id), rt::log_excerpt(&config.dead_letter_topic));
-            tracing::warn!(group, topic, reason = fault.to_string(), "a dead-letter queue is blocked");
+            match topic {
+                "" => tracing::warn!(group, yields, "no controller tells whether the group has a dead-letter queue"),
+                _ => tracing::warn!(group, topic, reason = fault.to_string(), "a dead-letter queue is blocked"),
+            }
         }
         self.blocked.replace(Some((fault.clone(), before.map_or_else(rt::now, |(_, since)| since))));
     }
@@ -348,6 +376,7 @@ impl SharePartition {
         if work != (window.version(), window.deadline()) {
             self.changed.notify_all();
         }
+        self.is_precaution.set(!rules.has_queue && (self.is_precaution.get() || !window.has_held()));
         if window.has_held() {
             self.holding.notify_all();
         }
@@ -381,6 +410,9 @@ impl SharePartition {
     pub(super) async fn keep_stored(&self, link: &mut CoordinatorLink) -> Result<Infallible, ShareError> {
         loop {
             self.until_work().await?;
+            if self.is_precaution() && self.blockage().is_none() && self.look(ShareWindow::has_held) == Some(true) {
+                Box::pin(self.end_precaution()).await?;
+            }
             self.calls.set(self.calls.get() + 1);
             let stored = self.stored.get();
             let (version, progress) =
@@ -391,6 +423,17 @@ impl SharePartition {
             }
             self.confirm(version);
         }
+    }
+
+    /// Completes the held records if the controller confirms that the group has no queue. This
+    /// precedes the write, so that such a group needs only one.
+    async fn end_precaution(&self) -> Result<(), ShareError> {
+        self.cluster.renew_state_lease().await;
+        self.change(|window, _, rules| {
+            if !rules.has_queue && !rules.may_have_queue {
+                window.archive_all();
+            }
+        })
     }
 
     /// Records that the latest call has confirmed the claim, and that `version` is committed.

@@ -49,6 +49,8 @@ pub(super) struct WindowConfig {
     pub(super) delay_ms_max: u64,
     /// Whether the group has a dead-letter queue.
     pub(super) has_queue: bool,
+    /// Whether the group may have a queue of which this broker has not heard yet.
+    pub(super) may_have_queue: bool,
 }
 
 impl WindowConfig {
@@ -62,7 +64,11 @@ impl WindowConfig {
 
     /// Returns the state of a record that is never delivered again, although it was not processed.
     fn given_up(self, cause: HoldCause, deliveries: u8) -> RecordState {
-        if self.has_queue { RecordState::Archiving { deliveries, cause } } else { RecordState::Complete }
+        if self.has_queue || self.may_have_queue {
+            RecordState::Archiving { deliveries, cause }
+        } else {
+            RecordState::Complete
+        }
     }
 
     /// Returns the state in which a record that has failed this often waits for its next delivery.
@@ -214,6 +220,11 @@ impl ShareWindow {
         for run in records.chunk_by(|one, next| one.offset.next() == next.offset) {
             self.update(run[0].offset..run[0].offset.plus(run.len() as i64), |_| RecordState::Complete);
         }
+    }
+
+    /// Completes all held records.
+    pub(super) fn archive_all(&mut self) {
+        self.archive(&Vec::from_iter(self.held()));
     }
 
     /// Returns the first consecutive offsets from `from` on that may be acquired. The log may end

@@ -101,6 +101,7 @@ impl AuditShard {
             let records = records.to_vec();
             parts.on_async(FIRST, Lane::Kafka, |part| async move { part.append_to_files(&records).await }).await
         };
+        self.recorder.cluster().set_auditor(Rc::<Recorder>::downgrade(&self.recorder));
         let mut writers = self.writers.borrow_mut();
         writers.push(rt::spawn(TaskClass::Kafka, write(self.recorder.topic().clone(), to_topic)));
         writers

@@ -11,7 +11,7 @@
 //!
 //! Reading order:
 //! - `handle`: reports the events of a request, and holds the request back; `pending`: the state of
-//!   a connection for this; `changes`: the details of commands.
+//!   a connection for this; `changes`: the details of commands; `own`: the broker's own changes.
 //! - `recorder`: the part on one shard; `output`: the events that wait for one destination.
 //! - `log`: starts and stops the writers; `topic` and `files`: the destinations.
 
@@ -20,6 +20,7 @@ pub mod files;
 pub(crate) mod handle;
 pub(crate) mod log;
 pub(crate) mod output;
+mod own;
 pub(crate) mod pending;
 pub(crate) mod recorder;
 mod topic;

@@ -58,7 +58,7 @@ fn records_are_held_and_health_names_each_obstacle() {
 
 #[test]
 fn a_queue_is_created_on_request_within_the_rules_for_topics() {
-    once(&[("offsets.topic.num.partitions", "1"), (AUTO_CREATE, "true")], async |broker| {
+    once(&[("offsets.topic.num.partitions", "1"), (AUTO_CREATE, "true"), ("audit.enable", "true")], async |broker| {
         let mut a = begin(broker, 1).await;
         assert_eq!(finding(&a).await, None);
         broker.call(1, &set(BROKERS, "topic.rules.name.pattern", "x.*")).await;
@@ -67,6 +67,10 @@ fn a_queue_is_created_on_request_within_the_rules_for_topics() {
         broker.call(1, &set(BROKERS, "topic.rules.name.pattern", ".*")).await;
         until_finished(&a).await;
         assert_eq!(letters(&a, 0).await.len(), 1);
+        rt::sleep(SECOND).await;
+        let log = crate::audit::log("localhost").await;
+        let own = log.iter().filter(|it| it["resource"] == QUEUE && it["principal"] == "Node:ailurus");
+        assert_eq!(Vec::from_iter(own.map(|it| it["outcome"].clone())), ["requested", "succeeded"]);
     });
 }
 

@@ -2,6 +2,10 @@
 
 use ailurus_record::{BatchBuilder, Codec};
 use ailurus_wire::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
+use ailurus_wire::end_txn::EndTxnRequest;
+use ailurus_wire::find_coordinator::FindCoordinatorRequest;
+use ailurus_wire::init_producer_id::InitProducerIdRequest;
+use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use super::*;
 use crate::compression::{once, send_all};
@@ -35,6 +39,7 @@ fn a_dead_letter_has_the_record_with_its_headers_only_on_request() {
         }
         let (letters, position) = (letters(&a, 0).await, "*topic=t *partition=0 *offset");
         let context = format!("*group=g *delivery.count=1 *message={REJECTED} *topic.id={}", a.topic);
+        let context = format!("{context} *queue.id={}", broker.target(QUEUE, 0).topic);
         assert_eq!(show(&letters[0]), format!("k v trace=1 trace=null {position}=0 {context} *timestamp=77"));
         assert_eq!(show(&letters[1]), format!("null null {position}=1 {context}"));
         assert!(letters.iter().all(|letter| letter.timestamp >= began_ms));
@@ -114,5 +119,48 @@ fn a_record_that_is_compacted_away_is_not_confused_with_the_next_one() {
         broker.create(QUEUE, 1, &[ENABLED]).await;
         until_finished(&a).await;
         assert_eq!(headers(&letters(&a, 0).await, "omitted"), ["removed", "removed", "-", "-"]);
+    });
+}
+
+/// Writes one record in a transaction. With an `outcome`, the transaction is committed or aborted.
+async fn transact(broker: Broker, id: &str, outcome: Option<bool>) {
+    broker.call(3, &FindCoordinatorRequest { key: id.into(), key_type: 1, ..Default::default() }).await;
+    let init = InitProducerIdRequest {
+        transactional_id: Some(id.into()),
+        transaction_timeout_ms: 600_000,
+        ..Default::default()
+    };
+    until("the coordinator is loaded", async || broker.call(4, &init).await.error_code == OK).await;
+    let granted = broker.call(4, &init).await;
+    let (producer_id, producer_epoch) = (granted.producer_id, granted.producer_epoch);
+    let mut batch = BatchBuilder::new().producer(producer_id, producer_epoch, 0).transactional();
+    batch.push(rt::unix_ms(), None, Some(id.as_bytes()), &[]);
+    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+    let request = ProduceRequest { transactional_id: Some(id.into()), acks: -1, timeout_ms: 5000, topic_data };
+    assert_eq!(broker.call(12, &request).await.responses[0].partition_responses[0].error_code, OK);
+    if let Some(committed) = outcome {
+        let end = EndTxnRequest { transactional_id: id.into(), producer_id, producer_epoch, committed };
+        assert_eq!(broker.call(5, &end).await.error_code, OK);
+        rt::sleep(SECOND).await;
+    }
+}
+
+#[test]
+fn a_copy_tells_if_its_record_is_not_committed() {
+    once(&[("offsets.topic.num.partitions", "1"), ("transaction.state.log.num.partitions", "1")], async |broker| {
+        broker.create("t", 1, &[]).await;
+        broker.create(QUEUE, 1, &[ENABLED]).await;
+        for (id, outcome) in [("aborted", Some(false)), ("committed", Some(true)), ("open", None)] {
+            transact(broker, id, outcome).await;
+        }
+        broker.produce("t", 0, &[(None, b"plain")]).await;
+        let mut a = join().await;
+        assert_eq!(a.fetch(9).await, "0:0-0#1 0:2-2#1 0:4-5#1");
+        assert_eq!(a.acknowledge(&[(0, 0, REJECT), (2, 2, REJECT), (4, 5, REJECT)]).await, OK);
+        until_finished(&a).await;
+        let letters = letters(&a, 0).await;
+        assert_eq!(headers(&letters, "transaction"), ["aborted", "-", "open", "-"]);
+        assert_eq!(headers(&letters, "omitted"), ["-"; 4]);
     });
 }

@@ -4,7 +4,7 @@ use ailurus_rt::sim::{Sim, SimConfig};
 use ailurus_wire::incremental_alter_configs::{AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest};
 
 use super::*;
-use crate::cluster::{FAILOVER, NEWS, create, described};
+use crate::cluster::{FAILOVER, NEWS, create, described, produce, quorum};
 use crate::share_failover::{self, member};
 use crate::share_member::RELEASE;
 use crate::trio::on_three;
@@ -37,6 +37,74 @@ fn a_new_leader_resumes_without_a_fetch_and_knows_the_causes() {
         assert_eq!(headers(&letters[3..], "delivery.count"), ["1", "2", "2"]);
         assert_eq!(headers(&letters[3..], "message"), [REJECTED, REJECTED, EXHAUSTED]);
     });
+}
+
+const UNREPLICATED: &[(&str, &str)] = &[SMALL[0], SMALL[1], ("offsets.topic.replication.factor", "1")];
+
+/// Returns the broker with the only replicas of the group and of its partition, and the others.
+async fn begin_on_one() -> (i32, [i32; 2]) {
+    let first = member(1, "a").await;
+    first.configure("share.auto.offset.reset", "earliest").await;
+    first.coordinator().await;
+    rt::sleep(NEWS).await;
+    let leader = first.coordinator().await;
+    let others = [leader % 3 + 1, (leader + 1) % 3 + 1];
+    create("t", &[leader]).await;
+    (leader, others)
+}
+
+#[test]
+fn groups_need_no_controller_in_a_cluster_without_queues() {
+    on_three(UNREPLICATED, async |trio| {
+        let (leader, others) = begin_on_one().await;
+        for sequence in 0..250 {
+            assert_eq!(produce(leader, sequence).await.error_code, OK);
+        }
+        let mut a = member(leader, "a").await;
+        a.configure("share.partition.max.record.locks", "100").await;
+        a.join().await;
+        reject(&mut a, 0, 9).await;
+        trio.cut(leader, &others);
+        rt::sleep(FAILOVER).await;
+        for (first, last) in [(10, 109), (110, 209), (210, 249)] {
+            reject(&mut a, first, last).await;
+        }
+    });
+}
+
+#[test]
+fn a_leader_that_has_not_heard_of_the_queue_loses_no_dead_letter() {
+    for (queue, expected) in [(QUEUE, &["1"][..]), ("", &[])] {
+        on_three(UNREPLICATED, move |trio| async move {
+            let (leader, others) = begin_on_one().await;
+            create(QUEUE, &[leader]).await;
+            alter_queue(&member(leader, "a").await, ENABLED).await;
+            trio.cut(leader, &others);
+            rt::sleep(FAILOVER).await;
+            trio.heal();
+            rt::sleep(2 * FAILOVER).await;
+            assert_ne!(quorum(others[0]).await.0, leader, "another broker is the controller");
+            for sequence in 0..2 {
+                assert_eq!(produce(leader, sequence).await.error_code, OK);
+            }
+            let (mut a, operator) = (member(leader, "a").await, member(others[0], "b").await);
+            a.join().await;
+            assert_eq!(a.poll(2, SECOND).await, "0:0-1#1");
+            rt::sleep(SECOND).await;
+            assert_eq!(a.acknowledge(&[(0, 0, REJECT)]).await, OK);
+            assert_eq!(a.offsets().await, [(1, 1)], "without a queue, the record is complete at once");
+
+            trio.cut(leader, &others);
+            rt::sleep(SECOND / 10).await;
+            operator.configure(NAME, queue).await;
+            assert_eq!(a.acknowledge(&[(1, 1, REJECT)]).await, OK);
+            rt::sleep(FAILOVER).await;
+            trio.heal();
+            rt::sleep(FAILOVER).await;
+            until_finished(&a).await;
+            assert_eq!(headers(&letters(&a, 0).await, "offset"), expected);
+        });
+    }
 }
 
 #[test]

@@ -102,14 +102,21 @@ impl LetterCopier {
     }
 
     async fn attempt(&self, partition: &Partition, round: &LetterRound<'_>) -> Result<usize, QueueFault> {
-        // A new leader may not have heard of the queue yet, and must not take it for removed.
-        if self.share.config().dead_letter_topic.is_empty() && !self.share.cluster().catch_up().await {
+        // A new leader may not have heard of the queue yet, and must not take it for removed. The
+        // previous leader may have held records for it before the lease of this one has ended.
+        let is_current = match self.share.config().dead_letter_topic.is_empty() && !self.share.is_precaution() {
+            true => self.share.cluster().catch_up().await,
+            false => self.share.cluster().renew_state_lease().await,
+        };
+        if self.share.config().dead_letter_topic.is_empty() && !is_current {
             return Err(QueueFault::NoController);
         }
         let (config, group) = (self.share.config(), rt::log_excerpt(self.share.group_id()));
         let (topic, records) = (&*round.topic, round.held.len());
         if config.dead_letter_topic.is_empty() {
-            tracing::warn!(group, topic, records, "held records are dropped with their dead-letter queue");
+            if !self.share.is_precaution() {
+                tracing::warn!(group, topic, records, "held records are dropped with their dead-letter queue");
+            }
             return Ok(records);
         }
         // Dead letters about the queue's own records would fail again, without end.
@@ -127,10 +134,10 @@ impl LetterCopier {
         config: &GroupConfig,
         round: &LetterRound<'_>,
     ) -> Result<usize, QueueFault> {
-        let origin =
-            FailingPartition { group_id: self.share.group_id(), topic: &round.topic, partition: partition.id() };
         let queue = DeadLetterQueue::find_or_create(self.share.cluster(), config).await?;
-        let target = queue.partition_for(origin.partition.partition);
+        let target = queue.partition_for(partition.id().partition);
+        let (group_id, topic) = (self.share.group_id(), &*round.topic);
+        let origin = FailingPartition { group_id, topic, partition: partition.id(), queue: target.topic };
         if self.share.cluster().leader(target).is_none() {
             return Err(QueueFault::Uncommitted);
         }

@@ -1,6 +1,6 @@
 //! Builds one batch of dead letters. Pure.
 
-use ailurus_model::{Offset, TopicIdPartition};
+use ailurus_model::{Offset, TopicId, TopicIdPartition};
 use ailurus_record::{BatchBuilder, HEADER_LEN, Record};
 use bytes::Bytes;
 
@@ -22,6 +22,26 @@ pub(super) struct FailingPartition<'a> {
     pub(super) group_id: &'a str,
     pub(super) topic: &'a str,
     pub(super) partition: TopicIdPartition,
+    /// The id of the group's queue.
+    pub(super) queue: TopicId,
+}
+
+/// The state of a record's transaction, if that is not known to be committed.
+#[derive(Clone, Copy)]
+pub(super) enum UncommittedTransaction {
+    Aborted,
+    /// This transaction or an earlier one in the partition has not ended.
+    Open,
+}
+
+impl UncommittedTransaction {
+    fn header(self) -> (&'static str, String) {
+        let state = match self {
+            UncommittedTransaction::Aborted => "aborted",
+            UncommittedTransaction::Open => "open",
+        };
+        ("__dlq.errors.transaction", state.to_owned())
+    }
 }
 
 /// The reason why a dead letter lacks the key, the value and the headers of its record.
@@ -51,7 +71,7 @@ impl ContentOmission {
 
 /// A batch with one dead letter for each of the first held records, in the order of their offsets.
 ///
-/// It stays within its size, except that a single dead letter without content is always accepted.
+/// The batch stays within its size, but a single dead letter without content is always accepted.
 pub(super) struct LetterBatch<'a> {
     origin: FailingPartition<'a>,
     /// The records that still need a dead letter. Emptied when the batch is full.
@@ -60,11 +80,13 @@ pub(super) struct LetterBatch<'a> {
     /// The timestamp of the dead letters. With that of an old original, they would expire at once.
     now_ms: i64,
     builder: BatchBuilder,
+    /// The transaction of the record that was offered last.
+    transaction: Option<UncommittedTransaction>,
 }
 
 impl<'a> LetterBatch<'a> {
     pub(super) fn new(origin: FailingPartition<'a>, held: &'a [HeldRecord], bytes_max: usize, now_ms: i64) -> Self {
-        LetterBatch { origin, remaining: held, bytes_max, now_ms, builder: BatchBuilder::new() }
+        LetterBatch { origin, remaining: held, bytes_max, now_ms, builder: BatchBuilder::new(), transaction: None }
     }
 
     /// Returns the maximum size of the batch in bytes.
@@ -83,7 +105,8 @@ impl<'a> LetterBatch<'a> {
     }
 
     /// Takes the next record of the log, and copies it if it is held.
-    pub(super) fn offer(&mut self, record: &Record) {
+    pub(super) fn offer(&mut self, record: &Record, transaction: Option<UncommittedTransaction>) {
+        self.transaction = transaction;
         self.omit_before(record.offset, ContentOmission::Removed);
         if self.next_offset() == Some(record.offset) {
             self.add(if record.headers.len() <= HEADERS_MAX { Ok(record) } else { Err(ContentOmission::TooLarge) });
@@ -138,12 +161,14 @@ impl<'a> LetterBatch<'a> {
             ("__dlq.errors.delivery.count", held.deliveries.to_string()),
             ("__dlq.errors.message", message.to_owned()),
             ("__dlq.errors.topic.id", self.origin.partition.topic.to_string()),
+            ("__dlq.errors.queue.id", self.origin.queue.to_string()),
         ];
         let about_content = match content {
             Ok(record) => Some(("__dlq.errors.timestamp", record.timestamp.to_string())),
             Err(omission) => omission.header(),
         };
-        always.into_iter().chain(about_content).collect()
+        let transaction = self.transaction.filter(|_| content.is_ok()).map(UncommittedTransaction::header);
+        always.into_iter().chain(about_content).chain(transaction).collect()
     }
 }
 

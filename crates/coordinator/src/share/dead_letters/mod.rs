@@ -15,6 +15,9 @@
 //!   the record again.
 //! - A held record becomes complete only after a majority has flushed its dead letter, or after an
 //!   operator has removed the queue. A failure between steps 2 and 3 repeats the dead letter.
+//! - A record is given up without a dead letter only under a lease on the cluster's state. The
+//!   choice of a queue is acknowledged after all earlier leases have ended. The head of
+//!   `share::partition` has the exception for clusters without queues.
 //!
 //! Reading order:
 //!

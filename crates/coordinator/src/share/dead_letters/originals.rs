@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use ailurus_partition::{Background, Partition, PartitionReadError, ReadOutcome, Waiter};
+use ailurus_partition::{Background, Partition, PartitionReadError, ReadOutcome, Waiter, mark_aborted};
 use ailurus_record::{BatchHeader, Limits, OversizedRecord, Record, read_fitting_records};
 use ailurus_rt as rt;
 use ailurus_settings::IsolationLevel;
 use bytes::Bytes;
 
 use super::fault::QueueFault;
-use super::letters::{ContentOmission, LetterBatch};
+use super::letters::{ContentOmission, LetterBatch, UncommittedTransaction};
 
 /// Size of one read in bytes. It is small, because held records are usually far apart.
 const READ_BYTES: usize = 32 << 10;
@@ -25,14 +25,23 @@ pub(super) async fn fill(letters: &mut LetterBatch<'_>, partition: &Partition) -
     let (waiter, deadline) = (Waiter::new(), rt::now() + STORE_WAIT_MAX);
     let _registered = partition.register(&waiter);
     while let Some(next) = letters.next_offset() {
-        // The group has delivered the record, so the outcome of its transaction does not matter.
-        match partition.read(next, IsolationLevel::ReadUncommitted, READ_BYTES, true).await {
+        // Only a read of stable records tells which ones are aborted. These are copied too.
+        let is_stable = partition.last_stable_offset().is_some_and(|end| next < end);
+        let level = if is_stable { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
+        match partition.read(next, level, READ_BYTES, true).await {
             Ok(ReadOutcome::Batches(read)) if !read.batches.is_empty() => {
-                for batch in &read.batches {
-                    offer_batch(letters, batch).await;
+                for batch in mark_aborted(read.batches, read.aborted) {
+                    let transaction = match is_stable {
+                        true => batch.is_aborted.then_some(UncommittedTransaction::Aborted),
+                        false => batch.header.is_transactional().then_some(UncommittedTransaction::Open),
+                    };
+                    offer_batch(letters, &batch.bytes, transaction).await;
                 }
             }
-            Ok(ReadOutcome::Batches(read)) if next < read.high_watermark => {
+            Ok(ReadOutcome::Batches(read)) if is_stable && next < read.last_stable => {
+                letters.omit_before(read.last_stable, ContentOmission::Removed);
+            }
+            Ok(ReadOutcome::Batches(read)) if !is_stable && next < read.high_watermark => {
                 letters.omit_before(read.high_watermark, ContentOmission::Removed);
             }
             Ok(ReadOutcome::Waiting) if rt::now() < deadline => {
@@ -52,12 +61,12 @@ pub(super) async fn fill(letters: &mut LetterBatch<'_>, partition: &Partition) -
 }
 
 /// Adds the dead letters of the held records up to the end of `batch`.
-async fn offer_batch(letters: &mut LetterBatch<'_>, batch: &Bytes) {
+async fn offer_batch(letters: &mut LetterBatch<'_>, batch: &Bytes, transaction: Option<UncommittedTransaction>) {
     let header = BatchHeader::parse(batch).expect("the log returns whole batches");
     let (end, bytes_max) = (header.next_offset(), letters.bytes_max());
     if !header.is_control() && letters.next_offset().is_some_and(|next| next < end) {
         let offer = |record: Result<Record, OversizedRecord>| match record {
-            Ok(record) => letters.offer(&record),
+            Ok(record) => letters.offer(&record, transaction),
             Err(OversizedRecord { offset }) => {
                 letters.omit_before(offset, ContentOmission::Removed);
                 letters.omit_before(offset.next(), ContentOmission::TooLarge);

@@ -6,18 +6,19 @@ use ailurus_cluster::ClusterShard;
 use ailurus_cluster::controller::command::{Command, Reply};
 use ailurus_cluster::controller::topics::{NewTopic, TopicRefusal, check_name};
 use ailurus_cluster::metadata::features::{DEAD_LETTERS_SHARE_VERSION, Feature};
+use ailurus_cluster::metadata::state::is_set;
 use ailurus_model::{PartitionId, TopicId, TopicIdPartition};
 use ailurus_rt as rt;
 use ailurus_settings::GroupConfig;
 
 use super::fault::QueueFault;
 
+/// The setting that lets a topic be a queue.
+const ENABLE_SETTING: &str = "errors.deadletterqueue.group.enable";
+
 /// The settings of a queue that is created automatically. The brokers' default may be compaction.
-const CREATED_WITH: [(&str, &str); 3] = [
-    ("errors.deadletterqueue.group.enable", "true"),
-    ("message.timestamp.type", "CreateTime"),
-    ("cleanup.policy", "delete"),
-];
+const CREATED_WITH: [(&str, &str); 3] =
+    [(ENABLE_SETTING, "true"), ("message.timestamp.type", "CreateTime"), ("cleanup.policy", "delete")];
 
 /// Time for which a new queue may elect its leaders before it counts as blocked.
 const ELECTION_TIME_MAX: Duration = Duration::from_secs(5);
@@ -25,6 +26,17 @@ const ELECTION_TIME_MAX: Duration = Duration::from_secs(5);
 /// Returns whether a group with these settings holds the records that it gives up.
 pub(crate) fn is_in_use(cluster: &ClusterShard, group: &GroupConfig) -> bool {
     !group.dead_letter_topic.is_empty() && cluster.feature_level(Feature::Share) >= DEAD_LETTERS_SHARE_VERSION
+}
+
+/// Returns whether any group may have a queue of which this shard has not heard yet.
+pub(crate) fn may_be_unknown(cluster: &ClusterShard) -> bool {
+    !cluster.has_state_lease() && cluster.feature_level(Feature::Share) >= DEAD_LETTERS_SHARE_VERSION
+}
+
+/// Returns whether this shard knows of no topic that can be a queue or is created as one.
+pub(crate) fn are_unused(cluster: &ClusterShard) -> bool {
+    !cluster.settings().dead_letter_auto_create_enable
+        && !cluster.state().topics().any(|topic| is_set(&topic.configs, ENABLE_SETTING))
 }
 
 /// A topic that accepts dead letters.
@@ -86,10 +98,7 @@ pub(super) fn is_solved_by_creation(cluster: &ClusterShard, fault: &QueueFault) 
 async fn create(cluster: &ClusterShard, name: &str) -> Result<(), QueueFault> {
     let configs = CREATED_WITH.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let topic = NewTopic { name: name.to_owned(), configs, ..NewTopic::default() };
-    let Ok(Reply::Topics(results)) = cluster.submit(Command::CreateTopics(vec![topic])).await else {
-        return Err(QueueFault::NoController);
-    };
-    match results.into_iter().find_map(Result::err) {
+    match refusal_of_creation(cluster, topic).await {
         None => tracing::info!(topic = name, "a dead-letter queue is created"),
         Some(TopicRefusal::Exists) => {}
         Some(
@@ -104,4 +113,17 @@ async fn create(cluster: &ClusterShard, name: &str) -> Result<(), QueueFault> {
         Some(_) => return Err(QueueFault::NoController),
     }
     cluster.until_led(name, ELECTION_TIME_MAX).await.then_some(()).ok_or(QueueFault::Uncommitted)
+}
+
+/// Creates a topic, or returns why not. A refusal that this shard can predict is not sent, because
+/// its repetitions would fill the audit log.
+async fn refusal_of_creation(cluster: &ClusterShard, topic: NewTopic) -> Option<TopicRefusal> {
+    let topics = vec![topic];
+    if let Some(refusal) = cluster.check_create(&topics).into_iter().find_map(Result::err) {
+        return Some(refusal);
+    }
+    match cluster.submit_audited(Command::CreateTopics(topics)).await {
+        Ok(Reply::Topics(results)) => results.into_iter().find_map(Result::err),
+        _ => Some(TopicRefusal::Unavailable),
+    }
 }

@@ -57,6 +57,7 @@ impl Stage {
             delay_ms: 0,
             delay_ms_max: 0,
             has_queue: false,
+            may_have_queue: false,
         };
         let window = ShareWindow::new(Tick(0), rules, &ShareProgress::at(Offset::ZERO), Offset::ZERO);
         Stage { window, rules, now: Tick(0) }

@@ -16,6 +16,7 @@ const RULES: WindowConfig = WindowConfig {
     delay_ms: 0,
     delay_ms_max: 70,
     has_queue: false,
+    may_have_queue: false,
 };
 const BATCH: usize = 5;
 const LOG_END: usize = 20 * BATCH;

@@ -103,7 +103,7 @@ async fn set(host: &str, (resource_type, resource): (i8, &str), name: &str, valu
 }
 
 /// Returns the broker that leads the first partition of `topic`, or `None` if the topic is unknown.
-async fn leader(host: &str, topic: &str) -> Option<i32> {
+pub(super) async fn leader(host: &str, topic: &str) -> Option<i32> {
     let topics = Some(vec![MetadataRequestTopic { name: Some(topic.into()), ..Default::default() }]);
     let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
     Some(ask(host, "reader", 9, &request).await.unwrap().topics[0].partitions.first()?.leader_id)

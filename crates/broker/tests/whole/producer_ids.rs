@@ -37,6 +37,7 @@ const SETTINGS: &[(&str, &str)] = &[
     ("allow.everyone.if.no.acl.found", "true"),
     ("super.users", "User:ANONYMOUS"),
     ("audit.enable", "true"),
+    ("audit.merge.ms", "1000"),
     ("listeners", "PLAINTEXT://0.0.0.0:9092,SASL_PLAINTEXT://0.0.0.0:9093"),
     ("sasl.enabled.mechanisms", "PLAIN"),
     (
@@ -183,7 +184,7 @@ async fn set(broker: Broker, name: &str, value: &str) {
 
 /// Returns how often the audit log says that eve has used a foreign producer id.
 async fn audited(outcome: &str, resource: &str) -> u64 {
-    rt::sleep(Duration::from_secs(70)).await;
+    rt::sleep(Duration::from_secs(3)).await;
     let pattern =
         json!({ "principal": "User:eve", "operation": "IdempotentWrite", "outcome": outcome, "resource": resource });
     audit::count(&audit::log("localhost").await, &pattern)
@@ -347,7 +348,7 @@ fn owners_hold_after_moves_and_restarts_of_leaders() {
                 let moved = call(1, 0, &reassignment(&[Some(&[leader])])).await;
                 assert_eq!(moved.responses[0].partitions[0].error_code, OK);
             } else {
-                assert!(trio.look_at(leader, "t", |partition| partition.is_leader()).await);
+                assert_eq!(audit::leader(&host(leader), "t").await, Some(leader));
                 trio.kill(leader);
                 trio.start_with(leader, SETTINGS, &[1, 2, 3]);
             }

@@ -138,7 +138,7 @@ impl<'a> ActiveTasks<'a> {
         let mut claims =
             Vec::from_iter(claims.iter().filter(|it| self.has_room(self.loads.lightest_beside(it.member))));
         // Any prefix of this order has tasks at even distances, and so a share of each subtopology.
-        claims.sort_by_key(|claim| claim.task.reverse_bits());
+        claims.sort_by_key(|claim| Reverse(claim.task.reverse_bits()));
         let strongest = claims.chunk_by(|one, next| one.task == next.task).map(|of_task| &of_task[0]);
         for claim in strongest.chain(&claims) {
             if self.owners[claim.task].is_none() {
@@ -176,7 +176,11 @@ impl<'a> ActiveTasks<'a> {
     /// each subtopology stays spread over the members.
     fn release_surplus(&mut self) {
         // Each member begins at another position, or all would give up the same subtopology.
-        let mut credits = Vec::from_iter((0..self.quotas.len()).map(|it| it * self.loads.of(it) / self.quotas.len()));
+        let givers = Vec::from_iter((0..self.quotas.len()).filter(|it| self.loads.of(*it) > self.quotas[*it]));
+        let mut credits = vec![0; self.quotas.len()];
+        for (rank, member) in givers.iter().enumerate() {
+            credits[*member] = rank * self.loads.of(*member) / givers.len();
+        }
         for owner in &mut self.owners {
             let Some(member) = *owner else { continue };
             let load = self.loads.of(member);
@@ -258,6 +262,24 @@ fn balance_standbys(processes: &[usize], tasks: &mut [TaskMembers], loads: &mut 
                 loads.set(from, load - 1);
                 loads.add(to);
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Kafka's assignor makes this choice, and a test of Kafka Streams relies on it.
+    #[test]
+    fn a_second_member_gets_the_second_of_two_tasks() {
+        for (processes, first) in [([0, 0], 0), ([0, 0], 1), ([0, 1], 0), ([0, 1], 1)] {
+            let claims =
+                Vec::from_iter((0..2).map(|task| TaskClaim { task, member: first, basis: ClaimBasis::Active }));
+            let problem =
+                StickyProblem { is_stateful: vec![false; 2], processes: processes.into(), standbys: 0, claims };
+            let owners = Vec::from_iter(assign(problem).iter().map(|task| task.active));
+            assert_eq!(owners, [first, 1 - first], "{processes:?}");
         }
     }
 }

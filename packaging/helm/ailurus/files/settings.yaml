@@ -35,11 +35,14 @@ settings:
   - cluster.id
   - cluster.listener
   - cluster.seeds
+  - cluster.ssl.key.password
   - cluster.ssl.keystore.key.location
   - cluster.ssl.keystore.location
+  - cluster.ssl.keystore.password
   - cluster.ssl.mode
   - cluster.ssl.principals
   - cluster.ssl.truststore.location
+  - cluster.ssl.truststore.password
   - compression.gzip.level
   - compression.lz4.level
   - compression.type
@@ -192,6 +195,8 @@ settings:
   - mirror.aws.allowed.hosts
   - mirror.aws.allowed.identities
   - mirror.fetch.bytes
+  - mirror.kerberos.allowed.files
+  - mirror.kerberos.allowed.hosts
   - mirror.secret.key
   - mirror.token.allowed.urls
   - mirror.token.file.allowed.hosts
@@ -210,6 +215,7 @@ settings:
   - preferred.leader.racks
   - process.roles
   - producer.id.expiration.ms
+  - producer.id.principal.binding.enable
   - proxy.advertised.url
   - proxy.instance.idle.ms
   - proxy.listener
@@ -243,8 +249,12 @@ settings:
   - sasl.bootstrap.users
   - sasl.enabled.mechanisms
   - sasl.jaas.config
+  - sasl.kerberos.config
+  - sasl.kerberos.default.realm
   - sasl.kerberos.kinit.cmd
   - sasl.kerberos.min.time.before.relogin
+  - sasl.kerberos.principal.to.local.rules
+  - sasl.kerberos.service.name
   - sasl.oauthbearer.clock.skew.seconds
   - sasl.oauthbearer.expected.audience
   - sasl.oauthbearer.expected.issuer
@@ -371,6 +381,7 @@ ignoredPrefixes:
   - replication.quota.
   - request.timeout.ms
   - reserved.broker.max.id
+  - sasl.kerberos.ticket.renew.
   - sasl.mechanism.controller.protocol
   - sasl.mechanism.inter.broker.protocol
   - server.max.startup.time.ms

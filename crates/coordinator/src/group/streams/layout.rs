@@ -141,12 +141,20 @@ fn copartition<'a>(
     let repartitioned = topics.repartition_sources.iter().map(|at| &subtopology.repartition_sources[*at as usize]);
     let (fixed, flexible): (Vec<&InternalTopicSpec>, Vec<_>) = repartitioned.partition(|topic| topic.partitions > 0);
     let sources = topics.sources.iter().map(|at| subtopology.sources[*at as usize].as_str());
-    let fixed = fixed.iter().map(|topic| (topic.name.as_str(), topic.partitions));
-    let mut given = sources.map(|name| (name, existing[name])).chain(fixed);
+    let is_repartitioned = |name: &str| fixed.iter().any(|topic| topic.name == name);
+    let fixed_counts = fixed.iter().map(|topic| (topic.name.as_str(), topic.partitions));
+    let mut given = sources.map(|name| (name, existing[name])).chain(fixed_counts);
     let count = match given.next() {
         None => flexible.iter().map(|topic| count_of(&topic.name, existing, derived)).fold(0, i32::max),
         Some((one, count)) => match given.find(|(_, has)| *has != count) {
             None => count,
+            // Applications get this text from Kafka with both protocols, and tests look for it.
+            Some((other, has)) if is_repartitioned(other) && !is_repartitioned(one) => {
+                return Err(format!(
+                    "Number of partitions [{has}] of repartition topic [{other}] doesn't match number of partitions \
+                     [{count}] of the source topic."
+                ));
+            }
             Some((other, has)) => {
                 return Err(format!("joined topics differ in their partitions: {one} has {count}, {other} has {has}"));
             }

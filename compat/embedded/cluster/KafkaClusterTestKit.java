@@ -84,6 +84,9 @@ public class KafkaClusterTestKit implements AutoCloseable {
                 listeners += ",EXTERNAL://" + addresses.get(id);
                 Secured.adapt(settings, folder);
             }
+            // Some tests write expired records, and read them before Kafka's first check of retention, which
+            // comes after 30 s. Ailurus also checks retention at this interval, whose default is 15 s.
+            settings.putIfAbsent("log.cleaner.backoff.ms", "30000");
             settings.putAll(Map.of(
                 "node.id", "" + id,
                 "log.dirs", folder.resolve("data-" + id).toString(),

@@ -1,4 +1,4 @@
-"""Tests when `run` takes a suite for one that hangs, and which checkouts share their clients."""
+"""Tests when `run` takes a suite for one that hangs, and which program and clients a suite gets."""
 
 import os
 import pathlib
@@ -24,11 +24,11 @@ def result_of(program, seconds):
         return re.search(r"(?m)^quiet[ \d]+(.*)", ended.stdout)[1]
 
 
-def run_in(checkout, cache, command):
-    """Runs one suite in a checkout whose runs use the folder `cache`, and returns the exit code."""
+def run_in(checkout, cache, **commands):
+    """Runs suites in a checkout whose runs use the folder `cache`, and returns the exit code."""
     (checkout / ".ci").mkdir(parents=True, exist_ok=True)
     (checkout / ".ci/run").write_text(RUN.read_text())
-    (checkout / ".ci/choose.py").write_text(f"print('only|60|alone|{command}')")
+    (checkout / ".ci/choose.py").write_text("".join(f"print('{name}|60|alone|{command}')\n" for name, command in commands.items()))
     variables = os.environ | {"CARGO_TARGET_DIR": "", "XDG_CACHE_HOME": str(cache)}
     return subprocess.run(["bash", checkout / ".ci/run"], env=variables, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode
 
@@ -37,19 +37,28 @@ class Clients(unittest.TestCase):
     def setUp(self):
         self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.cache = self.root / "cache"
-        self.assertEqual(run_in(self.root / "first", self.cache, "touch target/compat/client"), 0)
+        self.assertEqual(run_in(self.root / "first", self.cache, suite="touch target/compat/client"), 0)
 
     def test_a_new_checkout_has_the_clients_of_a_deleted_one(self):
         shutil.rmtree(self.root / "first")
-        self.assertEqual(run_in(self.root / "second", self.cache, "test -f target/compat/client"), 0)
+        self.assertEqual(run_in(self.root / "second", self.cache, suite="test -f target/compat/client"), 0)
 
     def test_a_checkout_keeps_its_own_clients(self):
         (self.root / "second/target/compat/own").mkdir(parents=True)
-        self.assertEqual(run_in(self.root / "second", self.cache, "test -d target/compat/own"), 0)
+        self.assertEqual(run_in(self.root / "second", self.cache, suite="test -d target/compat/own"), 0)
 
     def test_the_cache_can_be_deleted(self):
         shutil.rmtree(self.cache)
-        self.assertEqual(run_in(self.root / "first", self.cache, "touch target/compat/client"), 0)
+        self.assertEqual(run_in(self.root / "first", self.cache, suite="touch target/compat/client"), 0)
+
+
+class Programs(unittest.TestCase):
+    def test_a_suite_uses_the_program_that_was_built_last(self):
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        suites = {"first": "echo {compat}", "program": "true", "early": "echo {compat}", "release": "true", "late": "echo {compat}"}
+        self.assertEqual(run_in(root, root / "cache", **suites), 0)
+        used = [(root / f"target/ci/{name}.log").read_text().split()[2:] for name in ("first", "early", "late")]
+        self.assertEqual(used, [[], ["target/ci/bin/ailurus"], ["target/release/ailurus"]])
 
 
 class Silence(unittest.TestCase):

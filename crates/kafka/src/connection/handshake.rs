@@ -24,8 +24,9 @@ use crate::sasl::opening::authenticate;
 use crate::shard::KafkaShard;
 use crate::stats::Handshake;
 
-/// A connection whose client is known.
-pub(crate) type Authenticated = (ConnRx, ConnTx, ClientContext);
+/// A connection whose client is known. The client is boxed, because the task of a connection keeps
+/// space for several values of this type.
+pub(crate) type Authenticated = (ConnRx, ConnTx, Box<ClientContext>);
 
 /// The kind of a failed handshake, and the reason if it is to be logged here.
 type FailedHandshake = (Handshake, Option<Cow<'static, str>>);
@@ -81,7 +82,7 @@ async fn steps(shard: Rc<KafkaShard>, mut conn: Conn, client: ClientContext) -> 
     if listener.protocol.has_sasl() && !authenticate(&shard, &client, &mut rx, &mut tx).await {
         return Err((Handshake::SaslFailed, None));
     }
-    Ok((rx, tx, client))
+    Ok((rx, tx, Box::new(client)))
 }
 
 /// Records the outcome of a TLS handshake in the audit log.

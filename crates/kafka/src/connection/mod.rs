@@ -223,7 +223,7 @@ async fn begin(shard: &Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn
     let of_address = admit(shard, client.listener(), &conn).await?;
     let (rx, tx, client) = if client.listener().protocol == SecurityProtocol::Plaintext {
         let (rx, tx) = conn.split();
-        (rx, tx, client)
+        (rx, tx, Box::new(client))
     } else {
         handshake::perform(shard, conn, client).await?
     };
@@ -239,7 +239,7 @@ async fn begin(shard: &Rc<KafkaShard>, listener: Arc<ClientListener>, conn: Conn
 
 /// Serves a connection until it ends or moves to another shard.
 async fn serve_admitted(shard: Rc<KafkaShard>, (rx, tx, client): Authenticated, place: Places) {
-    let client = Rc::new(client);
+    let client = Rc::<ClientContext>::from(client);
     let liveness = Rc::new(Liveness::of_client(rx.closer(), client.clone()));
     let Some(_registered) = shard.connections().register(&liveness) else { return };
     let replies = Rc::new(Replies::default());
@@ -279,7 +279,7 @@ fn move_away(shard: &KafkaShard, to: ShardId, conn: Conn, place: Places, client:
         if let Some(session) = session {
             shard.sessions().adopt(id, session, rt::now());
         }
-        Box::pin(serve_admitted(shard, (rx, tx, client), place))
+        Box::pin(serve_admitted(shard, (rx, tx, Box::new(client)), place))
     });
 }
 

@@ -10,7 +10,7 @@
 //! Reading order (each folder has its invariants and a reading order of its own):
 //!
 //! - `error`: the errors in replies; `codec`: Kafka's primitive types in stored records; `pattern`:
-//!   regular expressions that clients send
+//!   regular expressions that clients send; `late_requests`: requests that a producer has given up
 //! - `group`: classic, consumer and streams groups, and offsets; its interface is [`Groups`]
 //! - [`share`]: share groups
 //! - [`transaction`]: the transaction coordinator
@@ -18,6 +18,7 @@
 mod codec;
 mod error;
 mod group;
+mod late_requests;
 mod pattern;
 pub mod share;
 pub mod transaction;

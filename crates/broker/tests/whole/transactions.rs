@@ -14,6 +14,7 @@ use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::delete_topics::DeleteTopicsRequest;
 use ailurus_wire::describe_transactions::DescribeTransactionsRequest;
+use ailurus_wire::elect_leaders::ElectLeadersRequest;
 use ailurus_wire::end_txn::EndTxnRequest;
 use ailurus_wire::find_coordinator::FindCoordinatorRequest;
 use ailurus_wire::init_producer_id::InitProducerIdRequest;
@@ -113,6 +114,13 @@ impl To {
         let response = self.call(version, &end(producer, committed), |it| it.error_code).await;
         let next = ProducerIdAndEpoch { id: response.producer_id, epoch: response.producer_epoch };
         if response.error_code == OK { Ok(next) } else { Err(response.error_code) }
+    }
+
+    async fn add_offsets(self, producer: ProducerIdAndEpoch) {
+        let (producer_id, producer_epoch) = (producer.id, producer.epoch);
+        let add =
+            AddOffsetsToTxnRequest { transactional_id: "x".into(), producer_id, producer_epoch, group_id: "g".into() };
+        assert_eq!(self.call(0, &add, |it| it.error_code).await.error_code, OK);
     }
 
     async fn send_offset(self, version: i16, producer: ProducerIdAndEpoch, committed_offset: i64) -> ErrorCode {
@@ -251,6 +259,57 @@ fn a_delayed_end_does_not_tear_the_next_transaction() {
         assert!(old.call_in(Target::Any, 1..=1, &end(producer, true)).await.is_err(), "the connection is closed");
         to.until_state("Ongoing").await;
         assert_eq!(old.call_in(Target::Any, 1..=1, &end(producer, false)).await.unwrap().error_code, OK);
+    });
+}
+
+/// Opens a connection to a broker.
+async fn connect(config: ClientConfig) -> Client {
+    let client = Client::new(config);
+    client.call(Target::Any, &ApiVersionsRequest::default()).await.unwrap();
+    client
+}
+
+/// Commits an offset in version 1 of the protocol. Returns `None` if the connection is closed.
+async fn commit_over(client: &Client, producer: ProducerIdAndEpoch, offset: i64) -> Option<ErrorCode> {
+    let response = client.call_in(Target::Any, 3..=3, &offsets(producer, &[(TopicId::NONE, 0)], offset)).await;
+    Some(response.ok()?.topics[0].partitions[0].error_code)
+}
+
+#[test]
+fn a_late_commit_on_a_newer_connection_does_not_set_offsets_back() {
+    on_one(async |_, to, producer| {
+        let (used, given_up) = (connect(ClientConfig::default()).await, connect(ClientConfig::default()).await);
+        to.add_offsets(producer).await;
+        assert_eq!(to.stable_offset().await, -1);
+        assert_eq!(commit_over(&used, producer, 2).await, Some(OK));
+        assert_eq!(commit_over(&given_up, producer, 1).await, None);
+        to.end(1, producer, true).await.unwrap();
+        assert_eq!(to.stable_offset().await, 2);
+    });
+}
+
+#[test]
+fn a_commit_from_before_the_return_of_a_coordinator_counts_only_if_it_is_repeated() {
+    on_three(SETTINGS, async |trio| {
+        let (to, producer) = (To::Three, To::Three.start().await);
+        assert_eq!(to.stable_offset().await, -1);
+        let first = to.coordinator(0).await;
+        let old = connect(ClientConfig { bootstrap: vec![format!("b{first}:{PORT}")], ..Default::default() }).await;
+        let others = [first % 3 + 1, (first + 1) % 3 + 1];
+        let serves = async |broker| {
+            let request = OffsetFetchRequest { group_id: "g".into(), ..Default::default() };
+            try_call(broker, 7, &request).await.is_ok_and(|response| response.error_code == OK)
+        };
+        trio.cut(first, &others);
+        eventually(async || (serves(others[0]).await || serves(others[1]).await).then_some(())).await;
+        eventually(async || (!serves(first).await).then_some(())).await;
+        trio.heal();
+        let elect = ElectLeadersRequest { topic_partitions: None, timeout_ms: 1000, ..Default::default() };
+        eventually(async || (try_call(first, 1, &elect).await.is_ok() && serves(first).await).then_some(())).await;
+        to.add_offsets(producer).await;
+        assert_eq!(commit_over(&old, producer, 1).await, Some(ErrorCode::CoordinatorLoadInProgress));
+        assert_eq!(to.offset(true).await, (-1, OK));
+        assert_eq!(commit_over(&old, producer, 1).await, Some(OK));
     });
 }
 

@@ -2,6 +2,7 @@
 //! and follows changes of the cluster's state.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
@@ -32,6 +33,7 @@ const REVISION_WAIT_MAX: Duration = Duration::from_secs(5);
 pub struct GroupCoordinator {
     cluster: Rc<ClusterShard>,
     runtimes: Runtimes<GroupStm>,
+    loads: RefCell<BTreeMap<PartitionId, u64>>,
     /// Memory used by all groups of this shard, in bytes.
     held: Rc<Cell<u64>>,
     events: Rc<GroupEventLog>,
@@ -47,6 +49,7 @@ impl GroupCoordinator {
         GroupCoordinator {
             runtimes: Runtimes::new(cluster.clone(), OFFSETS_TOPIC),
             cluster,
+            loads: RefCell::default(),
             held: Rc::default(),
             events: Rc::new(GroupEventLog::new()),
             reconciler: Cell::new(None),
@@ -111,6 +114,11 @@ impl GroupCoordinator {
         self.runtimes.all()
     }
 
+    /// Returns how often this shard has begun to load a partition.
+    pub(crate) fn loads_of(&self, id: PartitionId) -> u64 {
+        self.loads.borrow().get(&id).copied().unwrap_or(0)
+    }
+
     async fn run_reconciler(self: Rc<Self>) {
         loop {
             let changed = self.runtimes.changed();
@@ -121,6 +129,7 @@ impl GroupCoordinator {
     }
 
     fn begin(&self, partition: Rc<Partition>) -> Rc<GroupRuntime> {
+        *self.loads.borrow_mut().entry(partition.id().partition).or_default() += 1;
         let group_bytes_max = self.cluster.limits().group_bytes;
         let config = Rc::new(GroupCoordinatorConfig {
             group_bytes_max,

@@ -4,7 +4,7 @@
 //! When the runtime drops its state, all parked requests are refused.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -27,12 +27,10 @@ use crate::group::event_log::GroupEventLog;
 use crate::group::format::GroupRecord;
 use crate::group::request::ReplyToken;
 use crate::group::stm::GroupStm;
+use crate::late_requests::CommitConnections;
 
 /// Delay before a state machine asks again for a controller that confirms the deletion of topics.
 const CATCH_UP_RETRY: Duration = Duration::from_millis(100);
-
-/// Number of transactional producers whose newest connection a state machine remembers.
-const CONNECTIONS_MAX: usize = 1000;
 
 type Parked = oneshot::Sender<(ParkedReply, Option<Receipt>)>;
 
@@ -48,24 +46,7 @@ pub struct GroupEffectSink {
     /// Names of topics that were deleted while the state machine was loading.
     deleted_meanwhile: RefCell<BTreeSet<Rc<str>>>,
     deletions: RefCell<Deletions>,
-    /// For producer ids, the time at which their newest connection was accepted.
-    connections: RefCell<BTreeMap<i64, rt::Instant>>,
-}
-
-impl GroupEffectSink {
-    /// Returns whether a producer has committed no offsets over a newer connection than this one.
-    /// In version 1 of the transaction protocol, only this reveals a commit that the client has
-    /// given up and sent again, and that would now join its next transaction.
-    pub(crate) fn is_newest_connection(&self, producer_id: i64, connected_at: rt::Instant) -> bool {
-        let mut connections = self.connections.borrow_mut();
-        // Producer ids increase over time, so the lowest one is probably no longer used.
-        if connections.len() == CONNECTIONS_MAX && !connections.contains_key(&producer_id) {
-            connections.pop_first();
-        }
-        let newest = connections.entry(producer_id).or_default();
-        *newest = connected_at.max(*newest);
-        *newest == connected_at
-    }
+    pub(crate) connections: RefCell<CommitConnections>,
 }
 
 impl LogRecord for GroupRecord {
@@ -153,7 +134,7 @@ pub(crate) fn start(
         next_token: Cell::new(0),
         deleted_meanwhile: RefCell::default(),
         deletions: RefCell::default(),
-        connections: RefCell::default(),
+        connections: RefCell::new(CommitConnections::new(rt::now())),
     };
     let runtime = Runtime::new(partition, sink, attention);
     runtime.spawn(rt::TaskClass::Recovery, load(runtime.clone(), held, cluster));

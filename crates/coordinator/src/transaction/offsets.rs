@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ailurus_cluster::OFFSETS_TOPIC;
 use ailurus_model::Revision;
 use ailurus_partition::TransactionConfirmed;
-use ailurus_rt::Instant;
+use ailurus_rt::{self as rt, Instant};
 use ailurus_stm::{Refuse, StmWriter};
 
 use super::request::{AddMode, AddPartitionsToTxn, TransactionError, VERIFICATIONS_MAX};
@@ -14,6 +14,7 @@ use super::state::{ProducerIdAndEpoch, TransactionPartitions};
 use crate::error::CoordinatorError;
 use crate::group::driver::GroupRuntime;
 use crate::group::request::{CommitRequest, PartitionErrors};
+use crate::late_requests::RequestArrival;
 
 /// A TxnOffsetCommit request.
 pub struct TransactionalCommit {
@@ -41,10 +42,17 @@ pub(super) async fn commit(
     let runtime = groups.runtime(number).ok_or(CoordinatorError::NotCoordinator)?;
     groups.until_commit(checked_at).await?;
     runtime.check_serving()?;
+    let may_precede_load = runtime.sink.connections.borrow().may_precede_load(producer.id, connected_at);
+    let is_doubtful = how == AddMode::Verify && may_precede_load && service.has_reloaded_groups(number).await;
     let partitions = TransactionPartitions::from([(OFFSETS_TOPIC.to_owned(), BTreeSet::from([number.0]))]);
     let confirmed = verify(service, &runtime, AddPartitionsToTxn { id, producer, how, partitions }).await?;
-    if how == AddMode::Verify && !runtime.sink.is_newest_connection(producer.id, connected_at) {
+    let arrival = RequestArrival { connected_at, arrived_at: rt::now() };
+    if how == AddMode::Verify && !runtime.sink.connections.borrow_mut().follow(producer.id, arrival) {
         return Err(TransactionError::OldConnection);
+    }
+    if is_doubtful {
+        // Another broker may have taken later commits. Only a client that still waits asks again.
+        return Err(CoordinatorError::CoordinatorLoadInProgress.into());
     }
     if !runtime.look(|stm| stm.has_space_for_pending(&offsets))? {
         return Err(TransactionError::NoMemory);

@@ -33,7 +33,7 @@ pub enum TransactionError {
     NoMemory,
     /// No producer id could be reserved. Retriable.
     NoProducerId,
-    /// The producer has used a newer connection, so the request may be a delayed one of an earlier
+    /// The producer has used another connection, so the request may be a delayed one of an earlier
     /// transaction. The connection must be closed; a client that still waits then asks again.
     OldConnection,
 }

@@ -138,6 +138,12 @@ impl TransactionService {
         if has_led { rt::now() } else { Instant::ZERO }
     }
 
+    /// Returns whether this broker has loaded a partition of groups more than once since its start.
+    pub(super) async fn has_reloaded_groups(&self, partition: PartitionId) -> bool {
+        let loads = move |part: &Rc<TransactionService>| part.groups.loads_of(partition);
+        self.parts().map(Lane::Kafka, loads).await.iter().sum::<u64>() > 1
+    }
+
     fn parts(&self) -> Sharded<TransactionService> {
         *self.parts.get().expect("the service is started before it is used")
     }

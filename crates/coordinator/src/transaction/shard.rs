@@ -20,6 +20,7 @@ use super::owners::assigns_owners;
 use super::request::{AddPartitionsToTxn, TransactionError};
 use super::stm::{TransactionConfig, TransactionEffects, TransactionMemory, TransactionStm};
 use crate::error::CoordinatorError;
+use crate::late_requests::RequestArrival;
 
 /// Number of producer ids that a shard reserves at once. A Kafka broker reserves as many.
 const BLOCK: i64 = 1000;
@@ -93,7 +94,8 @@ impl TransactionShard {
     ) -> Result<Offset, TransactionError> {
         let runtime = self.runtime_of(&request.id)?;
         let add_partitions = |stm: &mut TransactionStm, now, _: &mut Range<i64>, effects: &mut TransactionEffects| {
-            stm.add_partitions(now, request, connected_at, effects)?;
+            let arrival = connected_at.map(|connected_at| RequestArrival { connected_at, arrived_at: rt::now() });
+            stm.add_partitions(now, request, arrival, effects)?;
             stm.note_offsets(request, rt::now());
             Ok(runtime.log().end())
         };

@@ -4,12 +4,8 @@
 //! the stored state. Beside it there are the deadlines of open transactions, and the memory that
 //! the ids use.
 //!
-//! # Delayed requests in version 1 of the protocol
-//!
-//! All transactions of a producer have the same epoch there. An EndTxn that the client has given up
-//! and sent again could arrive during the next transaction, and end it half-way. But a client that
-//! gives a request up also opens a new connection. So an EndTxn is refused if its connection is
-//! older than one that has added partitions to the open transaction.
+//! In version 1 of the protocol, [`CurrentConnection`] keeps a late request from ending or opening
+//! the next transaction.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +21,7 @@ use super::request::{AddMode, AddPartitionsToTxn, TransactionError};
 use super::rules::{EndTxn, InitProducerId, new_producer};
 use super::state::{ProducerIdAndEpoch, TransactionMetadata, TransactionState, TransactionVersion};
 use crate::codec::string_fits;
+use crate::late_requests::{CurrentConnection, RequestArrival};
 
 /// Delay before a timeout is decided again if the log has refused its record, in milliseconds.
 const TIMEOUT_RETRY_MS: u64 = 1000;
@@ -114,8 +111,8 @@ struct TransactionSlot {
     transaction: TransactionMetadata,
     /// The time of the entry in `deadlines`.
     deadline: Option<Tick>,
-    /// The time at which the newest connection that has added partitions was accepted.
-    connected_at: Instant,
+    /// The connection that has added partitions last.
+    connection: CurrentConnection,
     /// When the coordinator of the group that was added last has verified the transaction, which it
     /// does for the first offsets that it gets. `None` if it has not, or if this is not known.
     offsets_arrived_at: Option<Instant>,
@@ -168,13 +165,13 @@ impl TransactionStm {
         if fits { Ok(()) } else { Err(TransactionError::NoMemory) }
     }
 
-    /// Adds partitions to a transaction, or verifies them. `connected_at` is the time at which the
-    /// request's connection was accepted, if the producer has sent the request to this broker.
+    /// Adds partitions to a transaction, or verifies them. `arrival` is set if the producer has
+    /// sent the request to this broker.
     pub(super) fn add_partitions(
         &mut self,
         now: Now,
         request: &AddPartitionsToTxn,
-        connected_at: Option<Instant>,
+        arrival: Option<RequestArrival>,
         effects: &mut TransactionEffects,
     ) -> Result<(), TransactionError> {
         let slot = self.slots.get_mut(request.id.as_str()).ok_or(TransactionError::UnknownProducer)?;
@@ -182,8 +179,8 @@ impl TransactionStm {
         // A delayed copy from the previous transaction would open one that the producer does not
         // know. An abort would then succeed although that previous transaction was committed.
         let has_ended = matches!(slot.transaction.state, TransactionState::Complete(_));
-        let has_added_here = slot.connected_at > self.config.old_before;
-        if has_ended && has_added_here && connected_at.is_some_and(|it| it < slot.connected_at) {
+        let may_be_delayed = arrival.is_some_and(|it| !slot.connection.admits(it.connected_at));
+        if has_ended && slot.connection.is_known() && may_be_delayed {
             return Err(TransactionError::OldConnection);
         }
         if let Some(next) = &next {
@@ -196,9 +193,11 @@ impl TransactionStm {
             }
         }
         if slot.transaction.state.is_idle() {
-            slot.connected_at = Instant::ZERO;
+            slot.connection = CurrentConnection::default();
         }
-        slot.connected_at = slot.connected_at.max(connected_at.unwrap_or_default());
+        if let Some(arrival) = arrival {
+            slot.connection.follow(arrival);
+        }
         if next.is_some() && request.partitions.contains_key(OFFSETS_TOPIC) {
             slot.offsets_arrived_at = None;
         }
@@ -232,7 +231,7 @@ impl TransactionStm {
     ) -> Result<ProducerIdAndEpoch, TransactionError> {
         let slot = self.slots.get(id).ok_or(TransactionError::UnknownProducer)?;
         let next = slot.transaction.end(request, ids, now.unix_ms)?;
-        let may_be_delayed = request.version == TransactionVersion::One && connected_at < slot.connected_at;
+        let may_be_delayed = request.version == TransactionVersion::One && !slot.connection.admits(connected_at);
         if next.is_some() && may_be_delayed && !ailurus_rt::planted!("end a transaction on an old connection") {
             return Err(TransactionError::OldConnection);
         }
@@ -303,9 +302,9 @@ impl TransactionStm {
             effects.ending.push(id.clone());
         }
         self.held.add(&id, &transaction);
-        let (connected_at, offsets_arrived_at) =
-            before.map_or((self.config.old_before, None), |slot| (slot.connected_at, slot.offsets_arrived_at));
-        self.slots.insert(id, TransactionSlot { transaction, deadline, connected_at, offsets_arrived_at });
+        let loaded = (CurrentConnection::unknown_until(self.config.old_before), None);
+        let (connection, offsets_arrived_at) = before.map_or(loaded, |slot| (slot.connection, slot.offsets_arrived_at));
+        self.slots.insert(id, TransactionSlot { transaction, deadline, connection, offsets_arrived_at });
     }
 
     fn remove(&mut self, id: &Rc<str>) -> Option<TransactionSlot> {

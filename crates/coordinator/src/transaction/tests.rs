@@ -20,6 +20,7 @@ use super::{
     TransactionRecord,
 };
 use super::{TransactionState, TransactionVersion};
+use crate::late_requests::RequestArrival;
 
 const CONFIG: TransactionConfig =
     TransactionConfig { timeout_ms_max: 9000, expiration_ms: 100_000, bytes_max: 1800, old_before: Instant::ZERO };
@@ -92,7 +93,8 @@ impl Coordinator {
                 let partitions = TransactionPartitions::from([(topic.to_owned(), [0].into())]);
                 let request =
                     AddPartitionsToTxn { id: id.to_owned(), producer: producer(who).unwrap(), how, partitions };
-                self.stm.add_partitions(now, &request, Some(connected_at), effects)?;
+                let arrival = RequestArrival { connected_at, arrived_at: at(now.tick.0).max(connected_at) };
+                self.stm.add_partitions(now, &request, Some(arrival), effects)?;
             }
             ["marked", id] => self.stm.complete(now, id, effects),
             ["after", ms] => {

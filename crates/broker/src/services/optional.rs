@@ -39,6 +39,8 @@ const OPTIONAL: [OptionalService; 3] = [
             "mirror.token.file.allowed.hosts",
             "mirror.aws.allowed.hosts",
             "mirror.aws.allowed.identities",
+            "mirror.kerberos.allowed.files",
+            "mirror.kerberos.allowed.hosts",
         ],
         is_needed_by: |cluster| cluster.state().mirrors().iter().next().is_some(),
         data: "mirrors",

@@ -93,6 +93,16 @@ fn the_settings_of_a_missing_service_are_refused() {
 }
 
 #[test]
+fn the_kerberos_settings_of_missing_mirrors_are_refused() {
+    run(&mut machine(), async || {
+        for name in ["mirror.kerberos.allowed.files", "mirror.kerberos.allowed.hosts"] {
+            let message = refusal(without("mirror", &[(name, "example")])).await;
+            assert!(message.starts_with(name) && message.contains("`mirror`"), "{message}");
+        }
+    });
+}
+
+#[test]
 fn the_data_of_a_missing_service_is_refused() {
     let machine = &mut machine();
     run(machine, async || {

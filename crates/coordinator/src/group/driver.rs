@@ -4,7 +4,7 @@
 //! When the runtime drops its state, all parked requests are refused.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 

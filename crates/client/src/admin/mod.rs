@@ -13,6 +13,7 @@ pub(crate) mod dry_run;
 pub mod groups;
 pub mod mirrors;
 pub mod registry;
+pub mod tables;
 mod totals;
 pub mod transactions;
 

@@ -33,6 +33,10 @@ pub(super) fn error_with_rights(api: ApiKey, case: &str, version: i16) -> Option
         (ApiKey::StreamsGroupTopologyDescriptionUpdate, ..) => Some(ErrorCode::UnsupportedVersion),
         // The broker has no object store.
         (ApiKey::VerifyStore | ApiKey::RestoreStore | ApiKey::UploadStore, ..) => Some(ErrorCode::InvalidRequest),
+        // The broker has no store for tables.
+        (ApiKey::AlterTable, ..) => Some(ErrorCode::ResourceNotFound),
+        // The cluster has no catalog.
+        (ApiKey::ReadCatalog, ..) => Some(ErrorCode::ResourceNotFound),
         // The cluster has no mirror.
         (ApiKey::AlterMirror, ..) => Some(ErrorCode::ResourceNotFound),
         (ApiKey::VerifyMirror, ..) => Some(ErrorCode::InvalidRequest),
@@ -52,7 +56,7 @@ pub(super) fn has_effect(api: ApiKey, case: &str) -> bool {
         // One healthy broker has nothing to move or to repair.
         ElectLeaders | AlterReplicaLogDirs | AlterPartitionReassignments | RecoverPartition | SkipDamage => false,
         UploadStore | VerifyStore | RestoreStore | SchemaRegistry | AlterMirror | VerifyMirror => false,
-        UnregisterBroker | StreamsGroupTopologyDescriptionUpdate => false,
+        AlterTable | ReadCatalog | UnregisterBroker | StreamsGroupTopologyDescriptionUpdate => false,
         _ => !api.name().contains("Describe") && !api.name().starts_with("List"),
     }
 }
@@ -502,10 +506,19 @@ impl Builder<'_> {
             ApiKey::AlterMirror => Box::new(alter_mirror::AlterMirrorRequest { action: "pause".into(), ..rest() }),
             ApiKey::DescribeMirrors => Box::new(describe_mirrors::DescribeMirrorsRequest::default()),
             ApiKey::VerifyMirror => Box::new(verify_mirror::VerifyMirrorRequest { topic, ..rest() }),
+            ApiKey::DescribeTables => Box::new(describe_tables::DescribeTablesRequest { topic: Some(topic) }),
+            ApiKey::AlterTable => {
+                Box::new(alter_table::AlterTableRequest { action: self.case.into(), topic, ..rest() })
+            }
             ApiKey::SchemaRegistry => Box::new(schema_registry::SchemaRegistryRequest {
                 method: "GET".into(),
                 target: "/subjects".into(),
                 ..rest()
+            }),
+            ApiKey::ReadCatalog => Box::new(read_catalog::ReadCatalogRequest {
+                namespace: Some("kafka".into()),
+                table: Some(topic),
+                with_metadata: self.case == "load",
             }),
             ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
             _ => return None,

@@ -4,6 +4,10 @@ use ailurus_iceberg::PrimitiveType;
 
 use crate::cell::Scalar;
 
+/// The size from which a block no longer grows. Such a block stays in the processor's cache while
+/// it is encoded.
+const BLOCK_BYTES: usize = 32 << 10;
+
 /// The levels and values of consecutive rows.
 #[derive(Clone, Default)]
 pub(super) struct LeafBuffer {
@@ -53,10 +57,9 @@ impl LeafBuffer {
         self.push_fixed(value);
     }
 
-    /// Adds the entries of `other`.
-    pub(super) fn extend(&mut self, other: &LeafBuffer) {
-        extend_gently(&mut self.levels, &other.levels);
-        extend_gently(&mut self.values, &other.values);
+    fn has_room_for(&self, other: &LeafBuffer) -> bool {
+        self.levels.len() + other.levels.len() <= self.levels.capacity()
+            && self.values.len() + other.values.len() <= self.values.capacity()
     }
 
     /// Returns the allocated bytes.
@@ -65,12 +68,45 @@ impl LeafBuffer {
     }
 }
 
+/// One leaf of a row group, in blocks of whole rows. A single buffer would be copied as it grows.
+#[derive(Clone, Default)]
+pub(super) struct LeafBlocks {
+    full: Vec<LeafBuffer>,
+    last: LeafBuffer,
+}
+
+impl LeafBlocks {
+    /// Adds the entries of a row, and returns the newly allocated bytes.
+    pub(super) fn push(&mut self, row: &LeafBuffer) -> usize {
+        let mut before = self.last.memory();
+        if !self.last.has_room_for(row) && size_of_val(&*self.last.levels) + self.last.values.len() >= BLOCK_BYTES {
+            let levels = Vec::with_capacity(self.last.levels.len().min(BLOCK_BYTES / size_of::<(i16, i16)>()) * 9 / 8);
+            let values = Vec::with_capacity(self.last.values.len().min(BLOCK_BYTES) * 9 / 8);
+            self.full.push(std::mem::replace(&mut self.last, LeafBuffer { levels, values }));
+            before = 0;
+        }
+        extend_gently(&mut self.last.levels, &row.levels);
+        extend_gently(&mut self.last.values, &row.values);
+        self.last.memory() - before
+    }
+
+    /// Removes all blocks.
+    pub(super) fn take(&mut self) -> impl Iterator<Item = LeafBuffer> {
+        let LeafBlocks { full, last } = std::mem::take(self);
+        full.into_iter().chain([last])
+    }
+}
+
 /// Grows by a quarter instead of doubling, because all leaves tend to grow with the same row.
 fn extend_gently<T: Copy>(items: &mut Vec<T>, more: &[T]) {
     if items.capacity() - items.len() < more.len() {
         items.reserve_exact(more.len() + items.len() / 4);
     }
-    items.extend_from_slice(more);
+    match more {
+        // Most rows have one entry, which is not worth a call of `memcpy`.
+        [only] => items.push(*only),
+        _ => items.extend_from_slice(more),
+    }
 }
 
 /// Splits [`LeafBuffer::values`] into single values.

@@ -9,30 +9,27 @@ use parquet::errors::Result;
 use super::buffer::{LeafBuffer, split_values};
 use super::layout::LeafColumn;
 
-/// The entries that are converted to the library's types at a time. A row is never split.
-const BATCH_ENTRIES: usize = 1024;
-
-/// Encodes one leaf of a row group.
-pub(super) fn encode_chunk(column: &mut ColumnWriter<'_>, leaf: LeafColumn, buffer: LeafBuffer) -> Result<()> {
-    let chunk = BufferedChunk { leaf, levels: buffer.levels, values: buffer.values.into() };
-    let shared = |value: &[u8]| ByteArray::from(chunk.values.slice_ref(value));
+/// Encodes the entries that some rows have in one leaf.
+pub(super) fn encode_block(column: &mut ColumnWriter<'_>, leaf: LeafColumn, buffer: LeafBuffer) -> Result<()> {
+    let block = SharedLeafBlock { leaf, levels: buffer.levels, values: buffer.values.into() };
+    let shared = |value: &[u8]| ByteArray::from(block.values.slice_ref(value));
     let is_decimal = matches!(leaf.kind, PrimitiveType::Decimal { .. });
     match column {
-        ColumnWriter::BoolColumnWriter(column) => chunk.write(column, &|value| value == [1]),
+        ColumnWriter::BoolColumnWriter(column) => block.write(column, &|value| value == [1]),
         ColumnWriter::Int32ColumnWriter(column) if is_decimal => {
-            chunk.write(column, &|it| i32::from_be_bytes(last(it)))
+            block.write(column, &|it| i32::from_be_bytes(last(it)))
         }
         ColumnWriter::Int64ColumnWriter(column) if is_decimal => {
-            chunk.write(column, &|it| i64::from_be_bytes(last(it)))
+            block.write(column, &|it| i64::from_be_bytes(last(it)))
         }
-        ColumnWriter::Int32ColumnWriter(column) => chunk.write(column, &|value| i32::from_le_bytes(last(value))),
-        ColumnWriter::Int64ColumnWriter(column) => chunk.write(column, &|value| i64::from_le_bytes(last(value))),
-        ColumnWriter::FloatColumnWriter(column) => chunk.write(column, &|value| f32::from_le_bytes(last(value))),
-        ColumnWriter::DoubleColumnWriter(column) => chunk.write(column, &|value| f64::from_le_bytes(last(value))),
-        ColumnWriter::ByteArrayColumnWriter(column) => chunk.write(column, &shared),
+        ColumnWriter::Int32ColumnWriter(column) => block.write(column, &|value| i32::from_le_bytes(last(value))),
+        ColumnWriter::Int64ColumnWriter(column) => block.write(column, &|value| i64::from_le_bytes(last(value))),
+        ColumnWriter::FloatColumnWriter(column) => block.write(column, &|value| f32::from_le_bytes(last(value))),
+        ColumnWriter::DoubleColumnWriter(column) => block.write(column, &|value| f64::from_le_bytes(last(value))),
+        ColumnWriter::ByteArrayColumnWriter(column) => block.write(column, &shared),
         ColumnWriter::FixedLenByteArrayColumnWriter(column) => {
             let length = usize::try_from(column.get_descriptor().type_length())?;
-            chunk.write(column, &|value| shared(&value[value.len() - length..]).into())
+            block.write(column, &|value| shared(&value[value.len() - length..]).into())
         }
         ColumnWriter::Int96ColumnWriter(_) => unreachable!("no type of Iceberg is stored as INT96"),
     }
@@ -44,29 +41,17 @@ fn last<const BYTES: usize>(value: &[u8]) -> [u8; BYTES] {
 }
 
 /// A [`LeafBuffer`] whose values the library can refer to.
-struct BufferedChunk {
+struct SharedLeafBlock {
     leaf: LeafColumn,
     levels: Vec<(i16, i16)>,
     values: Bytes,
 }
 
-impl BufferedChunk {
+impl SharedLeafBlock {
     fn write<T: DataType>(&self, column: &mut ColumnWriterImpl<'_, T>, convert: &dyn Fn(&[u8]) -> T::T) -> Result<()> {
-        let mut values = split_values(self.leaf.kind, &self.values);
-        let (mut definitions, mut repetitions, mut batch) = (Vec::new(), Vec::new(), Vec::new());
-        for &(definition, repetition) in &self.levels {
-            if repetition == 0 && definitions.len() >= BATCH_ENTRIES {
-                column.write_batch(&batch, Some(&definitions), Some(&repetitions))?;
-                definitions.clear();
-                repetitions.clear();
-                batch.clear();
-            }
-            definitions.push(definition);
-            repetitions.push(repetition);
-            if definition == self.leaf.definition {
-                batch.push(convert(values.next().expect("each defined entry has a value")));
-            }
-        }
+        let (definitions, repetitions): (Vec<i16>, Vec<i16>) = self.levels.iter().copied().unzip();
+        let mut batch = Vec::with_capacity(self.levels.len());
+        batch.extend(split_values(self.leaf.kind, &self.values).map(convert));
         column.write_batch(&batch, Some(&definitions), Some(&repetitions)).map(drop)
     }
 }

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use parquet::errors::Result;
 use parquet::file::writer::SerializedFileWriter;
 
-use super::buffer::LeafBuffer;
-use super::encode::encode_chunk;
+use super::buffer::{LeafBlocks, LeafBuffer};
+use super::encode::encode_block;
 use super::layout::ParquetLayout;
 use super::metrics::LeafMetrics;
 use crate::checksums;
@@ -37,7 +37,7 @@ impl EncodedFile {
 /// A file that takes further rows.
 pub(super) struct OpenDataFile {
     /// The rows of the next row group.
-    leaves: Vec<LeafBuffer>,
+    leaves: Vec<LeafBlocks>,
     buffered_bytes: usize,
     /// The metrics of the encoded rows, each with the index of its leaf.
     metrics: Vec<(usize, LeafMetrics)>,
@@ -51,7 +51,7 @@ impl OpenDataFile {
     pub(super) fn new(layout: &ParquetLayout) -> OpenDataFile {
         let measured = layout.leaves.iter().enumerate().filter(|(_, leaf)| !leaf.is_repeated).take(MEASURED_LEAVES_MAX);
         OpenDataFile {
-            leaves: vec![LeafBuffer::default(); layout.leaves.len()],
+            leaves: vec![LeafBlocks::default(); layout.leaves.len()],
             buffered_bytes: 0,
             metrics: measured.map(|(index, leaf)| (index, LeafMetrics::new(*leaf))).collect(),
             encoder: None,
@@ -71,19 +71,13 @@ impl OpenDataFile {
 
     /// Adds a row, and returns the bytes by which the buffers have grown.
     pub(super) fn append(&mut self, row: &[LeafBuffer]) -> usize {
-        let before = std::mem::take(&mut self.buffered_bytes);
-        for (leaf, entries) in self.leaves.iter_mut().zip(row) {
-            leaf.extend(entries);
-            self.buffered_bytes += leaf.memory();
-        }
-        self.buffered_bytes - before
+        let grown = self.leaves.iter_mut().zip(row).map(|(leaf, entries)| leaf.push(entries)).sum();
+        self.buffered_bytes += grown;
+        grown
     }
 
     /// Encodes and frees the buffered rows. Returns the encoded size.
     pub(super) fn end_row_group(&mut self, layout: &ParquetLayout) -> Result<usize> {
-        for (index, metrics) in &mut self.metrics {
-            metrics.add(&self.leaves[*index]);
-        }
         let encoder = match &mut self.encoder {
             Some(encoder) => encoder,
             absent => {
@@ -92,9 +86,15 @@ impl OpenDataFile {
             }
         };
         let mut group = encoder.next_row_group()?;
-        for (leaf, buffer) in layout.leaves.iter().zip(&mut self.leaves) {
+        for (index, blocks) in self.leaves.iter_mut().enumerate() {
             let mut column = group.next_column()?.expect("the file has a column for each leaf");
-            encode_chunk(column.untyped(), *leaf, std::mem::take(buffer))?;
+            let mut measured = self.metrics.iter_mut().find(|(leaf, _)| *leaf == index);
+            for block in blocks.take() {
+                if let Some((_, metrics)) = &mut measured {
+                    metrics.add(&block);
+                }
+                encode_block(column.untyped(), layout.leaves[index], block)?;
+            }
             column.close()?;
         }
         let (group, part) = (group.close()?, take_output(encoder)?);

@@ -31,7 +31,7 @@ impl LeafMetrics {
         LeafMetrics { leaf, entries: 0, values: 0, nans: 0, extremes: None }
     }
 
-    /// Accounts for the entries of a row group.
+    /// Accounts for the entries of some rows.
     pub(super) fn add(&mut self, buffer: &LeafBuffer) {
         let LeafColumn { kind, definition, .. } = self.leaf;
         self.entries += buffer.levels.len() as u64;
@@ -42,7 +42,17 @@ impl LeafMetrics {
             // A truncated bound would be no value of this type.
             PrimitiveType::Fixed(length) if length as usize > BINARY_BOUND_BYTES => {}
             PrimitiveType::String | PrimitiveType::Binary | PrimitiveType::Fixed(_) => {
-                values().min().into_iter().chain(values().max()).for_each(|value| self.observe(value));
+                // The first bytes decide most comparisons without a call of `memcmp`.
+                let keys = || values().map(|value| (value.first().copied(), value));
+                keys().min().into_iter().chain(keys().max()).for_each(|(_, value)| self.observe(value));
+            }
+            PrimitiveType::Int | PrimitiveType::Date => {
+                let numbers = || buffer.values.as_chunks().0.iter().copied().map(i32::from_le_bytes);
+                numbers().min().into_iter().chain(numbers().max()).for_each(|it| self.observe(&it.to_le_bytes()));
+            }
+            PrimitiveType::Long | PrimitiveType::Time | PrimitiveType::Timestamp | PrimitiveType::Timestamptz => {
+                let numbers = || buffer.values.as_chunks().0.iter().copied().map(i64::from_le_bytes);
+                numbers().min().into_iter().chain(numbers().max()).for_each(|it| self.observe(&it.to_le_bytes()));
             }
             _ => values().for_each(|value| self.observe(value)),
         }

@@ -172,6 +172,7 @@ impl<'a> RowBuilder<'a> {
     }
 
     /// Marks a field of the open struct or item as written.
+    #[inline]
     fn claim(&mut self, slot: FieldSlot) -> ColumnsResult<()> {
         let is_expected = self.layout[slot].parent == self.open.slot && !self.open.is_empty;
         self.require(is_expected, slot, "is outside the open struct or item")?;
@@ -191,12 +192,11 @@ impl<'a> RowBuilder<'a> {
     }
 
     /// Adds an entry to each leaf of a field.
+    #[inline]
     fn push_levels(&mut self, slot: FieldSlot, definition: i16) -> ColumnsResult<()> {
         let leaves = self.layout[slot].leaves.clone();
         self.bytes += leaves.len() * ENTRY_BYTES;
-        if self.bytes > ROW_BYTES_MAX {
-            return Err(self.refusal(slot, &format!("makes the row larger than {ROW_BYTES_MAX} bytes")));
-        }
+        self.require(self.bytes <= ROW_BYTES_MAX, slot, "makes the row larger than 64 MiB")?;
         for leaf in &mut self.draft.leaves[leaves] {
             leaf.levels.push((definition, self.open.repetition));
         }

@@ -1,9 +1,9 @@
 //! Recognizes requests that a producer has given up, by their connections (ADR 0028).
 //!
-//! In version 1 of the transaction protocol, all transactions of a producer have the same epoch, so a
-//! late request could take effect in the next one. But a client that gives a request up also stops
-//! using its connection. Age alone does not reveal that connection, because the client may continue
-//! on an older one, for example to another shard.
+//! In version 1 of the transaction protocol, all transactions of a producer have the same epoch, so
+//! a late request could take effect in the next one. But a client that gives a request up also
+//! stops using its connection. Age alone does not reveal that connection, because the client may
+//! continue on an older one, for example to another shard.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ impl CurrentConnection {
         self.connected_at == Some(connected_at) || connected_at >= self.used_at
     }
 
-    /// Makes the connection of a request the current one if it is admitted, and returns whether it is.
+    /// Returns whether the connection of a request is admitted, and then makes it the current one.
     pub(crate) fn follow(&mut self, arrival: RequestArrival) -> bool {
         let is_admitted = self.admits(arrival.connected_at);
         if is_admitted {
@@ -65,7 +65,7 @@ impl CommitConnections {
         CommitConnections { since, by_producer: BTreeMap::new() }
     }
 
-    /// Returns whether a producer's first commit may have been sent before the partition was loaded.
+    /// Returns whether a producer's first commit may have been sent before the load.
     pub(crate) fn may_precede_load(&self, producer_id: i64, connected_at: Instant) -> bool {
         connected_at < self.since && !self.by_producer.contains_key(&producer_id)
     }

@@ -4,7 +4,7 @@ use super::shape::AvroShape;
 use super::value::AvroNode;
 
 /// The maximum number of values in one record. The metrics of a column take up to 18.
-const RECORD_VALUES_MAX: usize = 1 << 18;
+const RECORD_VALUES_MAX: usize = 1 << 19;
 
 /// The maximum number of values for each byte. Nulls and records take no bytes of their own.
 const VALUES_PER_BYTE_MAX: usize = 4;

@@ -156,3 +156,16 @@ fn many_added_files_fill_several_manifests() {
     table.append((0..5000).map(|number| file(&number.to_string())).collect());
     assert_eq!((table.manifests().len(), table.entries().len()), (2, 5000));
 }
+
+#[test]
+fn the_metrics_of_twenty_thousand_columns_are_read_back() {
+    let column = |field_id| {
+        let [size_bytes, value_count, null_count, nan_count] = [1, 2, 3, 4].map(Some);
+        let (lower_bound, upper_bound) = (Some(vec![5]), Some(vec![6]));
+        ColumnMetrics { field_id, size_bytes, value_count, null_count, nan_count, lower_bound, upper_bound }
+    };
+    let (mut table, file) =
+        (ScratchTable::plain(), DataFile { columns: (0..20_000).map(column).collect(), ..file("a") });
+    table.append(vec![file.clone()]);
+    assert!(table.entries()["a"].file == file);
+}

@@ -7,7 +7,7 @@ from driver import stores
 from driver.checks import run_step
 from driver.options import Options
 
-from . import alerts, exactly_once, manual, round_trip
+from . import alerts, exactly_once, manual, partitions, round_trip
 from .lake import Lake, isolate, started
 
 #: These steps start their own brokers.
@@ -21,6 +21,7 @@ FULL_STEPS: dict[str, Callable[[Options], str | None]] = {"s3": manual.connect_t
 STEPS: dict[str, Callable[[Lake, Options], str | None]] = {
     "backfill": exactly_once.backfill,
     "bad-records": exactly_once.bad_records,
+    "partitions": partitions.check,
     "round-trip": round_trip.check,
     "kill": exactly_once.transactions_and_kills,
 }

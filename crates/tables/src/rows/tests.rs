@@ -7,7 +7,8 @@ use std::time::Duration;
 use ailurus_columns::mapping::{TableLayout, TopicRecord};
 use ailurus_columns::{ParquetWriter, TableCell, position_delete_fields};
 use ailurus_iceberg::{
-    DataFile, Datum, FileContent, PartitionSpec, Partitioning, SnapshotChange, TableCommit, TableMetadata, TableSchema,
+    DataFile, Datum, FileContent, PartitionSpec, Partitioning, SnapshotChange, SnapshotOperation, TableCommit,
+    TableMetadata, TableSchema,
 };
 use ailurus_rt::sim::{Sim, SimConfig, with_store};
 use ailurus_rt::{self as rt, ObjectStore};
@@ -74,6 +75,10 @@ async fn commit(table: &mut SnapshotFiles, TableChange { operation, added, remov
     let mut commit = TableCommit::based_on(&table.metadata);
     commit.add_snapshot(&table.metadata, snapshot);
     table.metadata = Arc::new(commit.apply(&table.metadata, None, rt::unix_ms()).unwrap());
+}
+
+async fn add(table: &mut SnapshotFiles, added: Vec<DataFile>) {
+    commit(table, TableChange { operation: SnapshotOperation::Overwrite, added, ..TableChange::default() }).await;
 }
 
 /// Appends records with memory for only four keys at a time.
@@ -194,7 +199,7 @@ fn deletes_of_another_engine_are_respected_and_leave_with_their_data_files() {
         }
         let file = tables[0].write(writer.finish().unwrap().remove(0)).await.unwrap();
         let added = vec![DataFile { content: FileContent::PositionDeletes, columns: Vec::new(), ..file }];
-        commit(&mut tables[0], TableChange { added, ..TableChange::default() }).await;
+        add(&mut tables[0], added).await;
         upsert(&mut tables, &records(5, "a=2 b e")).await;
         commit_merges(&mut tables[0], Vec::new()).await;
         assert_eq!((offsets(&tables[0]).await, file_counts(&tables[0])), (vec![2, 5], [2, 3]));
@@ -215,7 +220,7 @@ fn a_merge_is_dropped_after_a_rollback_or_equality_deletes() {
         let mut with_equality = tables[0].clone();
         let added =
             vec![DataFile { content: FileContent::EqualityDeletes, equality_ids: vec![1], ..DataFile::default() }];
-        commit(&mut with_equality, TableChange { added, ..TableChange::default() }).await;
+        add(&mut with_equality, added).await;
         for (table, is_dropped) in [(&rolled_back, true), (&with_equality, true), (&tables[0], false)] {
             let change = rewrite::replacement(table, copy_all(&tables[0]).await).await.unwrap();
             assert_eq!([change.added.is_empty(), change.removed.is_empty()], [is_dropped; 2]);
@@ -230,7 +235,7 @@ fn rounds_that_reach_their_limits_cover_all_table_partitions() {
         let text = Vec::from_iter((0..32).map(|key| format!("{key}=1"))).join(" ");
         for round in 0..9 {
             let [added, _] = translate(&tables, &records(32 * round, &text)).await;
-            commit(&mut tables[0], TableChange { added, ..TableChange::default() }).await;
+            add(&mut tables[0], added).await;
         }
         let (mut next, mut merged) = (Some((0, Vec::new())), Vec::new());
         for time_max in [Duration::ZERO, Duration::MAX, Duration::MAX] {

@@ -36,6 +36,8 @@ const MERGES_MAX: usize = 128;
 const ROUND_TIME_MAX: Duration = Duration::from_secs(10);
 /// After a round without work, merging pauses for this multiple of the round's duration.
 const IDLE_FACTOR: u32 = 4;
+/// The part of a round that causes no pause, so that only tables with many files have one.
+const SHORT_ROUND: Duration = Duration::from_millis(250);
 
 /// The files that a round has copied.
 #[derive(Default)]
@@ -90,7 +92,8 @@ async fn merge_all_partitions(table: &Table) -> Result<(), TableError> {
         drop(memory);
         (next, failure) = (round.next, failure.or(round.failure));
         if round.merges.is_empty() && !round.has_dangling_deletes {
-            rt::sleep((IDLE_FACTOR * begun.elapsed()).min(table.limits.idle_interval)).await;
+            rt::sleep((IDLE_FACTOR * begun.elapsed().saturating_sub(SHORT_ROUND)).min(table.limits.idle_interval))
+                .await;
         } else {
             let turn = table.begin().await?;
             let change = rewrite::replacement(&SnapshotFiles::of(table, &turn.loaded()), round.merges).await?;

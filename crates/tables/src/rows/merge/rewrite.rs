@@ -5,13 +5,18 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_columns::ParquetWriter;
+use ailurus_columns::{ParquetReader, ParquetWriter};
 use ailurus_iceberg::{DataFile, PartitionSpec, SnapshotOperation};
 use ailurus_rt as rt;
 
 use crate::error::TableError;
 use crate::rows::files::{LiveDataFile, RowPositions, SnapshotFiles, partition_of};
+use crate::store::created_ms;
 use crate::table::TableChange;
+
+/// The stored bytes of the tiny files that one job on the thread pool copies. Each job waits for
+/// one of translation, so a job for each file could not keep up with frequent commits.
+const BATCH_BYTES_MAX: u64 = 256 << 10;
 
 /// A merge that waits for its commit.
 pub(crate) struct MergedFile {
@@ -30,8 +35,15 @@ pub(crate) async fn copy(
     // The output inherits the table partition, whose source columns may have been dropped since.
     let (metadata, spec) = (files.metadata.clone(), PartitionSpec::default());
     let mut writer = files.pool.run(move || ParquetWriter::new(metadata.schema(), &spec, memory_bytes)).await?;
-    let mut inputs = Vec::new();
-    for live in group {
+    let (mut inputs, mut group) = (Vec::new(), group.into_iter());
+    // The rows may take more space than in their old files.
+    while !writer.is_full() || inputs.len() < 2 {
+        if let batch @ 1.. = batch_length(group.as_slice()) {
+            writer = copy_batch(files, &group.as_slice()[..batch], writer).await?;
+            inputs.extend(group.by_ref().take(batch).map(|live| (live, RowPositions::default())));
+            continue;
+        }
+        let Some(live) = group.next() else { break };
         let mut deleted = files.deleted(&live).await?;
         let mut scan = files.scan(&live.entry.file, &files.metadata.schema().fields).await?;
         let read = scan.fold((writer, deleted), |(writer, deleted), position, cells| {
@@ -42,18 +54,54 @@ pub(crate) async fn copy(
         });
         (writer, deleted) = read.await?;
         inputs.push((live, deleted));
-        // The rows may take more space than in their old files.
-        if writer.is_full() && inputs.len() > 1 {
-            break;
-        }
     }
-    let expected: u64 = inputs.iter().map(|(live, deleted)| live.entry.file.record_count - deleted.count()).sum();
-    assert_eq!(writer.rows(), expected, "a merge copies exactly the live rows");
+    let listed: u64 = inputs.iter().map(|(live, deleted)| live.entry.file.record_count - deleted.count()).sum();
+    if writer.rows() != listed {
+        return Err(TableError::Stopped(format!(
+            "files have {} rows, and their manifests say {listed}",
+            writer.rows()
+        )));
+    }
     let Some(mut encoded) = files.pool.run(move || writer.finish()).await?.pop() else {
         return Ok(MergedFile { inputs, output: None });
     };
     (encoded.file.spec_id, encoded.file.partition) = partition_of(&inputs[0].0.entry.file);
     Ok(MergedFile { inputs, output: Some(files.write(encoded).await?) })
+}
+
+/// Returns the number of files at the start of `group` that [`copy_batch`] takes.
+fn batch_length(group: &[LiveDataFile]) -> usize {
+    let mut bytes = 0;
+    let fits = |live: &&LiveDataFile| {
+        bytes += live.entry.file.size_bytes;
+        bytes <= BATCH_BYTES_MAX && live.deletes().is_empty() && created_ms(&live.entry.file.path).is_some()
+    };
+    group.iter().take_while(fits).count()
+}
+
+/// Copies tiny files of the brokers that have no deletes.
+async fn copy_batch(
+    files: &SnapshotFiles,
+    batch: &[LiveDataFile],
+    mut writer: ParquetWriter,
+) -> Result<ParquetWriter, TableError> {
+    let (metadata, mut contents) = (files.metadata.clone(), Vec::new());
+    for file in batch.iter().map(|live| &live.entry.file) {
+        contents.push((file.path.clone(), files.store.read_range(&file.path, 0..file.size_bytes).await?));
+    }
+    let copy = move || {
+        for (path, content) in contents {
+            let copied =
+                ParquetReader::new(&content, content.len() as u64, &metadata.schema().fields).and_then(|reader| {
+                    (0..reader.row_groups()).try_for_each(|group| {
+                        reader.read_in(group, &content)?.try_for_each(|row| writer.append(&row?.1))
+                    })
+                });
+            copied.map_err(|error| TableError::Unavailable(format!("{path:?}: {error}")))?;
+        }
+        Ok(writer)
+    };
+    files.pool.run(copy).await
 }
 
 /// Returns the change of the current `files` by the merges that are still valid. The change also
@@ -92,8 +140,8 @@ pub(crate) async fn replacement(files: &SnapshotFiles, merges: Vec<MergedFile>) 
     Ok(change)
 }
 
-/// Returns the rows of the output that its `inputs` have lost since the copy. An input that has left
-/// the table has lost all rows, whether they were deleted or have moved to another file.
+/// Returns the rows of the output that its `inputs` have lost since the copy. An input that has
+/// left the table has lost all rows, whether they were deleted or have moved to another file.
 ///
 /// Returns `None` if the output cannot stand for the inputs as they are `now`.
 async fn carry_deletes(
@@ -122,4 +170,19 @@ async fn carry_deletes(
         carried = extended;
     }
     Ok(Some(carried))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tiny_files_of_the_brokers_share_a_job() {
+        const OWN: &str = "0000000001234-00000000000000ff-0000abcd.parquet";
+        let file = |path: &str| {
+            LiveDataFile::uncommitted(DataFile { path: path.into(), size_bytes: 4096, ..DataFile::default() })
+        };
+        assert_eq!(batch_length(&[OWN; 100].map(file)), 64);
+        assert_eq!(batch_length(&[OWN, "foreign.parquet", OWN].map(file)), 1);
+    }
 }

@@ -15,7 +15,6 @@ use crate::output::error::{Class, CommandError};
 use crate::output::report::Section;
 use crate::session::Session;
 
-/// Records that can be decoded move to the table. The command does not wait for this.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus table retry orders")]
 pub(crate) struct RetryTableArgs {
@@ -23,7 +22,6 @@ pub(crate) struct RetryTableArgs {
     topic: String,
 }
 
-/// A topic that still has an iceberg.mode gets a new table with the records that it retains.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus table drop orders --dry-run\n  ailurus table drop orders --yes")]
 pub(crate) struct DropTableArgs {
@@ -33,7 +31,6 @@ pub(crate) struct DropTableArgs {
     consent: Consent,
 }
 
-/// This undoes `drop`, and gives a restored cluster its tables back.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus table register orders s3://lake/kafka/orders-5f1c9a0e --yes")]
 pub(crate) struct RegisterTableArgs {

@@ -15,15 +15,25 @@ pub(crate) enum TableCommand {
     #[command(visible_alias = "status", after_help = "Examples:\n  ailurus table list")]
     List,
     /// Show the state of a topic's table, and what to do about an error.
+    ///
+    /// The lag counts offsets, which are records unless the topic is compacted or has transactions.
     Describe(status::DescribeTableArgs),
     /// Print the lines with which DuckDB, PyIceberg, ClickHouse or Spark reads a table.
+    ///
+    /// Replace USER:PASSWORD and the words that begin with YOUR_ with the reader's credentials.
     Connect(status::ConnectTableArgs),
     /// Convert the rejected records of a table again.
+    ///
+    /// Records that can be decoded move to the table. The command does not wait for this.
     Retry(alter::RetryTableArgs),
     /// Remove a table from the catalog, and keep its files.
+    ///
+    /// A topic that still has an iceberg.mode gets a new table with the records that it retains.
     #[command(visible_alias = "delete")]
     Drop(alter::DropTableArgs),
     /// Enter a table that is in the object store into the catalog.
+    ///
+    /// This undoes `drop`, and gives a restored cluster its tables back.
     Register(alter::RegisterTableArgs),
 }
 

@@ -18,7 +18,6 @@ use crate::session::Session;
 const CREATION_TIME_MAX: Duration = Duration::from_secs(10);
 const CREATION_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The lag counts offsets, which are records unless the topic is compacted or has transactions.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus table describe orders")]
 pub(crate) struct DescribeTableArgs {
@@ -26,7 +25,6 @@ pub(crate) struct DescribeTableArgs {
     topic: String,
 }
 
-/// Replace USER:PASSWORD and the words that begin with YOUR_ with the reader's credentials.
 #[derive(Debug, Args)]
 #[command(after_help = "Examples:\n  ailurus table connect orders | duckdb\n  \
                         ailurus table connect orders --reader pyiceberg | python3")]

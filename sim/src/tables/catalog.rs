@@ -15,12 +15,12 @@ use serde_json::{Value, json};
 
 use super::board::{Phase, TablesBoard};
 use super::history::{Author, TableHistory};
-use super::plan::CatalogPlan;
+use super::plan::{CatalogPlan, FILE_AGE_MAX};
 use crate::actor::{any, pause};
 
 /// The brokers' `iceberg.catalog.url`. Their requests never leave the simulation.
 pub(super) const CATALOG_URL: &str = "http://127.0.0.1:8181";
-/// The longest outage, and the longest time for which a request is late, in milliseconds.
+/// The longest time of an ordinary outage, and for which a request is late, in milliseconds.
 const FAULT_MS_MAX: u64 = 3000;
 /// The number that the catalog adds to the field ids of a new table.
 const ID_SHIFT: i64 = 3;
@@ -61,7 +61,7 @@ impl HostileCatalog {
         self.serve_late_requests();
         let happens = |odds| self.board.phase.get() == Phase::Faults && rt::random_below(odds) == 0;
         let later = || rt::now() + Duration::from_millis(rt::random_below(*any(&[FAULT_MS_MAX / 10, FAULT_MS_MAX])));
-        if happens(4 * self.plan.fault_odds) {
+        if happens(8 * self.plan.fault_odds) {
             self.board.note("catalog: outage");
             self.down_until.set(later());
         }
@@ -75,6 +75,10 @@ impl HostileCatalog {
         let response = self.serve(&request);
         if request.method == "POST" && response.status == 200 && happens(self.plan.fault_odds) {
             self.board.note("catalog: reply to a change lost");
+            if happens(12) {
+                self.board.note("catalog: long outage after a change");
+                self.down_until.set(rt::now() + FILE_AGE_MAX);
+            }
             // A proxy may repeat the request, and pass on the conflict with its first attempt.
             return if happens(3) { Ok(self.serve(&request)) } else { failure() };
         }

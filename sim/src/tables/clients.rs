@@ -75,7 +75,7 @@ async fn run_transactions(client: Client, board: &TablesBoard, id: &str) -> Atte
 pub(super) async fn disturb(context: Context, board: Rc<TablesBoard>) {
     while board.phase.get() == Phase::Faults {
         let (client, topic) = (connect(&context), any(&board.plan.topics));
-        if rt::random_below(6) == 0 {
+        if rt::random_below(12) == 0 {
             board.note("store: outage");
             tierer::take_store_down().await;
         } else if promptly(operator::place(&client, topic.name, any_partition(topic), topic.replicas as usize))

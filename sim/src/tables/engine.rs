@@ -21,13 +21,13 @@ use crate::attempt::Attempt;
 /// The name of the engine's column, property and tag, and a part of the names of its files.
 pub(super) const FOREIGN: &str = "foreign";
 
-/// Changes random tables until the run is calm.
+/// Changes random tables, mostly the main ones, until the run is calm.
 pub(super) async fn run(board: Rc<TablesBoard>) {
     while board.phase.get() != Phase::Calm {
-        if let Some(event) = act(&board, &mut any(&board.tables).borrow_mut()) {
+        if let Some(event) = act(&board, &mut board.tables[*any(&[0, 0, 0, 1, 1, 1, 2, 3])].borrow_mut()) {
             board.note(event);
         }
-        pause(1000).await;
+        pause(1400).await;
     }
 }
 
@@ -35,7 +35,7 @@ pub(super) async fn run(board: Rc<TablesBoard>) {
 fn act(board: &TablesBoard, table: &mut TableHistory) -> Option<&'static str> {
     let base = table.versions.last().filter(|version| version.failure.is_none())?.clone();
     let (metadata, current) = (&base.metadata, base.snapshot_id()?);
-    match rt::random_below(8) {
+    match rt::random_below(10) {
         0 | 1 => rewrite(table, &base).then_some("engine: rewrite"),
         2 => expire(table).then_some("engine: expiry"),
         3 => {

@@ -41,8 +41,6 @@ pub use plan::{CatalogPlan, TablePlan, TablesRunPlan};
 
 /// Time within which a phase must have ended. Each step of the script has a shorter limit.
 const PHASE_MAX: Duration = Duration::from_secs(900);
-/// The age up to which files are committed. Outages exceed it, and late commits do not.
-const FILE_AGE_MAX: Duration = Duration::from_secs(4);
 
 thread_local! {
     /// The external catalog of this thread's run. A transport must be `Send`, so it cannot own one.
@@ -93,6 +91,6 @@ fn service_row() -> ServiceRow {
     ServiceRow::iceberg(Some(TableEffects {
         store: Some(ObjectStore::simulated()),
         catalog,
-        limits: TableLimits { file_age_max: FILE_AGE_MAX, ..TableLimits::tiny() },
+        limits: TableLimits { file_age_max: plan::FILE_AGE_MAX, ..TableLimits::tiny() },
     }))
 }

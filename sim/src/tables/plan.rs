@@ -7,10 +7,12 @@ use ailurus_rt::sim::StoreFaults;
 
 use crate::attempt::ATTEMPT_MAX;
 use crate::draw::Draw;
-use crate::scenario::{Scenario, store_faults};
+use crate::scenario::{FaultPlan, Scenario, store_faults};
 
 /// The tables' `iceberg.delete.delay.ms`. It is longer than a reader waits for a catalog.
 pub(super) const DELETE_DELAY: Duration = ATTEMPT_MAX.saturating_add(Duration::from_secs(1));
+/// The age up to which files are committed. Outages exceed it, and late commits do not.
+pub(super) const FILE_AGE_MAX: Duration = Duration::from_secs(4);
 
 /// The values of `iceberg.partition.by`. The last two need the columns of a schema.
 const PARTITIONINGS: [&str; 6] = ["", "", "day(timestamp)", "bucket(2, key)", "region", "bucket(2, id)"];
@@ -73,7 +75,7 @@ impl TablesRunPlan {
             [Cleanup::Retention, Cleanup::Compaction, Cleanup::CompactionOfTombstones][draw.below(3) as usize];
         let topics = [TablePlan::draw(&draw, "kept", Cleanup::Never), TablePlan::draw(&draw, "cleaned", cleanup)];
         let catalog =
-            CatalogPlan { lowers_names: draw.chance(3), has_engine: !draw.chance(4), fault_odds: 8 + draw.below(30) };
+            CatalogPlan { lowers_names: draw.chance(3), has_engine: !draw.chance(4), fault_odds: 6 + draw.below(15) };
         TablesRunPlan { seed, topics, catalog: (seed % 2 == 1).then_some(catalog) }
     }
 
@@ -83,14 +85,17 @@ impl TablesRunPlan {
         let drawn = store_faults(&Draw::new(self.seed, "store"));
         // A commit needs a dozen requests in a row, so the tier's rates would let few succeed.
         scenario.clusters[0].store = Some(StoreFaults {
-            latency: drawn.latency / 4,
-            throttled_ppm: drawn.throttled_ppm / 8,
-            lost_reply_ppm: drawn.lost_reply_ppm / 8,
-            late_ppm: drawn.late_ppm / 8,
-            short_ppm: drawn.short_ppm / 8,
+            latency: drawn.latency / 6,
+            throttled_ppm: drawn.throttled_ppm / 16,
+            lost_reply_ppm: drawn.lost_reply_ppm / 16,
+            late_ppm: drawn.late_ppm / 16,
+            short_ppm: drawn.short_ppm / 16,
             flipped_ppm: 4 * drawn.flipped_ppm,
             ..drawn
         });
+        // A cluster that is down most of the time would have few commits for faults to meet.
+        let FaultPlan { power, pause, restart, split, blackout, .. } = &mut scenario.faults;
+        [power, pause, restart, split, blackout].into_iter().flatten().for_each(|interval| *interval *= 3);
         Scenario { duration: scenario.duration + Duration::from_secs(5), ..scenario }
     }
 }
@@ -103,7 +108,7 @@ impl TablePlan {
         TablePlan {
             name,
             partitions: 1 + draw.below(3) as i32,
-            replicas: if draw.chance(3) { 2 } else { 3 },
+            replicas: if draw.chance(4) { 2 } else { 3 },
             cleanup,
             has_schema,
             is_tiered: draw.chance(3),
@@ -131,8 +136,8 @@ impl TablePlan {
         let mut configs = vec![
             ("iceberg.mode", if self.is_late { "none" } else { self.mode() }),
             ("iceberg.partition.by", self.partitionings[0]),
-            ("iceberg.target.lag.ms", "800"),
-            ("iceberg.snapshot.retention.ms", "2000"),
+            ("iceberg.target.lag.ms", "500"),
+            ("iceberg.snapshot.retention.ms", "3000"),
             ("iceberg.delete.delay.ms", &delay),
             ("segment.ms", "500"),
         ];

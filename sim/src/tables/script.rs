@@ -91,7 +91,7 @@ impl TablesScript {
         }
         pause(6000).await;
         self.register(LATE_SCHEMA).await?;
-        self.retry().await
+        if rt::random_below(3) > 0 { self.retry().await } else { Ok(()) }
     }
 
     async fn audit(&self) -> Result<(), String> {

@@ -40,7 +40,7 @@ impl TableStore {
     pub(crate) fn name_of(&self, uri: &str) -> Result<String, TableError> {
         let name = path_of(uri).strip_prefix(path_of(&self.root)).and_then(|rest| rest.strip_prefix('/'));
         let outside = || TableError::Stopped(format!("{uri} is outside of iceberg.storage.url ({})", self.root));
-        name.map(str::to_owned).ok_or_else(outside)
+        name.filter(|name| name.split('/').all(|part| part != "..")).map(str::to_owned).ok_or_else(outside)
     }
 
     /// Writes a new file into a `folder` of the table at `location`, and returns its URI.
@@ -62,8 +62,18 @@ impl TableStore {
         extension: &str,
         parts: Vec<Bytes>,
     ) -> Result<String, TableError> {
-        let (location, crc) = (location.trim_end_matches('/'), checksum(parts.clone()).await);
-        let uri = format!("{location}/{folder}/{:013}-{:016x}-{crc:08x}.{extension}", rt::unix_ms(), rt::random_u64());
+        self.create_after(&format!("{}/{folder}/", location.trim_end_matches('/')), extension, parts).await
+    }
+
+    /// Writes a new file whose URI begins with `prefix`, which ends with `/` or `-`.
+    pub(crate) async fn create_after(
+        &self,
+        prefix: &str,
+        extension: &str,
+        parts: Vec<Bytes>,
+    ) -> Result<String, TableError> {
+        let crc = checksum(parts.clone()).await;
+        let uri = format!("{prefix}{:013}-{:016x}-{crc:08x}.{extension}", rt::unix_ms(), rt::random_u64());
         self.write(&uri, parts).await?;
         Ok(uri)
     }
@@ -131,9 +141,9 @@ pub(crate) fn file_id(uri: &str) -> Option<u64> {
 }
 
 fn parse_name(uri: &str) -> Option<(i64, u64, u32)> {
-    let mut parts = uri.rsplit('/').next()?.split_once('.')?.0.split('-');
+    let mut parts = uri.rsplit('/').next()?.split_once('.')?.0.rsplit('-');
     let mut part = |length| parts.next().filter(|part| part.len() == length);
-    let (time, id, crc) = (part(13)?, part(16)?, part(8)?);
+    let (crc, id, time) = (part(8)?, part(16)?, part(13)?);
     Some((time.parse().ok()?, u64::from_str_radix(id, 16).ok()?, u32::from_str_radix(crc, 16).ok()?))
 }
 
@@ -188,6 +198,7 @@ mod tests {
     #[test]
     fn foreign_files_have_no_creation_time() {
         assert_eq!(created_ms("s3://a.b/data/0000000001234-00000000000000ff-0000abcd.parquet"), Some(1234));
+        assert_eq!(created_ms("t/metadata/00007-0000000001234-00000000000000ff-0000abcd.metadata.json"), Some(1234));
         assert_eq!(created_ms("s3://a.b/data/00000-0-7d2f0c1e-00001.parquet"), None);
     }
 }

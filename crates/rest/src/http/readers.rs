@@ -16,6 +16,10 @@ pub(super) fn adapt_login(head: &mut Parts) -> Result<(), RestError> {
         let advice = "this catalog issues no tokens: send the token USER:PASSWORD, or name the URL of your issuer";
         return Err(RestError::new(400, advice));
     }
+    // pyiceberg sends this header when it has no credentials.
+    if head.headers.get(AUTHORIZATION).is_some_and(|header| header == "Bearer None") {
+        head.headers.remove(AUTHORIZATION);
+    }
     if let Some(header) = head.headers.get_mut(AUTHORIZATION)
         && let Some((scheme, pair)) = header.as_bytes().split_at_checked("Bearer ".len())
         && scheme.eq_ignore_ascii_case(b"Bearer ")

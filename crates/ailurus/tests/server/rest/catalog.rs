@@ -54,6 +54,7 @@ fn until_described(broker: &Broker, text: &str) {
 fn a_table_is_readable_until_it_is_dropped() {
     let places = folders("api");
     let (broker, mut reader) = start(&places, "");
+    reader.headers = "authorization: Bearer None\r\n".into();
     assert_eq!(reader.get("/v1/namespaces").ok(), json!({ "namespaces": [["kafka"], ["kafka_rejected"]] }));
     assert_eq!(reader.get("/v1/namespaces?parent=kafka").ok(), json!({ "namespaces": [] }));
     assert_eq!(exception(&reader.get("/v1/namespaces/other/tables")), "404 NoSuchNamespaceException");
@@ -72,10 +73,11 @@ fn a_table_is_readable_until_it_is_dropped() {
     reader.begin("HEAD", &path, "");
     assert_eq!(reader.head().status, 204);
     let loaded = reader.get(&path).ok();
-    assert!(broker.fault(&words("table drop Shop_new-orders --yes")).1.contains("no table of this topic"));
+    assert!(broker.fault(&words("table drop Shop_new-orders --yes")).1.contains("there is no table"));
     broker.out(&words("table drop Shop.new-orders --yes"));
     assert_eq!(exception(&reader.get(&path)), "404 NoSuchTableException");
     let file = loaded["metadata-location"].as_str().unwrap();
+    assert!(file.contains("/metadata/0000"), "ClickHouse needs a version at the start of {file}");
     let stored: Value = serde_json::from_slice(&fs::read(file.strip_prefix("file://").unwrap()).unwrap()).unwrap();
     assert_eq!(loaded, json!({ "metadata-location": file, "config": {}, "metadata": stored }));
 
@@ -136,7 +138,8 @@ fn the_catalog_of_a_closed_cluster_needs_credentials() {
         ca.display()
     );
     let ((_broker, reader), token) = (start(&folders("closed"), &flags), format!("Bearer {TOKEN}"));
-    for (holder, authorization, expected) in [(None, None, 401), (Some("shop"), None, 200), (None, Some(&*token), 200)]
+    for (holder, authorization, expected) in
+        [(None, None, 401), (None, Some("Bearer None"), 401), (Some("shop"), None, 200), (None, Some(&*token), 200)]
     {
         assert_eq!(status_at(&reader.address, &ca, holder, TABLES, authorization), expected, "{holder:?}");
     }

@@ -100,23 +100,26 @@ impl BuiltInCatalog {
         table
     }
 
-    async fn write(&self, metadata: TableMetadata) -> Result<LoadedTable, TableError> {
+    async fn write(&self, commit: u64, metadata: TableMetadata) -> Result<LoadedTable, TableError> {
         let _turn = self.work.transfer().await;
         let (text, metadata) = self.work.run(move || (metadata.to_bytes(), Arc::new(metadata))).await;
-        let metadata_location = self.store.create(&metadata.location, "metadata", EXTENSION, text.into()).await?;
+        // ClickHouse requires the name to begin with a version that fits a signed 32-bit number.
+        let prefix = format!("{}/metadata/{:05}-", metadata.location.trim_end_matches('/'), commit % (1 << 31));
+        let metadata_location = self.store.create_after(&prefix, EXTENSION, vec![text.into()]).await?;
         Ok(LoadedTable { metadata_location, metadata })
     }
 
-    /// Makes `table` the state that follows `previous` and all `markers`.
+    /// Makes `metadata` the state that follows `previous` and all `markers`.
     async fn publish(
         &self,
         name: &TableName,
         previous: Option<TablePointer>,
         markers: CommitMarkers,
-        table: LoadedTable,
+        metadata: TableMetadata,
     ) -> Result<LoadedTable, TableError> {
         let last = previous.as_ref().map(|it| it.commit).max(markers.latest().map(|(commit, _)| commit));
         let commit = last.unwrap_or(0).saturating_add(1);
+        let table = self.write(commit, metadata).await?;
         let pointer = TablePointer { topic: name.topic.clone(), commit, location: table.metadata_location.clone() };
         self.pointers.swap(name, previous, Some(pointer.clone())).await?;
         // After a failure the caller loads the table, which adds the marker.
@@ -148,7 +151,7 @@ impl CatalogBackend for BuiltInCatalog {
             }
             let metadata =
                 TableMetadata::new(uuid_text(rt::random_u128()), folder, schema, spec, properties, rt::unix_ms());
-            self.publish(name, None, markers, self.write(metadata).await?).await
+            self.publish(name, None, markers, metadata).await
         })
     }
 
@@ -163,7 +166,7 @@ impl CatalogBackend for BuiltInCatalog {
             let (pointer, markers) = current.ok_or(TableError::Conflict)?;
             let (LoadedTable { metadata, metadata_location }, now_ms) = (base.clone(), rt::unix_ms());
             let next = self.work.run(move || commit.apply(&metadata, Some(&metadata_location), now_ms)).await?;
-            self.publish(name, Some(pointer), markers, self.write(next).await?).await
+            self.publish(name, Some(pointer), markers, next).await
         })
     }
 
@@ -197,7 +200,7 @@ impl CatalogBackend for BuiltInCatalog {
                 tracing::info!(table = %name, metadata = previous.location, "replacing a table in the catalog");
             }
             // The pointer gets a new file, because a sweep may be about to delete the named one.
-            self.publish(name, previous, markers, self.write(Arc::unwrap_or_clone(table.metadata)).await?).await
+            self.publish(name, previous, markers, Arc::unwrap_or_clone(table.metadata)).await
         })
     }
 }

@@ -135,7 +135,7 @@ class Spark(Reader):
 
     def __init__(self, url: str, token: str | None = None) -> None:
         catalog = {"": "org.apache.iceberg.spark.SparkCatalog", ".type": "rest", ".uri": url, ".cache-enabled": "false"}
-        catalog |= {".token": token, ".token-refresh-enabled": "false"} if token else {}
+        catalog |= {".token": token} if token else {}
         self.session = spark_session({f"spark.sql.catalog.lake{name}": value for name, value in catalog.items()})
 
     def sql(self, statement: str) -> list[Row]:

@@ -87,7 +87,7 @@ pub const GROUP_BUGS: [(&str, u64); 2] =
 /// Like [`BUGS`], for the runs of [`crate::tables`].
 pub const TABLE_BUGS: [(&str, u64); 6] = [
     ("translate aborted records", 3),
-    ("release records before their table has them", 10),
+    ("release records before their table has them", 30),
     ("keep the offsets after a rollback", 30),
     ("forget the offsets of expired snapshots", 20),
     ("sweep delete files", 10),

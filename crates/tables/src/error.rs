@@ -1,4 +1,4 @@
-//! The failures of work on a table, by what the caller does next.
+//! The failures of work on a table, classified by the caller's next step.
 
 use ailurus_columns::ColumnsError;
 use ailurus_iceberg::IcebergError;

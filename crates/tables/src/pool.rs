@@ -53,7 +53,7 @@ impl WorkPool {
         WorkPool { thread: Semaphore::new(1), for_jobs, for_turns, for_translation, half_bytes }
     }
 
-    /// Runs `job` on a thread of the background, after the earlier jobs of this shard.
+    /// Runs `job` on a background thread, after the earlier jobs of this shard.
     pub(crate) async fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> T {
         let _thread = self.thread.acquire(1).await;
         rt::run_in_background(job).await

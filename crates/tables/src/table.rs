@@ -39,7 +39,7 @@ const PARTITIONING_PROPERTY: &str = "ailurus.partition.by";
 /// The characters of a table's name in that of its folder, which has at most 255 bytes.
 const FOLDER_NAME_MAX: usize = 200;
 
-/// The things that all tables of a shard use.
+/// The resources that all tables of a shard use.
 #[derive(Clone)]
 pub(crate) struct TableResources {
     pub catalog: TableCatalog,

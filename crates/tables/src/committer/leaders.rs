@@ -72,7 +72,7 @@ impl LeaderReports {
             status.covered_offsets += next.0.abs_diff(start.0);
             let waited = reported.oldest_after(next).map(|(_, since)| since.elapsed());
             status.lag_ms = status.lag_ms.max(waited.unwrap_or_default().as_millis() as u64);
-            if next < position.backfill_end.unwrap_or(*end) {
+            if next < *end && position.backfill_end.is_none_or(|backfill_end| next < backfill_end) {
                 status.state = TableState::Backfilling;
             }
         }

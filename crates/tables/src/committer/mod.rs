@@ -42,6 +42,7 @@ struct CommitterTask {
     committer: Rc<TableCommitter>,
     registry: Option<SchemaRegistry>,
     loaded_at: Instant,
+    columns_wanted_at: Instant,
     /// The tasks that maintain the tables with these UUIDs.
     side_work: Option<([String; 2], [rt::Task<()>; 5])>,
 }
@@ -49,7 +50,13 @@ struct CommitterTask {
 /// Runs rounds until it is dropped.
 pub(crate) async fn run(committer: Rc<TableCommitter>, registry: Option<SchemaRegistry>) {
     let (name, limits) = (&committer.tables[0].name, committer.tables[0].limits);
-    let mut task = CommitterTask { committer: committer.clone(), registry, loaded_at: rt::now(), side_work: None };
+    let mut task = CommitterTask {
+        committer: committer.clone(),
+        registry,
+        loaded_at: rt::now(),
+        columns_wanted_at: rt::now(),
+        side_work: None,
+    };
     let mut pause = PAUSE_MIN;
     loop {
         let Err(error) = Box::pin(task.round(pause > PAUSE_MIN)).await else {
@@ -99,12 +106,7 @@ impl CommitterTask {
             self.loaded_at = rt::now();
         }
         let wanted = committer.wanted_columns.borrow().clone();
-        for (table, text) in committer.tables.iter().zip(wanted.clone()) {
-            if let Some(text) = text {
-                let columns = table.pool.run(move || WantedColumns::decode(&text)).await?;
-                table.begin().await?.evolve(columns).await?;
-            }
-        }
+        self.add_columns(wanted.clone()).await;
         main.begin().await?.repartition().await?;
         self.append().await?;
         let turn = main.begin().await?;
@@ -115,6 +117,24 @@ impl CommitterTask {
         }
         self.keep_side_work(&versions);
         Ok(())
+    }
+
+    /// Adds the `wanted` columns. A catalog that refuses them stops no append, and its refusal is
+    /// shown for as long as translators repeat their request.
+    async fn add_columns(&mut self, wanted: [Option<String>; 2]) {
+        const WORK: &str = "adding columns";
+        for (table, text) in self.committer.tables.iter().zip(wanted) {
+            if let Some(text) = text {
+                let evolved = async {
+                    let columns = table.pool.run(move || WantedColumns::decode(&text)).await?;
+                    table.begin().await?.evolve(columns).await
+                };
+                table.note(WORK, evolved.await);
+                self.columns_wanted_at = rt::now();
+            } else if self.columns_wanted_at.elapsed() >= table.limits.idle_interval {
+                table.note(WORK, Ok(()));
+            }
+        }
     }
 
     /// Loads a table, or creates it.

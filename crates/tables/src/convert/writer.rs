@@ -1,12 +1,18 @@
 //! The rows that are on their way into one table.
 
+use std::collections::VecDeque;
+
 use ailurus_columns::mapping::{RecordMapper, TableLayout};
 use ailurus_columns::{EncodedFile, ParquetWriter};
 use ailurus_iceberg::{DataFile, PartitionSpec, TableSchema};
+use ailurus_rt as rt;
 
 use crate::error::TableError;
 use crate::pool::WorkPool;
 use crate::store::TableStore;
+
+/// The files that one writer uploads at a time. A finely partitioned table has thousands.
+const UPLOADS_MAX: usize = 16;
 
 /// A mapper with the writer for the same schema. Both are used on the thread pool.
 pub(crate) struct RowWriter {
@@ -34,9 +40,18 @@ impl RowWriter {
         pool: &WorkPool,
         location: &str,
     ) -> Result<Vec<DataFile>, TableError> {
-        let mut files = Vec::new();
-        for EncodedFile { parts, file } in pool.run(move || self.writer.finish()).await? {
-            files.push(DataFile { path: store.create_from(location, "data", "parquet", parts).await?, ..file });
+        let mut encoded = pool.run(move || self.writer.finish()).await?.into_iter();
+        let upload = |EncodedFile { parts, file }| {
+            let (store, location) = (store.clone(), location.to_owned());
+            rt::spawn(rt::TaskClass::Compaction, async move {
+                store.create_from(&location, "data", "parquet", parts).await.map(|path| DataFile { path, ..file })
+            })
+        };
+        let (mut files, mut uploads) =
+            (Vec::new(), VecDeque::from_iter(encoded.by_ref().take(UPLOADS_MAX).map(upload)));
+        while let Some(oldest) = uploads.pop_front() {
+            files.push(oldest.await?);
+            uploads.extend(encoded.next().map(upload));
         }
         Ok(files)
     }

@@ -15,6 +15,8 @@ use crate::messages::{DeliveredRange, TableShape, TableShapes};
 
 /// A compressed record may have this size, or that of `max.message.bytes` if it is larger.
 const RECORD_BYTES_MAX: usize = 16 << 20;
+/// The headers of a record. An empty one has two bytes in the log, and about 200 in memory.
+const HEADERS_MAX: usize = 65_536;
 /// The rejected records get the memory of a conversion divided by this number.
 const REJECTED_PART: usize = 8;
 
@@ -102,6 +104,10 @@ impl BatchConversion {
         range: &mut DeliveredRange,
     ) -> Result<(), Interruption> {
         let (Record { offset, timestamp, key, value, headers }, unreadable) = match record {
+            Ok(record) if record.headers.len() > HEADERS_MAX => {
+                let reason = format!("the record has more than {HEADERS_MAX} headers");
+                (Record { value: None, headers: Default::default(), ..record }, Some(reason))
+            }
             Ok(record) => (record, None),
             Err((offset, reason)) => {
                 let (key, value, headers) = Default::default();

@@ -32,6 +32,8 @@ use crate::table::TableResources;
 
 /// The first pause while the committer takes no files. It doubles up to the limit.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
+/// The time for which records wait on a nearly full disk. A working table usually needs less.
+const NEARLY_FULL_HOLD_MAX: Duration = Duration::from_secs(30);
 
 /// The replicas of one topic on one shard.
 pub(crate) struct Translator {
@@ -64,12 +66,13 @@ impl Translator {
     pub(crate) fn reconcile(&self, partitions: Vec<Rc<Partition>>) {
         let (cluster, mut known) = (&self.cluster, self.replicas.take());
         let is_full = |broker| cluster.broker_status(broker).is_some_and(|it| it.presence == Presence::DiskFull);
+        let hold_max = if cluster.storage().is_nearly_full() { NEARLY_FULL_HOLD_MAX } else { Duration::MAX };
         for partition in partitions {
             let id = partition.id();
             let same = known.remove(&id.partition).filter(|it| Rc::ptr_eq(&it.partition, &partition));
             let replica = same.unwrap_or_else(|| TableReplica::new(partition));
             let is_any_full = cluster.state().partition(id).is_some_and(|placed| placed.brokers().any(is_full));
-            replica.release(is_any_full || cluster.storage().is_nearly_full());
+            replica.release(if is_any_full || cluster.storage().is_full() { Duration::ZERO } else { hold_max });
             self.replicas.borrow_mut().insert(id.partition, replica);
         }
     }

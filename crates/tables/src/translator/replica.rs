@@ -47,15 +47,15 @@ impl TableReplica {
         self.hold.take();
     }
 
-    /// Tells retention and compaction which records they may remove.
-    pub(super) fn release(&self, lacks_space: bool) {
+    /// Tells retention and compaction which records they may remove. The free space of the disks
+    /// lets records wait for `disk_hold_max`.
+    pub(super) fn release(&self, disk_hold_max: Duration) {
         let (replica, config) = (self.partition.replica(), self.partition.config());
-        let (end, hold_max) =
-            (replica.committed_end(), Duration::from_millis(config.iceberg_hold_max_ms.unsigned_abs()));
-        let released = self.hold.borrow_mut().release(self.covered.get(), end, self.known_since.elapsed(), hold_max);
+        let (end, wanted) = (replica.committed_end(), Duration::from_millis(config.iceberg_hold_max_ms.unsigned_abs()));
         // The records of a tiered topic wait in the store, and take no space on the disk.
-        let gives_up = lacks_space && !ailurus_cluster::store::rules::copies(&config);
-        let gives_up = gives_up || rt::planted!("release records before their table has them");
+        let hold_max = if ailurus_cluster::store::rules::copies(&config) { wanted } else { wanted.min(disk_hold_max) };
+        let released = self.hold.borrow_mut().release(self.covered.get(), end, self.known_since.elapsed(), hold_max);
+        let gives_up = rt::planted!("release records before their table has them");
         replica.log().retention().release_before(if gives_up { end } else { released });
     }
 

@@ -137,7 +137,7 @@ async fn until_error(state: &str, words: &str) -> DescribedTable {
 async fn location(broker: Broker, namespace: &str) -> String {
     let request =
         ReadCatalogRequest { namespace: Some(namespace.into()), table: Some("t".into()), with_metadata: true };
-    broker.call(0, &request).await.metadata_location.to_string()
+    broker.clients.local().take().read_catalog(&request).await.unwrap().metadata_location.to_string()
 }
 
 fn read<T>(location: &str, look: impl FnOnce(TableReader<'_>) -> T) -> T {

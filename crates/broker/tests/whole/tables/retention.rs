@@ -1,5 +1,7 @@
 //! Retention and compaction wait for the table, and a gap is reported.
 
+use ailurus_rt::sim::{DiskFaults, with_disk};
+
 use super::*;
 
 const BRIEF: Settings = &[("retention.ms", "500")];
@@ -78,5 +80,20 @@ fn deleted_records_stay_in_the_table_or_count_as_missed() {
         client().delete_records(&[(("t".to_owned(), 0), 5)].into()).await.unwrap();
         alter("t", RAW).await.unwrap();
         assert_eq!(check_offsets(broker, [0, 1, 5]).await.missed_offsets, 3);
+    });
+}
+
+#[test]
+fn held_records_leave_a_disk_before_it_is_full() {
+    with_lake(async |broker| {
+        broker.create("t", 1, &[RAW, BRIEF].concat()).await;
+        stop_table().await;
+        fill(0, 50).await;
+        with_disk(|disk| disk.set_faults(DiskFaults { space: Some(disk.used() + (128 << 10)), ..Default::default() }));
+        rt::sleep(Duration::from_secs(25)).await;
+        assert_eq!(log_start(broker).await, 0);
+        until("retention continues", async || log_start(broker).await == 50).await;
+        alter("t", RAW).await.unwrap();
+        until_status(&client(), |table| table.missed_offsets == 50).await;
     });
 }

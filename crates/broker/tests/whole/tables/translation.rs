@@ -94,7 +94,32 @@ fn a_batch_that_exceeds_the_memory_continues_in_the_next_files() {
     with_lake(async |broker| {
         let settings = [("iceberg.partition.by", "offset"), ("iceberg.maintenance.enable", "false")];
         broker.create("t", 1, &[RAW, &settings].concat()).await;
+        // One after the other, the uploads would take too long for their commit.
+        with_store(|store| store.set_faults(StoreFaults { latency: Duration::from_millis(30), ..Default::default() }));
         broker.produce("t", 0, &[(None, &b"v"[..]); 1500]).await;
         check_offsets(broker, 0..1500).await;
+    });
+}
+
+#[test]
+fn a_huge_compressed_record_is_rejected_alone() {
+    with_lake(async |broker| {
+        broker.create("t", 1, RAW).await;
+        let batch = batch(&[b"a", &vec![0; 17 << 20], b"b"]).codec(ailurus_record::Codec::Zstd);
+        client().produce("t", 0, batch.build(), Acks::All).await.unwrap();
+        check_offsets(broker, [0, 2]).await;
+        assert_eq!(rows(broker, REJECTED).await[0]["reason"], "the record has more than 16777216 bytes");
+    });
+}
+
+#[test]
+fn a_record_with_too_many_headers_is_rejected_with_its_key() {
+    with_lake(async |broker| {
+        broker.create("t", 1, RAW).await;
+        let mut batch = batch(&[b"a"]).codec(ailurus_record::Codec::Zstd);
+        batch.push(rt::unix_ms(), Some(b"k"), Some(b"v"), &vec![Default::default(); 65_537]);
+        client().produce("t", 0, batch.build(), Acks::All).await.unwrap();
+        check_offsets(broker, [0]).await;
+        assert_eq!(rows(broker, REJECTED).await[0]["key"], "k");
     });
 }

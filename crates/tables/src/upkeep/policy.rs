@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_iceberg::{METADATA_LOG_PROPERTY, SnapshotRetention};
+use ailurus_iceberg::{METADATA_LOG_PROPERTY, SnapshotRetention, TableCommit, TableMetadata};
 use ailurus_settings::TopicConfig;
+
+use crate::progress::has_current_copy;
 
 /// The maximum number of snapshots before the one that a commit adds.
 const SNAPSHOTS_MAX: usize = 100;
@@ -14,6 +16,14 @@ const METADATA_FILES_MAX: usize = 20;
 /// Returns the retention of the snapshots in a topic's tables.
 pub(crate) fn snapshot_retention(config: &TopicConfig) -> SnapshotRetention {
     SnapshotRetention { age_ms: config.iceberg_snapshot_retention_ms, count_max: SNAPSHOTS_MAX }
+}
+
+/// Returns the commit that only expires snapshots, if one is due. After a change by another engine
+/// none is, because an old snapshot may be the only one with the table's offsets.
+pub(super) fn idle_expiry(metadata: &TableMetadata, retention: &SnapshotRetention, now_ms: i64) -> Option<TableCommit> {
+    let mut commit = TableCommit::based_on(metadata);
+    commit.expire(metadata, retention, now_ms);
+    (has_current_copy(metadata) && !commit.updates.is_empty()).then_some(commit)
 }
 
 /// Returns the properties of a new table. An external catalog writes the metadata files, so it is

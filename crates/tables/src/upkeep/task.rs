@@ -1,4 +1,4 @@
-//! The upkeep that no commit of records does.
+//! Expires the snapshots of idle tables, and runs sweeps.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use ailurus_iceberg::TableCommit;
 use ailurus_rt as rt;
 
-use super::policy::snapshot_retention;
+use super::policy::{idle_expiry, snapshot_retention};
 use super::sweep::OrphanSweep;
 use crate::error::TableError;
 use crate::table::{Table, TableVersion};
@@ -57,12 +57,7 @@ async fn expire_if_idle(table: &Table) -> Result<(), TableError> {
 
 async fn plan_expiry(table: &Table, version: &TableVersion) -> Option<TableCommit> {
     let (metadata, retention, now_ms) = (version.metadata.clone(), snapshot_retention(&table.config()), rt::unix_ms());
-    let plan = move || {
-        let mut commit = TableCommit::based_on(&metadata);
-        commit.expire(&metadata, &retention, now_ms);
-        commit
-    };
-    Some(table.pool.run(plan).await).filter(|commit| !commit.updates.is_empty())
+    table.pool.run(move || idle_expiry(&metadata, &retention, now_ms)).await
 }
 
 async fn sweep(table: &Table, main: Option<&Table>) -> Result<(), TableError> {

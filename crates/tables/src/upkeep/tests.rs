@@ -10,9 +10,11 @@ use bytes::Bytes;
 
 use super::manifests::{read_manifest, read_manifest_list, write_snapshot};
 use super::notices::{self, UnusedFiles};
+use super::policy::idle_expiry;
 use super::sweep::OrphanSweep;
 use crate::error::TableError;
 use crate::pool::WorkPool;
+use crate::progress::copy_of;
 use crate::store::TableStore;
 use crate::table::CREATED_PROPERTY;
 
@@ -104,6 +106,23 @@ impl SweptTable {
     fn damage(&self, uri: &str) {
         with_store(|store| store.objects().insert(self.store.name_of(uri).unwrap(), Bytes::from_static(b"?")));
     }
+}
+
+#[test]
+fn no_snapshot_expires_while_the_current_one_is_from_another_engine() {
+    run(async |mut table| {
+        table.overwrite().await;
+        let first = table.metadata.current_snapshot().unwrap().clone();
+        table.overwrite().await;
+        let mut metadata = TableMetadata::clone(&table.metadata);
+        metadata.snapshots.insert(0, first);
+        for (own, is_due) in [(0, false), (1, true)] {
+            metadata.snapshots[own].summary.insert(crate::progress::PROGRESS_KEY.into(), String::new());
+            metadata.properties.extend(copy_of(&metadata.snapshots[own]));
+            let retention = SnapshotRetention { age_ms: 0, count_max: 1 };
+            assert_eq!(idle_expiry(&metadata, &retention, i64::MAX).is_some(), is_due);
+        }
+    });
 }
 
 #[test]

@@ -13,7 +13,7 @@ use ailurus_rt::Instant;
 /// least recently active one is forgotten.
 const PRODUCERS_MAX: usize = 1000;
 
-/// The way on which a request has reached its coordinator.
+/// The connection and the arrival time of a request.
 #[derive(Clone, Copy)]
 pub(crate) struct RequestArrival {
     /// The time at which the request's connection was accepted, which also identifies it.

@@ -179,7 +179,7 @@ settings! {
     iceberg_target_lag_ms: i64 = "iceberg.target.lag.ms" { unit: Milliseconds, default: Some("10000"), valid: Between(10, 900_000), unlisted: true, example: "60000" }
     "The partitioning of the table: a list of columns, each alone or in `year()`, `month()`, `day()`, `hour()`, `bucket(N, column)` or `truncate(N, column)`. A change applies to new files."
     iceberg_partition_by: String = "iceberg.partition.by" { default: Some(""), unlisted: true, example: "day(timestamp),region" }
-    "Longest time for which retention and compaction wait until a record is in the table. They do not wait while the disk is nearly full."
+    "Longest time for which retention and compaction wait until a record is in the table. On a nearly full disk they wait for 30 s at most."
     iceberg_hold_max_ms: i64 = "iceberg.hold.max.ms" { unit: Milliseconds, default: Some("604800000"), valid: AtLeast(0), unlisted: true, example: "86400000" }
     "Whether the brokers merge the table's small files, expire its snapshots and delete its unused files. Turn it off if the catalog does this."
     iceberg_maintenance_enable: bool = "iceberg.maintenance.enable" { default: Some("true"), unlisted: true, example: "false" }

@@ -51,20 +51,29 @@ pub(crate) async fn keep_current(
         return Ok(());
     }
     let new_rows: u64 = change.added.iter().chain(&*rejected_files).chain(replayed).map(|file| file.record_count).sum();
-    let (base, rejected_turn) = (turn.loaded(), rejected.begin().await?);
-    // Every commit may need this memory. So it is taken after the turns, and a part is left.
+    let (base, searched) = (turn.loaded(), rejected.current().await?);
+    // Every commit may need this memory. So a part is left, and no turn is awaited with it.
     let bytes = new_rows.saturating_mul(ROW_BYTES).max(SCAN_BYTES).min(main.pool.job_bytes() / 4 * 3);
-    let memory = main.pool.reserve_in_turn(bytes).await;
-    if is_ahead(&rejected_turn.loaded(), &base) {
+    if is_ahead(&searched, &base) {
         // After a rollback, the rejected records that replace these rows are not delivered again.
         change.marks.insert(CURRENT_MARK, None);
     } else if base.metadata.current_snapshot().is_none() {
         change.marks.insert(CURRENT_MARK, Some(COMPLETE.to_owned()));
     }
-    let files = [SnapshotFiles::of(main, &base), SnapshotFiles::of(rejected, &rejected_turn.loaded())];
     let added = [take(&mut change.added), take(rejected_files)];
-    let [rows, old_rejected, new_rejected] = replace_rows(&files, added, replayed, memory.count()).await?;
-    drop(memory);
+    let search = async |version: &TableVersion| {
+        let _memory = main.pool.reserve_in_turn(bytes).await;
+        let files = [SnapshotFiles::of(main, &base), SnapshotFiles::of(rejected, version)];
+        Box::pin(replace_rows(&files, added.clone(), replayed, bytes)).await
+    };
+    // The search takes long, so the other table stays open for merges and requests. They add no
+    // rows, but may move those that were found.
+    let mut changes = search(&searched).await?;
+    let rejected_turn = rejected.begin().await?;
+    if has_files(&changes[1]) && rejected_turn.loaded().metadata_location != searched.metadata_location {
+        changes = search(&rejected_turn.loaded()).await?;
+    }
+    let [rows, old_rejected, new_rejected] = changes;
     (change.operation, change.added, change.removed) = (rows.operation, rows.added, rows.removed);
     *rejected_files = new_rejected.added;
     commit_files(rejected_turn, old_rejected).await
@@ -159,7 +168,11 @@ pub(super) async fn delete_rows(table: &Table, selection: &Arc<RowSelection>) ->
 
 /// Commits a change if it adds or removes a file.
 pub(super) async fn commit_files(turn: TableTurn<'_>, change: TableChange) -> Result<(), TableError> {
-    if change.added.is_empty() && change.removed.is_empty() { Ok(()) } else { turn.commit(change).await }
+    if has_files(&change) { turn.commit(change).await } else { Ok(()) }
+}
+
+fn has_files(change: &TableChange) -> bool {
+    !change.added.is_empty() || !change.removed.is_empty()
 }
 
 impl<'a> KeyPortions<'a> {

@@ -121,7 +121,9 @@ async fn copy_all(table: &SnapshotFiles) -> Vec<rewrite::MergedFile> {
 }
 
 async fn plan_merges(table: &SnapshotFiles) -> Vec<rewrite::MergedFile> {
-    let round = MergeRound::run(table, &(0, Vec::new()), 1 << 20, Duration::MAX).await.unwrap();
+    let mut failed = BTreeMap::new();
+    let round = MergeRound::run(table, &(0, Vec::new()), 1 << 20, Duration::MAX, &mut failed).await.unwrap();
+    assert!(failed.is_empty());
     assert_eq!((round.failure, round.next), (None, None));
     round.merges
 }
@@ -229,6 +231,25 @@ fn a_merge_is_dropped_after_a_rollback_or_equality_deletes() {
 }
 
 #[test]
+fn a_damaged_file_does_not_keep_the_other_ones_from_being_merged() {
+    run(async || {
+        let (mut tables, mut failed) = (tables(""), BTreeMap::new());
+        for offset in 0..10 {
+            let [added, _] = translate(&tables, &records(offset, "a=1")).await;
+            add(&mut tables[0], added).await;
+        }
+        let damaged = live_files(&tables[0]).await.remove(4).entry.file;
+        let name = tables[0].store.name_of(&damaged.path).unwrap();
+        with_store(|store| store.objects().insert(name, vec![0; damaged.size_bytes as usize].into()));
+        for _ in 0..2 {
+            let round = MergeRound::run(&tables[0], &(0, Vec::new()), 1 << 20, Duration::MAX, &mut failed).await;
+            commit_merges(&mut tables[0], round.unwrap().merges).await;
+        }
+        assert_eq!((Vec::from_iter(failed.into_keys()), file_counts(&tables[0])), (vec![damaged.path], [2, 0]));
+    });
+}
+
+#[test]
 fn rounds_that_reach_their_limits_cover_all_table_partitions() {
     run(async || {
         let mut tables = tables("key");
@@ -239,7 +260,8 @@ fn rounds_that_reach_their_limits_cover_all_table_partitions() {
         }
         let (mut next, mut merged) = (Some((0, Vec::new())), Vec::new());
         for time_max in [Duration::ZERO, Duration::MAX, Duration::MAX] {
-            let round = MergeRound::run(&tables[0], &next.unwrap(), 1 << 20, time_max).await.unwrap();
+            let round =
+                MergeRound::run(&tables[0], &next.unwrap(), 1 << 20, time_max, &mut BTreeMap::new()).await.unwrap();
             merged.push(round.merges.len());
             next = round.next;
         }

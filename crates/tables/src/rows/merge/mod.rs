@@ -15,7 +15,7 @@ use ailurus_iceberg::TableSnapshot;
 use ailurus_rt as rt;
 
 use self::plan::{MergeCandidate, SMALL_FILES_MAX};
-use self::rewrite::MergedFile;
+use self::rewrite::{MergeFailure, MergedFile};
 use super::current::commit_files;
 use super::files::{LiveDataFile, PartitionOfSpec, SnapshotFiles, partition_of};
 use crate::error::TableError;
@@ -30,6 +30,8 @@ const ENTRY_BYTES: u64 = 1 << 10;
 const ENTRIES_PART: u64 = 8;
 /// The output takes the memory of a job divided by this number. Open row groups take the remainder.
 const OUTPUT_PART: u64 = 2;
+/// The idle intervals for which a file is left out after a failure.
+const EXCLUDED_INTERVALS: u32 = 3;
 /// The merges of one commit.
 const MERGES_MAX: usize = 128;
 /// The time after which a round begins no further table partition.
@@ -38,6 +40,10 @@ const ROUND_TIME_MAX: Duration = Duration::from_secs(10);
 const IDLE_FACTOR: u32 = 4;
 /// The part of a round that causes no pause, so that only tables with many files have one.
 const SHORT_ROUND: Duration = Duration::from_millis(250);
+
+/// The data files that could not be copied, with the reason and the time. Rounds leave them out for
+/// a while, because the plan would choose them again and again.
+pub(super) type FailedInputs = BTreeMap<String, (TableError, rt::Instant)>;
 
 /// The files that a round has copied.
 #[derive(Default)]
@@ -52,7 +58,8 @@ pub(super) struct MergeRound {
 
 /// Merges the files of a table whenever it changes, until it is dropped.
 pub(crate) async fn merge(table: Rc<Table>) {
-    let (mut examined, mut pause) = (None, table.limits.pause_max);
+    let (mut examined, mut pause, mut failed) = (None, table.limits.pause_max, FailedInputs::new());
+    let exclusion = EXCLUDED_INTERVALS * table.limits.idle_interval;
     loop {
         let wanted = || {
             let (version, config) = (table.known()?, table.config());
@@ -63,12 +70,24 @@ pub(crate) async fn merge(table: Rc<Table>) {
                 config.iceberg_maintenance_enable && may_have_work(snapshot),
             ))
         };
-        let state @ (_, _, is_due) = table.changed.until(|| wanted().filter(|state| Some(*state) != examined)).await;
-        let result = if is_due { Box::pin(merge_all_partitions(&table)).await } else { Ok(()) };
-        table.note("merging files", result.clone());
+        let changed = table.changed.until(|| wanted().filter(|state| Some(*state) != examined));
+        let state = if failed.is_empty() {
+            Some(changed.await)
+        } else {
+            rt::timeout(exclusion, changed).await.ok().or(examined)
+        };
+        failed.retain(|_, (_, since)| since.elapsed() < exclusion);
+        let (is_due, failed_before) = (state.is_some_and(|(_, _, is_due)| is_due), failed.len());
+        let result = if is_due { Box::pin(merge_all_partitions(&table, &mut failed)).await } else { Ok(()) };
+        table.note("merging files", failed.values().next().map_or(result.clone(), |(error, _)| Err(error.clone())));
         match result {
-            Ok(()) => (examined, pause) = (Some(state), table.limits.pause_max),
+            Ok(()) if failed.len() > failed_before => {
+                examined = None;
+                rt::sleep(SHORT_ROUND).await;
+            }
+            Ok(()) => (examined, pause) = (state, table.limits.pause_max),
             Err(_) => {
+                examined = None;
                 rt::sleep(pause).await;
                 pause = (2 * pause).min(table.limits.idle_interval);
             }
@@ -81,14 +100,15 @@ fn may_have_work(snapshot: &TableSnapshot) -> bool {
         || snapshot.total("total-data-files").is_none_or(|files| files > SMALL_FILES_MAX as u64)
 }
 
-async fn merge_all_partitions(table: &Table) -> Result<(), TableError> {
+async fn merge_all_partitions(table: &Table, failed: &mut FailedInputs) -> Result<(), TableError> {
     let (mut next, mut failure) = (Some((i32::MIN, Vec::new())), None);
     while let Some(first) = next.filter(|_| table.config().iceberg_maintenance_enable) {
         let memory = table.pool.reserve(table.pool.job_bytes()).await;
         let (begun, version) = (rt::now(), table.known().ok_or(TableError::Conflict)?);
         let target_bytes = table.config().iceberg_target_file_bytes.unsigned_abs();
         let time_max = ROUND_TIME_MAX.min(table.limits.file_age_max / 4);
-        let round = MergeRound::run(&SnapshotFiles::of(table, &version), &first, target_bytes, time_max).await?;
+        let round =
+            MergeRound::run(&SnapshotFiles::of(table, &version), &first, target_bytes, time_max, failed).await?;
         drop(memory);
         (next, failure) = (round.next, failure.or(round.failure));
         if round.merges.is_empty() && !round.has_dangling_deletes {
@@ -110,10 +130,11 @@ impl MergeRound {
         first: &PartitionOfSpec,
         target_bytes: u64,
         time_max: Duration,
+        failed: &mut FailedInputs,
     ) -> Result<MergeRound, TableError> {
         let (mut round, memory_bytes) = (MergeRound::default(), files.pool.job_bytes());
         let target_bytes = target_bytes.min(memory_bytes / OUTPUT_PART);
-        let partitions = round.list(files, first, target_bytes).await?;
+        let partitions = round.list(files, first, target_bytes, failed).await?;
         let begun = rt::now();
         for (partition, eligible) in partitions {
             if round.merges.len() >= MERGES_MAX || (!round.merges.is_empty() && begun.elapsed() >= time_max) {
@@ -126,7 +147,8 @@ impl MergeRound {
                 let group = group.into_iter().filter_map(|index| eligible[index].take()).collect();
                 match Box::pin(rewrite::copy(files, group, memory_bytes as usize)).await {
                     Ok(merged) => round.merges.push(merged),
-                    Err(error) => round.failure = Some(error),
+                    Err(MergeFailure::Input(path, error)) => _ = failed.insert(path, (error, rt::now())),
+                    Err(MergeFailure::Output(error)) => round.failure = Some(error),
                 }
             }
             rt::yield_now().await;
@@ -140,6 +162,7 @@ impl MergeRound {
         files: &SnapshotFiles,
         first: &PartitionOfSpec,
         target_bytes: u64,
+        failed: &FailedInputs,
     ) -> Result<BTreeMap<PartitionOfSpec, Vec<LiveDataFile>>, TableError> {
         let memory_bytes = files.pool.job_bytes();
         let count_max = PARTITION_FILES_MAX.max((memory_bytes / ENTRIES_PART / ENTRY_BYTES) as usize);
@@ -148,7 +171,8 @@ impl MergeRound {
         while let Some(live) = listing.next().await? {
             let partition = partition_of(&live.entry.file);
             let is_in_round = *first <= partition && self.next.as_ref().is_none_or(|next| partition < *next);
-            if !is_in_round || !can_copy(&live, memory_bytes) || !sizes_of(&live).is_eligible(target_bytes) {
+            let is_usable = can_copy(&live, memory_bytes) && !failed.contains_key(&live.entry.file.path);
+            if !is_in_round || !is_usable || !sizes_of(&live).is_eligible(target_bytes) {
                 continue;
             }
             let eligible = partitions.entry(partition).or_default();

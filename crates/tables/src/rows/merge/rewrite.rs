@@ -26,15 +26,33 @@ pub(crate) struct MergedFile {
     output: Option<DataFile>,
 }
 
+/// The reason why a merge has failed.
+#[derive(Debug)]
+pub(crate) enum MergeFailure {
+    /// The input with this path cannot be copied. A merge without it may succeed.
+    Input(String, TableError),
+    Output(TableError),
+}
+
+impl From<TableError> for MergeFailure {
+    fn from(error: TableError) -> Self {
+        MergeFailure::Output(error)
+    }
+}
+
 /// Copies the live rows of `group`, which has at least one file and only one table partition.
 pub(crate) async fn copy(
     files: &SnapshotFiles,
     group: Vec<LiveDataFile>,
     memory_bytes: usize,
-) -> Result<MergedFile, TableError> {
+) -> Result<MergedFile, MergeFailure> {
     // The output inherits the table partition, whose source columns may have been dropped since.
     let (metadata, spec) = (files.metadata.clone(), PartitionSpec::default());
-    let mut writer = files.pool.run(move || ParquetWriter::new(metadata.schema(), &spec, memory_bytes)).await?;
+    let mut writer = files
+        .pool
+        .run(move || ParquetWriter::new(metadata.schema(), &spec, memory_bytes))
+        .await
+        .map_err(TableError::from)?;
     let (mut inputs, mut group) = (Vec::new(), group.into_iter());
     // The rows may take more space than in their old files.
     while !writer.is_full() || inputs.len() < 2 {
@@ -44,25 +62,24 @@ pub(crate) async fn copy(
             continue;
         }
         let Some(live) = group.next() else { break };
-        let mut deleted = files.deleted(&live).await?;
-        let mut scan = files.scan(&live.entry.file, &files.metadata.schema().fields).await?;
+        let failed = |error| MergeFailure::Input(live.entry.file.path.clone(), error);
+        let mut deleted = files.deleted(&live).await.map_err(failed)?;
+        let mut scan = files.scan(&live.entry.file, &files.metadata.schema().fields).await.map_err(failed)?;
         let read = scan.fold((writer, deleted), |(writer, deleted), position, cells| {
             if !deleted.contains(position) {
                 writer.append(cells)?;
             }
             Ok(true)
         });
-        (writer, deleted) = read.await?;
+        (writer, deleted) = read.await.map_err(failed)?;
         inputs.push((live, deleted));
     }
     let listed: u64 = inputs.iter().map(|(live, deleted)| live.entry.file.record_count - deleted.count()).sum();
     if writer.rows() != listed {
-        return Err(TableError::Stopped(format!(
-            "files have {} rows, and their manifests say {listed}",
-            writer.rows()
-        )));
+        let problem = format!("files have {} rows, and their manifests say {listed}", writer.rows());
+        return Err(TableError::Stopped(problem).into());
     }
-    let Some(mut encoded) = files.pool.run(move || writer.finish()).await?.pop() else {
+    let Some(mut encoded) = files.pool.run(move || writer.finish()).await.map_err(TableError::from)?.pop() else {
         return Ok(MergedFile { inputs, output: None });
     };
     (encoded.file.spec_id, encoded.file.partition) = partition_of(&inputs[0].0.entry.file);
@@ -84,10 +101,11 @@ async fn copy_batch(
     files: &SnapshotFiles,
     batch: &[LiveDataFile],
     mut writer: ParquetWriter,
-) -> Result<ParquetWriter, TableError> {
+) -> Result<ParquetWriter, MergeFailure> {
     let (metadata, mut contents) = (files.metadata.clone(), Vec::new());
     for file in batch.iter().map(|live| &live.entry.file) {
-        contents.push((file.path.clone(), files.store.read_range(&file.path, 0..file.size_bytes).await?));
+        let content = files.store.read_range(&file.path, 0..file.size_bytes).await;
+        contents.push((file.path.clone(), content.map_err(|error| MergeFailure::Input(file.path.clone(), error))?));
     }
     let copy = move || {
         for (path, content) in contents {
@@ -97,7 +115,9 @@ async fn copy_batch(
                         reader.read_in(group, &content)?.try_for_each(|row| writer.append(&row?.1))
                     })
                 });
-            copied.map_err(|error| TableError::Unavailable(format!("{path:?}: {error}")))?;
+            copied.map_err(|error| {
+                MergeFailure::Input(path.clone(), TableError::Unavailable(format!("{path:?}: {error}")))
+            })?;
         }
         Ok(writer)
     };

@@ -288,7 +288,7 @@ impl<'a> TableTurn<'a> {
             let reserved = Vec::from_iter(metadata.specs.iter().flat_map(|spec| &spec.fields).map(|it| &*it.name));
             wanted.evolve(metadata.schema(), metadata.last_column_id, &reserved)
         };
-        // A column of another type may have been added since. The next conversion rejects the record.
+        // A column of another type may have been added since. The record is then rejected.
         let Ok(Some(schema)) = self.table.pool.run(evolve).await else { return Ok(()) };
         let mut commit = TableCommit::based_on(&self.base.metadata);
         commit.set_schema(&self.base.metadata, schema);

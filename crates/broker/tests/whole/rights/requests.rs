@@ -16,7 +16,14 @@ const TIMEOUT_MS: i32 = 5000;
 pub(super) fn valid(api: ApiKey, case: &str, version: i16, names: &Names) -> Any {
     let builder = Builder { case, version, names };
     let families = [Builder::records, Builder::topics, Builder::configs, Builder::groups, Builder::offsets];
-    let more = [Builder::shares, Builder::transactions, Builder::cluster, Builder::security, Builder::tokens];
+    let more = [
+        Builder::shares,
+        Builder::transactions,
+        Builder::cluster,
+        Builder::services,
+        Builder::security,
+        Builder::tokens,
+    ];
     let request = families.into_iter().chain(more).find_map(|family| family(&builder, api));
     request.unwrap_or_else(|| panic!("the test has no request for {api}"))
 }
@@ -500,6 +507,14 @@ impl Builder<'_> {
             }
             ApiKey::DescribeUpgrade => Box::new(describe_upgrade::DescribeUpgradeRequest {}),
             ApiKey::RecoverPartition => Box::new(recover_partition::RecoverPartitionRequest { topic, ..rest() }),
+            ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
+            _ => return None,
+        })
+    }
+
+    fn services(&self, api: ApiKey) -> Option<Any> {
+        let topic = self.topic();
+        Some(match api {
             ApiKey::UploadStore => Box::new(upload_store::UploadStoreRequest::default()),
             ApiKey::VerifyStore => Box::new(verify_store::VerifyStoreRequest { topic: Some(topic), ..rest() }),
             ApiKey::RestoreStore => Box::new(restore_store::RestoreStoreRequest { step: "plan".into(), ..rest() }),
@@ -520,7 +535,6 @@ impl Builder<'_> {
                 table: Some(topic),
                 with_metadata: self.case == "load",
             }),
-            ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
             _ => return None,
         })
     }

@@ -12,11 +12,9 @@
 //! | `trust` | the certificates that are accepted |
 //! | `pool` | idle connections |
 //! | `document` | small documents, for key sets, spans and the command line |
-//! | `agent` | requests side by side, for Iceberg catalogs |
 //! | `issuer` | requests for tokens |
 //! | `headers` | headers from a setting |
 
-mod agent;
 mod connection;
 mod document;
 mod headers;
@@ -25,7 +23,6 @@ mod pool;
 mod progress;
 mod trust;
 
-pub use agent::HttpAgent;
 pub use connection::{ConnectRules, HttpConnection, HttpOrigin};
 pub use document::{Document, Get, GetError, HttpSession, download};
 pub use headers::SessionHeaders;

@@ -19,8 +19,6 @@ pub enum HttpListener {
     Registry,
     /// The HTTP proxy.
     Proxy,
-    /// The catalog of Iceberg tables.
-    Iceberg,
 }
 
 impl HttpListener {
@@ -30,7 +28,6 @@ impl HttpListener {
             HttpListener::Admin => "admin",
             HttpListener::Registry => "registry",
             HttpListener::Proxy => "proxy",
-            HttpListener::Iceberg => "iceberg",
         }
     }
 
@@ -40,7 +37,6 @@ impl HttpListener {
             HttpListener::Admin => 9644,
             HttpListener::Registry => 8081,
             HttpListener::Proxy => 8082,
-            HttpListener::Iceberg => 8181,
         }
     }
 }

@@ -2,11 +2,9 @@
 //!
 //! The simulator and the tests of the broker both build their clusters from this crate. It does not
 //! import the broker, so the broker's tests need not compile the simulator. The caller supplies the
-//! program of each server. Both also read the cluster's Iceberg tables with [`table`].
+//! program of each server.
 //!
 //! Invariant: nothing here adds a task, a timer or a random number to a run.
-
-pub mod table;
 
 use std::cell::{Cell, Ref, RefCell};
 use std::future::poll_fn;

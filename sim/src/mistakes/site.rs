@@ -49,7 +49,6 @@ impl Site {
                 level_max: FormatLevel::NEWEST,
                 has_store: true,
                 is_monitored: false,
-                tables: None,
             },
             process: None,
         };

@@ -3,7 +3,6 @@
 
 mod acks;
 mod cluster;
-mod command_lines;
 mod connections;
 mod containers;
 mod damage;
@@ -17,4 +16,3 @@ mod rest;
 mod store;
 #[path = "../support/mod.rs"]
 mod support;
-mod tables;

@@ -36,7 +36,6 @@ pub(crate) mod schema;
 pub(crate) mod security;
 pub(crate) mod start;
 pub(crate) mod storage;
-pub(crate) mod table;
 pub(crate) mod token;
 pub(crate) mod topic;
 pub(crate) mod transaction;

@@ -13,5 +13,4 @@ mod sources;
 mod supply;
 
 pub use effects::BearerEffects;
-pub use sources::aws_keys;
 pub use supply::{AllowedHosts, BearerSupply};

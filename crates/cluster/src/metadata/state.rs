@@ -210,13 +210,8 @@ fn folded(name: &str) -> Option<String> {
 }
 
 /// Names of the broker's own topics.
-const INTERNAL_TOPICS: [&str; 5] = [
-    crate::OFFSETS_TOPIC,
-    crate::TRANSACTIONS_TOPIC,
-    "__share_group_state",
-    ailurus_security::audit::TOPIC,
-    crate::CATALOG_TOPIC,
-];
+const INTERNAL_TOPICS: [&str; 4] =
+    [crate::OFFSETS_TOPIC, crate::TRANSACTIONS_TOPIC, "__share_group_state", ailurus_security::audit::TOPIC];
 
 /// Returns true if `name` is the name of one of the broker's own topics.
 pub fn is_internal(name: &str) -> bool {

@@ -15,7 +15,6 @@ mod requests;
 mod schemas;
 mod security;
 mod session;
-mod tables;
 mod topics;
 mod transactions;
 
@@ -68,7 +67,6 @@ fn routes() -> Vec<ApiRoute> {
         requests::routes(),
         schemas::routes(),
         security::routes(),
-        tables::routes(),
         topics::routes(),
         transactions::routes(),
     ];

@@ -1,1 +1,0 @@
-"""The figures of `cargo xtask bench tables`."""

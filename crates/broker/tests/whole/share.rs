@@ -86,8 +86,7 @@ fn a_lock_expires_unless_it_is_renewed_and_deliveries_have_a_limit() {
         a.configure("share.record.lock.duration.ms", "15000").await;
         a.configure("share.delivery.count.limit", "2").await;
         batch(broker, 0, 2).await;
-        // Locks are timed in whole milliseconds.
-        let start = rt::Instant::ZERO + Duration::from_millis(rt::now().as_nanos() / 1_000_000);
+        let start = rt::now();
         assert_eq!(a.fetch(2).await, "0:0-1#1");
         assert_eq!(b.poll(2, 10 * SECOND).await, "");
         assert_eq!(a.acknowledge(&[(1, 1, RENEW)]).await, OK);
